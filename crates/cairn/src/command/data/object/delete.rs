@@ -1,11 +1,11 @@
 //! `cairn object delete`.
 
-use super::Place;
+use super::ObjectContext;
 use crate::{
     arguments::DeleteArgs,
-    command::{
-        each::{Each, told},
-        given,
+    command::common::{
+        batch::{BatchResults, merge_output_error},
+        input,
     },
     failure::{Exit, usage},
     output::printable,
@@ -15,75 +15,78 @@ use serde::Serialize;
 
 /// The outcome of a deletion.
 #[derive(Serialize)]
-struct Deleted<'a> {
+struct DeletedObjectView<'a> {
     account: &'a str,
     container: &'a str,
     object: &'a str,
-    /// The version that is gone, or that of the delete marker.
+    /// The deleted version, or the version of the delete marker.
     version: Version,
-    /// Whether a delete marker hides the object and the versions of it that are kept.
+    /// Whether a delete marker now hides the object's older versions.
     marker: bool,
 }
 
-pub async fn run(place: &Place, args: &DeleteArgs) -> anyhow::Result<Exit> {
-    let container = given::container(&args.container)?;
-    let names = given::all(&args.objects, given::object)?;
+pub async fn run(context: &ObjectContext, args: &DeleteArgs) -> anyhow::Result<Exit> {
+    let container = input::container(&args.container)?;
+    let names = input::parse_all(&args.objects, input::object)?;
     let bypass = args.bypass_governance;
     let outcomes = match (args.version.map(Version), &names[..]) {
         (Some(version), [object]) => {
-            vec![(object.clone(), delete_version(place, &container, object, version, bypass).await)]
+            vec![(
+                object.clone(),
+                delete_version(context, &container, object, version, bypass).await,
+            )]
         }
         (Some(_), _) => {
-            return Err(usage!("--version goes with one object, not with {}", names.len()));
+            return Err(usage!("--version applies to one object, not to {}", names.len()));
         }
         (None, _) if bypass => {
             return Err(usage!(
-                "--bypass-governance goes with --version: without it a delete removes no locked \
-                 version"
+                "--bypass-governance requires --version: without it, a delete removes no \
+                 locked version"
             ));
         }
-        (None, _) => place.client.delete_objects(&place.account, &container, names).await?,
+        (None, _) => context.client.delete_objects(&context.account, &container, names).await?,
     };
-    let mut each = Each::of(place.output, outcomes.len());
+    let mut batch = BatchResults::new(context.output, outcomes.len());
     for (object, outcome) in outcomes {
-        let done = outcome.map(|client::Deleted { version, marker }| {
-            let (account, container) = (place.account.as_str(), container.as_str());
-            let deleted = Deleted { account, container, object: object.as_str(), version, marker };
-            place.output.show(&deleted, Deleted::text)
+        let result = outcome.map(|client::Deleted { version, marker }| {
+            let (account, container) = (context.account.as_str(), container.as_str());
+            let deleted =
+                DeletedObjectView { account, container, object: object.as_str(), version, marker };
+            context.output.show(&deleted, DeletedObjectView::text)
         });
-        each.take(told(done))?;
+        batch.record(merge_output_error(result))?;
     }
-    Ok(each.exit())
+    Ok(batch.exit())
 }
 
 async fn delete_version(
-    place: &Place,
+    context: &ObjectContext,
     container: &ContainerName,
     object: &ObjectName,
     version: Version,
     bypass: bool,
 ) -> Result<client::Deleted, client::Error> {
-    let Place { client, account, .. } = place;
+    let ObjectContext { client, account, .. } = context;
     if !bypass {
-        // A cluster takes this call at every level.
+        // `delete_object` works at every feature level; only the newer `remove_object` can bypass governance.
         return client.delete_object(account, container, object).version(version).await;
     }
     let remove = client.remove_object(account, container, object).which(Which::Number(version));
     if !remove.bypass_governance().await?.found {
-        let why = format!("there is no version {version} of {}", printable(object.as_str()));
-        return Err(model::Error::not_found(Subject::Object, why).into());
+        let message = format!("there is no version {version} of {}", printable(object.as_str()));
+        return Err(model::Error::not_found(Subject::Object, message).into());
     }
     Ok(client::Deleted { version, marker: false })
 }
 
-impl Deleted<'_> {
+impl DeletedObjectView<'_> {
     fn text(&self) -> String {
         let object = printable(self.object);
         match self.marker {
-            true => format!(
-                "deleted {object}: its delete marker {} hides the versions that are kept",
-                self.version
-            ),
+            true => {
+                format!("deleted {object}: delete marker {} hides its older versions", self.version)
+            }
             false => format!("deleted version {} of {object}", self.version),
         }
     }

@@ -1,24 +1,28 @@
 //! `cairn object get`.
 
-use super::{Place, perfdata, perfdata::Perfdata, sink::Sink};
+use super::{
+    ObjectContext,
+    perfdata::{self, Perfdata},
+    sink::DownloadSink,
+};
 use crate::{
-    arguments::{GetArgs, Range},
-    command::given,
+    arguments::{GetArgs, RangeArg},
+    command::common::input,
     failure::usage,
-    output::{self, Progress, printable, size},
+    output::{self, TransferProgress, printable, words},
 };
 use anyhow::Context;
 use bytes::Bytes;
 use client::{ByteRange, OpenObject, Timings};
 use futures::{StreamExt, TryStreamExt, stream::BoxStream};
-use gateway::whole::{Kind, Whole};
+use gateway::resolve::{IndirectKind, LogicalObject};
 use model::{ContainerName, ObjectName, Version};
 use serde::Serialize;
 use std::path::PathBuf;
 
-/// The content that was fetched, for `--json`.
+/// A completed download, for `--json`.
 #[derive(Serialize)]
-struct Done<'a> {
+struct DownloadView<'a> {
     account: &'a str,
     container: &'a str,
     object: &'a str,
@@ -27,21 +31,23 @@ struct Done<'a> {
     file: Option<&'a PathBuf>,
     /// Bytes written.
     bytes: u64,
-    /// Bytes of the whole content.
+    /// The size of the whole object.
     size: u64,
     etag: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     perfdata: Option<Perfdata>,
 }
 
-pub async fn run(place: &Place, args: GetArgs) -> anyhow::Result<()> {
-    let container = given::container(&args.container)?;
-    let object = given::object(&args.object)?;
+pub async fn run(context: &ObjectContext, args: GetArgs) -> anyhow::Result<()> {
+    let container = input::container(&args.container)?;
+    let object = input::object(&args.object)?;
     let file = args.file.unwrap_or_else(|| "-".into());
     if file.as_os_str() == "-" && output::stdout_is_terminal() {
-        return Err(usage!("standard output is a terminal: name a file, or pipe it somewhere"));
+        return Err(usage!(
+            "standard output is a terminal: pass a file name, or redirect the output"
+        ));
     }
-    let mut get = place.client.get_object(&place.account, &container, &object);
+    let mut get = context.client.get_object(&context.account, &container, &object);
     if let Some(version) = args.version {
         get = get.version(Version(version));
     }
@@ -49,36 +55,36 @@ pub async fn run(place: &Place, args: GetArgs) -> anyhow::Result<()> {
     if let Some(timings) = &timings {
         get = get.timings(timings);
     }
-    // Nothing is created for an object that is not there.
+    // Open the object first, so that no file is created for a missing object.
     let opened = get.open().await?;
     let stored = opened.object();
     let version = stored.entry.version;
     let ranges = args.ranges.iter().map(|range| ByteRange::from(*range));
-    let content = match Kind::of(&stored.entry, &stored.properties) {
+    let data = match IndirectKind::of(&stored.entry, &stored.properties) {
         Some(_) if !args.manifest => {
-            let whole = (&container, &object, args.version.map(Version));
-            Content::elsewhere(place, whole, ranges.collect()).await?
+            let names = (&container, &object, args.version.map(Version));
+            ObjectData::referenced(context, names, ranges.collect()).await?
         }
-        _ => Content::of(&opened, ranges)?,
+        _ => ObjectData::of(&opened, ranges)?,
     };
-    let Content { mut parts, length, size, etag } = content;
+    let ObjectData { mut blocks, length, size, etag } = data;
 
-    let mut sink = Sink::open(&file).await?;
-    let mut progress = Progress::new(place.output, object.as_str(), length);
+    let mut sink = DownloadSink::open(&file).await?;
+    let mut progress = TransferProgress::new(context.output, object.as_str(), length);
     let mut bytes = 0u64;
-    while let Some(part) = parts.next().await {
-        let part = part?;
-        let written = sink.write(&part).await;
+    while let Some(block) = blocks.next().await {
+        let block = block?;
+        let written = sink.write(&block).await;
         written.with_context(|| format!("cannot write {}", file.display()))?;
-        bytes += part.len() as u64;
-        progress.advance(part.len() as u64);
+        bytes += block.len() as u64;
+        progress.advance(block.len() as u64);
     }
     let to_stdout = sink.is_stdout();
     sink.finish().await?;
     progress.finish();
 
-    let done = Done {
-        account: place.account.as_str(),
+    let view = DownloadView {
+        account: context.account.as_str(),
         container: container.as_str(),
         object: object.as_str(),
         version,
@@ -89,76 +95,82 @@ pub async fn run(place: &Place, args: GetArgs) -> anyhow::Result<()> {
         perfdata: perfdata::of(timings.as_ref()),
     };
     if !to_stdout {
-        place.output.show(&done, Done::text)?;
-    } else if place.output.json {
-        // The document goes where it does not mix with the content; people see the content.
-        place.output.show_aside(&done)?;
-    } else if let Some(measured) = &done.perfdata {
-        place.output.note(perfdata::text(measured).trim_end());
+        context.output.show(&view, DownloadView::text)?;
+    } else if context.output.json {
+        // Standard output carries the object's data, so the JSON goes to standard error.
+        context.output.show_on_stderr(&view)?;
+    } else if let Some(perf) = &view.perfdata {
+        context.output.note(perfdata::text(perf).trim_end());
     }
     Ok(())
 }
 
-/// The content that a command reads, or parts of it.
-struct Content {
-    parts: BoxStream<'static, anyhow::Result<Bytes>>,
-    /// Bytes of the parts, if that is known.
+/// The data to download: the whole object, or ranges of it.
+struct ObjectData {
+    blocks: BoxStream<'static, anyhow::Result<Bytes>>,
+    /// The total length of the ranges, if known.
     length: Option<u64>,
-    /// Bytes of the whole content, if that is known.
+    /// The size of the whole object, if known.
     size: Option<u64>,
     etag: Option<String>,
 }
 
-impl Content {
-    /// The bytes that the object itself has.
+impl ObjectData {
+    /// The object's own data.
     fn of(object: &OpenObject, ranges: impl Iterator<Item = ByteRange>) -> anyhow::Result<Self> {
         let (download, entry) = (object.read(ranges)?, &object.object().entry);
         Ok(Self {
             length: Some(download.length()),
             size: Some(entry.size),
             etag: if entry.parts.is_some() { entry.notes.etag.clone() } else { entry.etag() },
-            parts: download.err_into().boxed(),
+            blocks: download.err_into().boxed(),
         })
     }
 
-    /// The content of the objects that a manifest or a link names.
-    async fn elsewhere(
-        place: &Place,
+    /// The data of the objects that a manifest or a symlink references.
+    async fn referenced(
+        context: &ObjectContext,
         (container, object, version): (&ContainerName, &ObjectName, Option<Version>),
         ranges: Vec<ByteRange>,
     ) -> anyhow::Result<Self> {
-        let names = (&place.account, container, object);
-        let whole = Whole::find(&place.client, names, version, true).await?;
-        let (size, etag) = (whole.size, whole.etag.clone());
-        let parts = match size {
+        let names = (&context.account, container, object);
+        let logical_object = LogicalObject::find(&context.client, names, version, true).await?;
+        let (size, etag) = (logical_object.size, logical_object.etag.clone());
+        let resolved_ranges = match size {
             Some(size) if ranges.is_empty() => Vec::from_iter(Some(0..size)),
             Some(size) => {
-                let parts = ranges.into_iter().map(|range| range.resolve(size));
-                parts.collect::<Result<_, _>>()?
+                let resolved = ranges.into_iter().map(|range| range.resolve(size));
+                resolved.collect::<Result<_, _>>()?
             }
             None if ranges.is_empty() => Vec::from_iter(Some(0..u64::MAX)),
             None => return Err(usage!("{object} has too many segments to be read in ranges")),
         };
-        let length = size.map(|_| parts.iter().map(|part| part.end - part.start).sum());
-        Ok(Self { parts: whole.read(parts).err_into().boxed(), length, size, etag })
+        let length =
+            size.map(|_| resolved_ranges.iter().map(|range| range.end - range.start).sum());
+        Ok(Self {
+            blocks: logical_object.read(resolved_ranges).err_into().boxed(),
+            length,
+            size,
+            etag,
+        })
     }
 }
 
-impl From<Range> for ByteRange {
-    fn from(range: Range) -> Self {
+impl From<RangeArg> for ByteRange {
+    fn from(range: RangeArg) -> Self {
         match range {
-            Range::From(first, Some(last)) => Self::Span { first, last },
-            Range::From(first, None) => Self::From(first),
-            Range::Last(count) => Self::Last(count),
+            RangeArg::From(first, Some(last)) => Self::Span { first, last },
+            RangeArg::From(first, None) => Self::From(first),
+            RangeArg::Last(count) => Self::Last(count),
         }
     }
 }
 
-impl Done<'_> {
+impl DownloadView<'_> {
     fn text(&self) -> String {
         let file = self.file.map(|f| f.display().to_string()).unwrap_or_default();
-        let measured = self.perfdata.as_ref().map(perfdata::text).unwrap_or_default();
-        let (object, size) = (printable(self.object), size::human(self.bytes));
-        format!("fetched {object} into {file}: {size}\n{measured}")
+        let perf = self.perfdata.as_ref().map(perfdata::text).unwrap_or_default();
+        let (object, size) = (printable(self.object), words::format_bytes(self.bytes));
+        format!("downloaded {object} to {file}: {size}\n{perf}")
     }
 }

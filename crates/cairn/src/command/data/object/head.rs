@@ -1,6 +1,6 @@
 //! `cairn object head`.
 
-use super::{Place, names};
+use super::{ObjectContext, parse_names};
 use crate::{
     arguments::{ObjectArgs, TrustLevel},
     failure::Exit,
@@ -9,18 +9,24 @@ use crate::{
 use model::{ErrorKind, Subject, Version};
 use serde::Serialize;
 
-/// Whether it is there, as machines see it.
+const UNREADABLE: &str = "exists, but cannot be read";
+
+/// Whether the object exists, for `--json`.
 #[derive(Serialize)]
-struct Seen<'a> {
+struct PresenceView<'a> {
     account: &'a str,
     container: &'a str,
     object: &'a str,
     present: bool,
 }
 
-pub async fn run(place: &Place, args: &ObjectArgs, trust: TrustLevel) -> anyhow::Result<Exit> {
-    let (container, object) = names(args)?;
-    let head = place.client.head_object(&place.account, &container, &object);
+pub async fn run(
+    context: &ObjectContext,
+    args: &ObjectArgs,
+    trust: TrustLevel,
+) -> anyhow::Result<Exit> {
+    let (container, object) = parse_names(args)?;
+    let head = context.client.head_object(&context.account, &container, &object);
     let mut head = head.trust(match trust {
         TrustLevel::Metadata => client::TrustLevel::Metadata,
         TrustLevel::Readable => client::TrustLevel::Readable,
@@ -30,44 +36,61 @@ pub async fn run(place: &Place, args: &ObjectArgs, trust: TrustLevel) -> anyhow:
         head = head.version(Version(version));
     }
     let mut present = head.await?;
+    let mut verdict = if present { "is present" } else { "is absent" };
     if !present && trust != TrustLevel::Metadata {
-        drained(place, args).await?;
+        verdict = failure_verdict(context, args, trust).await?;
     } else if trust != TrustLevel::Metadata
-        && let Some((kind, probed)) = place.probe(args).await?
+        && let Some((kind, probe_result)) = context.probe(args).await?
     {
         let object = printable(object.as_str());
-        match probed {
-            Ok(()) => place.output.note(&format!(
-                "note: {object} is a {kind}: of each object that has its content only a byte was read"
+        match probe_result {
+            Ok(()) => context.output.note(&format!(
+                "note: {object} is a {kind}: only one byte of each object that holds its \
+                 data was read"
             )),
-            Err(why) if [ErrorKind::Corrupt, ErrorKind::NotFound].contains(&why.kind()) => {
-                place.output.note(&format!("note: {object} is a {kind} that cannot be read: {why}"));
-                present = false;
+            Err(error) if [ErrorKind::Corrupt, ErrorKind::NotFound].contains(&error.kind()) => {
+                context
+                    .output
+                    .note(&format!("note: {object} is a {kind} that cannot be read: {error}"));
+                (present, verdict) = (false, UNREADABLE);
             }
-            Err(why) => return Err(why.into()),
+            Err(error) => return Err(error.into()),
         }
     }
-    let seen = Seen {
-        account: place.account.as_str(),
+    let view = PresenceView {
+        account: context.account.as_str(),
         container: container.as_str(),
         object: object.as_str(),
         present,
     };
-    place.output.show(&seen, |seen| {
-        let word = if seen.present { "present" } else { "absent" };
-        format!("{} is {word}", printable(seen.object))
-    })?;
+    context.output.show(&view, |view| format!("{} {verdict}", printable(view.object)))?;
     Ok(if present { Exit::Ok } else { Exit::NotFound })
 }
 
-/// That its chunks are gone on purpose is told as everywhere else.
-async fn drained(place: &Place, args: &ObjectArgs) -> anyhow::Result<()> {
-    let (container, object) = names(args)?;
-    match place.look(&container, &object, args.version.map(Version)).await {
-        Ok(shown) if shown.entry.drained => {
-            let why = format!("object {object} was drained: its content is gone");
-            Err(model::Error::new(ErrorKind::Drained, Subject::Object, why).into())
-        }
-        _ => Ok(()),
+/// Describes an object whose chunks fail the check of `--trust-level`. Returns an error if the object's data was
+/// discarded, as other commands do.
+async fn failure_verdict(
+    context: &ObjectContext,
+    args: &ObjectArgs,
+    trust: TrustLevel,
+) -> anyhow::Result<&'static str> {
+    let (container, object) = parse_names(args)?;
+    let current = match context.fetch_metadata(&container, &object, args.version.map(Version)).await
+    {
+        Ok(current) if !current.entry.marker => current,
+        _ => return Ok("is absent"),
+    };
+    if current.entry.drained {
+        let error = format!("object {object} was drained: its data is deleted");
+        return Err(model::Error::new(ErrorKind::Drained, Subject::Object, error).into());
     }
+    if trust == TrustLevel::Readable {
+        return Ok(UNREADABLE);
+    }
+    let head = context.client.head_object(&context.account, &container, &object);
+    Ok(match head.version(current.entry.version).trust(client::TrustLevel::Readable).await {
+        Ok(true) => "can be read, but lacks chunks: `cairn object repair` rebuilds them",
+        Ok(false) => UNREADABLE,
+        Err(_) => "exists, but lacks chunks",
+    })
 }

@@ -1,10 +1,10 @@
 //! `cairn object link`.
 
-use super::Place;
+use super::ObjectContext;
 use crate::{
     arguments::LinkArgs,
-    command::{given, kept, locks, session},
-    output::{printable, size},
+    command::common::{input, locks, session, swift_properties},
+    output::{printable, words},
 };
 use client::Linked;
 use model::{Precondition, Version};
@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 /// The new link, for `--json`.
 #[derive(Serialize)]
-struct Done<'a> {
+struct LinkView<'a> {
     account: &'a str,
     container: &'a str,
     object: &'a str,
@@ -22,44 +22,50 @@ struct Done<'a> {
     to_object: &'a str,
     #[serde(flatten)]
     linked: &'a Linked,
-    /// Whether the content waits for a pack: `tolerance` counts metadata nodes then.
+    /// Whether the data is not packed yet. `tolerance` then counts metadata nodes.
     waiting: bool,
 }
 
-pub async fn run(place: &Place, args: LinkArgs) -> anyhow::Result<()> {
-    let container = given::container(&args.container)?;
-    let object = given::object(&args.object)?;
-    let to_container = given::container(&args.to_container)?;
-    let to_object = given::object(&args.to_object)?;
+pub async fn run(context: &ObjectContext, args: LinkArgs) -> anyhow::Result<()> {
+    let container = input::container(&args.container)?;
+    let object = input::object(&args.object)?;
+    let to_container = input::container(&args.to_container)?;
+    let to_object = input::object(&args.to_object)?;
     let to_account = match &args.to_account {
-        Some(account) => given::account(account)?,
-        None => place.account.clone(),
+        Some(account) => input::account(account)?,
+        None => context.account.clone(),
     };
-    let properties = given::properties(&args.properties)?;
-    let content = args.content_id.as_deref().map(given::content_id).transpose()?;
-    let lock = locks::of_version(&args.lock, &place.client).await?;
+    let properties = input::properties(&args.properties)?;
+    let content_id = args.content_id.as_deref().map(input::content_id).transpose()?;
+    let lock = locks::requested_version_lock(&args.lock, &context.client, context.output).await?;
     let linked = async {
         let mut version = args.version.map(Version);
-        let mut object = place.look(&container, &object, version).await?;
-        if let Some(current) = kept::current(&object.entry) {
-            // A pointer of the first release's gateway: it has no content, and names this version.
-            object = place.look(&container, &object.entry.name, Some(current)).await?;
+        let mut object = context.fetch_metadata(&container, &object, version).await?;
+        if let Some(current) = swift_properties::pointed_version(&object.entry) {
+            // Gateways of release 0.1 wrote pointer versions, which have no data and reference another version. Link
+            // the referenced version.
+            object = context.fetch_metadata(&container, &object.entry.name, Some(current)).await?;
         }
-        let (from, to) = (&place.account, &to_account);
-        kept::check_account(&object.entry.name, &object.properties, (from, to))?;
-        // Properties that a gateway keeps with a version are only true of that version.
-        if args.replace || object.properties.keys().any(|key| kept::is_own(key)) {
+        let (from, to) = (&context.account, &to_account);
+        swift_properties::check_cross_account_copy(
+            &object.entry.name,
+            &object.properties,
+            (from, to),
+        )?;
+        // Pin the version: the internal properties that were just read apply only to this version.
+        if args.replace || object.properties.keys().any(|key| swift_properties::is_internal(key)) {
             version = Some(object.entry.version);
         }
-        let mut source = place.client.link_object(from, &container, &object.entry.name);
+        let mut source = context.client.link_object(from, &container, &object.entry.name);
         if let Some(version) = version {
             source = source.version(version);
         }
         let mut link = source.to(to, &to_container, &to_object).autocreate(!args.no_autocreate);
         if args.replace {
-            link = link.replace_properties(kept::replaced(&object, properties));
+            link = link
+                .replace_properties(swift_properties::replace_user_properties(&object, properties));
         }
-        if let Some(id) = content {
+        if let Some(id) = content_id {
             link = link.content(id);
         }
         if let Some(lock) = lock {
@@ -76,20 +82,26 @@ pub async fn run(place: &Place, args: LinkArgs) -> anyhow::Result<()> {
     let linked = match linked.await {
         Ok(linked) => linked,
         Err(error @ client::Error::NoSuchContainer(_)) => {
-            let source = place.client.show_container(&place.account, &container).await;
+            let source = context.client.show_container(&context.account, &container).await;
             let (account, name) = match source {
                 Ok(_) => (&to_account, &args.to_container),
-                Err(_) => (&place.account, &args.container),
+                Err(_) => (&context.account, &args.container),
             };
-            return Err(session::naming(error.into(), &place.client, account, name).await);
+            return Err(session::name_missing_container(
+                error.into(),
+                &context.client,
+                account,
+                name,
+            )
+            .await);
         }
         Err(error) => return Err(error.into()),
     };
     for failure in &linked.failures {
-        place.output.note(&format!("note: {failure}"));
+        context.output.note(&format!("note: {failure}"));
     }
-    let done = Done {
-        account: place.account.as_str(),
+    let view = LinkView {
+        account: context.account.as_str(),
         container: container.as_str(),
         object: object.as_str(),
         to_account: to_account.as_str(),
@@ -98,14 +110,14 @@ pub async fn run(place: &Place, args: LinkArgs) -> anyhow::Result<()> {
         linked: &linked,
         waiting: linked.waiting,
     };
-    Ok(place.output.show(&done, |done| {
+    Ok(context.output.show(&view, |view| {
         format!(
             "linked {} to {} in {}: {}, version {}",
-            printable(done.object),
-            printable(done.to_object),
-            printable(done.to_container),
-            size::human(done.linked.size),
-            done.linked.version,
-        )
+            printable(view.object),
+            printable(view.to_object),
+            printable(view.to_container),
+            words::format_bytes(view.linked.size),
+            view.linked.version,
+        ) + &locks::version_lines(lock)
     })?)
 }

@@ -1,17 +1,18 @@
 //! `cairn object list`.
 
-use super::{Place, view};
+use super::{ObjectContext, view};
 use crate::{
     arguments::ObjectListArgs,
-    command::{given, listing, locks},
-    output::{size, time},
+    command::common::{input, listing, locks},
+    output::{time, words},
 };
-use gateway::whole;
+use gateway::resolve;
 use model::{ObjectEntry, Version, VersionId};
 
-pub async fn run(place: &Place, args: &ObjectListArgs) -> anyhow::Result<()> {
-    let container = given::container(&args.container)?;
-    let mut wanted = listing::Wanted::new(&args.list)?.behind(args.version_marker.map(Version));
+pub async fn run(context: &ObjectContext, args: &ObjectListArgs) -> anyhow::Result<()> {
+    let container = input::container(&args.container)?;
+    let mut pager =
+        listing::ListingPager::new(&args.list)?.after_version(args.version_marker.map(Version));
     let versions = args.versions || args.deleted || args.with_deleted;
     let mut columns = vec![">SIZE", "MODIFIED"];
     if versions {
@@ -20,16 +21,16 @@ pub async fn run(place: &Place, args: &ObjectListArgs) -> anyhow::Result<()> {
     columns.push("NAME");
     columns.extend(args.properties.then_some("PROPERTIES"));
     columns.extend(args.tags.then_some("TAGS"));
-    let mut first = true;
-    while let Some((limit, next)) = wanted.next_page() {
-        let mut page = place
+    let mut is_first_page = true;
+    while let Some((limit, next)) = pager.next_page() {
+        let mut page = context
             .client
-            .list_objects(&place.account, &container)
-            .prefix(&wanted.prefix)
-            .delimiter(&wanted.delimiter)
-            .marker(&wanted.marker)
-            .end_marker(&wanted.end_marker)
-            .reverse(wanted.reverse)
+            .list_objects(&context.account, &container)
+            .prefix(&pager.prefix)
+            .delimiter(&pager.delimiter)
+            .marker(&pager.marker)
+            .end_marker(&pager.end_marker)
+            .reverse(pager.reverse)
             .versions(args.versions)
             .deleted(args.deleted)
             .with_deleted(args.with_deleted)
@@ -39,10 +40,10 @@ pub async fn run(place: &Place, args: &ObjectListArgs) -> anyhow::Result<()> {
         if let Some(next) = next {
             page = page.resume(next);
         }
-        let page = wanted.take(page.await?);
+        let page = pager.advance(page.await?);
         let row = |entry: &ObjectEntry| row(entry, versions);
-        listing::show(place.output, &page, &columns, first, row, view::entry)?;
-        first = false;
+        listing::show(context.output, &page, &columns, is_first_page, row, view::entry_json)?;
+        is_first_page = false;
     }
     Ok(())
 }
@@ -50,14 +51,14 @@ pub async fn run(place: &Place, args: &ObjectListArgs) -> anyhow::Result<()> {
 fn row(entry: &ObjectEntry, versions: bool) -> Vec<String> {
     let size = match entry.marker {
         true => "-".to_owned(),
-        false => size::human(whole::listed(entry).0.size),
+        false => words::format_bytes(resolve::logical_entry(entry).0.size),
     };
     let mut row = vec![size, time::rfc3339(entry.modified)];
     if versions {
         row.extend([entry.version.to_string(), state(entry)]);
     }
     row.push(entry.name.to_string());
-    row.extend(entry.properties.iter().chain(&entry.tags).map(view::pairs));
+    row.extend(entry.properties.iter().chain(&entry.tags).map(view::format_pairs));
     row
 }
 
@@ -66,7 +67,7 @@ fn state(entry: &ObjectEntry) -> String {
         (true, true, _) => "deleted".to_owned(),
         (true, false, _) => "marker".to_owned(),
         (false, true, None) => "latest".to_owned(),
-        (false, true, Some(until)) => format!("latest until {}", time::second(until)),
+        (false, true, Some(until)) => format!("latest until {}", time::rfc3339_from_seconds(until)),
         (false, false, _) => "old".to_owned(),
     }];
     if entry.id == Some(VersionId::Null) {

@@ -1,9 +1,9 @@
 //! `cairn object locate`.
 
-use super::{Place, names};
+use super::{ObjectContext, parse_names};
 use crate::{
     arguments::LocateArgs,
-    output::{Table, printable, size, time},
+    output::{Table, printable, time, words},
 };
 use client::{ChunkFooter, ChunkState, Located, LocatedChunk, Placed};
 use model::{
@@ -13,17 +13,17 @@ use model::{
 use serde::Serialize;
 use std::time::Duration;
 
-/// Where an object is, as machines see it.
+/// An object's chunk locations, for `--json`.
 #[derive(Serialize)]
-struct View<'a> {
+struct LocateView<'a> {
     account: &'a str,
     container: &'a str,
     object: &'a str,
     version: Version,
     size: u64,
     policy: &'a PolicyName,
-    /// Null if the chunks are the object's own.
-    small: Option<Small>,
+    /// Null unless the data is inline or in a pack.
+    small: Option<SmallObjectView>,
     chunks: Vec<ChunkView<'a>>,
 }
 
@@ -33,39 +33,39 @@ struct ChunkView<'a> {
     metachunk: u32,
     position: u8,
     chunk: ChunkName,
-    /// Bytes of content in its metachunk.
+    /// Bytes of object data in the chunk's metachunk.
     metachunk_length: u64,
-    /// Null where no chunk is durable.
+    /// Null if no chunk is stored at this position.
     volume: Option<VolumeId>,
     address: Option<&'a str>,
     location: Option<&'a str>,
-    /// Whether the directory believes that the volume answers.
+    /// Whether the cluster map shows the volume as up.
     up: bool,
-    /// With `--check`: `whole`, `missing`, or `unknown`.
+    /// With `--check`: `whole` (intact), `damaged`, `missing` or `unknown`.
     #[serde(skip_serializing_if = "Option::is_none")]
     state: Option<&'static str>,
     /// With `--check`: bytes of the chunk, its footer included.
     #[serde(skip_serializing_if = "Option::is_none")]
     bytes: Option<u64>,
-    /// With `--chunk-info`: what it says of itself.
+    /// With `--chunk-info`: the chunk's footer.
     #[serde(skip_serializing_if = "Option::is_none")]
     footer: Option<&'a ChunkFooter>,
-    /// Why the state is unknown.
+    /// Why the state is `damaged` or `unknown`.
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<&'a str>,
 }
 
-/// The place of a small content.
+/// Where a small object's data is: inline in the metadata (`Waiting`), or in a pack.
 #[derive(Serialize)]
 #[serde(tag = "state", rename_all = "lowercase")]
-pub enum Small {
+pub enum SmallObjectView {
     Waiting { seconds: u64 },
     Packed { pack: BlobId, offset: u64 },
 }
 
-pub async fn run(place: &Place, args: &LocateArgs) -> anyhow::Result<()> {
-    let Place { client, account, output } = place;
-    let (container, object) = names(&args.object)?;
+pub async fn run(context: &ObjectContext, args: &LocateArgs) -> anyhow::Result<()> {
+    let ObjectContext { client, account, output } = context;
+    let (container, object) = parse_names(&args.object)?;
     let mut version = args.object.version.map(Version);
     if args.unpack {
         let mut unpack = client.locate_object(account, &container, &object);
@@ -81,15 +81,15 @@ pub async fn run(place: &Place, args: &LocateArgs) -> anyhow::Result<()> {
     let Placed { small, waited, located, .. } =
         locate.ask_servers(args.check || args.chunk_info).await?;
     let map = client.cluster().cached_map().await?;
-    let mut view = View::of(account, &container, &located, &map);
-    view.small = Small::of(small, waited);
+    let mut view = LocateView::of(account, &container, &located, &map);
+    view.small = SmallObjectView::of(small, waited);
     if !args.chunk_info {
         view.chunks.iter_mut().for_each(|chunk| chunk.footer = None);
     }
-    Ok(output.show(&view, View::text)?)
+    Ok(output.show(&view, LocateView::text)?)
 }
 
-impl Small {
+impl SmallObjectView {
     pub fn of(place: Option<SmallPlace>, waited: Option<Duration>) -> Option<Self> {
         Some(match place? {
             SmallPlace::Waiting { .. } => {
@@ -102,7 +102,11 @@ impl Small {
     pub fn text(&self) -> String {
         match self {
             Self::Waiting { seconds } => {
-                format!("It waits in the metadata for a pack, for {} now.\n", time::span(*seconds))
+                format!(
+                    "It is stored inline in the metadata, and has been waiting to be packed for \
+                 {}.\n",
+                    time::format_duration(*seconds)
+                )
             }
             Self::Packed { pack, offset } => {
                 format!("It is in pack {pack} at offset {offset}, and shares its chunks.\n")
@@ -111,7 +115,7 @@ impl Small {
     }
 }
 
-impl<'a> View<'a> {
+impl<'a> LocateView<'a> {
     fn of(
         account: &'a AccountName,
         container: &'a ContainerName,
@@ -136,11 +140,11 @@ impl<'a> View<'a> {
             "{} in {}: {}, policy {}, version {}\n",
             printable(self.object),
             printable(self.container),
-            size::human(self.size),
+            words::format_bytes(self.size),
             self.policy,
             self.version,
         );
-        text.extend(self.small.as_ref().map(Small::text));
+        text.extend(self.small.as_ref().map(SmallObjectView::text));
         if self.chunks.is_empty() {
             text.push_str("It has no chunks.\n");
             return text;
@@ -179,7 +183,7 @@ impl<'a> View<'a> {
 impl<'a> ChunkView<'a> {
     fn of(chunk: &'a LocatedChunk, map: &'a ClusterMap) -> Self {
         let volume = chunk.volume.as_ref();
-        let known = volume.and_then(|v| map.volume(v.id));
+        let map_entry = volume.and_then(|v| map.volume(v.id));
         let (state, reason) = match &chunk.state {
             None => (None, None),
             Some(ChunkState::Present { .. }) => (Some("whole"), None),
@@ -201,7 +205,7 @@ impl<'a> ChunkView<'a> {
             metachunk_length: chunk.metachunk_length,
             volume: volume.map(|v| v.id),
             address: volume.map(|v| v.address.as_str()),
-            location: known.map(|v| v.location.as_str()),
+            location: map_entry.map(|v| v.location.as_str()),
             up: volume.is_some_and(|v| v.up),
             state,
             reason,
@@ -212,6 +216,8 @@ impl<'a> ChunkView<'a> {
         match (self.volume, self.state, self.reason) {
             (None, ..) => "dropped".to_owned(),
             (_, Some(state), Some(reason)) => format!("{state}: {reason}"),
+            // Only the chunk's footer was read, so do not claim that its data is intact.
+            (_, Some("whole"), None) if self.footer.is_some() => "present".to_owned(),
             (_, Some(state), None) => state.to_owned(),
             (_, None, _) if self.up => "volume up".to_owned(),
             (_, None, _) => "volume down".to_owned(),

@@ -1,37 +1,45 @@
 //! `cairn object lock` and `cairn object unlock`.
 
-use super::{Place, names};
+use super::{ObjectContext, parse_names};
 use crate::{
     arguments::{LockArgs, ObjectArgs, UnlockArgs},
-    command::locks,
+    command::common::locks,
     failure::usage,
     output::printable,
 };
-use model::{Retention, Version};
+use model::{Lock, Retention, Version};
 
-/// Changes of a version's lock. A part that is absent stays.
-struct Changes {
+/// Changes to a version's lock. `None` leaves that part unchanged.
+struct LockChanges {
     retention: Option<Option<Retention>>,
     hold: Option<bool>,
     bypass: bool,
 }
 
-pub async fn lock(place: &Place, args: LockArgs) -> anyhow::Result<()> {
-    let lock = locks::of_version(&args.lock, &place.client).await?.ok_or_else(|| {
-        usage!("no lock is given: say --retention-mode with --retain-until, or --legal-hold")
-    })?;
+pub async fn lock(context: &ObjectContext, args: LockArgs) -> anyhow::Result<()> {
+    let lock = locks::requested_version_lock(&args.lock, &context.client, context.output)
+        .await?
+        .ok_or_else(|| {
+            usage!("no lock given: pass --retention-mode with --retain-until, or --legal-hold")
+        })?;
     let (retention, hold) = (lock.retention.map(Some), lock.hold.then_some(true));
-    change(place, args.object, Changes { retention, hold, bypass: args.bypass_governance }).await
+    change(context, args.object, LockChanges { retention, hold, bypass: args.bypass_governance })
+        .await
 }
 
-pub async fn unlock(place: &Place, args: UnlockArgs) -> anyhow::Result<()> {
+pub async fn unlock(context: &ObjectContext, args: UnlockArgs) -> anyhow::Result<()> {
     let (retention, hold) = (args.retention.then_some(None), args.legal_hold.then_some(false));
-    change(place, args.object, Changes { retention, hold, bypass: args.bypass_governance }).await
+    change(context, args.object, LockChanges { retention, hold, bypass: args.bypass_governance })
+        .await
 }
 
-async fn change(place: &Place, args: ObjectArgs, changes: Changes) -> anyhow::Result<()> {
-    let (container, object) = names(&args)?;
-    let call = place.client.lock_object(&place.account, &container, &object);
+async fn change(
+    context: &ObjectContext,
+    args: ObjectArgs,
+    changes: LockChanges,
+) -> anyhow::Result<()> {
+    let (container, object) = parse_names(&args)?;
+    let call = context.client.lock_object(&context.account, &container, &object);
     let mut call = call.which(args.version.map(Version).into());
     if let Some(retention) = changes.retention {
         call = call.retention(retention);
@@ -44,5 +52,7 @@ async fn change(place: &Place, args: ObjectArgs, changes: Changes) -> anyhow::Re
     }
     let version = call.await?.version;
     let text = format!("changed the lock of version {version} of {}", printable(object.as_str()));
-    place.changed(&ObjectArgs { version: Some(version.0), ..args }, text).await
+    let lock = Lock { retention: changes.retention.flatten(), hold: changes.hold == Some(true) };
+    let text = text + &locks::version_lines(Some(lock));
+    context.report_change(&ObjectArgs { version: Some(version.0), ..args }, text).await
 }

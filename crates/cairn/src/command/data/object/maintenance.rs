@@ -1,29 +1,29 @@
-//! What is done to objects as they are: drained, touched, purged.
+//! Maintenance of existing objects: discarding their data, touching and purging.
 
-use super::Place;
+use super::ObjectContext;
 use crate::{
-    arguments::SeveralArgs,
-    command::{each::Each, given},
+    arguments::ObjectBatchArgs,
+    command::common::{batch::BatchResults, confirm, input},
     failure::{Exit, usage},
-    output::{printable, size},
+    output::{printable, words},
 };
 use model::{ContainerName, ObjectName, Version};
 use serde::Serialize;
 use std::ffi::OsStr;
 
-/// What was done to an object, as machines see it.
+/// The operation applied to an object, for `--json`.
 #[derive(Serialize)]
-struct Done<'a> {
+struct ObjectActionView<'a> {
     account: &'a str,
     container: &'a str,
     object: &'a str,
-    /// `drained` or `touched`.
+    /// `drained` (the data was discarded) or `touched`.
     done: &'static str,
 }
 
-/// What went, as machines see it.
+/// The removed versions, for `--json`.
 #[derive(Serialize)]
-struct Gone<'a> {
+struct PurgedObjectView<'a> {
     account: &'a str,
     container: &'a str,
     object: &'a str,
@@ -31,9 +31,15 @@ struct Gone<'a> {
     removed: client::Removed,
 }
 
-pub async fn drain(place: &Place, args: &SeveralArgs) -> anyhow::Result<Exit> {
-    several(place, args, "drained", async |container, object| {
-        let mut drain = place.client.drain_object(&place.account, container, object);
+pub async fn discard_data(
+    context: &ObjectContext,
+    args: &ObjectBatchArgs,
+    yes: bool,
+) -> anyhow::Result<Exit> {
+    let warning = discard_warning(context, args)?;
+    confirm::require(warning, yes, context.output).await?;
+    for_each_object(context, args, "drained", async |container, object| {
+        let mut drain = context.client.drain_object(&context.account, container, object);
         if let Some(version) = args.version {
             drain = drain.version(Version(version));
         }
@@ -42,9 +48,9 @@ pub async fn drain(place: &Place, args: &SeveralArgs) -> anyhow::Result<Exit> {
     .await
 }
 
-pub async fn touch(place: &Place, args: &SeveralArgs) -> anyhow::Result<Exit> {
-    several(place, args, "touched", async |container, object| {
-        let mut touch = place.client.touch_object(&place.account, container, object);
+pub async fn touch(context: &ObjectContext, args: &ObjectBatchArgs) -> anyhow::Result<Exit> {
+    for_each_object(context, args, "touched", async |container, object| {
+        let mut touch = context.client.touch_object(&context.account, container, object);
         if let Some(version) = args.version {
             touch = touch.version(Version(version));
         }
@@ -53,52 +59,72 @@ pub async fn touch(place: &Place, args: &SeveralArgs) -> anyhow::Result<Exit> {
     .await
 }
 
-async fn several(
-    place: &Place,
-    args: &SeveralArgs,
-    done: &'static str,
-    work: impl AsyncFn(&ContainerName, &ObjectName) -> Result<(), client::Error>,
-) -> anyhow::Result<Exit> {
-    let container = given::container(&args.container)?;
-    let names = given::all(&args.objects, given::object)?;
+fn discard_warning(context: &ObjectContext, args: &ObjectBatchArgs) -> anyhow::Result<String> {
+    let (container, names) = checked_names(args)?;
+    let version = match args.version {
+        Some(version) => format!("version {version}"),
+        None => "the current version".to_owned(),
+    };
+    let names: Vec<_> = names.iter().map(|name| printable(name.as_str())).collect();
+    Ok(format!(
+        "This permanently deletes the data of {version} of each object below, in {}:\n  {}",
+        confirm::bucket_label(&context.account, &container),
+        names.join("\n  ")
+    ))
+}
+
+fn checked_names(args: &ObjectBatchArgs) -> anyhow::Result<(ContainerName, Vec<ObjectName>)> {
+    let container = input::container(&args.container)?;
+    let names = input::parse_all(&args.objects, input::object)?;
     if args.version.is_some() && names.len() > 1 {
-        return Err(usage!("--version goes with one object, not with {}", names.len()));
+        return Err(usage!("--version applies to one object, not to {}", names.len()));
     }
-    let mut each = Each::of(place.output, names.len());
+    Ok((container, names))
+}
+
+async fn for_each_object(
+    context: &ObjectContext,
+    args: &ObjectBatchArgs,
+    done: &'static str,
+    operation: impl AsyncFn(&ContainerName, &ObjectName) -> Result<(), client::Error>,
+) -> anyhow::Result<Exit> {
+    let (container, names) = checked_names(args)?;
+    let mut batch = BatchResults::new(context.output, names.len());
     for object in names {
-        let (account, object_name) = (place.account.as_str(), object.as_str());
-        each.take(match work(&container, &object).await {
-            Err(error) => Err(place.naming(error.into(), &args.container).await),
+        let (account, object_name) = (context.account.as_str(), object.as_str());
+        batch.record(match operation(&container, &object).await {
+            Err(error) => Err(context.name_missing_container(error.into(), &args.container).await),
             Ok(()) => {
                 let container = container.as_str();
-                let told = Done { account, container, object: object_name, done };
-                let text = |told: &Done| format!("{} {}", told.done, printable(told.object));
-                place.output.show(&told, text).map_err(Into::into)
+                let view = ObjectActionView { account, container, object: object_name, done };
+                let text =
+                    |view: &ObjectActionView| format!("{} {}", view.done, printable(view.object));
+                context.output.show(&view, text).map_err(Into::into)
             }
         })?;
     }
-    Ok(each.exit())
+    Ok(batch.exit())
 }
 
 pub async fn purge(
-    place: &Place,
+    context: &ObjectContext,
     container: &OsStr,
     object: &OsStr,
     keep: Option<u32>,
 ) -> anyhow::Result<()> {
-    let (container, object) = (given::container(container)?, given::object(object)?);
-    let mut purge = place.client.purge_container(&place.account, &container).object(&object);
+    let (container, object) = (input::container(container)?, input::object(object)?);
+    let mut purge = context.client.purge_container(&context.account, &container).object(&object);
     if let Some(keep) = keep {
         purge = purge.keep(keep);
     }
-    let gone = Gone {
-        account: place.account.as_str(),
+    let view = PurgedObjectView {
+        account: context.account.as_str(),
         container: container.as_str(),
         object: object.as_str(),
         removed: purge.await?,
     };
-    Ok(place.output.show(&gone, |gone| {
-        let versions = size::count(gone.removed.versions, "version");
-        format!("removed {versions} of {}", printable(gone.object))
+    Ok(context.output.show(&view, |view| {
+        let versions = words::format_count(view.removed.versions, "version");
+        format!("removed {versions} of {}", printable(view.object))
     })?)
 }

@@ -1,27 +1,32 @@
 //! `cairn object make-current`.
 
-use super::{Place, names};
+use super::{ObjectContext, parse_names};
 use crate::{
     arguments::ObjectArgs,
-    command::{given, session},
+    command::common::{session, timestamp},
     failure::usage,
     output::{printable, time},
 };
 use model::Version;
 
-pub async fn run(place: &Place, args: &ObjectArgs, until: Option<&str>) -> anyhow::Result<()> {
-    let (container, object) = names(args)?;
-    // The grammar cannot demand it: --content names a version too.
+pub async fn run(
+    context: &ObjectContext,
+    args: &ObjectArgs,
+    until: Option<&str>,
+) -> anyhow::Result<()> {
+    let (container, object) = parse_names(args)?;
+    // The argument parser cannot require `--version`, because `--content` also selects a version.
     let version = args.version.map(Version).ok_or_else(|| {
-        usage!("no version is given: say --version; `cairn object list --versions` shows them")
+        usage!("no version given: pass --version; `cairn object list --versions` shows them")
     })?;
-    let mut call = place.client.make_current(&place.account, &container, &object, version);
+    let mut call = context.client.make_current(&context.account, &container, &object, version);
     let mut text = format!("version {version} of {} is current", printable(object.as_str()));
     if let Some(until) = until {
-        let until = given::time_to_come(until, session::now(&place.client).await?)?;
+        let until =
+            timestamp::parse_future(until, session::now(&context.client).await?, context.output)?;
         call = call.until(until);
-        text.push_str(&format!(" until {}", time::second(until)));
+        text.push_str(&format!(" until {}", time::rfc3339_from_seconds(until)));
     }
     call.await?;
-    place.changed(args, text).await
+    context.report_change(args, text).await
 }

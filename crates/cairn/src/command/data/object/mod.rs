@@ -1,7 +1,5 @@
 //! `cairn object`.
 
-mod change;
-mod current;
 mod delete;
 mod explain;
 mod get;
@@ -10,116 +8,126 @@ mod link;
 mod list;
 mod locate;
 mod lock;
+mod maintenance;
+mod make_current;
 mod perfdata;
 mod put;
 mod repair;
+mod set;
 mod sink;
 mod source;
 mod tree;
 mod truncate;
-mod upkeep;
 mod view;
 
-use super::{given, session};
 use crate::{
-    arguments::{DeleteArgs, ObjectAction, ObjectArgs, ObjectCommand, SeveralArgs},
+    arguments::{DeleteArgs, ObjectAction, ObjectArgs, ObjectBatchArgs, ObjectCommand},
+    command::common::{input, session},
     failure::{Exit, usage},
     output::{Output, printable},
 };
 use client::Client;
-use gateway::whole::{self, Kind, Unreadable, Whole};
+use gateway::resolve::{self, IndirectKind, LogicalObject, ResolveError};
 use model::{AccountName, ContainerName, ErrorKind, Object, ObjectName, Subject, Version};
 use std::{ffi::OsStr, time::Duration};
-use view::View;
+use view::ObjectView;
 
-/// The store, and the account to work in.
-struct Place {
+/// The client, account and output that the object commands share.
+struct ObjectContext {
     client: Client,
     account: AccountName,
     output: Output,
 }
 
 pub async fn run(command: ObjectCommand, output: Output) -> anyhow::Result<Exit> {
-    let ObjectCommand { place, content, mut action } = command;
-    if let Some(option) = action.misplaced() {
-        return Err(usage!("{option} goes with -r, which stores or saves a whole directory"));
+    let ObjectCommand { scope, content, mut action } = command;
+    if let Some(option) = action.option_requiring_recursive() {
+        return Err(usage!("{option} requires -r, which transfers a whole directory"));
     }
-    let by_id = place.cid;
-    let (client, mut account) = session::open_in(&place, output).await?;
+    let by_id = scope.cid;
+    let (client, mut account) = session::open_with_account(&scope, output).await?;
     if by_id {
         if let ObjectAction::Link(args) = &mut action {
             if args.to_account.is_some() {
-                return Err(usage!("with --cid the id of TO_CONTAINER says its account"));
+                return Err(usage!(
+                    "with --cid, the ID of TO_CONTAINER already determines its account"
+                ));
             }
             let to = std::slice::from_mut(&mut args.to_container);
-            let to_account = session::names_of(&client, &account, to).await?;
+            let to_account = session::resolve_container_ids(&client, &account, to).await?;
             args.to_account = Some(to_account.as_str().into());
         }
         let ids = std::slice::from_mut(action.container_mut());
-        account = session::names_of(&client, &account, ids).await?;
+        account = session::resolve_container_ids(&client, &account, ids).await?;
     }
-    let place = Place { client, account, output };
+    let context = ObjectContext { client, account, output };
     if content {
-        place.name_by_content(&mut action).await?;
+        context.resolve_content_id(&mut action).await?;
     }
     let container = action.container_mut().clone();
-    let done = match action {
-        ObjectAction::Put(args) if args.tree.recursive => tree::up(&place, args).await,
-        ObjectAction::Get(args) if args.tree.recursive => tree::down(&place, args).await,
-        ObjectAction::Put(args) => put::run(&place, args).await,
-        ObjectAction::Get(args) => get::run(&place, args).await,
-        ObjectAction::Show(args) => place.show(&args).await,
+    let result = match action {
+        ObjectAction::Put(args) if args.tree.recursive => tree::up(&context, args).await,
+        ObjectAction::Get(args) if args.tree.recursive => tree::down(&context, args).await,
+        ObjectAction::Put(args) => put::run(&context, args).await,
+        ObjectAction::Get(args) => get::run(&context, args).await,
+        ObjectAction::Show(args) => context.show(&args).await,
         ObjectAction::Head { object, trust_level } => {
-            return head::run(&place, &object, trust_level).await;
+            return head::run(&context, &object, trust_level).await;
         }
-        ObjectAction::List(args) => list::run(&place, &args).await,
+        ObjectAction::List(args) => list::run(&context, &args).await,
         ObjectAction::MakeCurrent { object, until } => {
-            current::run(&place, &object, until.as_deref()).await
+            make_current::run(&context, &object, until.as_deref()).await
         }
-        ObjectAction::Lock(args) => lock::lock(&place, args).await,
-        ObjectAction::Unlock(args) => lock::unlock(&place, args).await,
-        ObjectAction::Truncate { object, size } => truncate::run(&place, &object, size.0).await,
-        ObjectAction::Link(args) => link::run(&place, args).await,
-        ObjectAction::Drain(args) => return upkeep::drain(&place, &args).await,
-        ObjectAction::Touch(args) => return upkeep::touch(&place, &args).await,
+        ObjectAction::Lock(args) => lock::lock(&context, args).await,
+        ObjectAction::Unlock(args) => lock::unlock(&context, args).await,
+        ObjectAction::Truncate { object, size } => truncate::run(&context, &object, size.0).await,
+        ObjectAction::Link(args) => link::run(&context, args).await,
+        ObjectAction::Drain { args, yes } => {
+            return maintenance::discard_data(&context, &args, yes).await;
+        }
+        ObjectAction::Touch(args) => return maintenance::touch(&context, &args).await,
         ObjectAction::Purge { container, object, keep } => {
-            upkeep::purge(&place, &container, &object, keep).await
+            maintenance::purge(&context, &container, &object, keep).await
         }
-        ObjectAction::Locate(args) => locate::run(&place, &args).await,
-        ObjectAction::Explain(args) => explain::run(&place, &args).await,
+        ObjectAction::Locate(args) => locate::run(&context, &args).await,
+        ObjectAction::Explain(args) => explain::run(&context, &args).await,
         ObjectAction::Repair { object, wait, no_wait } => {
             let wait = if no_wait { Duration::ZERO } else { wait.0 };
-            repair::run(&place, &object, wait).await
+            repair::run(&context, &object, wait).await
         }
-        ObjectAction::Delete(args) => match delete::run(&place, &args).await {
+        ObjectAction::Delete(args) => match delete::run(&context, &args).await {
             Ok(exit) => return Ok(exit),
             Err(error) => Err(error),
         },
         ObjectAction::Set { object, mime_type, delete_at, change } => {
-            change::set(&place, &object, mime_type.as_deref(), delete_at.as_deref(), &change).await
+            set::set(&context, &object, mime_type.as_deref(), delete_at.as_deref(), &change).await
         }
         ObjectAction::Unset { object, delete_at, unset } => {
-            change::unset(&place, &object, delete_at, &unset).await
+            set::unset(&context, &object, delete_at, &unset).await
         }
     };
-    match done {
+    match result {
         Ok(()) => Ok(Exit::Ok),
-        Err(error) => Err(place.naming(error, &container).await),
+        Err(error) => Err(context.name_missing_container(error, &container).await),
     }
 }
 
-/// The names of an object, checked.
-fn names(args: &ObjectArgs) -> anyhow::Result<(ContainerName, ObjectName)> {
-    Ok((given::container(&args.container)?, given::object(&args.object)?))
+/// Validates the names of a container and an object.
+fn parse_names(args: &ObjectArgs) -> anyhow::Result<(ContainerName, ObjectName)> {
+    Ok((input::container(&args.container)?, input::object(&args.object)?))
 }
 
-impl Place {
-    async fn naming(&self, error: anyhow::Error, container: &OsStr) -> anyhow::Error {
-        session::naming(error, &self.client, &self.account, container).await
+impl ObjectContext {
+    async fn name_missing_container(
+        &self,
+        error: anyhow::Error,
+        container: &OsStr,
+    ) -> anyhow::Error {
+        session::name_missing_container(error, &self.client, &self.account, container).await
     }
 
-    /// A version of an object, or the current one.
-    async fn look(
+    /// Fetches the metadata of the given version of an object, or of its current version.
+    async fn fetch_metadata(
         &self,
         container: &ContainerName,
         object: &ObjectName,
@@ -132,101 +140,110 @@ impl Place {
         }
     }
 
-    /// The kind of an object that has its content in other objects, and whether these can be read:
-    /// a byte of each is read. `None` for any other object.
+    /// For a manifest or a symlink, returns its kind and whether the objects that hold its data are readable, by
+    /// reading one byte of each. Returns `None` for any other object.
     async fn probe(
         &self,
         args: &ObjectArgs,
-    ) -> anyhow::Result<Option<(Kind, Result<(), Unreadable>)>> {
-        let (container, object) = names(args)?;
+    ) -> anyhow::Result<Option<(IndirectKind, Result<(), ResolveError>)>> {
+        let (container, object) = parse_names(args)?;
         let version = args.version.map(Version);
-        let shown = self.look(&container, &object, version).await?;
-        let Some(kind) = Kind::of(&shown.entry, &shown.properties) else { return Ok(None) };
+        let current = self.fetch_metadata(&container, &object, version).await?;
+        let Some(kind) = IndirectKind::of(&current.entry, &current.properties) else {
+            return Ok(None);
+        };
         let names = (&self.account, &container, &object);
-        let probed = match Whole::find(&self.client, names, version, true).await {
-            Ok(whole) => whole.probe().await,
+        let probe_result = match LogicalObject::find(&self.client, names, version, true).await {
+            Ok(logical_object) => logical_object.probe().await,
             Err(error) => Err(error),
         };
-        Ok(Some((kind, probed)))
+        Ok(Some((kind, probe_result)))
     }
 
     async fn show(&self, args: &ObjectArgs) -> anyhow::Result<()> {
-        let (container, object) = names(args)?;
-        let mut shown = self.look(&container, &object, args.version.map(Version)).await?;
-        let kind = Kind::of(&shown.entry, &shown.properties);
-        let (entry, mut etag) = whole::listed(&shown.entry);
-        shown.entry = entry;
-        shown.entry.tags = Some(shown.description.tags.clone());
+        let (container, object) = parse_names(args)?;
+        let mut current =
+            self.fetch_metadata(&container, &object, args.version.map(Version)).await?;
+        let kind = IndirectKind::of(&current.entry, &current.properties);
+        let (entry, mut etag) = resolve::logical_entry(&current.entry);
+        current.entry = entry;
+        current.entry.tags = Some(current.description.tags.clone());
         if kind.is_some() {
             let names = (&self.account, &container, &object);
-            match Whole::find(&self.client, names, args.version.map(Version), false).await {
-                Ok(whole) => {
-                    shown.entry.size = whole.size.unwrap_or(shown.entry.size);
-                    etag = whole.etag;
+            match LogicalObject::find(&self.client, names, args.version.map(Version), false).await {
+                Ok(logical_object) => {
+                    current.entry.size = logical_object.size.unwrap_or(current.entry.size);
+                    etag = logical_object.etag;
                 }
-                Err(error) => self.output.note(&format!("note: it cannot be read: {error}")),
+                Err(error) => {
+                    self.output.note(&format!("note: the object cannot be read: {error}"))
+                }
             }
         }
-        let view = View::of(&self.account, &container, &shown).standing_for(kind, etag);
-        Ok(self.output.show(&view, View::text)?)
+        let view =
+            ObjectView::of(&self.account, &container, &current).with_resolved_etag(kind, etag);
+        Ok(self.output.show(&view, ObjectView::text)?)
     }
 
-    /// Refuses to change the bytes of an object whose content is in others.
-    async fn has_its_content(
+    /// Rejects changing the bytes of an object whose data is in other objects.
+    async fn require_own_data(
         &self,
         container: &ContainerName,
         object: &ObjectName,
         version: Option<Version>,
     ) -> anyhow::Result<()> {
-        // The command that follows creates a missing object, or reports it.
-        let Ok(shown) = self.look(container, object, version).await else { return Ok(()) };
+        // Ignore errors: the caller's own operation creates a missing object, or reports the error.
+        let Ok(current) = self.fetch_metadata(container, object, version).await else {
+            return Ok(());
+        };
         let name = printable(object.as_str());
-        let why = match Kind::of(&shown.entry, &shown.properties) {
+        let message = match IndirectKind::of(&current.entry, &current.properties) {
             None => return Ok(()),
-            Some(Kind::SymbolicLink) => {
-                format!("{name} is a symbolic link: name the object that it leads to")
+            Some(IndirectKind::SymbolicLink) => {
+                format!("{name} is a symbolic link: pass the object that it points to")
             }
             Some(kind) => format!(
-                "{name} is a {kind}: its content is in other objects. Fetch it with `cairn object \
-                 get`, store it anew with `cairn object put`, and change that"
+                "{name} is a {kind}: its data is in other objects. Download it with `cairn \
+                 object get`, upload it again with `cairn object put`, and change that"
             ),
         };
-        Err(model::Error::new(ErrorKind::Conflict, Subject::Object, why).into())
+        Err(model::Error::new(ErrorKind::Conflict, Subject::Object, message).into())
     }
 
-    /// Says how an object was changed; with `--json`, prints the object as it is now.
-    async fn changed(&self, args: &ObjectArgs, text: String) -> anyhow::Result<()> {
+    /// Reports how an object was changed; with `--json`, prints the updated object.
+    async fn report_change(&self, args: &ObjectArgs, text: String) -> anyhow::Result<()> {
         if self.output.json {
             return self.show(args).await;
         }
         Ok(self.output.show(&(), |()| text)?)
     }
 
-    /// Finds out which object, in which version, has the content whose id was given.
-    async fn name_by_content(&self, action: &mut ObjectAction) -> anyhow::Result<()> {
-        let container = given::container(action.container_mut())?;
+    /// Resolves a content id to an object and version.
+    async fn resolve_content_id(&self, action: &mut ObjectAction) -> anyhow::Result<()> {
+        let container = input::container(action.container_mut())?;
         let Some((object, version)) = action.object_mut() else {
             return Err(match action {
                 ObjectAction::Delete(DeleteArgs { objects, .. })
-                | ObjectAction::Drain(SeveralArgs { objects, .. })
-                | ObjectAction::Touch(SeveralArgs { objects, .. }) => {
-                    usage!("--content goes with one object, not with {}", objects.len())
+                | ObjectAction::Drain { args: ObjectBatchArgs { objects, .. }, .. }
+                | ObjectAction::Touch(ObjectBatchArgs { objects, .. }) => {
+                    usage!("--content applies to one object, not to {}", objects.len())
                 }
                 ObjectAction::Purge { .. } => usage!(
-                    "a content is of one version, and a purge is about all versions of an object: \
-                     say its name"
+                    "a content ID identifies one version, but a purge applies to all \
+                     versions of an object: pass the object's name"
                 ),
-                _ => usage!("--content goes with commands about one object that is there"),
+                _ => usage!("--content applies only to commands on one existing object"),
             });
         };
         if version.is_some() {
-            return Err(usage!("a content is of one version: leave --version out"));
+            return Err(usage!("a content ID already identifies a version: leave out --version"));
         }
-        let id = given::content_id(given::text(object, "the id of a content")?)?;
-        let (name, found) = self.client.resolve_content(&self.account, &container, &id).await?;
+        let id = input::content_id(input::text(object, "the content ID")?)?;
+        let (name, resolved_version) =
+            self.client.resolve_content(&self.account, &container, &id).await?;
         *object = name.as_str().into();
-        // The command is about this content, even if the name has a newer one.
-        *version = Some(found.0);
+        // Pin the version, because the object may have a newer one.
+        *version = Some(resolved_version.0);
         Ok(())
     }
 }

@@ -3,10 +3,10 @@
 use client::{Stages, Timings};
 use std::{collections::BTreeMap, time::Duration};
 
-/// Seconds of each stage that there was, by its name.
+/// The duration of each measured stage in seconds, by the stage's name.
 pub type Perfdata = BTreeMap<&'static str, f64>;
 
-/// What was measured, if the user asked for it.
+/// The measurements, if the user requested them.
 pub fn of(timings: Option<&Timings>) -> Option<Perfdata> {
     let Stages { resolve, prepare, upload, commit, ttfb, ttlb, .. } = timings?.stages();
     let stages = [
@@ -17,11 +17,11 @@ pub fn of(timings: Option<&Timings>) -> Option<Perfdata> {
         ("ttfb", ttfb),
         ("ttlb", ttlb),
     ];
-    let measured = |(name, took): (_, Option<Duration>)| Some((name, took?.as_secs_f64()));
+    let measured = |(name, duration): (_, Option<Duration>)| Some((name, duration?.as_secs_f64()));
     Some(stages.into_iter().filter_map(measured).collect())
 }
 
-/// The same for people.
+/// Formats the timings as text.
 pub fn text(perfdata: &Perfdata) -> String {
     let stage = |(name, seconds): (&&str, &f64)| format!("{name} {:.1} ms", seconds * 1000.0);
     format!("  took {}\n", perfdata.iter().map(stage).collect::<Vec<_>>().join(", "))

@@ -1,11 +1,15 @@
 //! `cairn object put`.
 
-use super::{Place, perfdata, perfdata::Perfdata, source};
+use super::{
+    ObjectContext,
+    perfdata::{self, Perfdata},
+    source,
+};
 use crate::{
     arguments::PutArgs,
-    command::{given, locks, session},
+    command::common::{input, locks, session, timestamp},
     failure::usage,
-    output::{printable, size},
+    output::{printable, words},
 };
 use client::{Stored, Timings};
 use gateway::media_type;
@@ -16,42 +20,46 @@ use tokio::time::Instant;
 
 /// The object that was stored, for `--json`.
 #[derive(Serialize)]
-struct Done<'a> {
+struct UploadView<'a> {
     account: &'a str,
     container: &'a str,
     object: &'a str,
-    /// Null after an append: the hash of the whole is not known then.
+    /// Null after an append, because the hash of the whole object is then unknown.
     etag: Option<String>,
     #[serde(flatten)]
     stored: &'a Stored,
-    /// Whether the content waits for a pack: `tolerance` counts metadata nodes then.
+    /// Whether the data is not packed yet. `tolerance` then counts metadata nodes.
     waiting: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     perfdata: Option<Perfdata>,
 }
 
-pub async fn run(place: &Place, args: PutArgs) -> anyhow::Result<()> {
-    let container = given::container(&args.container)?;
-    let object = given::object(&args.object)?;
-    let properties = given::properties(&args.properties)?;
+pub async fn run(context: &ObjectContext, args: PutArgs) -> anyhow::Result<()> {
+    let container = input::container(&args.container)?;
+    let object = input::object(&args.object)?;
+    let properties = input::properties(&args.properties)?;
     let policy: Option<PolicyName> = args.policy.map(|p| p.parse()).transpose()?;
     let delete_at = match args.delete_at {
-        Some(at) => Some(given::time_to_come(&at, session::now(&place.client).await?)?),
+        Some(at) => Some(timestamp::parse_future(
+            &at,
+            session::now(&context.client).await?,
+            context.output,
+        )?),
         None => None,
     };
-    let lock = locks::of_version(&args.lock, &place.client).await?;
-    // The grammar lets nothing else through.
+    let lock = locks::requested_version_lock(&args.lock, &context.client, context.output).await?;
+    // The argument parser guarantees a file here.
     let file = args.file.ok_or_else(|| usage!("a file is missing"))?;
     let mime_type = match args.mime_type {
-        Some(given) => given::mime_type(&given)?,
-        None => guessed(&object, &file),
+        Some(argument) => input::mime_type(&argument)?,
+        None => guess_media_type(&object, &file),
     };
     if args.append {
-        place.has_its_content(&container, &object, None).await?;
+        context.require_own_data(&container, &object, None).await?;
     }
-    let source = source::open(&file, place.output).await?;
+    let source = source::open(&file, context.output).await?;
 
-    let (client, account) = (&place.client, &place.account);
+    let (client, account) = (&context.client, &context.account);
     let put = match args.append {
         true => client.append_object(account, &container, &object, source),
         false => client.put_object(account, &container, &object, source),
@@ -68,7 +76,7 @@ pub async fn run(place: &Place, args: PutArgs) -> anyhow::Result<()> {
         put = put.delete_at(seconds);
     }
     if let Some(id) = &args.content_id {
-        put = put.content(given::content_id(id)?);
+        put = put.content(input::content_id(id)?);
     }
     if let Some(lock) = lock {
         put = put.lock(lock);
@@ -88,10 +96,10 @@ pub async fn run(place: &Place, args: PutArgs) -> anyhow::Result<()> {
         error => error.into(),
     })?;
     for failure in &stored.failures {
-        place.output.note(&format!("note: {failure}"));
+        context.output.note(&format!("note: {failure}"));
     }
-    let done = Done {
-        account: place.account.as_str(),
+    let view = UploadView {
+        account: context.account.as_str(),
         container: container.as_str(),
         object: object.as_str(),
         etag: (stored.total == stored.size).then(|| stored.etag()),
@@ -99,26 +107,32 @@ pub async fn run(place: &Place, args: PutArgs) -> anyhow::Result<()> {
         waiting: stored.waiting,
         perfdata: perfdata::of(timings.as_ref()),
     };
-    Ok(place.output.show(&done, Done::text)?)
+    let details = lock.into_iter().flat_map(locks::version_phrases);
+    let details = details.chain(
+        delete_at.map(|at| format!("expires at {}", crate::output::time::rfc3339_from_seconds(at))),
+    );
+    let details: String = details.map(|phrase| format!("  {phrase}\n")).collect();
+    Ok(context.output.show(&view, |view| view.text() + &details)?)
 }
 
-/// The media type that the name of an object tells, or else that of its file.
-fn guessed(object: &ObjectName, file: &Path) -> String {
-    let known = |name: &str| Some(media_type::guess(name)).filter(|t| *t != media_type::UNKNOWN);
-    let guessed = known(object.as_str()).or_else(|| known(&file.to_string_lossy()));
+/// Guesses the media type from the object's name, else from the file's.
+fn guess_media_type(object: &ObjectName, file: &Path) -> String {
+    let known_type =
+        |name: &str| Some(media_type::guess(name)).filter(|t| *t != media_type::UNKNOWN);
+    let guessed = known_type(object.as_str()).or_else(|| known_type(&file.to_string_lossy()));
     guessed.unwrap_or(media_type::UNKNOWN).to_owned()
 }
 
-/// The durability of a content that waits.
-fn until_packed(tolerance: u64) -> String {
-    let kept = match tolerance {
+/// Describes the durability of inline data that is not packed yet.
+fn inline_durability_text(tolerance: u64) -> String {
+    let durability = match tolerance {
         0 => "does not survive the loss of a metadata disk".to_owned(),
-        nodes => format!("survives the loss of {}", size::count(nodes, "metadata node")),
+        nodes => format!("survives the loss of {}", words::format_count(nodes, "metadata node")),
     };
-    format!("  synced with the metadata; until it is packed, it {kept}\n")
+    format!("  synced with the metadata; until it is packed, it {durability}\n")
 }
 
-impl Done<'_> {
+impl UploadView<'_> {
     fn text(&self) -> String {
         let Stored { version, size, total, policy, tolerance, dropped, .. } = self.stored;
         let losses = match tolerance {
@@ -129,26 +143,26 @@ impl Done<'_> {
         let has_chunks = *size > 0 && !self.waiting;
         let losses = if has_chunks { format!(", survives {losses}") } else { String::new() };
         let (object, container) = (printable(self.object), printable(self.container));
-        let (bytes, whole) = (size::human(*size), size::human(*total));
+        let (bytes, total) = (words::format_bytes(*size), words::format_bytes(*total));
         let mut text = match &self.etag {
             Some(etag) => format!(
                 "stored {object} in {container}: {bytes}, policy {policy}{losses}\n  \
                  etag {etag}, version {version}\n"
             ),
             None => format!(
-                "added {bytes} to {object} in {container}: {whole} now, policy {policy}{losses}\n  \
+                "appended {bytes} to {object} in {container}: now {total}, policy {policy}{losses}\n  \
                  version {version}\n"
             ),
         };
         if self.waiting {
-            text.push_str(&until_packed((*tolerance).into()));
+            text.push_str(&inline_durability_text((*tolerance).into()));
         }
         if *dropped > 0 {
-            let chunks = size::count(u64::from(*dropped), "chunk");
+            let chunks = words::format_count(u64::from(*dropped), "chunk");
             text.push_str(&format!("  missing: {chunks}, to be rebuilt\n"));
         }
-        if let Some(measured) = &self.perfdata {
-            text.push_str(&perfdata::text(measured));
+        if let Some(perf) = &self.perfdata {
+            text.push_str(&perfdata::text(perf));
         }
         text
     }

@@ -1,7 +1,10 @@
 //! `cairn object repair`.
 
-use super::{Place, names};
-use crate::{arguments::ObjectArgs, output::printable};
+use super::{ObjectContext, parse_names};
+use crate::{
+    arguments::ObjectArgs,
+    output::{printable, words},
+};
 use anyhow::Context;
 use client::{ChunkCheck, Repaired};
 use model::Version;
@@ -9,51 +12,53 @@ use serde::Serialize;
 use std::time::Duration;
 
 #[derive(Serialize)]
-struct View<'a> {
+struct RepairView<'a> {
     account: &'a str,
     container: &'a str,
     object: &'a str,
     #[serde(flatten)]
     repaired: Repaired,
-    /// Whether every chunk is on its disk and verified, and objects are there that have the content of
-    /// this one.
+    /// Whether the object is intact: every chunk is on its disk and verified, and any objects that hold this object's
+    /// data exist.
     whole: bool,
 }
 
-pub async fn run(place: &Place, args: &ObjectArgs, wait: Duration) -> anyhow::Result<()> {
-    let (container, object) = names(args)?;
-    let mut repair = place.client.repair_object(&place.account, &container, &object).wait(wait);
+pub async fn run(context: &ObjectContext, args: &ObjectArgs, wait: Duration) -> anyhow::Result<()> {
+    let (container, object) = parse_names(args)?;
+    let mut repair = context.client.repair_object(&context.account, &container, &object).wait(wait);
     if let Some(version) = args.version {
         repair = repair.version(Version(version));
     }
     let repaired = repair.await?;
-    let probed = place.probe(args).await?;
-    let is_readable = probed.as_ref().is_none_or(|(_, probed)| probed.is_ok());
-    let view = View {
-        account: place.account.as_str(),
+    let probe_result = context.probe(args).await?;
+    let is_readable = probe_result.as_ref().is_none_or(|(_, probe_result)| probe_result.is_ok());
+    let view = RepairView {
+        account: context.account.as_str(),
         container: container.as_str(),
         object: object.as_str(),
         whole: repaired.is_whole() && is_readable,
         repaired,
     };
-    place.output.show(&view, |view| text(&view.repaired))?;
-    if let Some((kind, probed)) = probed {
+    context.output.show(&view, |view| text(&view.repaired))?;
+    if let Some((kind, probe_result)) = probe_result {
         let object = printable(object.as_str());
-        probed.with_context(|| format!("{object} is a {kind} that cannot be read"))?;
-        place.output.note(&format!(
-            "note: {object} is a {kind}: the chunks of the objects that have its content were not \
-             verified. Repair those too"
+        probe_result.with_context(|| format!("{object} is a {kind} that cannot be read"))?;
+        context.output.note(&format!(
+            "note: {object} is a {kind}: the objects that hold its data were not verified. \
+             Repair those too"
         ));
     }
     if !wait.is_zero() && !view.whole {
         anyhow::ensure!(
             repaired.stuck == 0,
-            "{} metachunks of {object} cannot be repaired: too few of their chunks are left, and \
-             `cairn cluster lost` lists the object; or no volume can take a chunk of theirs, and a \
-             new one is needed",
-            repaired.stuck
+            "{} of {object} cannot be repaired: either too few chunks remain, and `cairn \
+             cluster lost` lists the object; or no volume can accept another chunk, and you \
+             need to add one",
+            words::format_count(repaired.stuck, "metachunk")
         );
-        anyhow::bail!("not every chunk of {object} is whole; `cairn cluster status` says why");
+        anyhow::bail!(
+            "some chunks of {object} are still missing or damaged; see `cairn cluster status`"
+        );
     }
     Ok(())
 }
@@ -61,9 +66,9 @@ pub async fn run(place: &Place, args: &ObjectArgs, wait: Duration) -> anyhow::Re
 fn text(repaired: &Repaired) -> String {
     let counts = |check: &ChunkCheck| {
         let ChunkCheck { whole, lost, unknown } = check;
-        let mut text = format!("{whole} whole, {lost} missing or damaged");
+        let mut text = format!("{whole} intact, {lost} missing or damaged");
         if *unknown > 0 {
-            text.push_str(&format!(", {unknown} could not be looked at"));
+            text.push_str(&format!(", {unknown} could not be checked"));
         }
         text
     };
@@ -72,7 +77,8 @@ fn text(repaired: &Repaired) -> String {
         text.push_str(&format!("now     {}\n", counts(after)));
     }
     if repaired.waiting > 0 {
-        text.push_str(&format!("{} metachunks wait for repair\n", repaired.waiting));
+        let waiting = words::format_count(repaired.waiting, "metachunk");
+        text.push_str(&format!("{waiting} queued for repair\n"));
     }
     text
 }

@@ -1,18 +1,18 @@
 //! `cairn object set` and `cairn object unset`.
 
-use super::{Place, names};
+use super::{ObjectContext, parse_names};
 use crate::{
-    arguments::{Change, ObjectArgs, Removal},
-    command::{given, kept, session},
+    arguments::{ObjectArgs, SetPropertiesArgs, UnsetPropertiesArgs},
+    command::common::{input, session, swift_properties, timestamp},
     failure::usage,
-    output::printable,
+    output::{printable, time},
 };
 use client::Error;
 use model::{Condition, ContainerName, DescriptionChanges, Object, Properties, Rules, Version};
 
-/// Changes of an object. Properties that a gateway keeps with it stay.
+/// Changes of an object. The gateway's internal properties are preserved.
 #[derive(Default)]
-struct Changes {
+struct MetadataChanges {
     mime_type: Option<String>,
     delete_at: Option<Option<u64>>,
     /// Whether all properties are removed before others are set.
@@ -22,136 +22,151 @@ struct Changes {
 }
 
 pub async fn set(
-    place: &Place,
+    context: &ObjectContext,
     args: &ObjectArgs,
     mime_type: Option<&str>,
     delete_at: Option<&str>,
-    change: &Change,
+    change: &SetPropertiesArgs,
 ) -> anyhow::Result<()> {
     let delete_at_time = match delete_at {
-        Some(at) => Some(Some(given::time_to_come(at, session::now(&place.client).await?)?)),
+        Some(at) => Some(Some(timestamp::parse_future(
+            at,
+            session::now(&context.client).await?,
+            context.output,
+        )?)),
         None => None,
     };
-    let changes = Changes {
-        mime_type: mime_type.map(given::mime_type).transpose()?,
+    let changes = MetadataChanges {
+        mime_type: mime_type.map(input::mime_type).transpose()?,
         delete_at: delete_at_time,
         clear: change.replace,
         remove: Vec::new(),
-        set: given::properties(&change.properties)?,
+        set: input::properties(&change.properties)?,
     };
     if changes.set.is_empty() && !change.replace && mime_type.or(delete_at).is_none() {
         return Err(usage!(
-            "nothing is to be set: say --property KEY=VALUE, --mime-type or --delete-at"
+            "nothing to set: pass --property KEY=VALUE, --mime-type or --delete-at"
         ));
     }
-    change_object(place, args, changes).await
+    change_object(context, args, changes).await
 }
 
 pub async fn unset(
-    place: &Place,
+    context: &ObjectContext,
     args: &ObjectArgs,
     delete_at: bool,
-    removal: &Removal,
+    removal: &UnsetPropertiesArgs,
 ) -> anyhow::Result<()> {
-    let changes = Changes {
+    let changes = MetadataChanges {
         delete_at: delete_at.then_some(None),
         clear: removal.all_properties,
-        remove: given::keys(&removal.properties)?,
-        ..Changes::default()
+        remove: input::keys(&removal.properties)?,
+        ..MetadataChanges::default()
     };
     if changes.remove.is_empty() && !removal.all_properties && !delete_at {
-        return Err(usage!("nothing is to be removed: say --property KEY or --delete-at"));
+        return Err(usage!("nothing to remove: pass --property KEY or --delete-at"));
     }
-    change_object(place, args, changes).await
+    change_object(context, args, changes).await
 }
 
-async fn change_object(place: &Place, args: &ObjectArgs, changes: Changes) -> anyhow::Result<()> {
-    let (container, object) = names(args)?;
+async fn change_object(
+    context: &ObjectContext,
+    args: &ObjectArgs,
+    changes: MetadataChanges,
+) -> anyhow::Result<()> {
+    let (container, object) = parse_names(args)?;
     let version = args.version.map(Version);
-    let mut tried = None;
+    let mut last_tried_version = None;
     loop {
-        let shown = place.look(&container, &object, version).await?;
-        let is_another = tried.replace(shown.entry.version) != Some(shown.entry.version);
-        let is_chosen = shown.entry.current_since.or(shown.entry.current_until).is_some();
-        let done = match kept::current(&shown.entry) {
-            Some(current) => change_pointer(place, &container, &shown, current, &changes).await,
-            None if version.is_none() && is_chosen => {
-                change_chosen(place, &container, &shown, &changes).await
+        let existing = context.fetch_metadata(&container, &object, version).await?;
+        let is_new_version =
+            last_tried_version.replace(existing.entry.version) != Some(existing.entry.version);
+        let is_pinned = existing.entry.current_since.or(existing.entry.current_until).is_some();
+        let result = match swift_properties::pointed_version(&existing.entry) {
+            Some(current) => {
+                change_pointer(context, &container, &existing, current, &changes).await
             }
-            None => update(place, &container, &shown, &changes, changes.delete_at).await,
+            None if version.is_none() && is_pinned => {
+                change_pinned(context, &container, &existing, &changes).await
+            }
+            None => update(context, &container, &existing, &changes, changes.delete_at).await,
         };
-        match done {
-            // It was overwritten meanwhile.
+        match result {
+            // The object was overwritten concurrently, so retry.
             Err(Error::NoSuchObject(_) | Error::Precondition(_))
-                if version.is_none() && is_another => {}
-            done => {
-                done?;
-                return place
-                    .changed(args, format!("changed {}", printable(object.as_str())))
-                    .await;
+                if version.is_none() && is_new_version => {}
+            result => {
+                result?;
+                let mut text = format!("changed {}", printable(object.as_str()));
+                if let Some(Some(at)) = changes.delete_at {
+                    text += &format!("\n  expires at {}", time::rfc3339_from_seconds(at));
+                }
+                return context.report_change(args, text).await;
             }
         }
     }
 }
 
-/// Changes an object whose version was made current, or is current until a time. The object's end
-/// is that time, and the version outlives it.
-async fn change_chosen(
-    place: &Place,
+/// Changes an object whose current version was selected with `make-current`, or is current only until some time. A new
+/// expiry then ends the version's time as the current one, and does not delete the version.
+async fn change_pinned(
+    context: &ObjectContext,
     container: &ContainerName,
-    shown: &Object,
-    changes: &Changes,
+    existing: &Object,
+    changes: &MetadataChanges,
 ) -> Result<(), Error> {
-    // An end that the version has itself would come in place of the new one.
-    let own_end = changes.delete_at.and(shown.entry.delete_at).map(|_| None);
-    update(place, container, shown, changes, own_end).await?;
+    // Clear the version's own expiry, which would override the new one.
+    let own_expiry = changes.delete_at.and(existing.entry.delete_at).map(|_| None);
+    update(context, container, existing, changes, own_expiry).await?;
     let Some(until) = changes.delete_at else { return Ok(()) };
-    let client = place.client.with_rules(Rules::Swift);
+    let client = context.client.with_rules(Rules::Swift);
     let unchanged = DescriptionChanges::default();
-    let describe = client.describe_object(&place.account, container, &shown.entry.name, unchanged);
-    describe.delete_at(until).condition(Condition::Version(shown.entry.version)).await.map(drop)
+    let describe =
+        client.describe_object(&context.account, container, &existing.entry.name, unchanged);
+    describe.delete_at(until).condition(Condition::Version(existing.entry.version)).await.map(drop)
 }
 
-/// Changes an object whose current version is named by a pointer of the first release's gateway.
-/// Readers see the description of that version; listings and expiry go by the pointer.
+/// Changes an object through a pointer version, with which gateways of release 0.1 selected the current version. Both
+/// are updated: readers see the referenced version's metadata, while listings and expiry use the pointer's.
 async fn change_pointer(
-    place: &Place,
+    context: &ObjectContext,
     container: &ContainerName,
     pointer: &Object,
     current: Version,
-    changes: &Changes,
+    changes: &MetadataChanges,
 ) -> Result<(), Error> {
-    let current = place.look(container, &pointer.entry.name, Some(current)).await;
-    match (update(place, container, pointer, changes, changes.delete_at).await, current) {
-        (Ok(()), Ok(current)) => update(place, container, &current, changes, None).await,
+    let current = context.fetch_metadata(container, &pointer.entry.name, Some(current)).await;
+    match (update(context, container, pointer, changes, changes.delete_at).await, current) {
+        (Ok(()), Ok(current)) => update(context, container, &current, changes, None).await,
         (Ok(()), Err(Error::NoSuchObject(_))) => Ok(()),
-        // From level 2 on a pointer takes no changes: the first change of its object removes it.
+        // From feature level 2 on, a pointer cannot be updated: the first change of its object removes the pointer.
         (Err(Error::NoSuchObject(_)), Ok(current)) if pointer.entry.latest => {
-            change_chosen(place, container, &current, changes).await
+            change_pinned(context, container, &current, changes).await
         }
         (Err(error), _) | (_, Err(error)) => Err(error),
     }
 }
 
 async fn update(
-    place: &Place,
+    context: &ObjectContext,
     container: &ContainerName,
-    shown: &Object,
-    changes: &Changes,
+    existing: &Object,
+    changes: &MetadataChanges,
     delete_at: Option<Option<u64>>,
 ) -> Result<(), Error> {
-    let Object { entry, properties, .. } = shown;
-    let Changes { mime_type, clear, remove, set, .. } = changes;
-    let cleared = kept::keys_of_users(properties).filter(|_| *clear);
+    let Object { entry, properties, .. } = existing;
+    let MetadataChanges { mime_type, clear, remove, set, .. } = changes;
+    let cleared = swift_properties::user_keys(properties).filter(|_| *clear);
     let removed: Vec<_> = cleared.chain(remove.iter().cloned()).collect();
     if removed.is_empty() && set.is_empty() && mime_type.is_none() && delete_at.is_none() {
-        // An update without changes would touch it.
+        // An update without changes would still change the modification time.
         return Ok(());
     }
-    let update = place.client.update_object(&place.account, container, &entry.name);
+    let update = context.client.update_object(&context.account, container, &entry.name);
     let mut update = update.version(entry.version).set_all(set.clone());
     if let Some(mime_type) = mime_type {
-        update = update.mime_type(kept::retyped(&entry.mime_type, mime_type));
+        update =
+            update.mime_type(swift_properties::replace_media_type(&entry.mime_type, mime_type));
     }
     if let Some(at) = delete_at {
         update = update.delete_at(at);

@@ -1,4 +1,4 @@
-//! Where fetched bytes go. A file gets its name only once it is whole.
+//! The destination of a download. A file gets its final name only once it is complete.
 
 use crate::failure::usage;
 use anyhow::Context;
@@ -13,44 +13,44 @@ use tokio::{
 };
 
 /// A destination that is being written.
-pub enum Sink {
+pub enum DownloadSink {
     /// Standard output.
     Stdout(Stdout),
-    /// Something that exists and is no file (a device, a pipe): written as it is.
+    /// An existing device or pipe, written directly.
     Special(File),
-    /// A file that is to take the place of the one of this name, or of none.
+    /// A temporary file, and the path that it will be renamed to.
     File(UnfinishedFile, PathBuf),
 }
 
-impl Sink {
+impl DownloadSink {
     /// Standard output for `-`, else the file of this name.
     pub async fn open(path: &Path) -> anyhow::Result<Self> {
         if path.as_os_str() == "-" {
             return Ok(Self::Stdout(tokio::io::stdout()));
         }
-        let cannot = || format!("cannot write {}", path.display());
+        let context = || format!("cannot write {}", path.display());
         match tokio::fs::metadata(path).await {
-            Ok(there) if there.is_dir() => {
-                return Err(usage!("{} is a directory; name a file", path.display()));
+            Ok(metadata) if metadata.is_dir() => {
+                return Err(usage!("{} is a directory; pass a file name", path.display()));
             }
-            Ok(there) if !there.is_file() => {
-                let file = OpenOptions::new().write(true).open(path).await.with_context(cannot)?;
+            Ok(metadata) if !metadata.is_file() => {
+                let file = OpenOptions::new().write(true).open(path).await.with_context(context)?;
                 return Ok(Self::Special(file));
             }
             Ok(_) => {}
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(error) => return Err(error).with_context(cannot),
+            Err(error) => return Err(error).with_context(context),
         }
-        let file = UnfinishedFile::beside(path).await.with_context(cannot)?;
+        let file = UnfinishedFile::beside(path).await.with_context(context)?;
         Ok(Self::File(file, path.to_path_buf()))
     }
 
-    /// Whether standard output carries the bytes, so that nothing else may be said there.
+    /// Whether standard output carries the data, so that nothing else may be printed there.
     pub fn is_stdout(&self) -> bool {
         matches!(self, Self::Stdout(_))
     }
 
-    /// Takes the next bytes.
+    /// Writes the next bytes.
     pub async fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
         match self {
             Self::Stdout(stdout) => stdout.write_all(bytes).await,
@@ -59,12 +59,12 @@ impl Sink {
         }
     }
 
-    /// All bytes are there and verified: the file gets its name.
+    /// Flushes the output and gives a file its final name. Call it once all bytes are verified.
     pub async fn finish(self) -> anyhow::Result<()> {
-        let last = "the last bytes could not be written";
+        let context = "cannot flush the output";
         match self {
-            Self::Stdout(mut stdout) => stdout.flush().await.context(last),
-            Self::Special(mut file) => file.flush().await.context(last),
+            Self::Stdout(mut stdout) => stdout.flush().await.context(context),
+            Self::Special(mut file) => file.flush().await.context(context),
             Self::File(file, path) => {
                 file.finish().await.with_context(|| format!("cannot write {}", path.display()))
             }
@@ -90,14 +90,14 @@ mod tests {
         let path = dir.path().join("out");
         std::fs::write(&path, "before").unwrap();
 
-        let mut sink = Sink::open(&path).await.unwrap();
+        let mut sink = DownloadSink::open(&path).await.unwrap();
         sink.write(b"half").await.unwrap();
         assert_eq!(names(dir.path()).len(), 2);
         drop(sink);
-        assert_eq!(names(dir.path()), ["out"], "an unfinished file is gone");
+        assert_eq!(names(dir.path()), ["out"], "an unfinished file is removed");
         assert_eq!(std::fs::read(&path).unwrap(), b"before");
 
-        let mut sink = Sink::open(&path).await.unwrap();
+        let mut sink = DownloadSink::open(&path).await.unwrap();
         sink.write(b"whole").await.unwrap();
         sink.finish().await.unwrap();
         assert_eq!(names(dir.path()), ["out"]);
@@ -110,14 +110,17 @@ mod tests {
         let (target, link) = (dir.path().join("target"), dir.path().join("link"));
         std::fs::write(&target, "before").unwrap();
         std::os::unix::fs::symlink("target", &link).unwrap();
-        let mut sink = Sink::open(&link).await.unwrap();
+        let mut sink = DownloadSink::open(&link).await.unwrap();
         sink.write(b"after").await.unwrap();
         sink.finish().await.unwrap();
         assert!(std::fs::symlink_metadata(&link).unwrap().is_symlink());
         assert_eq!(std::fs::read(&target).unwrap(), b"after");
 
-        assert!(matches!(Sink::open(Path::new("/dev/null")).await.unwrap(), Sink::Special(_)));
-        assert!(Sink::open(dir.path()).await.is_err());
-        assert!(Sink::open(&dir.path().join("no/such/dir")).await.is_err());
+        assert!(matches!(
+            DownloadSink::open(Path::new("/dev/null")).await.unwrap(),
+            DownloadSink::Special(_)
+        ));
+        assert!(DownloadSink::open(dir.path()).await.is_err());
+        assert!(DownloadSink::open(&dir.path().join("no/such/dir")).await.is_err());
     }
 }

@@ -1,17 +1,17 @@
 //! `cairn object truncate`.
 
-use super::{Place, names};
+use super::{ObjectContext, parse_names};
 use crate::{
     arguments::ObjectArgs,
-    output::{printable, size},
+    output::{printable, words},
 };
 use client::Truncated;
 use model::Version;
 use serde::Serialize;
 
-/// What a truncation came to, as machines see it.
+/// The result of a truncation, for `--json`.
 #[derive(Serialize)]
-struct Done<'a> {
+struct TruncateView<'a> {
     account: &'a str,
     container: &'a str,
     object: &'a str,
@@ -19,23 +19,23 @@ struct Done<'a> {
     truncated: Truncated,
 }
 
-pub async fn run(place: &Place, args: &ObjectArgs, size: u64) -> anyhow::Result<()> {
-    let (container, object) = names(args)?;
-    place.has_its_content(&container, &object, args.version.map(Version)).await?;
-    let mut truncate = place.client.truncate_object(&place.account, &container, &object, size);
+pub async fn run(context: &ObjectContext, args: &ObjectArgs, size: u64) -> anyhow::Result<()> {
+    let (container, object) = parse_names(args)?;
+    context.require_own_data(&container, &object, args.version.map(Version)).await?;
+    let mut truncate = context.client.truncate_object(&context.account, &container, &object, size);
     if let Some(version) = args.version {
         truncate = truncate.version(Version(version));
     }
     let truncated = truncate.await?;
-    let done = Done {
-        account: place.account.as_str(),
+    let view = TruncateView {
+        account: context.account.as_str(),
         container: container.as_str(),
         object: object.as_str(),
         truncated,
     };
-    Ok(place.output.show(&done, |done| {
-        let Truncated { before, size, .. } = done.truncated;
-        let (before, size) = (size::human(before), size::human(size));
-        format!("cut {} from {before} to {size}", printable(done.object))
+    Ok(context.output.show(&view, |view| {
+        let Truncated { before, size, .. } = view.truncated;
+        let (before, size) = (words::format_bytes(before), words::format_bytes(size));
+        format!("truncated {} from {before} to {size}", printable(view.object))
     })?)
 }

@@ -1,4 +1,4 @@
-//! The hash of what a file contains.
+//! Hashes a file's data.
 
 use std::{
     fs::File,
@@ -6,7 +6,7 @@ use std::{
 };
 
 /// The BLAKE3 of a whole file.
-pub fn of(mut file: &File) -> io::Result<blake3::Hash> {
+pub fn hash_file(mut file: &File) -> io::Result<blake3::Hash> {
     file.rewind()?;
     Ok(blake3::Hasher::new().update_reader(file)?.finalize())
 }

@@ -1,27 +1,26 @@
-//! Whole trees: `cairn object put -r` and `cairn object save -r`.
+//! Recursive transfers: `cairn object put -r` and `cairn object save -r`.
 //!
-//! What is there is compared with what is wanted in one pass in the order of names (`plan`), and
-//! what differs is transferred, several files at a time (`run_tree`). Whoever runs it again goes
-//! on where it ended: nothing is remembered between runs but what the store and the directory
-//! hold.
+//! Source and destination are compared in one pass in name order (`plan`), and the differences are transferred
+//! concurrently (`run_tree`). Running the command again resumes the transfer: nothing is kept between runs except the
+//! objects and the files themselves.
 
-mod down;
+mod download;
 mod hash;
-mod listed;
 mod markers;
-mod stored;
+mod mtime;
+mod object_list;
+mod stored_object;
 mod target;
-mod time;
-mod up;
+mod upload;
 mod walk;
 
-pub use down::run as down;
-pub use up::run as up;
+pub use download::run as down;
+pub use upload::run as up;
 
 use crate::{
-    command::given,
+    command::common::input,
     failure,
-    output::{Output, Transfers, printable, size},
+    output::{BatchProgress, Output, printable, words},
 };
 use anyhow::Context;
 use futures::future::BoxFuture;
@@ -35,68 +34,68 @@ use std::{
 use tokio::{sync::mpsc, task::JoinSet};
 use tokio_util::task::AbortOnDropHandle;
 
-/// Files compared ahead of those that are transferred: how far the bar sees.
+/// How many files are compared ahead of the transfers. This bounds the progress bar's lookahead.
 const PLANNED_AHEAD: usize = 4096;
 
-/// Files transferred at the same time unless the user says: small ones wait for syncs, which
-/// they can do together.
+/// The default number of concurrent transfers. Small files spend most of their time waiting for disk syncs, which
+/// concurrent transfers share.
 const DEFAULT_JOBS: u16 = 8;
 
-/// How often a plain line says how far it is.
-const LINE_EVERY: Duration = Duration::from_secs(10);
+/// The interval between plain progress lines.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Failures shown again at the end.
-const FAILURES_SHOWN: usize = 100;
+/// The maximum number of failures that are listed again at the end.
+const MAX_LISTED_FAILURES: usize = 100;
 
-/// Files in a row that fail because the store does not work before all is given up.
-const GIVE_UP_AFTER: u32 = 16;
+/// The number of consecutive errors from the cluster after which the command aborts.
+const MAX_CONSECUTIVE_ERRORS: u32 = 16;
 
-/// Which way the contents go.
+/// The direction of the transfer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Direction {
-    Up,
-    Down,
+enum TransferDirection {
+    Upload,
+    Download,
 }
 
-/// A tree and a container.
-struct Tree<'a> {
-    direction: Direction,
+/// The parameters of a recursive transfer.
+struct TreeTransfer<'a> {
+    direction: TransferDirection,
     account: &'a AccountName,
     container: &'a ContainerName,
     directory: &'a Path,
     jobs: u16,
     output: Output,
-    transfers: Transfers,
+    transfers: BatchProgress,
 }
 
-/// The next thing to do.
-enum Planned {
-    /// Nothing: it is decided already.
-    Told(Report),
-    /// A transfer, if a closer look does not spare it.
-    Work(BoxFuture<'static, Report>),
+/// The plan for one file.
+enum PlannedFile {
+    /// No transfer: the result is already known.
+    Decided(FileReport),
+    /// A transfer, which a closer comparison may still skip.
+    Transfer(BoxFuture<'static, FileReport>),
 }
 
-/// What came of one file.
-struct Report {
+/// The result for one file.
+struct FileReport {
     object: Option<String>,
     file: Option<PathBuf>,
-    outcome: Outcome,
+    outcome: FileOutcome,
 }
 
-enum Outcome {
-    /// So many bytes were transferred.
-    Moved(u64),
-    /// Its content, of so many bytes, was there already.
+enum FileOutcome {
+    /// This many bytes were transferred.
+    Transferred(u64),
+    /// The destination already had the same data, of this size.
     Unchanged(u64),
-    /// It is nothing that could be transferred, and why.
-    Passed(&'static str),
+    /// Skipped as not transferable, with the reason.
+    Skipped(&'static str),
     Failed(anyhow::Error),
 }
 
-/// What came of one file, as machines see it.
+/// The result for one file, for `--json`.
 #[derive(Serialize)]
-struct Line<'a> {
+struct FileReportView<'a> {
     object: Option<&'a str>,
     file: Option<String>,
     /// `transferred`, `skipped` or `failed`.
@@ -107,9 +106,9 @@ struct Line<'a> {
     reason: Option<String>,
 }
 
-/// What came of all.
+/// The totals of a run.
 #[derive(Serialize)]
-struct Summary<'a> {
+struct TreeSummary<'a> {
     account: &'a str,
     container: &'a str,
     directory: String,
@@ -121,19 +120,19 @@ struct Summary<'a> {
     failed: u64,
 }
 
-/// Keeps account while the work goes on.
-struct Account<'a> {
-    tree: &'a Tree<'a>,
-    summary: Summary<'a>,
+/// Collects the results during a run.
+struct ResultCollector<'a> {
+    tree: &'a TreeTransfer<'a>,
+    summary: TreeSummary<'a>,
     failures: Vec<String>,
-    /// Failures of the store since it last did something.
-    in_a_row: u32,
+    /// Errors from the cluster since the last successful transfer.
+    consecutive_errors: u32,
 }
 
-/// Does what `plan` plans, several transfers at a time, and says what came of it.
+/// Runs the transfers from `plan` concurrently and reports the results.
 async fn run_tree<F>(
-    tree: &Tree<'_>,
-    plan: impl FnOnce(mpsc::Sender<Planned>) -> F,
+    tree: &TreeTransfer<'_>,
+    plan: impl FnOnce(mpsc::Sender<PlannedFile>) -> F,
 ) -> anyhow::Result<()>
 where
     F: Future<Output = anyhow::Result<()>> + Send + 'static,
@@ -141,48 +140,48 @@ where
     let (sender, mut planned) = mpsc::channel(PLANNED_AHEAD);
     let mut planning = AbortOnDropHandle::new(tokio::spawn(plan(sender)));
     let mut running = JoinSet::new();
-    let mut account = Account::new(tree);
-    let mut line = tokio::time::interval(LINE_EVERY);
-    line.tick().await;
+    let mut collector = ResultCollector::new(tree);
+    let mut progress_timer = tokio::time::interval(PROGRESS_INTERVAL);
+    progress_timer.tick().await;
     let mut all_planned = false;
     let outcome = loop {
-        let room = !all_planned && running.len() < usize::from(tree.jobs);
-        let taken = tokio::select! {
-            next = planned.recv(), if room => match next {
-                Some(Planned::Told(report)) => account.take(report),
-                Some(Planned::Work(work)) => {
+        let has_slot = !all_planned && running.len() < usize::from(tree.jobs);
+        let recorded = tokio::select! {
+            next = planned.recv(), if has_slot => match next {
+                Some(PlannedFile::Decided(report)) => collector.record(report),
+                Some(PlannedFile::Transfer(work)) => {
                     running.spawn(work);
                     Ok(())
                 }
                 None => {
                     all_planned = true;
-                    (&mut planning).await.context("the comparison ended").flatten()
+                    (&mut planning).await.context("the task that compares files and objects failed").flatten()
                 }
             },
-            Some(done) = running.join_next() => match done {
-                Ok(report) => account.take(report),
-                Err(error) => Err(anyhow::Error::new(error).context("a transfer ended")),
+            Some(joined) = running.join_next() => match joined {
+                Ok(report) => collector.record(report),
+                Err(error) => Err(anyhow::Error::new(error).context("a transfer task failed")),
             },
-            _ = line.tick() => {
-                tree.transfers.line();
+            _ = progress_timer.tick() => {
+                tree.transfers.print_line();
                 Ok(())
             }
         };
-        if taken.is_err() {
-            break taken;
+        if recorded.is_err() {
+            break recorded;
         }
         if all_planned && running.is_empty() {
             break Ok(());
         }
     };
-    // What is under way is broken off before the end is told.
+    // Cancel the running transfers before printing the summary.
     running.shutdown().await;
-    account.close(outcome)
+    collector.close(outcome)
 }
 
-impl<'a> Account<'a> {
-    fn new(tree: &'a Tree<'a>) -> Self {
-        let summary = Summary {
+impl<'a> ResultCollector<'a> {
+    fn new(tree: &'a TreeTransfer<'a>) -> Self {
+        let summary = TreeSummary {
             account: tree.account.as_str(),
             container: tree.container.as_str(),
             directory: tree.directory.display().to_string(),
@@ -193,13 +192,13 @@ impl<'a> Account<'a> {
             skipped: 0,
             failed: 0,
         };
-        Self { tree, summary, failures: Vec::new(), in_a_row: 0 }
+        Self { tree, summary, failures: Vec::new(), consecutive_errors: 0 }
     }
 
-    /// Takes in what came of one file; an error if there is no point in going on.
-    fn take(&mut self, report: Report) -> anyhow::Result<()> {
+    /// Records one file's result. Returns an error if continuing is pointless.
+    fn record(&mut self, report: FileReport) -> anyhow::Result<()> {
         let name = report.name(self.tree.direction);
-        let line = |outcome, bytes, reason| Line {
+        let line = |outcome, bytes, reason| FileReportView {
             object: report.object.as_deref(),
             file: report.file.as_ref().map(|file| file.display().to_string()),
             outcome,
@@ -208,63 +207,63 @@ impl<'a> Account<'a> {
         };
         let summary = &mut self.summary;
         match &report.outcome {
-            Outcome::Moved(bytes) => {
+            FileOutcome::Transferred(bytes) => {
                 summary.transferred += 1;
                 summary.transferred_bytes += bytes;
-                self.in_a_row = 0;
-                self.tell(&line("transferred", Some(*bytes), None))
+                self.consecutive_errors = 0;
+                self.print_json(&line("transferred", Some(*bytes), None))
             }
-            Outcome::Unchanged(bytes) => {
+            FileOutcome::Unchanged(bytes) => {
                 summary.unchanged += 1;
                 summary.unchanged_bytes += bytes;
                 Ok(())
             }
-            Outcome::Passed(why) => {
+            FileOutcome::Skipped(why) => {
                 summary.skipped += 1;
-                self.tree.transfers.say(&format!("skipped {name}: {why}"));
-                self.tell(&line("skipped", None, Some((*why).to_owned())))
+                self.tree.transfers.note(&format!("skipped {name}: {why}"));
+                self.print_json(&line("skipped", None, Some((*why).to_owned())))
             }
-            Outcome::Failed(error) => {
+            FileOutcome::Failed(error) => {
                 summary.failed += 1;
                 let why = failure::chain(error);
-                self.tree.transfers.say(&format!("failed {name}: {why}"));
-                if self.failures.len() < FAILURES_SHOWN {
+                self.tree.transfers.note(&format!("failed {name}: {why}"));
+                if self.failures.len() < MAX_LISTED_FAILURES {
                     self.failures.push(format!("{name}: {why}"));
                 }
-                self.tell(&line("failed", None, Some(why)))?;
+                self.print_json(&line("failed", None, Some(why)))?;
                 match report.outcome {
-                    Outcome::Failed(error) => self.go_on(error),
+                    FileOutcome::Failed(error) => self.check_abort(error),
                     _ => Ok(()),
                 }
             }
         }
     }
 
-    /// Tells machines.
-    fn tell(&self, line: &Line<'_>) -> anyhow::Result<()> {
+    /// Prints a line if `--json` is set.
+    fn print_json(&self, line: &FileReportView<'_>) -> anyhow::Result<()> {
         if self.tree.output.json {
             self.tree.output.show(line, |_| String::new())?;
         }
         Ok(())
     }
 
-    /// Whether the next file may fare better than one that failed.
-    fn go_on(&mut self, error: anyhow::Error) -> anyhow::Result<()> {
-        let Some(store) = error.downcast_ref::<client::Error>() else { return Ok(()) };
-        match store.kind() {
+    /// Decides after a failure whether to continue with the next file.
+    fn check_abort(&mut self, error: anyhow::Error) -> anyhow::Result<()> {
+        let Some(client_error) = error.downcast_ref::<client::Error>() else { return Ok(()) };
+        match client_error.kind() {
             ErrorKind::Denied | ErrorKind::Unauthenticated => return Err(error),
-            _ if matches!(store, client::Error::NoSuchContainer(_)) => return Err(error),
+            _ if matches!(client_error, client::Error::NoSuchContainer(_)) => return Err(error),
             ErrorKind::Unavailable | ErrorKind::Indeterminate | ErrorKind::Exhausted => {}
             _ => return Ok(()),
         }
-        self.in_a_row += 1;
-        if self.in_a_row < GIVE_UP_AFTER {
+        self.consecutive_errors += 1;
+        if self.consecutive_errors < MAX_CONSECUTIVE_ERRORS {
             return Ok(());
         }
-        Err(error.context("given up; the same command goes on from here"))
+        Err(error.context("giving up after repeated errors; run the same command again to resume"))
     }
 
-    /// Says what came of all of it.
+    /// Prints the summary.
     fn close(self, outcome: anyhow::Result<()>) -> anyhow::Result<()> {
         let Self { tree, summary, failures, .. } = self;
         tree.transfers.finish();
@@ -273,63 +272,68 @@ impl<'a> Account<'a> {
         if summary.failed == 0 {
             return Ok(());
         }
-        let all = summary.transferred + summary.unchanged + summary.failed;
+        let total = summary.transferred + summary.unchanged + summary.failed;
         let more = match summary.failed.saturating_sub(failures.len() as u64) {
             0 => String::new(),
             more => format!("\n  and {more} more"),
         };
-        let what = match tree.direction {
-            Direction::Up => "stored",
-            Direction::Down => "saved",
+        let verb = match tree.direction {
+            TransferDirection::Upload => "stored",
+            TransferDirection::Download => "saved",
         };
-        anyhow::bail!(
-            "{} of {} not {what}:\n  {}{more}",
+        let failures: Vec<_> = failures.iter().map(|failure| printable(failure)).collect();
+        anyhow::bail!(failure::BatchError(format!(
+            "{} of {} not {verb}:\n  {}{more}",
             summary.failed,
-            size::count(all, "file"),
+            words::format_count(total, "file"),
             failures.join("\n  "),
-        )
+        )))
     }
 }
 
-impl Report {
-    /// What people call it: the side that is read.
-    fn name(&self, direction: Direction) -> String {
+impl FileReport {
+    /// The name to display: that of the source.
+    fn name(&self, direction: TransferDirection) -> String {
         let file = || self.file.as_ref().map(|file| file.display().to_string());
         let object = || self.object.clone();
         let name = match direction {
-            Direction::Up => file().or_else(object),
-            Direction::Down => object().or_else(file),
+            TransferDirection::Upload => file().or_else(object),
+            TransferDirection::Download => object().or_else(file),
         };
         printable(&name.unwrap_or_default())
     }
 }
 
-impl Summary<'_> {
-    fn text(&self, direction: Direction) -> String {
-        let part =
-            |files, bytes| format!("{} ({})", size::count(files, "file"), size::human(bytes));
-        let moved = part(self.transferred, self.transferred_bytes);
+impl TreeSummary<'_> {
+    fn text(&self, direction: TransferDirection) -> String {
+        let files_and_bytes = |files, bytes| {
+            format!("{} ({})", words::format_count(files, "file"), words::format_bytes(bytes))
+        };
+        let transferred_text = files_and_bytes(self.transferred, self.transferred_bytes);
         let container = printable(self.container);
         let mut text = match direction {
-            Direction::Up => format!("stored {moved} in {container}"),
-            Direction::Down => format!("saved {moved} into {}", printable(&self.directory)),
+            TransferDirection::Upload => format!("stored {transferred_text} in {container}"),
+            TransferDirection::Download => {
+                format!("saved {transferred_text} into {}", printable(&self.directory))
+            }
         };
         if self.unchanged > 0 {
-            let bytes = size::human(self.unchanged_bytes);
+            let bytes = words::format_bytes(self.unchanged_bytes);
             text.push_str(&format!("; {} unchanged ({bytes})", self.unchanged));
         }
-        for (number, what) in [(self.skipped, "skipped"), (self.failed, "failed")] {
+        for (number, verb) in [(self.skipped, "skipped"), (self.failed, "failed")] {
             if number > 0 {
-                text.push_str(&format!("; {number} {what}"));
+                text.push_str(&format!("; {number} {verb}"));
             }
         }
         text
     }
 }
 
-/// What all names of a tree begin with: a directory's name with its slash, or nothing.
-fn prefix(given: Option<&OsStr>) -> anyhow::Result<String> {
-    let prefix = given.map(|given| given::text(given, "the prefix")).transpose()?.unwrap_or("");
+/// The prefix of all object names of a tree: empty, or ending in a slash.
+fn prefix(argument: Option<&OsStr>) -> anyhow::Result<String> {
+    let prefix =
+        argument.map(|argument| input::text(argument, "the prefix")).transpose()?.unwrap_or("");
     Ok(if prefix.is_empty() || prefix.ends_with('/') {
         prefix.to_owned()
     } else {
@@ -337,9 +341,9 @@ fn prefix(given: Option<&OsStr>) -> anyhow::Result<String> {
     })
 }
 
-/// Does what waits for the disk where waiting does no harm.
+/// Runs blocking disk I/O on the blocking thread pool.
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> anyhow::Result<T> + Send + 'static,
 ) -> anyhow::Result<T> {
-    tokio::task::spawn_blocking(work).await.context("the work on a file ended")?
+    tokio::task::spawn_blocking(work).await.context("a file I/O task failed")?
 }

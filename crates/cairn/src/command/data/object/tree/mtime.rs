@@ -1,4 +1,4 @@
-//! When a file was last changed, as it is kept with its object.
+//! A file's modification time, which is stored with its object.
 
 use model::{ObjectEntry, Properties};
 use rustix::fs::Timespec;
@@ -8,27 +8,27 @@ use std::{
     time::{SystemTime, UNIX_EPOCH},
 };
 
-/// The property that holds it. Tools for Swift (rclone, `swift upload`) use the same one.
+/// The property that holds the mtime. Tools for Swift (rclone, `swift upload`) use the same one.
 pub const PROPERTY: &str = "mtime";
 
-/// How much older than its object a file must be for its time to stand for its content: a second
-/// change within what a file system's clock resolves would leave the same time.
+/// How much older than its object a file must be for its mtime to identify its content: a second change
+/// within the file system's timestamp resolution would leave the same mtime.
 const SETTLED_NANOS: i128 = 2_000_000_000;
 
-/// How much newer than its object a file must be for that: somebody gave it this time, as a camera
-/// does. The clock of a file server is not as far ahead.
-const AHEAD_NANOS: i128 = 24 * 3600 * NANOS;
+/// How far in the future, relative to its object, a file's mtime must be to be trusted as well. Such an mtime was set
+/// explicitly, for example by a camera; a file server's clock is not that far ahead.
+const AHEAD_NANOS: i128 = 24 * 3600 * NANOS_PER_SECOND;
 
-const NANOS: i128 = 1_000_000_000;
+const NANOS_PER_SECOND: i128 = 1_000_000_000;
 
 /// Nanoseconds since 1970.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Mtime(i128);
 
 impl Mtime {
-    /// A file's.
+    /// A file's mtime.
     pub fn of(metadata: &Metadata) -> Self {
-        Self(i128::from(metadata.mtime()) * NANOS + i128::from(metadata.mtime_nsec()))
+        Self(i128::from(metadata.mtime()) * NANOS_PER_SECOND + i128::from(metadata.mtime_nsec()))
     }
 
     /// The time that a file gets when it is written to now.
@@ -42,21 +42,20 @@ impl Mtime {
         Self(i128::from(micros) * 1000)
     }
 
-    /// Whether a file that was read at `then` and has this time still is certain to have the same
-    /// content.
-    pub fn is_settled(self, then: Self) -> bool {
-        self.0 + SETTLED_NANOS < then.0 || self.0 > then.0 + AHEAD_NANOS
+    /// Whether a file that was read at `read_at`, and still has this mtime, is certain to have the same data.
+    pub fn is_settled(self, read_at: Self) -> bool {
+        self.0 + SETTLED_NANOS < read_at.0 || self.0 > read_at.0 + AHEAD_NANOS
     }
 
-    /// As the property: seconds with nine digits behind the point.
+    /// Formats the property: seconds with nine decimal places.
     pub fn to_property(self) -> String {
         let sign = if self.0 < 0 { "-" } else { "" };
         let nanos = self.0.unsigned_abs();
-        let billion = NANOS.unsigned_abs();
+        let billion = NANOS_PER_SECOND.unsigned_abs();
         format!("{sign}{}.{:09}", nanos / billion, nanos % billion)
     }
 
-    /// From the property: seconds, perhaps with a point and up to nine digits.
+    /// Parses the property: seconds with up to nine decimal places.
     pub fn from_property(text: &str) -> Option<Self> {
         let (negative, text) = match text.strip_prefix('-') {
             Some(text) => (true, text),
@@ -68,41 +67,41 @@ impl Mtime {
             return None;
         }
         let fraction: i128 = format!("{fraction:0<9}").parse().ok()?;
-        let nanos = i128::from(seconds.parse::<i64>().ok()?) * NANOS + fraction;
+        let nanos = i128::from(seconds.parse::<i64>().ok()?) * NANOS_PER_SECOND + fraction;
         Some(Self(if negative { -nanos } else { nanos }))
     }
 
-    /// As a file takes it.
+    /// Converts to the form that `futimens` accepts.
     pub fn to_timespec(self) -> Timespec {
-        // Times that were read from a file or a property fit.
-        let seconds = i64::try_from(self.0.div_euclid(NANOS)).unwrap_or(i64::MAX);
-        let nanos = self.0.rem_euclid(NANOS) as i64;
+        // The seconds of every time that was read from a file or a property fit in an `i64`.
+        let seconds = i64::try_from(self.0.div_euclid(NANOS_PER_SECOND)).unwrap_or(i64::MAX);
+        let nanos = self.0.rem_euclid(NANOS_PER_SECOND) as i64;
         Timespec { tv_sec: seconds, tv_nsec: nanos }
     }
 }
 
-/// When the content of an object was last changed.
+/// When an object's data was last changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Changed {
-    /// As its writer kept it, else as the store knows it.
+pub struct ChangeTime {
+    /// The mtime that the writer recorded, else the object's modification time.
     pub at: Mtime,
-    /// Whether its writer kept it.
-    pub is_kept: bool,
-    /// Whether a file with this time and the object's size has the object's content.
-    pub is_proof: bool,
+    /// Whether the writer recorded an mtime.
+    pub is_recorded: bool,
+    /// Whether a file with this mtime and the object's size can be assumed to have the object's data.
+    pub is_reliable: bool,
 }
 
-impl Changed {
-    /// Of an object with these properties.
+impl ChangeTime {
+    /// The change time of an object with these properties.
     pub fn of(entry: &ObjectEntry, properties: Option<&Properties>) -> Self {
         let modified = Mtime::from_micros(entry.modified);
-        let kept = properties.and_then(|properties| properties.get(PROPERTY));
-        // Without a hash, the content was changed after it was stored, and its time was not.
-        // One made of parts never has a hash, and is never changed.
-        let kept = kept.filter(|_| entry.hash.is_some() || entry.parts.is_some());
-        match kept.and_then(|kept| Mtime::from_property(kept)) {
-            Some(at) => Self { at, is_kept: true, is_proof: at.is_settled(modified) },
-            None => Self { at: modified, is_kept: false, is_proof: true },
+        let recorded = properties.and_then(|properties| properties.get(PROPERTY));
+        // A missing hash means that the data was changed after the upload, so the recorded mtime is stale.
+        // The exception is a multipart object, which never has a hash and is never changed.
+        let recorded = recorded.filter(|_| entry.hash.is_some() || entry.parts.is_some());
+        match recorded.and_then(|recorded| Mtime::from_property(recorded)) {
+            Some(at) => Self { at, is_recorded: true, is_reliable: at.is_settled(modified) },
+            None => Self { at: modified, is_recorded: false, is_reliable: true },
         }
     }
 }
@@ -128,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn a_time_is_kept_always_and_proves_something_if_it_is_old_enough() {
+    fn a_recorded_mtime_is_reliable_only_if_settled() {
         let modified = 1_700_000_000_000_000;
         let mut entry = ObjectEntry {
             name: "o".parse().unwrap(),
@@ -157,20 +156,20 @@ mod tests {
             properties: None,
         };
         let now = Mtime::from_micros(modified);
-        let unknown = Changed { at: now, is_kept: false, is_proof: true };
-        assert_eq!(Changed::of(&entry, None), unknown);
+        let unknown = ChangeTime { at: now, is_recorded: false, is_reliable: true };
+        assert_eq!(ChangeTime::of(&entry, None), unknown);
         let day = 24 * 3600;
-        for (seconds, is_proof) in
+        for (seconds, expect_reliable) in
             [(-day, true), (-3, true), (-1, false), (0, false), (3600, false), (2 * day, true)]
         {
-            let at = Mtime(now.0 + seconds * NANOS);
+            let at = Mtime(now.0 + seconds * NANOS_PER_SECOND);
             let properties = Properties::from([(PROPERTY.to_owned(), at.to_property())]);
-            let expected = Changed { at, is_kept: true, is_proof };
-            assert_eq!(Changed::of(&entry, Some(&properties)), expected);
+            let expected = ChangeTime { at, is_recorded: true, is_reliable: expect_reliable };
+            assert_eq!(ChangeTime::of(&entry, Some(&properties)), expected);
         }
-        // After an append, the time of the first upload does not date the whole content.
+        // After an append, the mtime of the first upload is stale.
         entry.hash = None;
         let properties = Properties::from([(PROPERTY.to_owned(), "1".to_owned())]);
-        assert_eq!(Changed::of(&entry, Some(&properties)), unknown);
+        assert_eq!(ChangeTime::of(&entry, Some(&properties)), unknown);
     }
 }

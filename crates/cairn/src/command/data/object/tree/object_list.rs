@@ -4,31 +4,31 @@ use client::{Client, Error};
 use model::{AccountName, ContainerName, ListedName, ObjectEntry, Version};
 use std::collections::VecDeque;
 
-/// The largest page that is asked for.
-const PAGE: u32 = 1000;
+/// The maximum page size to request.
+const MAX_PAGE_SIZE: u32 = 1000;
 
-/// What is left of a listing.
-pub struct Listed {
+/// A cursor over a listing.
+pub struct ObjectCursor {
     client: Client,
     account: AccountName,
     container: ContainerName,
     prefix: String,
     page: VecDeque<ObjectEntry>,
-    next: Next,
+    next: NextPage,
 }
 
 /// Where the next page begins.
-enum Next {
-    /// Behind this name.
-    Behind(String),
+enum NextPage {
+    /// After this name.
+    After(String),
     /// Where the page before ended.
     At((String, Option<Version>)),
-    /// There is none.
-    Nowhere,
+    /// There are no more pages.
+    End,
 }
 
-impl Listed {
-    /// Of the names with a prefix.
+impl ObjectCursor {
+    /// Lists the names with a prefix.
     pub fn new(
         client: &Client,
         account: &AccountName,
@@ -41,18 +41,18 @@ impl Listed {
             container: container.clone(),
             prefix: prefix.to_owned(),
             page: VecDeque::new(),
-            next: Next::Behind(String::new()),
+            next: NextPage::After(String::new()),
         }
     }
 
     /// The next object.
     pub async fn next(&mut self) -> Result<Option<ObjectEntry>, Error> {
-        while self.page.is_empty() && self.more().await? {}
+        while self.page.is_empty() && self.fetch_page().await? {}
         Ok(self.page.pop_front())
     }
 
-    /// The object of a name. Names are asked for in their order, and what is between them is
-    /// passed over: few names among many objects cost a page each, not all pages.
+    /// Finds an object by name. Call it with ascending names. It skips the entries in between, so a few names
+    /// among many objects cost one page each.
     pub async fn find(&mut self, name: &str) -> Result<Option<ObjectEntry>, Error> {
         loop {
             while self.page.front().is_some_and(|entry| entry.name.as_str() < name) {
@@ -63,31 +63,31 @@ impl Listed {
                 Some(_) => return Ok(None),
                 None => {}
             }
-            let behind = just_before(name);
+            let start = just_before(name);
             match &self.next {
-                Next::Behind(marker) | Next::At((marker, _)) if marker.as_str() < behind => {
-                    self.next = Next::Behind(behind.to_owned());
+                NextPage::After(marker) | NextPage::At((marker, _)) if marker.as_str() < start => {
+                    self.next = NextPage::After(start.to_owned());
                 }
                 _ => {}
             }
-            if !self.more().await? {
+            if !self.fetch_page().await? {
                 return Ok(None);
             }
         }
     }
 
-    /// Fetches a page, if there is one.
-    async fn more(&mut self) -> Result<bool, Error> {
+    /// Fetches the next page. Returns `false` at the end of the listing.
+    async fn fetch_page(&mut self) -> Result<bool, Error> {
         let mut page = self.client.list_objects(&self.account, &self.container);
-        page = page.prefix(&self.prefix).limit(PAGE).properties(true);
-        page = match std::mem::replace(&mut self.next, Next::Nowhere) {
-            Next::Behind(marker) => page.marker(marker),
-            Next::At(next) => page.resume(next),
-            Next::Nowhere => return Ok(false),
+        page = page.prefix(&self.prefix).limit(MAX_PAGE_SIZE).properties(true);
+        page = match std::mem::replace(&mut self.next, NextPage::End) {
+            NextPage::After(marker) => page.marker(marker),
+            NextPage::At(next) => page.resume(next),
+            NextPage::End => return Ok(false),
         };
         let page = page.await?;
         if let Some(next) = page.next {
-            self.next = Next::At(next);
+            self.next = NextPage::At(next);
         }
         self.page.extend(page.items.into_iter().filter_map(|item| match item {
             ListedName::Entry(entry) => Some(entry),
@@ -97,7 +97,7 @@ impl Listed {
     }
 }
 
-/// A name shortly before another one in the byte order: itself without its last character.
+/// Returns a name that sorts shortly before `name`: `name` without its last character.
 fn just_before(name: &str) -> &str {
     let mut chars = name.chars();
     chars.next_back();

@@ -1,19 +1,23 @@
 //! `cairn object put -r`: a directory's files become objects.
 
 use super::{
-    DEFAULT_JOBS, Direction, Outcome, Planned, Report, Tree, hash,
-    listed::Listed,
-    markers, run_tree,
-    stored::Stored,
-    target::PARTIAL,
-    time::{self, Mtime},
-    walk::{Found, Walk},
+    DEFAULT_JOBS, FileOutcome, FileReport, PlannedFile, TransferDirection, TreeTransfer, hash,
+    markers,
+    mtime::{self, Mtime},
+    object_list::ObjectCursor,
+    run_tree,
+    stored_object::StoredObject,
+    target::PARTIAL_DIR,
+    walk::{DirectoryWalk, WalkEntry},
 };
 use crate::{
     arguments::PutArgs,
-    command::{given, locks, object::Place},
+    command::{
+        common::{input, locks},
+        data::object::ObjectContext,
+    },
     failure::usage,
-    output::{Transfer, Transfers},
+    output::{BatchProgress, FileProgress},
 };
 use anyhow::Context;
 use client::{Client, Error, PutObject, Source};
@@ -27,11 +31,11 @@ use std::{
 };
 use tokio::sync::mpsc;
 
-/// Files found ahead of those that are compared.
-const FOUND_AHEAD: usize = 1000;
+/// How many files the directory walk may find ahead of the comparison.
+const WALK_QUEUE_LEN: usize = 1000;
 
 /// The settings and state that all files of an upload share.
-struct Up {
+struct TreeUpload {
     client: Client,
     account: AccountName,
     container: ContainerName,
@@ -41,91 +45,97 @@ struct Up {
     md5: bool,
     autocreate: bool,
     checksum: bool,
-    follow: bool,
+    follow_links: bool,
 }
 
-pub async fn run(place: &Place, args: PutArgs) -> anyhow::Result<()> {
+pub async fn run(context: &ObjectContext, args: PutArgs) -> anyhow::Result<()> {
     let directory = PathBuf::from(&args.object);
     if directory.is_file() {
         return Err(usage!("{} is a file; leave out -r", directory.display()));
     }
-    if locks::of_version(&args.lock, &place.client).await?.is_some() {
+    if locks::requested_version_lock(&args.lock, &context.client, context.output).await?.is_some() {
         return Err(usage!(
-            "-r skips unchanged files and would leave them unlocked: give the container a default \
-             retention with `cairn container set --lock`"
+            "-r skips unchanged files and would leave them unlocked: give the bucket a \
+             default retention with `cairn bucket set --lock`"
         ));
     }
-    let properties = given::properties(&args.properties)?;
-    if properties.contains_key(time::PROPERTY) {
-        return Err(usage!("with -r the property {:?} holds each file's time", time::PROPERTY));
+    let properties = input::properties(&args.properties)?;
+    if properties.contains_key(mtime::PROPERTY) {
+        return Err(usage!("with -r the property {:?} holds each file's time", mtime::PROPERTY));
     }
     let prefix = super::prefix(args.tree.prefix.as_deref())?;
-    let transfers = Transfers::new(place.output);
-    let up = Arc::new(Up {
-        client: place.client.clone(),
-        account: place.account.clone(),
-        container: given::container(&args.container)?,
+    let transfers = BatchProgress::new(context.output);
+    let upload = Arc::new(TreeUpload {
+        client: context.client.clone(),
+        account: context.account.clone(),
+        container: input::container(&args.container)?,
         policy: args.policy.map(|p| p.parse()).transpose()?,
-        mime_type: args.mime_type.map(|m| given::mime_type(&m)).transpose()?,
+        mime_type: args.mime_type.map(|m| input::mime_type(&m)).transpose()?,
         properties,
         md5: !args.no_md5,
         autocreate: !args.no_autocreate,
         checksum: args.tree.checksum,
-        follow: args.follow_links,
+        follow_links: args.follow_links,
     });
-    let tree = Tree {
-        direction: Direction::Up,
-        account: &place.account,
-        container: &up.container,
+    let tree = TreeTransfer {
+        direction: TransferDirection::Upload,
+        account: &context.account,
+        container: &upload.container,
         directory: &directory,
         jobs: args.tree.jobs.unwrap_or(DEFAULT_JOBS),
-        output: place.output,
+        output: context.output,
         transfers: transfers.clone(),
     };
-    let walk = Walk::new(&directory, args.follow_links, PARTIAL)?;
-    let up = up.clone();
-    run_tree(&tree, |planned| plan(up, walk, prefix, transfers, planned)).await
+    let walk = DirectoryWalk::new(&directory, args.follow_links, PARTIAL_DIR)?;
+    let upload = upload.clone();
+    run_tree(&tree, |planned| plan(upload, walk, prefix, transfers, planned)).await
 }
 
-/// Compares what is in the directory with what is in the container.
+/// Compares the directory with the container.
 async fn plan(
-    up: Arc<Up>,
-    walk: Walk,
+    upload: Arc<TreeUpload>,
+    walk: DirectoryWalk,
     prefix: String,
-    transfers: Transfers,
-    planned: mpsc::Sender<Planned>,
+    transfers: BatchProgress,
+    planned: mpsc::Sender<PlannedFile>,
 ) -> anyhow::Result<()> {
-    let (sender, mut found) = mpsc::channel(FOUND_AHEAD);
-    let walking = tokio::task::spawn_blocking(move || {
-        for found in walk {
-            // Nobody waits for more: the command ends.
-            if sender.blocking_send(found).is_err() {
+    let (sender, mut entries) = mpsc::channel(WALK_QUEUE_LEN);
+    let walk_task = tokio::task::spawn_blocking(move || {
+        for entry in walk {
+            // The receiver is gone: the command is exiting.
+            if sender.blocking_send(entry).is_err() {
                 return;
             }
         }
     });
-    // A container that does not exist comes to be with the first object.
-    let mut listed = Some(Listed::new(&up.client, &up.account, &up.container, &prefix));
-    while let Some(found) = found.recv().await {
-        let told =
-            |path, outcome| Planned::Told(Report { object: None, file: Some(path), outcome });
-        let named = |name: String| format!("{prefix}{name}").parse::<ObjectName>();
-        let next = match found {
-            Found::Other(path, why) => told(path, Outcome::Passed(why)),
-            Found::Failed(path, why) => told(path, Outcome::Failed(why)),
-            Found::Empty { name, path } => match named(name) {
-                Err(error) => told(path, Outcome::Failed(error.into())),
-                Ok(object) => match find(&up, &mut listed, &object).await? {
-                    Some(_) => told(path, Outcome::Unchanged(0)),
-                    None => Planned::Work(Box::pin(up.clone().mark(object, path))),
+    // Becomes `None` if the container is missing; the first upload then creates it.
+    let mut listing =
+        Some(ObjectCursor::new(&upload.client, &upload.account, &upload.container, &prefix));
+    while let Some(entry) = entries.recv().await {
+        let report = |path, outcome| {
+            PlannedFile::Decided(FileReport { object: None, file: Some(path), outcome })
+        };
+        let object_name = |name: String| format!("{prefix}{name}").parse::<ObjectName>();
+        let next = match entry {
+            WalkEntry::Other(path, reason) => report(path, FileOutcome::Skipped(reason)),
+            WalkEntry::Failed(path, reason) => report(path, FileOutcome::Failed(reason)),
+            WalkEntry::Empty { name, path } => match object_name(name) {
+                Err(error) => report(path, FileOutcome::Failed(error.into())),
+                Ok(object) => match find_existing(&upload, &mut listing, &object).await? {
+                    Some(_) => report(path, FileOutcome::Unchanged(0)),
+                    None => {
+                        PlannedFile::Transfer(Box::pin(upload.clone().store_marker(object, path)))
+                    }
                 },
             },
-            Found::File { name, path, size } => match named(name) {
-                Err(error) => told(path, Outcome::Failed(error.into())),
+            WalkEntry::File { name, path, size } => match object_name(name) {
+                Err(error) => report(path, FileOutcome::Failed(error.into())),
                 Ok(object) => {
-                    let there = find(&up, &mut listed, &object).await?;
+                    let existing = find_existing(&upload, &mut listing, &object).await?;
                     let transfer = transfers.begin(size);
-                    Planned::Work(Box::pin(up.clone().store(object, path, there, transfer)))
+                    PlannedFile::Transfer(Box::pin(
+                        upload.clone().store(object, path, existing, transfer),
+                    ))
                 }
             },
         };
@@ -133,71 +143,71 @@ async fn plan(
             break;
         }
     }
-    // The walk ends with its receiver.
-    drop(found);
-    walking.await.context("the directory could not be walked")
+    // Dropping the receiver stops the walk.
+    drop(entries);
+    walk_task.await.context("the directory walk failed")
 }
 
-async fn find(
-    up: &Up,
-    listed: &mut Option<Listed>,
+async fn find_existing(
+    upload: &TreeUpload,
+    listing: &mut Option<ObjectCursor>,
     object: &ObjectName,
 ) -> anyhow::Result<Option<ObjectEntry>> {
-    let Some(open) = listed else { return Ok(None) };
-    match open.find(object.as_str()).await {
-        Err(Error::NoSuchContainer(_) | Error::NoSuchAccount(_)) if up.autocreate => {
-            *listed = None;
+    let Some(cursor) = listing else { return Ok(None) };
+    match cursor.find(object.as_str()).await {
+        Err(Error::NoSuchContainer(_) | Error::NoSuchAccount(_)) if upload.autocreate => {
+            *listing = None;
             Ok(None)
         }
-        found => Ok(found?),
+        result => Ok(result?),
     }
 }
 
-impl Up {
+impl TreeUpload {
     async fn store(
         self: Arc<Self>,
         object: ObjectName,
         path: PathBuf,
-        there: Option<ObjectEntry>,
-        transfer: Transfer,
-    ) -> Report {
-        let outcome = self.outcome(&object, &path, there, transfer).await;
-        let outcome = outcome.unwrap_or_else(Outcome::Failed);
-        Report { object: Some(object.as_str().to_owned()), file: Some(path), outcome }
+        existing: Option<ObjectEntry>,
+        transfer: FileProgress,
+    ) -> FileReport {
+        let outcome = self.upload_if_changed(&object, &path, existing, transfer).await;
+        let outcome = outcome.unwrap_or_else(FileOutcome::Failed);
+        FileReport { object: Some(object.as_str().to_owned()), file: Some(path), outcome }
     }
 
-    async fn outcome(
+    async fn upload_if_changed(
         &self,
         object: &ObjectName,
         path: &Path,
-        there: Option<ObjectEntry>,
-        mut transfer: Transfer,
-    ) -> anyhow::Result<Outcome> {
-        let (file, seen) = self.open(path).await?;
-        if let Some(there) = there
-            && !there.drained
-            && self.is_same(object, &there, &file, &seen).await?
+        existing: Option<ObjectEntry>,
+        mut transfer: FileProgress,
+    ) -> anyhow::Result<FileOutcome> {
+        let (file, metadata) = self.open(path).await?;
+        if let Some(existing) = existing
+            && !existing.drained
+            && self.is_same(object, &existing, &file, &metadata).await?
         {
-            return Ok(Outcome::Unchanged(seen.len()));
+            return Ok(FileOutcome::Unchanged(metadata.len()));
         }
         let mut properties = self.properties.clone();
-        properties.insert(time::PROPERTY.to_owned(), Mtime::of(&seen).to_property());
-        let source = Source::opened(file.try_clone()?, seen)?;
+        properties.insert(mtime::PROPERTY.to_owned(), Mtime::of(&metadata).to_property());
+        let source = Source::opened(file.try_clone()?, metadata)?;
         let source = source.watched(move |bytes| transfer.advance(bytes));
         let guessed = || media_type::guess(object.as_str()).to_owned();
         let put = self.put(object, source).properties(properties);
         let put = put.mime_type(self.mime_type.clone().unwrap_or_else(guessed));
-        Ok(Outcome::Moved(put.await?.size))
+        Ok(FileOutcome::Transferred(put.await?.size))
     }
 
-    /// Stores what stands for an empty directory.
-    async fn mark(self: Arc<Self>, object: ObjectName, path: PathBuf) -> Report {
+    /// Stores a directory marker for an empty directory.
+    async fn store_marker(self: Arc<Self>, object: ObjectName, path: PathBuf) -> FileReport {
         let put = self.put(&object, "".into()).properties(self.properties.clone());
         let outcome = match put.mime_type(markers::MIME_TYPE).await {
-            Ok(_) => Outcome::Moved(0),
-            Err(error) => Outcome::Failed(error.into()),
+            Ok(_) => FileOutcome::Transferred(0),
+            Err(error) => FileOutcome::Failed(error.into()),
         };
-        Report { object: Some(object.as_str().to_owned()), file: Some(path), outcome }
+        FileReport { object: Some(object.as_str().to_owned()), file: Some(path), outcome }
     }
 
     fn put(&self, object: &ObjectName, source: Source) -> PutObject {
@@ -213,68 +223,69 @@ impl Up {
         use rustix::fs::OFlags;
         // The file may have been replaced by a pipe or a link since it was found.
         let mut flags = OFlags::NONBLOCK;
-        if !self.follow {
+        if !self.follow_links {
             flags |= OFlags::NOFOLLOW;
         }
         let (path, flags) = (path.to_path_buf(), flags.bits() as i32);
         let opened = super::blocking(move || {
             let file = File::options().read(true).custom_flags(flags).open(path)?;
-            let seen = file.metadata()?;
-            Ok((Arc::new(file), seen))
+            let metadata = file.metadata()?;
+            Ok((Arc::new(file), metadata))
         });
-        let (file, seen) = opened.await?;
-        anyhow::ensure!(seen.is_file(), "it is no file any more");
-        Ok((file, seen))
+        let (file, metadata) = opened.await?;
+        anyhow::ensure!(metadata.is_file(), "it is no longer a regular file");
+        Ok((file, metadata))
     }
 
-    /// Whether an object has the content of a file: by its size and time, else by its size and hash.
+    /// Whether an object has a file's data: by size and mtime, else by size and hash.
     async fn is_same(
         &self,
         object: &ObjectName,
-        there: &ObjectEntry,
+        existing: &ObjectEntry,
         file: &Arc<File>,
-        seen: &Metadata,
+        metadata: &Metadata,
     ) -> anyhow::Result<bool> {
-        let mtime = Mtime::of(seen);
-        let place = (&self.account, &self.container);
-        // An object that cannot be read is stored anew.
-        let Ok(stored) = Stored::find(&self.client, place, there, false).await else {
+        let mtime = Mtime::of(metadata);
+        let names = (&self.account, &self.container);
+        // An unreadable object is uploaded again.
+        let Ok(stored) = StoredObject::find(&self.client, names, existing, false).await else {
             return Ok(false);
         };
-        if stored.size != Some(seen.len()) {
+        if stored.size != Some(metadata.len()) {
             return Ok(false);
         }
-        let changed_at = stored.changed;
-        if !self.checksum && changed_at.at == mtime && changed_at.is_proof {
+        let change_time = stored.changed;
+        if !self.checksum && change_time.at == mtime && change_time.is_reliable {
             return Ok(true);
         }
         let Some(hash) = stored.hash else { return Ok(false) };
         let file = file.clone();
-        let hashing = super::blocking(move || Ok((hash::of(&file)?, file.metadata()?)));
+        let hashing = super::blocking(move || Ok((hash::hash_file(&file)?, file.metadata()?)));
         let (hashed, after) = hashing.await?;
-        if hashed.as_bytes() != &hash.0 || changed(seen, &after) {
+        if hashed.as_bytes() != &hash.0 || was_modified(metadata, &after) {
             return Ok(false);
         }
-        let is_better =
-            changed_at.at != mtime || (!changed_at.is_proof && mtime.is_settled(Mtime::now()));
-        if is_better && stored.elsewhere.is_none() {
-            // The next run need not read it: its time is kept, and the object is changed by now.
+        let should_record =
+            change_time.at != mtime || (!change_time.is_reliable && mtime.is_settled(Mtime::now()));
+        if should_record && stored.referenced.is_none() {
+            // Record the mtime, which also updates the object's time, so that the next run need not hash the file.
             let update = self.client.update_object(&self.account, &self.container, object);
-            let update = update.version(there.version);
-            match update.set(time::PROPERTY, mtime.to_property()).await {
-                // Somebody has put another in its place.
+            let update = update.version(existing.version);
+            match update.set(mtime::PROPERTY, mtime.to_property()).await {
+                // The object was replaced concurrently.
                 Err(Error::NoSuchObject(_)) => return Ok(false),
                 // The version is locked: the next run compares the hashes again.
                 Err(error) if error.is_locked() => {}
-                done => done?,
+                result => result?,
             }
         }
         Ok(true)
     }
 }
 
-/// Whether a file was written to between two looks at it.
-fn changed(before: &Metadata, after: &Metadata) -> bool {
-    let of = |m: &Metadata| (m.len(), m.mtime(), m.mtime_nsec(), m.ctime(), m.ctime_nsec());
-    of(before) != of(after)
+/// Whether a file was modified between two `stat` calls.
+fn was_modified(before: &Metadata, after: &Metadata) -> bool {
+    let fingerprint =
+        |m: &Metadata| (m.len(), m.mtime(), m.mtime_nsec(), m.ctime(), m.ctime_nsec());
+    fingerprint(before) != fingerprint(after)
 }
