@@ -1,33 +1,33 @@
-//! What a failure means to whoever started the command: a kind, a message and an exit code.
+//! Maps errors to a kind, a message and an exit code.
 
 use model::ErrorKind;
 use serde::Serialize;
 use std::fmt;
 use transport::SecretError;
 
-/// How the process ends. The numbers are promised to scripts.
+/// The exit codes. Scripts rely on the numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Exit {
-    /// It was done.
+    /// Success.
     Ok = 0,
-    /// It was tried and failed.
+    /// The operation failed.
     Failure = 1,
-    /// The request is wrong in itself.
+    /// The request is invalid.
     Usage = 2,
-    /// Nobody answered, or not enough of the cluster does.
+    /// The cluster, or too much of it, does not respond.
     Unreachable = 3,
-    /// The caller may not do this.
+    /// The caller lacks the permission.
     Denied = 4,
-    /// What was named does not exist.
+    /// The resource does not exist.
     NotFound = 5,
-    /// It exists already, or a condition does not hold.
+    /// The resource already exists, or a precondition failed.
     Conflict = 6,
-    /// A signal came first.
+    /// A signal interrupted the command.
     Interrupted = 130,
 }
 
 impl Exit {
-    /// The one table from kinds of errors to exit codes.
+    /// Maps an error kind to its exit code.
     fn of(kind: ErrorKind) -> Self {
         match kind {
             ErrorKind::Invalid => Self::Usage,
@@ -52,53 +52,67 @@ impl From<Exit> for std::process::ExitCode {
     }
 }
 
-/// What the caller asked for makes no sense; nothing was tried.
+/// A usage error; nothing was attempted.
 #[derive(Debug)]
-pub struct Usage(pub String);
+pub struct UsageError(pub String);
 
-impl fmt::Display for Usage {
+impl fmt::Display for UsageError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
 }
 
-impl std::error::Error for Usage {}
+impl std::error::Error for UsageError {}
 
-/// A signal, by its name, ended the command.
+/// The failure of several items, with a line for each.
 #[derive(Debug)]
-pub struct Interrupted(pub &'static str);
+pub struct BatchError(pub String);
 
-impl fmt::Display for Interrupted {
+impl fmt::Display for BatchError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for BatchError {}
+
+/// The command was interrupted by the named signal.
+#[derive(Debug)]
+pub struct InterruptedError(pub &'static str);
+
+impl fmt::Display for InterruptedError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "interrupted by {}", self.0)
     }
 }
 
-impl std::error::Error for Interrupted {}
+impl std::error::Error for InterruptedError {}
 
-/// A [`Usage`] error with a formatted message.
+/// Creates a `UsageError` with a formatted message.
 macro_rules! usage {
-    ($($message:tt)*) => { anyhow::Error::new($crate::failure::Usage(format!($($message)*))) };
+    ($($message:tt)*) => { anyhow::Error::new($crate::failure::UsageError(format!($($message)*))) };
 }
 pub(crate) use usage;
 
-/// A failure as it is reported.
+/// An error as it is printed, with its exit code.
 #[derive(Debug, PartialEq, Eq, Serialize)]
-pub struct Failure {
-    /// The name of its kind: those of [`ErrorKind`]; `mismatch` for a content that is not the one
-    /// announced, `range` for a range behind the end of a content, `failure` for what happened
-    /// on this machine, and `interrupted`.
+pub struct ErrorReport {
+    /// The error's kind: the name of an [`ErrorKind`], `mismatch` for data with the wrong ETag or length, `range` for a
+    /// range beyond the end of an object, `failure` for a local error, or `interrupted`.
     pub kind: &'static str,
     /// What failed, where, and why.
     pub message: String,
+    /// Whether line breaks in the message are printed. Otherwise they may come from a stored name, and are escaped.
+    #[serde(skip)]
+    pub has_lines: bool,
     #[serde(skip)]
     exit: Exit,
 }
 
-impl Failure {
-    /// A wrong command line.
+impl ErrorReport {
+    /// An invalid command line.
     pub fn usage(message: String) -> Self {
-        Self { kind: ErrorKind::Invalid.as_str(), message, exit: Exit::Usage }
+        Self { kind: ErrorKind::Invalid.as_str(), message, has_lines: true, exit: Exit::Usage }
     }
 
     /// The exit code.
@@ -107,17 +121,17 @@ impl Failure {
     }
 }
 
-/// What failed and all that led to it, in one line.
+/// Formats an error and all its causes on one line.
 pub fn chain(error: &anyhow::Error) -> String {
     error.chain().map(ToString::to_string).collect::<Vec<_>>().join(": ")
 }
 
-impl From<anyhow::Error> for Failure {
+impl From<anyhow::Error> for ErrorReport {
     fn from(error: anyhow::Error) -> Self {
         let message = chain(&error);
-        let (kind, exit) = if error.is::<Interrupted>() {
+        let (kind, exit) = if error.is::<InterruptedError>() {
             ("interrupted", Exit::Interrupted)
-        } else if let Some(kind) = error.chain().find_map(of_content) {
+        } else if let Some(kind) = error.chain().find_map(data_error_kind) {
             (kind, Exit::Failure)
         } else {
             match error.chain().find_map(kind_of) {
@@ -125,12 +139,14 @@ impl From<anyhow::Error> for Failure {
                 None => ("failure", Exit::Failure),
             }
         };
-        Self { kind, message, exit }
+        let has_lines =
+            error.chain().any(|cause| cause.is::<UsageError>() || cause.is::<BatchError>());
+        Self { kind, message, has_lines, exit }
     }
 }
 
-/// What only the content shows: the request was not wrong in itself.
-fn of_content(cause: &(dyn std::error::Error + 'static)) -> Option<&'static str> {
+/// The kind of an error that depends on the object's data, although the request was valid.
+fn data_error_kind(cause: &(dyn std::error::Error + 'static)) -> Option<&'static str> {
     match cause.downcast_ref::<client::Error>()? {
         client::Error::EtagMismatch { .. } | client::Error::LengthMismatch { .. } => {
             Some("mismatch")
@@ -141,7 +157,7 @@ fn of_content(cause: &(dyn std::error::Error + 'static)) -> Option<&'static str>
 }
 
 fn kind_of(cause: &(dyn std::error::Error + 'static)) -> Option<ErrorKind> {
-    if cause.is::<Usage>() {
+    if cause.is::<UsageError>() {
         return Some(ErrorKind::Invalid);
     }
     if let Some(SecretError::Exposed { .. }) = cause.downcast_ref() {
@@ -154,13 +170,13 @@ fn kind_of(cause: &(dyn std::error::Error + 'static)) -> Option<ErrorKind> {
     }
     if let Some(error) = cause.downcast_ref::<client::Error>() {
         return match error {
-            // A file or pipe of this machine: the store has no part in it.
+            // These errors come from a local file or pipe, not from the cluster.
             client::Error::Source(_) => None,
             client::Error::Credentials(SecretError::Io { .. }) => None,
             error => Some(error.kind()),
         };
     }
-    if let Some(error) = cause.downcast_ref::<gateway::whole::Unreadable>() {
+    if let Some(error) = cause.downcast_ref::<gateway::resolve::ResolveError>() {
         return Some(error.kind());
     }
     cause.downcast_ref::<model::Error>().map(|e| e.kind)
@@ -191,22 +207,22 @@ mod tests {
         assert_eq!(table.len(), ErrorKind::ALL.len());
         for (kind, code) in table {
             let error = anyhow::Error::new(model::Error::new(kind, Subject::Object, "why"));
-            let failure = Failure::from(error.context("what"));
+            let failure = ErrorReport::from(error.context("what"));
             assert_eq!((failure.exit() as u8, failure.kind), (code, kind.as_str()));
             assert_eq!(failure.message, "what: why");
         }
     }
 
     #[test]
-    fn what_happens_here_has_an_exit_code_too() {
-        let failure = Failure::from(anyhow::anyhow!("the disk is full"));
+    fn local_errors_have_exit_codes() {
+        let failure = ErrorReport::from(anyhow::anyhow!("the disk is full"));
         assert_eq!((failure.exit(), failure.kind), (Exit::Failure, "failure"));
         let range = client::Error::RangeNotSatisfiable { start: 5, size: 5 };
-        let failure = Failure::from(anyhow::Error::new(range));
+        let failure = ErrorReport::from(anyhow::Error::new(range));
         assert_eq!((failure.exit(), failure.kind), (Exit::Failure, "range"));
-        let failure = Failure::from(usage!("{} is no number", "x"));
+        let failure = ErrorReport::from(usage!("{} is not a number", "x"));
         assert_eq!((failure.exit(), failure.kind), (Exit::Usage, "invalid"));
         let json = serde_json::to_value(&failure).unwrap();
-        assert_eq!(json, serde_json::json!({"kind": "invalid", "message": "x is no number"}));
+        assert_eq!(json, serde_json::json!({"kind": "invalid", "message": "x is not a number"}));
     }
 }

@@ -1,8 +1,8 @@
 //! Cairn, an erasure-coded distributed object store: one binary.
 //!
-//! `arguments` is the grammar of the command line, `config` what daemons are told, `daemon` the
-//! roles a process can have, `command` what clients and operators do, `output` all that is
-//! printed, `failure` what a failure means to whoever started the command.
+//! `arguments` defines the command line, `config` resolves the daemons' settings, `daemon` runs the server
+//! roles, `command` implements the client and operator commands, `output` does all printing, and `failure`
+//! maps errors to exit codes.
 #![forbid(unsafe_code)]
 
 mod arguments;
@@ -11,43 +11,51 @@ mod config;
 mod credentials;
 mod daemon;
 mod failure;
+#[cfg(test)]
+mod manual;
 mod output;
 
 use arguments::{Cli, Command};
-use clap::{Parser, error::ErrorKind};
-use failure::{Exit, Failure};
+use clap::{CommandFactory, FromArgMatches, error::ErrorKind};
+use failure::{ErrorReport, Exit};
 use output::Output;
 use std::process::ExitCode;
 
-/// Threads that may wait for disks: enough to keep those of a machine busy. Each takes some 70 KB
-/// once it has run, and small uploads soon reach the runtime's own bound of 512.
+/// The maximum number of threads for blocking I/O: enough to keep a machine's disks busy. Each uses about 70 KB once it
+/// has run, and small uploads would soon reach the runtime's default of 512.
 const BLOCKING_THREADS: usize = 128;
 
 fn main() -> ExitCode {
-    let cli = match Cli::try_parse() {
-        Ok(cli) => cli,
-        Err(error) => return answer(&error).into(),
+    let (cli, notes) = match parse() {
+        Ok(parsed) => parsed,
+        Err(error) => return handle_parse_error(&error).into(),
     };
     let output = Output { json: cli.global.json };
+    notes.iter().for_each(|note| output.note(note));
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .max_blocking_threads(BLOCKING_THREADS)
         .build();
-    let done = runtime.map_err(anyhow::Error::from).and_then(|runtime| {
-        let done = runtime.block_on(run(cli, output));
-        // Work in the background, such as a read of standard input, must not keep the process from
-        // ending.
+    let result = runtime.map_err(anyhow::Error::from).and_then(|runtime| {
+        let result = runtime.block_on(run(cli, output));
+        // Background work, such as a read of standard input, must not keep the process from exiting.
         runtime.shutdown_background();
-        done
+        result
     });
-    match done {
+    match result {
         Ok(exit) => exit.into(),
         Err(error) => {
-            let failure = Failure::from(error);
+            let failure = ErrorReport::from(error);
             output.failure(&failure);
             failure.exit().into()
         }
     }
+}
+
+/// Parses the command line, and returns notes about ambiguous values with it.
+fn parse() -> Result<(Cli, Vec<String>), clap::Error> {
+    let matches = arguments::with_help_layout(Cli::command()).try_get_matches()?;
+    Ok((Cli::from_arg_matches(&matches)?, arguments::bare_number_notes(&matches)))
 }
 
 async fn run(cli: Cli, output: Output) -> anyhow::Result<Exit> {
@@ -59,18 +67,18 @@ async fn run(cli: Cli, output: Output) -> anyhow::Result<Exit> {
         Command::Gateway(args) => Box::pin(daemon::gateway(&global, *args, output)).await?,
         command => {
             // The command itself reports its errors; the log is for users who ask for it.
-            daemon::start_logging(&global, &config::File::default(), "off")?;
+            daemon::start_logging(&global, &config::SettingsFile::default(), "off")?;
             return daemon::unless_interrupted(Box::pin(command::run(command, output))).await;
         }
     }
     Ok(Exit::Ok)
 }
 
-/// Answers what the grammar ends by itself: help, the version, and wrong command lines.
-fn answer(error: &clap::Error) -> Exit {
+/// Handles the cases in which clap stops parsing: help, the version, and usage errors.
+fn handle_parse_error(error: &clap::Error) -> Exit {
     match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
-            // Nobody reads on if this fails.
+            // If printing fails, nobody is reading the output.
             let _ = error.print();
             Exit::Ok
         }
@@ -78,12 +86,21 @@ fn answer(error: &clap::Error) -> Exit {
             // The text after the first paragraph is help for people.
             let text = error.render().to_string();
             let first = text.split("\n\n").next().unwrap_or_default();
-            let failure = Failure::usage(first.trim_start_matches("error: ").trim().to_owned());
+            let failure = ErrorReport::usage(first.trim_start_matches("error: ").trim().to_owned());
             Output { json: true }.failure(&failure);
             Exit::Usage
         }
         _ => {
-            let _ = error.print();
+            // The message may quote an argument, so escape it if an argument has control characters.
+            let is_plain = |arg: &str| output::printable(arg) == arg;
+            if std::env::args_os().all(|arg| is_plain(&arg.to_string_lossy())) {
+                let _ = error.print();
+            } else {
+                let text = error.render().to_string();
+                let failure =
+                    ErrorReport::usage(text.trim_start_matches("error: ").trim().to_owned());
+                Output { json: false }.failure(&failure);
+            }
             Exit::Usage
         }
     }

@@ -6,9 +6,9 @@ use clap::CommandFactory;
 use serde::Serialize;
 use std::path::Path;
 
-/// Manual pages that were written.
+/// The directory of the man pages, for `--json`.
 #[derive(Serialize)]
-struct Written<'a> {
+struct ManPagesView<'a> {
     directory: &'a Path,
 }
 
@@ -16,7 +16,7 @@ pub fn run(directory: &Path, output: Output) -> anyhow::Result<()> {
     std::fs::create_dir_all(directory)
         .and_then(|()| clap_mangen::generate_to(Cli::command(), directory))
         .with_context(|| format!("cannot write manual pages to {}", directory.display()))?;
-    output.show(&Written { directory }, |written| {
+    output.show(&ManPagesView { directory }, |written| {
         format!("wrote the manual pages to {}", written.directory.display())
     })?;
     Ok(())

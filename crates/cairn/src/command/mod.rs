@@ -1,47 +1,27 @@
-//! The commands of clients and operators: each file turns the arguments of one command into calls
-//! of the client library, and their outcome into output.
+//! The commands of users and operators. Each turns its arguments into calls of the client library, and
+//! their results into output.
+//!
+//! `data`, `auth`, `admin` and `recovery` hold the commands, and `common` the helpers that they share.
 
-mod account;
-mod backup;
-mod cluster;
-mod console;
-mod container;
-mod each;
-mod garbage;
-mod given;
-mod health;
-mod host;
-mod jobs;
-mod join;
-mod kept;
-mod key;
-mod listing;
-mod locks;
+mod admin;
+mod auth;
+mod common;
+mod data;
 mod manual;
-mod member;
-mod moves;
-mod object;
-mod policy;
-mod rebuild;
 mod recovery;
-mod remains;
-mod rescue;
-mod secret;
-mod session;
-mod user;
-mod volume;
-mod waiting;
-mod wipe;
-mod worker;
 
 use crate::{
     arguments::{Cli, Command},
     failure::{Exit, usage},
     output::{self, Output},
 };
+use admin::{cluster, garbage, host, join, member, moves, policy, volume, worker};
+use auth::{console, key, secret, user};
 use clap::CommandFactory;
+use data::{account, container, object};
+use recovery::{backup, rescue};
 
-/// Runs a command that is no daemon.
+/// Runs any command other than a daemon.
 pub async fn run(command: Command, output: Output) -> anyhow::Result<Exit> {
     match command {
         Command::Account(command) => return account::run(command, output).await,
@@ -72,7 +52,7 @@ pub async fn run(command: Command, output: Output) -> anyhow::Result<Exit> {
         }
         Command::Manual { directory } => manual::run(&directory, output)?,
         Command::Server(_) | Command::Meta(_) | Command::Chunk(_) | Command::Gateway(_) => {
-            return Err(usage!("a daemon is not run as a command"));
+            return Err(usage!("a daemon cannot be run as a client command"));
         }
     }
     Ok(Exit::Ok)

@@ -1,10 +1,10 @@
-//! A value together with the sentences that `diagnosis` has for it.
+//! A value together with the advice that `diagnosis` renders for it.
 
 use super::printable;
-use diagnosis::{Advice, Topic, advice};
+use diagnosis::{Advice, Topic, advice, note_heading};
 use serde::Serialize;
 
-/// Machines get both.
+/// A value with its advice. JSON output has both.
 #[derive(Serialize)]
 pub struct Advised<T> {
     #[serde(flatten)]
@@ -22,11 +22,11 @@ impl<T> Advised<T> {
         format!("{}\n{}", printable(&self.advice.verdict), self.notes())
     }
 
-    /// A line for each note, and one for its step.
+    /// A line for each note, followed by a line for its next step, if any.
     pub fn notes(&self) -> String {
         let mut text = String::new();
         for note in &self.advice.notes {
-            text += &format!("{:<10}{}\n", note.label, printable(&note.text));
+            text += &format!("{:<10}{}\n", note_heading(note.label), printable(&note.text));
             text.extend(
                 note.step.iter().map(|step| format!("{:<10}next: {}\n", "", printable(step))),
             );

@@ -1,104 +1,114 @@
-//! All that the command line says: documents and tables on standard output, errors and notes
-//! on standard error. Nothing else in the crate prints.
+//! All command-line output: JSON and tables on standard output, errors and notes on standard error. Nothing
+//! else in the crate prints.
 #![allow(clippy::print_stdout, clippy::print_stderr)]
 
 mod advice;
+mod escape;
 mod progress;
 mod table;
 pub mod time;
 mod transfers;
 
 pub use advice::Advised;
-pub use diagnosis::words as size;
-pub use progress::Progress;
-pub use table::{Table, printable};
-pub use transfers::{Transfer, Transfers};
+pub use diagnosis::words;
+pub use escape::{printable, printable_json, printable_lines};
+pub use progress::TransferProgress;
+pub use table::Table;
+pub use transfers::{BatchProgress, FileProgress};
 
-use crate::failure::Failure;
+use crate::failure::ErrorReport;
 use serde::Serialize;
 use std::io::{self, IsTerminal, Write};
 
-/// How results are shown.
+/// The output format of a command.
 #[derive(Debug, Clone, Copy)]
 pub struct Output {
-    /// Documents for machines: each on one line. Listings are one document per entry.
+    /// Print JSON, one object per line. Listings have one object per entry.
     pub json: bool,
 }
 
 impl Output {
-    /// Shows one result: a document for machines, or what `human` makes of it.
-    pub fn show<T: Serialize>(self, value: &T, human: impl FnOnce(&T) -> String) -> io::Result<()> {
-        let mut text = if self.json { document(value)? } else { human(value) };
+    /// Prints one result, as JSON or formatted by `to_text`.
+    pub fn show<T: Serialize>(
+        self,
+        value: &T,
+        to_text: impl FnOnce(&T) -> String,
+    ) -> io::Result<()> {
+        let mut text = if self.json {
+            json_line(value)?
+        } else {
+            printable_lines(&to_text(value)).into_owned()
+        };
         if !text.is_empty() && !text.ends_with('\n') {
             text.push('\n');
         }
         write(io::stdout().lock(), text.as_bytes())
     }
 
-    /// Shows a listing: a document per entry, or what `human` makes of all of them.
+    /// Prints a listing, as one JSON object per entry or formatted by `to_text`.
     pub fn list<T: Serialize>(
         self,
         entries: &[T],
-        human: impl FnOnce(&[T]) -> String,
+        to_text: impl FnOnce(&[T]) -> String,
     ) -> io::Result<()> {
         let text = match self.json {
-            true => entries.iter().map(document).collect::<io::Result<String>>()?,
-            false => human(entries),
+            true => entries.iter().map(json_line).collect::<io::Result<String>>()?,
+            false => printable_lines(&to_text(entries)).into_owned(),
         };
         write(io::stdout().lock(), text.as_bytes())
     }
 
-    /// Shows machines the result of a command whose standard output carries contents.
-    pub fn show_aside(self, value: &impl Serialize) -> io::Result<()> {
-        write(io::stderr().lock(), document(value)?.as_bytes())
+    /// Prints a JSON result on standard error, for commands whose standard output carries object data.
+    pub fn show_on_stderr(self, value: &impl Serialize) -> io::Result<()> {
+        write(io::stderr().lock(), json_line(value)?.as_bytes())
     }
 
-    /// Says something to people; machines are not told.
+    /// Prints a note on standard error, except with `--json`.
     pub fn note(self, text: &str) {
         if !self.json {
-            // Who does not listen to notes misses nothing.
-            let _ = writeln!(io::stderr().lock(), "{text}");
+            // Notes are optional, so ignore write errors.
+            let _ = writeln!(io::stderr().lock(), "{}", printable_lines(text));
         }
     }
 
     /// Reports a failure on standard error.
-    pub fn failure(self, failure: &Failure) {
+    pub fn failure(self, failure: &ErrorReport) {
         #[derive(Serialize)]
         struct Report<'a> {
-            error: &'a Failure,
+            error: &'a ErrorReport,
         }
         let text = match self.json {
-            true => document(&Report { error: failure }).unwrap_or_default(),
-            false => format!("error: {}\n", failure.message),
+            true => json_line(&Report { error: failure }).unwrap_or_default(),
+            false if failure.has_lines => format!("error: {}\n", printable_lines(&failure.message)),
+            false => format!("error: {}\n", printable(&failure.message)),
         };
         let _ = io::stderr().lock().write_all(text.as_bytes());
     }
 }
 
-/// Writes text that is not ours to shape (help, completions).
+/// Writes preformatted text (help, completions).
 pub fn raw(bytes: &[u8]) -> io::Result<()> {
     write(io::stdout().lock(), bytes)
 }
 
-/// Whether somebody looks at standard output.
+/// Whether standard output is a terminal.
 pub fn stdout_is_terminal() -> bool {
     io::stdout().is_terminal()
 }
 
-/// Whether somebody looks at standard error.
+/// Whether standard error is a terminal.
 pub fn stderr_is_terminal() -> bool {
     io::stderr().is_terminal()
 }
 
-fn document(value: &impl Serialize) -> io::Result<String> {
-    let mut text = serde_json::to_string(value).map_err(io::Error::other)?;
-    text.push('\n');
-    Ok(text)
+fn json_line(value: &impl Serialize) -> io::Result<String> {
+    let text = serde_json::to_string(value).map_err(io::Error::other)?;
+    Ok(format!("{}\n", printable_json(&text)))
 }
 
-fn write(mut to: impl Write, bytes: &[u8]) -> io::Result<()> {
-    match to.write_all(bytes).and_then(|()| to.flush()) {
-        // A reader that has seen enough (`head`) is no failure.
+fn write(mut writer: impl Write, bytes: &[u8]) -> io::Result<()> {
+    match writer.write_all(bytes).and_then(|()| writer.flush()) {
+        // A reader that closes the pipe early (`head`) is not an error.
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
         other => other,
     }

@@ -1,24 +1,24 @@
-//! How far a transfer is: a bar on a terminal, a plain line now and then elsewhere.
+//! The progress of a transfer: a bar on a terminal, otherwise a periodic plain line.
 
-use super::{Output, size};
+use super::{Output, words};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::{
     io::{self, IsTerminal, Write},
     time::{Duration, Instant},
 };
 
-/// How often a plain line is written: short transfers end before the first.
-const LINE_EVERY: Duration = Duration::from_secs(10);
+/// How often a plain line is written. Short transfers finish before the first.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The progress of one transfer.
-pub struct Progress {
+pub struct TransferProgress {
     bar: ProgressBar,
-    /// Where there is no terminal: the name of the transfer and when the last line was written.
+    /// Set if there is no terminal: the name of the transfer, and when the last line was written.
     plain: Option<(String, Instant)>,
 }
 
-impl Progress {
-    /// A transfer of `total` bytes, or of an unknown number. Machines see nothing of it.
+impl TransferProgress {
+    /// A transfer of `total` bytes, or of unknown size. Prints nothing with `--json`.
     pub fn new(output: Output, name: &str, total: Option<u64>) -> Self {
         let terminal = io::stderr().is_terminal();
         if output.json || !terminal {
@@ -41,26 +41,26 @@ impl Progress {
         Self { bar, plain: None }
     }
 
-    /// So many bytes more.
+    /// Records `bytes` more as transferred.
     pub fn advance(&mut self, bytes: u64) {
         self.bar.inc(bytes);
-        if let Some((name, last)) = &mut self.plain
-            && last.elapsed() >= LINE_EVERY
+        if let Some((name, last_printed_at)) = &mut self.plain
+            && last_printed_at.elapsed() >= PROGRESS_INTERVAL
         {
-            *last = Instant::now();
-            let done = size::human(self.bar.position());
-            let of = self.bar.length().map(|l| format!(" of {}", size::human(l)));
-            let _ = writeln!(io::stderr(), "{name}: {done}{}", of.unwrap_or_default());
+            *last_printed_at = Instant::now();
+            let done = words::format_bytes(self.bar.position());
+            let total_suffix = self.bar.length().map(|l| format!(" of {}", words::format_bytes(l)));
+            let _ = writeln!(io::stderr(), "{name}: {done}{}", total_suffix.unwrap_or_default());
         }
     }
 
-    /// Takes the bar away; what came of the transfer is said elsewhere.
+    /// Clears the bar. The caller reports the result.
     pub fn finish(&self) {
         self.bar.finish_and_clear();
     }
 }
 
-impl Drop for Progress {
+impl Drop for TransferProgress {
     fn drop(&mut self) {
         self.finish();
     }

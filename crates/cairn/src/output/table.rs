@@ -1,14 +1,16 @@
-//! Tables whose columns align.
+//! Tables with aligned columns.
 
-/// Rows under a heading. Numbers are wanted right, text left.
+use super::printable;
+
+/// Rows under a heading. Numbers align right, text left.
 pub struct Table {
-    columns: Vec<(&'static str, Align)>,
+    columns: Vec<(&'static str, ColumnAlignment)>,
     rows: Vec<Vec<String>>,
 }
 
-/// Which edge of its column a cell keeps to.
+/// The alignment of a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Align {
+pub enum ColumnAlignment {
     /// Text.
     Left,
     /// Numbers.
@@ -16,11 +18,11 @@ pub enum Align {
 }
 
 impl Table {
-    /// A table with these columns; a name that starts with `>` makes its column keep right.
+    /// A table with these columns. A name that starts with `>` is right-aligned.
     pub fn new(columns: &[&'static str]) -> Self {
         let column = |name: &&'static str| match name.strip_prefix('>') {
-            Some(name) => (name, Align::Right),
-            None => (*name, Align::Left),
+            Some(name) => (name, ColumnAlignment::Right),
+            None => (*name, ColumnAlignment::Left),
         };
         Self { columns: columns.iter().map(column).collect(), rows: Vec::new() }
     }
@@ -30,10 +32,11 @@ impl Table {
         self.rows.push(cells.into_iter().map(|cell| printable(&cell)).collect());
     }
 
-    /// The lines, without blanks at their ends. Without rows there is only the heading.
+    /// Renders the lines without trailing spaces. Without rows there is only the heading.
     pub fn render(&self) -> String {
         let width = |n: usize, name: &str| {
-            let cells = self.rows.iter().filter_map(|row| row.get(n)).map(|cell| columns(cell));
+            let cells =
+                self.rows.iter().filter_map(|row| row.get(n)).map(|cell| display_width(cell));
             cells.chain([name.len()]).max().unwrap_or(0)
         };
         let widths: Vec<usize> =
@@ -43,10 +46,10 @@ impl Table {
         for row in [&heading].into_iter().chain(&self.rows) {
             let mut line = String::new();
             for ((cell, (_, align)), width) in row.iter().zip(&self.columns).zip(&widths) {
-                let blank = " ".repeat(width.saturating_sub(columns(cell)));
+                let blank = " ".repeat(width.saturating_sub(display_width(cell)));
                 match align {
-                    Align::Left => line.extend([cell, &*blank]),
-                    Align::Right => line.extend([&*blank, cell]),
+                    ColumnAlignment::Left => line.extend([cell, &*blank]),
+                    ColumnAlignment::Right => line.extend([&*blank, cell]),
                 }
                 line.push_str("  ");
             }
@@ -57,22 +60,9 @@ impl Table {
     }
 }
 
-/// How many columns of a terminal a text takes, nearly: one per character.
-fn columns(text: &str) -> usize {
+/// The approximate width of a text in a terminal: one column per character.
+fn display_width(text: &str) -> usize {
     text.chars().count()
-}
-
-/// A name as it may be shown: control characters are escaped, so that an object's name can
-/// neither break a line nor command the terminal.
-pub fn printable(text: &str) -> String {
-    let mut shown = String::with_capacity(text.len());
-    for c in text.chars() {
-        match c.is_control() {
-            true => shown.extend(c.escape_default()),
-            false => shown.push(c),
-        }
-    }
-    shown
 }
 
 #[cfg(test)]
@@ -80,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn columns_align_and_lines_have_no_tail() {
+    fn columns_align_without_trailing_spaces() {
         let mut table = Table::new(&["NAME", ">SIZE", "NOTE"]);
         table.row(["a".into(), "1".into(), "x".into()]);
         table.row(["longer".into(), "12345".into(), String::new()]);
@@ -93,10 +83,5 @@ longer  12345
 ";
         assert_eq!(table.render(), expected);
         assert_eq!(Table::new(&["NAME"]).render(), "NAME\n");
-    }
-
-    #[test]
-    fn names_cannot_command_the_terminal() {
-        assert_eq!(printable("a\u{1b}[2Jb\tc"), "a\\u{1b}[2Jb\\tc");
     }
 }

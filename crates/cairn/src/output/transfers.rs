@@ -1,7 +1,6 @@
-//! How far many transfers at once are: one bar on a terminal, a plain line now and then
-//! elsewhere.
+//! The progress of concurrent transfers: one bar on a terminal, otherwise a periodic plain line.
 
-use super::{Output, size};
+use super::{Output, words};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::{
     io::{self, IsTerminal, Write},
@@ -11,29 +10,29 @@ use std::{
     },
 };
 
-/// The progress of all of them together. Cheap to clone.
+/// The combined progress of several transfers. Cheap to clone.
 #[derive(Clone)]
-pub struct Transfers {
+pub struct BatchProgress {
     bar: ProgressBar,
     output: Output,
-    terminal: bool,
-    files: Arc<Files>,
+    has_bar: bool,
+    files: Arc<FileCounts>,
 }
 
 #[derive(Default)]
-struct Files {
-    found: AtomicU64,
+struct FileCounts {
+    total: AtomicU64,
     done: AtomicU64,
 }
 
-/// One transfer. Dropped before its end, it counts as not to be done.
-pub struct Transfer {
-    of: Transfers,
-    left: u64,
+/// One transfer. If it is dropped early, its remaining bytes are subtracted from the total.
+pub struct FileProgress {
+    batch: BatchProgress,
+    remaining: u64,
 }
 
-impl Transfers {
-    /// None yet. Machines see nothing of it.
+impl BatchProgress {
+    /// Starts without transfers. Prints nothing with `--json`.
     pub fn new(output: Output) -> Self {
         let terminal = io::stderr().is_terminal() && !output.json;
         let target = match terminal {
@@ -46,66 +45,66 @@ impl Transfers {
         if let Ok(style) = ProgressStyle::with_template(template) {
             bar.set_style(style.progress_chars("=> "));
         }
-        Self { bar, output, terminal, files: Arc::default() }
+        Self { bar, output, has_bar: terminal, files: Arc::default() }
     }
 
-    /// One more is to be done, of so many bytes.
-    pub fn begin(&self, bytes: u64) -> Transfer {
-        self.files.found.fetch_add(1, Ordering::Relaxed);
+    /// Adds a transfer of `bytes` bytes.
+    pub fn begin(&self, bytes: u64) -> FileProgress {
+        self.files.total.fetch_add(1, Ordering::Relaxed);
         self.bar.inc_length(bytes);
-        self.count();
-        Transfer { of: self.clone(), left: bytes }
+        self.update_message();
+        FileProgress { batch: self.clone(), remaining: bytes }
     }
 
-    fn count(&self) {
-        if self.terminal {
+    fn update_message(&self) {
+        if self.has_bar {
             self.bar.set_message(self.text());
         }
     }
 
     fn text(&self) -> String {
         let done = self.files.done.load(Ordering::Relaxed);
-        format!("{done} of {} files", self.files.found.load(Ordering::Relaxed))
+        format!("{done} of {} files", self.files.total.load(Ordering::Relaxed))
     }
 
-    /// Says how far it is, where no bar shows it.
-    pub fn line(&self) {
-        if !self.terminal {
-            let (done, all) = (self.bar.position(), self.bar.length().unwrap_or(0));
-            let bytes = format!("{} of {}", size::human(done), size::human(all));
+    /// Prints a progress line if there is no bar.
+    pub fn print_line(&self) {
+        if !self.has_bar {
+            let (done, total) = (self.bar.position(), self.bar.length().unwrap_or(0));
+            let bytes = format!("{} of {}", words::format_bytes(done), words::format_bytes(total));
             self.output.note(&format!("{}, {bytes}", self.text()));
         }
     }
 
-    /// Says something to people, above the bar.
-    pub fn say(&self, text: &str) {
+    /// Prints a note above the bar.
+    pub fn note(&self, text: &str) {
         if !self.output.json {
-            // Who does not listen to notes misses nothing.
-            let _ = self.bar.suspend(|| writeln!(io::stderr(), "{text}"));
+            // Notes are optional, so ignore write errors.
+            let _ = self.bar.suspend(|| writeln!(io::stderr(), "{}", super::printable(text)));
         }
     }
 
-    /// Takes the bar away; what came of the transfers is said elsewhere.
+    /// Clears the bar. The caller reports the results.
     pub fn finish(&self) {
         self.bar.finish_and_clear();
     }
 }
 
-impl Transfer {
-    /// So many bytes more.
+impl FileProgress {
+    /// Records `bytes` more as transferred.
     pub fn advance(&mut self, bytes: u64) {
-        // A file that grows while it is read is not counted beyond what it was.
-        let bytes = bytes.min(self.left);
-        self.left -= bytes;
-        self.of.bar.inc(bytes);
+        // If a file grows while it is read, count only its original size.
+        let bytes = bytes.min(self.remaining);
+        self.remaining -= bytes;
+        self.batch.bar.inc(bytes);
     }
 }
 
-impl Drop for Transfer {
+impl Drop for FileProgress {
     fn drop(&mut self) {
-        self.of.bar.dec_length(self.left);
-        self.of.files.done.fetch_add(1, Ordering::Relaxed);
-        self.of.count();
+        self.batch.bar.dec_length(self.remaining);
+        self.batch.files.done.fetch_add(1, Ordering::Relaxed);
+        self.batch.update_message();
     }
 }
 
@@ -114,14 +113,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_given_up_is_no_longer_to_be_done() {
-        let all = Transfers::new(Output { json: true });
-        let (mut first, mut second) = (all.begin(100), all.begin(50));
-        assert_eq!((all.text(), all.bar.length()), ("0 of 2 files".to_owned(), Some(150)));
+    fn an_abandoned_transfer_is_subtracted_from_the_total() {
+        let batch = BatchProgress::new(Output { json: true });
+        let (mut first, mut second) = (batch.begin(100), batch.begin(50));
+        assert_eq!((batch.text(), batch.bar.length()), ("0 of 2 files".to_owned(), Some(150)));
         first.advance(100);
         second.advance(20);
         drop((first, second));
-        assert_eq!(all.text(), "2 of 2 files");
-        assert_eq!((all.bar.position(), all.bar.length()), (120, Some(120)));
+        assert_eq!(batch.text(), "2 of 2 files");
+        assert_eq!((batch.bar.position(), batch.bar.length()), (120, Some(120)));
     }
 }

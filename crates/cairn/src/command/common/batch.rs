@@ -1,44 +1,44 @@
-//! The same to several things: what fails is told, and the rest goes on.
+//! Applies a command to several items, reporting each failure and continuing with the rest.
 
 use crate::{
-    failure::{Exit, Failure},
+    failure::{ErrorReport, Exit},
     output::Output,
 };
 use std::io;
 
-/// What came of all of them.
-pub struct Each {
+/// Collects the results of all items.
+pub struct BatchResults {
     output: Output,
-    several: bool,
-    /// How those that failed would have ended the command.
-    failed: Vec<Exit>,
+    has_several_items: bool,
+    /// The exit codes of the failed items.
+    failure_exits: Vec<Exit>,
 }
 
-impl Each {
-    /// Of so many things.
-    pub fn of(output: Output, number: usize) -> Self {
-        Self { output, several: number > 1, failed: Vec::new() }
+impl BatchResults {
+    /// A collector for `number` items.
+    pub fn new(output: Output, item_count: usize) -> Self {
+        Self { output, has_several_items: item_count > 1, failure_exits: Vec::new() }
     }
 
-    /// Takes in what came of one.
+    /// Records the result of one item.
     ///
     /// # Errors
-    /// What failed is the only one: it is told as the command's own failure.
-    pub fn take(&mut self, done: anyhow::Result<()>) -> anyhow::Result<()> {
-        match done {
-            Err(error) if self.several => {
-                let failure = Failure::from(error);
+    /// The item's error if it is the only item, so that it is reported as the command's own failure.
+    pub fn record(&mut self, result: anyhow::Result<()>) -> anyhow::Result<()> {
+        match result {
+            Err(error) if self.has_several_items => {
+                let failure = ErrorReport::from(error);
                 self.output.failure(&failure);
-                self.failed.push(failure.exit());
+                self.failure_exits.push(failure.exit());
                 Ok(())
             }
-            done => done,
+            result => result,
         }
     }
 
-    /// How the command ends: as all that failed would have, if they agree.
+    /// The command's exit code: that of the failed items if they agree, else a general failure.
     pub fn exit(self) -> Exit {
-        match self.failed.split_first() {
+        match self.failure_exits.split_first() {
             None => Exit::Ok,
             Some((first, rest)) if rest.iter().all(|exit| exit == first) => *first,
             Some(_) => Exit::Failure,
@@ -46,9 +46,9 @@ impl Each {
     }
 }
 
-/// What came of one that was done and then told, or not done.
-pub fn told(done: Result<io::Result<()>, client::Error>) -> anyhow::Result<()> {
-    Ok(done??)
+/// Merges an operation's error and an error from printing its result into one error.
+pub fn merge_output_error(result: Result<io::Result<()>, client::Error>) -> anyhow::Result<()> {
+    Ok(result??)
 }
 
 #[cfg(test)]
@@ -57,19 +57,19 @@ mod tests {
     use model::Subject;
 
     #[test]
-    fn several_failures_end_as_they_agree() {
+    fn the_exit_code_is_specific_if_all_failures_agree() {
         let not_found = || Err(model::Error::not_found(Subject::Object, "no").into());
         let output = Output { json: true };
-        assert!(Each::of(output, 1).take(not_found()).is_err());
-        let mut each = Each::of(output, 3);
-        each.take(Ok(())).unwrap();
-        assert_eq!(Each::of(output, 3).exit(), Exit::Ok);
-        each.take(not_found()).unwrap();
-        each.take(not_found()).unwrap();
-        assert_eq!(each.exit(), Exit::NotFound);
-        let mut each = Each::of(output, 2);
-        each.take(not_found()).unwrap();
-        each.take(Err(model::Error::unavailable("no").into())).unwrap();
-        assert_eq!(each.exit(), Exit::Failure);
+        assert!(BatchResults::new(output, 1).record(not_found()).is_err());
+        let mut batch = BatchResults::new(output, 3);
+        batch.record(Ok(())).unwrap();
+        assert_eq!(BatchResults::new(output, 3).exit(), Exit::Ok);
+        batch.record(not_found()).unwrap();
+        batch.record(not_found()).unwrap();
+        assert_eq!(batch.exit(), Exit::NotFound);
+        let mut batch = BatchResults::new(output, 2);
+        batch.record(not_found()).unwrap();
+        batch.record(Err(model::Error::unavailable("no").into())).unwrap();
+        assert_eq!(batch.exit(), Exit::Failure);
     }
 }

@@ -1,65 +1,65 @@
 //! Lifecycle passes and undelivered notifications, of the cluster or of one container.
 
-use crate::output::{size, time};
+use crate::output::{time, words};
 use client::{Client, Container, Error, Job, JobCounts, JobKind};
 use serde::Serialize;
 
-/// Sums over jobs.
+/// Totals of the jobs, for `--json`.
 #[derive(Debug, Default, Serialize)]
-pub struct Jobs {
-    lifecycle: Lifecycle,
-    notifications: Notifications,
+pub struct JobTotals {
+    lifecycle: LifecycleTotals,
+    notifications: NotificationTotals,
 }
 
 #[derive(Debug, Default, Serialize)]
-struct Lifecycle {
+struct LifecycleTotals {
     /// Containers that have rules.
     containers: u64,
-    /// Passes that have begun and not ended.
+    /// Passes in progress.
     running: u64,
-    /// Containers in which no pass has ended yet.
+    /// Containers without a completed pass.
     without_pass: u64,
-    /// The end of the oldest of their last passes, in microseconds since 1970.
+    /// When the oldest of the containers' last passes finished, in microseconds since 1970.
     ended: Option<u64>,
-    /// Of their last passes.
+    /// The totals of the containers' last passes.
     #[serde(flatten)]
     counts: JobCounts,
 }
 
 #[derive(Debug, Default, Serialize)]
-struct Notifications {
-    /// Containers that send some.
+struct NotificationTotals {
+    /// Containers that have notifications configured.
     containers: u64,
     undelivered: u64,
-    /// Dropped from full queues.
+    /// Notifications that were dropped because a queue was full.
     dropped: u64,
 }
 
-impl Jobs {
-    pub async fn of_cluster(client: &Client) -> Result<Self, Error> {
-        let (mut sums, mut page) = (Self::default(), Vec::new());
+impl JobTotals {
+    pub async fn fetch_for_cluster(client: &Client) -> Result<Self, Error> {
+        let (mut totals, mut page) = (Self::default(), Vec::new());
         loop {
             page = client.jobs().page(page.last()).await?;
             if page.is_empty() {
-                return Ok(sums);
+                return Ok(totals);
             }
-            page.iter().for_each(|job| sums.add(job));
+            page.iter().for_each(|job| totals.add(job));
         }
     }
 
-    /// None for a container without jobs, so that older servers are not asked.
-    pub async fn of_container(
+    /// Returns `None` for a container without jobs, so that older servers get no request.
+    pub async fn fetch_for_container(
         client: &Client,
         container: &Container,
     ) -> Result<Option<Self>, Error> {
         if container.documents.keys().all(|kind| kind.job().is_none()) {
             return Ok(None);
         }
-        let mut sums = Self::default();
+        let mut totals = Self::default();
         for job in client.jobs().of(&container.account, &container.name).await? {
-            sums.add(&job);
+            totals.add(&job);
         }
-        Ok(Some(sums))
+        Ok(Some(totals))
     }
 
     fn add(&mut self, job: &Job) {
@@ -73,18 +73,18 @@ impl Jobs {
         }
     }
 
-    /// A line for each kind of job that there is.
+    /// One line for each kind of job that exists.
     pub fn text(&self) -> String {
         let mut text = self.lifecycle.text();
-        if let Notifications { containers: 1.., undelivered, dropped } = self.notifications {
-            let undelivered = size::count(undelivered, "notification");
+        if let NotificationTotals { containers: 1.., undelivered, dropped } = self.notifications {
+            let undelivered = words::format_count(undelivered, "notification");
             text.push_str(&format!("events      {undelivered} undelivered, {dropped} dropped\n"));
         }
         text
     }
 }
 
-impl Lifecycle {
+impl LifecycleTotals {
     fn add(&mut self, job: &Job) {
         self.containers += 1;
         self.running += u64::from(job.holder.is_some());
@@ -100,14 +100,19 @@ impl Lifecycle {
 
     fn text(&self) -> String {
         let Self { containers, running, without_pass, ended, counts } = self;
-        let counts =
-            format!("{} seen, {} done, {} failed", counts.seen, counts.done, counts.failed);
+        let counts = format!(
+            "{} scanned, {} applied, {} failed",
+            words::format_count(counts.seen, "item"),
+            words::format_count(counts.done, "action"),
+            counts.failed
+        );
         let passes = match (containers, ended.map(time::rfc3339)) {
             (0, _) => return String::new(),
-            (_, None) => "no pass has ended yet".to_owned(),
-            (1, Some(ended)) => format!("last pass ended {ended}: {counts}"),
+            (_, None) => "no pass has finished yet".to_owned(),
+            (1, Some(ended)) => format!("last pass finished {ended}: {counts}"),
             (_, Some(ended)) => format!(
-                "last passes in {} of {containers} containers, the oldest ended {ended}: {counts}",
+                "last passes in {} of {containers} buckets, the oldest finished {ended}: \
+                 {counts}",
                 containers - without_pass
             ),
         };

@@ -1,6 +1,6 @@
-//! Listings, page by page: entries are shown as they come, however many there are.
+//! Paginated listings. Each page is printed as it arrives, so a listing may be of any length.
 
-use super::given;
+use super::input;
 use crate::{
     arguments::ListArgs,
     output::{Output, Table},
@@ -8,17 +8,17 @@ use crate::{
 use model::{ListedName, Listing, Version};
 use serde::Serialize;
 
-/// The largest page that is asked for.
-const PAGE: u32 = 1000;
+/// The maximum page size to request.
+const MAX_PAGE_SIZE: u32 = 1000;
 
 /// Where a page starts.
 type Cursor = (String, Option<Version>);
 
-/// Which part of a listing is wanted, checked.
-pub struct Wanted {
+/// The validated parameters and the cursor of a listing.
+pub struct ListingPager {
     /// Only names that start with this.
     pub prefix: String,
-    /// Names are folded at this.
+    /// The delimiter for common prefixes.
     pub delimiter: String,
     /// Only names after this, or before it in reverse.
     pub marker: String,
@@ -26,16 +26,16 @@ pub struct Wanted {
     pub end_marker: String,
     /// From the last name to the first.
     pub reverse: bool,
-    left: u64,
+    remaining: u64,
     next: Option<Cursor>,
     done: bool,
 }
 
-impl Wanted {
-    /// From the command line.
+impl ListingPager {
+    /// Validates the listing arguments of the command line.
     pub fn new(args: &ListArgs) -> anyhow::Result<Self> {
-        let text = |given: &Option<std::ffi::OsString>, what| match given {
-            Some(given) => given::text(given, what).map(str::to_owned),
+        let text = |argument: &Option<std::ffi::OsString>, description| match argument {
+            Some(argument) => input::text(argument, description).map(str::to_owned),
             None => Ok(String::new()),
         };
         Ok(Self {
@@ -44,40 +44,40 @@ impl Wanted {
             marker: text(&args.marker, "the marker")?,
             end_marker: text(&args.end_marker, "the end marker")?,
             reverse: args.reverse,
-            left: args.limit.unwrap_or(u64::MAX),
+            remaining: args.limit.unwrap_or(u64::MAX),
             next: None,
             done: false,
         })
     }
 
-    /// The same, but with what follows this version of the marker.
-    pub fn behind(mut self, version: Option<Version>) -> Self {
+    /// Starts the listing after this version of the object that `marker` names.
+    pub fn after_version(mut self, version: Option<Version>) -> Self {
         self.next = version.map(|version| (self.marker.clone(), Some(version)));
         self
     }
 
-    /// The size and the start of the next page, unless there is none.
+    /// The size and the start of the next page; `None` at the end of the listing.
     pub fn next_page(&mut self) -> Option<(u32, Option<Cursor>)> {
-        if self.done || self.left == 0 {
+        if self.done || self.remaining == 0 {
             return None;
         }
-        Some((self.left.min(PAGE.into()) as u32, self.next.take()))
+        Some((self.remaining.min(MAX_PAGE_SIZE.into()) as u32, self.next.take()))
     }
 
-    /// Takes in a page: its entries, at most as many as are still wanted.
-    pub fn take<T>(&mut self, page: Listing<T>) -> Vec<ListedName<T>> {
+    /// Advances past a page and returns its entries, truncated to the remaining limit.
+    pub fn advance<T>(&mut self, page: Listing<T>) -> Vec<ListedName<T>> {
         self.done = page.next.is_none();
         self.next = page.next;
         let mut items = page.items;
-        items.truncate(usize::try_from(self.left).unwrap_or(usize::MAX));
-        self.left -= items.len() as u64;
+        items.truncate(usize::try_from(self.remaining).unwrap_or(usize::MAX));
+        self.remaining -= items.len() as u64;
         items
     }
 }
 
-/// A folded prefix, as machines see it.
+/// A common prefix, for `--json`.
 #[derive(Serialize)]
-struct Folded<'a> {
+struct CommonPrefixView<'a> {
     prefix: &'a str,
 }
 
@@ -86,19 +86,19 @@ pub fn show<T>(
     output: Output,
     page: &[ListedName<T>],
     columns: &[&'static str],
-    first: bool,
+    is_first_page: bool,
     row: impl Fn(&T) -> Vec<String>,
-    document: impl Fn(&T) -> serde_json::Value,
+    to_json: impl Fn(&T) -> serde_json::Value,
 ) -> anyhow::Result<()> {
     if output.json {
-        let documents: Vec<_> = page
+        let values: Vec<_> = page
             .iter()
             .map(|item| match item {
-                ListedName::Entry(entry) => Ok(document(entry)),
-                ListedName::Prefix(prefix) => serde_json::to_value(Folded { prefix }),
+                ListedName::Entry(entry) => Ok(to_json(entry)),
+                ListedName::Prefix(prefix) => serde_json::to_value(CommonPrefixView { prefix }),
             })
             .collect::<Result<_, _>>()?;
-        return Ok(output.list(&documents, |_| String::new())?);
+        return Ok(output.list(&values, |_| String::new())?);
     }
     if page.is_empty() {
         return Ok(());
@@ -108,13 +108,14 @@ pub fn show<T>(
         match item {
             ListedName::Entry(entry) => table.row(row(entry)),
             ListedName::Prefix(prefix) => {
-                // The name is the last column, so that nothing stands behind a long one.
+                // The name is the last column, so that a long name does not shift other columns.
                 let blank = std::iter::repeat_n(String::new(), columns.len().saturating_sub(1));
                 table.row(blank.chain([prefix.clone()]));
             }
         }
     }
     let text = table.render();
-    let text = if first { &text[..] } else { text.split_once('\n').map_or("", |(_, rest)| rest) };
+    let text =
+        if is_first_page { &text[..] } else { text.split_once('\n').map_or("", |(_, rest)| rest) };
     Ok(crate::output::raw(text.as_bytes())?)
 }

@@ -1,9 +1,9 @@
-//! Locks as the command line takes and shows them.
+//! Parses and formats object locks for the command line.
 
-use super::{given, session};
+use super::{session, timestamp};
 use crate::{
     arguments::{ContainerLockArgs, RetentionMode, VersionLockArgs},
-    output::{size, time},
+    output::{Output, time, words},
 };
 use client::Client;
 use model::{ContainerLock, DefaultRetention, Lock, LockMode, Period, Retention};
@@ -17,8 +17,8 @@ impl From<RetentionMode> for LockMode {
     }
 }
 
-/// The lock that a container is to get, if any.
-pub fn of_container(args: &ContainerLockArgs) -> anyhow::Result<Option<ContainerLock>> {
+/// The container lock that the arguments request, if any.
+pub fn requested_container_lock(args: &ContainerLockArgs) -> anyhow::Result<Option<ContainerLock>> {
     let period = args.retention_days.map(Period::Days).or(args.retention_years.map(Period::Years));
     period.map(Period::check).transpose()?;
     let mode = args.retention_mode.map(LockMode::from);
@@ -26,30 +26,44 @@ pub fn of_container(args: &ContainerLockArgs) -> anyhow::Result<Option<Container
     Ok(args.lock.then_some(ContainerLock { default }))
 }
 
-/// The lock that a version is to get, if any.
-pub async fn of_version(args: &VersionLockArgs, client: &Client) -> anyhow::Result<Option<Lock>> {
+/// The version lock that the arguments request, if any.
+pub async fn requested_version_lock(
+    args: &VersionLockArgs,
+    client: &Client,
+    output: Output,
+) -> anyhow::Result<Option<Lock>> {
     let mut lock = Lock { retention: None, hold: args.legal_hold };
     if let (Some(mode), Some(until)) = (args.retention_mode, &args.retain_until) {
-        let until = given::time_to_come(until, session::now(client).await?)?;
-        lock.retention = Some(Retention { mode: mode.into(), until });
+        let now = session::now(client).await?;
+        let until = timestamp::parse_future(until, now, output)?;
+        lock.retention = Some(Retention { mode: mode.into(), until }.check_typed(now)?);
     }
     Ok((!lock.is_empty()).then_some(lock))
 }
 
-/// The lock of a container, for people.
+/// Formats a container's lock.
 pub fn container_text(lock: ContainerLock) -> String {
     let Some(DefaultRetention { mode, period }) = lock.default else {
         return "on, no default retention".to_owned();
     };
     let period = match period {
-        Period::Days(days) => size::count(days.into(), "day"),
-        Period::Years(years) => size::count(years.into(), "year"),
+        Period::Days(days) => words::format_count(days.into(), "day"),
+        Period::Years(years) => words::format_count(years.into(), "year"),
     };
     format!("on, by default {mode} for {period}")
 }
 
-/// The retention and the hold of a version, for people: a phrase each.
+/// Formats a version's retention and legal hold, as one phrase each.
 pub fn version_phrases(lock: Lock) -> Vec<String> {
-    let retention = lock.retention.map(|r| format!("{} until {}", r.mode, time::second(r.until)));
+    let retention =
+        lock.retention.map(|r| format!("{} until {}", r.mode, time::rfc3339_from_seconds(r.until)));
     retention.into_iter().chain(lock.hold.then(|| "legal hold".to_owned())).collect()
+}
+
+/// Formats a version's lock as indented lines to append to a message.
+pub fn version_lines(lock: Option<Lock>) -> String {
+    lock.into_iter()
+        .flat_map(version_phrases)
+        .flat_map(|phrase| ["\n  ".to_owned(), phrase])
+        .collect()
 }

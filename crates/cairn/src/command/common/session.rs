@@ -1,180 +1,210 @@
-//! A client of the store that the credentials name.
+//! Opens a client for the cluster that the credentials file names.
 
-use super::given;
-use crate::output::{Output, printable};
+use super::input;
 use crate::{
-    arguments::{Access, InAccount, UserAccess},
+    arguments::{AccountArgs, ConnectionArgs, UserAccess},
     config::ClusterTls,
     failure::usage,
+    output::{Output, printable},
 };
 use client::{Client, Credentials};
 use model::{AccountName, ContainerId, Subject};
 use std::{
     ffi::{OsStr, OsString},
     io,
+    path::Path,
     time::{Duration, UNIX_EPOCH},
 };
 use tokio::{net::TcpStream, time::Instant};
 use transport::{PublicKey, Secret};
 
-/// The account of commands that name none.
+/// The account of commands that specify none.
 const DEFAULT_ACCOUNT: &str = "default";
 
-/// How long nobody needs to be told that an answer is waited for.
-const QUIET: Duration = Duration::from_secs(1);
+/// How long a command waits for a response before it prints a note.
+const SLOW_RESPONSE_NOTICE: Duration = Duration::from_secs(1);
 
-/// How long nothing may listen at any address before a command gives up, unless the user said
-/// how long to try: a store that is being restarted comes back within that.
-const NOBODY_LISTENS: Duration = Duration::from_secs(2);
+/// How long all addresses may refuse connections before a command gives up, unless the user set a timeout. A restarting
+/// server comes back within this time.
+const REFUSED_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Between looks whether anything listens.
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// The interval between connection probes.
+const PROBE_INTERVAL: Duration = Duration::from_millis(200);
+
+/// How long after the creation of its lock file a data directory counts as new.
+const NEW_DIRECTORY_AGE: Duration = Duration::from_secs(60);
 
 /// A client for commands that work in no particular account.
-pub async fn open(access: &Access, output: Output) -> anyhow::Result<Client> {
+pub async fn open(access: &ConnectionArgs, output: Output) -> anyhow::Result<Client> {
+    wait_for_credentials(access).await;
     let credentials = credentials(access)?;
     let client = connect(access, &credentials)?;
-    reach(&client, access, credentials.addresses(), output).await?;
+    wait_for_map(&client, access, credentials.addresses(), output).await?;
     Ok(client)
 }
 
-/// A client for commands that wait for the store themselves.
-pub fn open_unreached(access: &Access) -> anyhow::Result<Client> {
+/// A client that has not contacted the cluster yet, for commands that do their own waiting.
+pub fn open_without_waiting(access: &ConnectionArgs) -> anyhow::Result<Client> {
     connect(access, &credentials(access)?)
 }
 
-/// Reads the credentials file that the user named, or the first of the usual ones that exists.
-pub fn credentials(access: &Access) -> anyhow::Result<Credentials> {
+/// Reads the credentials file that the user named, or else the first that exists in the default locations.
+pub fn credentials(access: &ConnectionArgs) -> anyhow::Result<Credentials> {
     Ok(match &access.credentials {
         Some(path) => Credentials::read(path)?,
         None => Credentials::from_env()?,
     })
 }
 
+/// Waits for a server that was just started to write its first credentials file.
+pub async fn wait_for_credentials(access: &ConnectionArgs) {
+    let default_file = Path::new(Credentials::DATA).join(Credentials::FILE);
+    let (file, started) = (access.credentials.as_ref().unwrap_or(&default_file), Instant::now());
+    while !file.exists() && credentials(access).is_err() {
+        let created = file.with_file_name("lock").metadata().and_then(|lock| lock.modified());
+        let is_new = created.is_ok_and(|at| at.elapsed().unwrap_or_default() < NEW_DIRECTORY_AGE);
+        // Wait briefly even without a new lock file: right after `cairn server &`, the data directory may not exist
+        // yet.
+        let timeout = if is_new { access.request_timeout() } else { PROBE_INTERVAL };
+        if started.elapsed() >= timeout {
+            return;
+        }
+        tokio::time::sleep(PROBE_INTERVAL).await;
+    }
+}
+
 /// A client, and the account to work in.
-pub async fn open_in(place: &InAccount, output: Output) -> anyhow::Result<(Client, AccountName)> {
-    let credentials = credentials(&place.access)?;
-    let account = match (&place.account, credentials.account()) {
-        (Some(account), _) => given::account(account)?,
+pub async fn open_with_account(
+    args: &AccountArgs,
+    output: Output,
+) -> anyhow::Result<(Client, AccountName)> {
+    wait_for_credentials(&args.access).await;
+    let credentials = credentials(&args.access)?;
+    let account = match (&args.account, credentials.account()) {
+        (Some(account), _) => input::account(account)?,
         (None, Some(account)) => account.clone(),
         (None, None) => DEFAULT_ACCOUNT.parse()?,
     };
-    let client = connect(&place.access, &credentials)?;
-    reach(&client, &place.access, credentials.addresses(), output).await?;
+    let client = connect(&args.access, &credentials)?;
+    wait_for_map(&client, &args.access, credentials.addresses(), output).await?;
     Ok((client, account))
 }
 
-/// The cluster's time, in seconds since 1970: objects expire and locks end by it, and this
-/// machine's clock may be off.
+/// The cluster's time, in seconds since 1970. Objects and locks expire by the cluster's clock, and this machine's clock
+/// may be wrong.
 pub async fn now(client: &Client) -> Result<u64, client::Error> {
     let cluster = client.cluster();
-    // The map tells the time.
+    // Fetching the map also synchronizes the time.
     cluster.cached_map().await?;
     let clock = UNIX_EPOCH.elapsed().unwrap_or_default().as_micros() as u64;
     Ok(cluster.time(clock) / 1_000_000)
 }
 
-/// The names of containers that were given by their ids, and the account they all are in.
-pub async fn names_of(
+/// Replaces the container IDs in `ids` with the containers' names. Returns their account, which must be the same for
+/// all of them.
+pub async fn resolve_container_ids(
     client: &Client,
     account: &AccountName,
     ids: &mut [OsString],
 ) -> anyhow::Result<AccountName> {
-    let mut of_all: Option<AccountName> = None;
-    for given in ids {
-        let id: ContainerId = given::text(given, "the id of a container")?.parse()?;
+    let mut common_account: Option<AccountName> = None;
+    for argument in ids {
+        let id: ContainerId = input::text(argument, "the bucket ID")?.parse()?;
         let (account, container) = client.resolve_container(&id).await?;
-        if of_all.as_ref().is_some_and(|other| *other != account) {
-            return Err(usage!("the containers are in several accounts; name those of one"));
+        if common_account.as_ref().is_some_and(|other| *other != account) {
+            return Err(usage!(
+                "the buckets belong to different accounts; pass buckets of one account"
+            ));
         }
-        *given = container.as_str().into();
-        of_all = Some(account);
+        *argument = container.as_str().into();
+        common_account = Some(account);
     }
-    Ok(of_all.unwrap_or_else(|| account.clone()))
+    Ok(common_account.unwrap_or_else(|| account.clone()))
 }
 
-/// Returns once the store has told where everything is, which every command needs to know;
-/// says what it waits for, and does not wait for what is not there.
-async fn reach(
+/// Waits for the cluster map, which every command needs. Prints a note if that is slow, and gives up early if
+/// nothing listens.
+async fn wait_for_map(
     client: &Client,
-    access: &Access,
+    access: &ConnectionArgs,
     addresses: &[String],
     output: Output,
 ) -> anyhow::Result<()> {
-    let patience = access.patience();
-    let waiting = async {
-        tokio::time::sleep(QUIET).await;
+    let timeout = access.request_timeout();
+    let print_slow_notice = async {
+        tokio::time::sleep(SLOW_RESPONSE_NOTICE).await;
         let addresses = addresses.join(" or ");
-        output.note(&format!("waiting for an answer from {addresses} (up to {patience:?}) ..."));
+        output.note(&format!("waiting for a response from {addresses} (up to {timeout:?}) ..."));
         std::future::pending::<()>().await;
     };
-    let nobody = async {
+    let all_refused = async {
         match access.timeout {
-            None => nobody_listens(addresses).await,
-            // The user waits for a store that is still to come.
+            None => wait_until_all_refuse(addresses).await,
+            // The user set a timeout, so keep waiting for the cluster to start.
             Some(_) => std::future::pending().await,
         }
     };
     let cluster = client.cluster();
     tokio::select! {
         map = cluster.cached_map() => map.map(drop).map_err(Into::into),
-        () = waiting => Ok(()),
-        () = nobody => Err(anyhow::Error::new(model::Error::unavailable(format!(
-            "nothing listens at {}: the store does not run there; start it, or wait for it with \
-             --timeout TIME",
+        () = print_slow_notice => Ok(()),
+        () = all_refused => Err(anyhow::Error::new(model::Error::unavailable(format!(
+            "nothing listens at {}: start the store, or wait for it with --timeout TIME",
             addresses.join(" or ")
         )))),
     }
 }
 
-/// Returns once every address has refused to be connected to for a while.
-async fn nobody_listens(addresses: &[String]) {
-    let mut since = Instant::now();
+/// Returns once every address has refused connections for a while.
+async fn wait_until_all_refuse(addresses: &[String]) {
+    let mut refused_since = Instant::now();
     loop {
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(PROBE_INTERVAL).await;
         for address in addresses {
             match TcpStream::connect(address).await {
                 Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {}
-                _ => since = Instant::now(),
+                _ => refused_since = Instant::now(),
             }
         }
-        if since.elapsed() >= NOBODY_LISTENS {
+        if refused_since.elapsed() >= REFUSED_TIMEOUT {
             return;
         }
     }
 }
 
-/// Says the names of a container that does not exist, where the store knows only its id, or that
-/// it is the account that does not.
-pub async fn naming(
+/// Adds the container's and the account's name to a `NoSuchContainer` error, because the metadata nodes report only the
+/// ID. If the account is missing too, returns that error instead.
+pub async fn name_missing_container(
     error: anyhow::Error,
     client: &Client,
     account: &AccountName,
     container: &OsStr,
 ) -> anyhow::Error {
     let Some(client::Error::NoSuchContainer(_)) = error.downcast_ref() else { return error };
-    let there = client.show_account(account).await;
-    if let Err(missing @ client::Error::NoSuchAccount(_)) = there {
-        return missing.into();
+    let lookup = client.show_account(account).await;
+    if let Err(account_error @ client::Error::NoSuchAccount(_)) = lookup {
+        return account_error.into();
     }
     let name = printable(&container.to_string_lossy());
-    let why = format!("there is no container {name} in account {}", printable(account.as_str()));
-    anyhow::Error::new(model::Error::not_found(Subject::Container, why))
+    // Scripts written for earlier releases match "no container".
+    let account = printable(account.as_str());
+    let message = format!("no such bucket: there is no container {name} in account {account}");
+    anyhow::Error::new(model::Error::not_found(Subject::Container, message))
 }
 
-/// A client, and how credentials for its cluster reach that.
-pub struct Opened {
+/// A client, with the addresses and the public key for new credentials of its cluster.
+pub struct AdminSession {
     pub client: Client,
     pub addresses: Vec<String>,
     pub public_key: Option<PublicKey>,
 }
 
-/// A client by credentials, or by the cluster's secret where there are none yet.
-pub fn open_for_users(command: &UserAccess) -> anyhow::Result<Opened> {
+/// Connects with the credentials file, or with the cluster secret if `--secret-file` is set.
+pub fn open_for_users(command: &UserAccess) -> anyhow::Result<AdminSession> {
     let Some(secret) = &command.secret_file else {
         let credentials = credentials(&command.access)?;
         let (addresses, public_key) = (credentials.addresses().to_vec(), credentials.public_key());
-        return Ok(Opened {
+        return Ok(AdminSession {
             client: connect(&command.access, &credentials)?,
             addresses,
             public_key,
@@ -183,8 +213,8 @@ pub fn open_for_users(command: &UserAccess) -> anyhow::Result<Opened> {
     open_with_secret(command, &Secret::read(secret)?)
 }
 
-/// A daemon's client. Where credentials give the addresses, they also say whether it speaks TLS.
-pub fn open_with_secret(command: &UserAccess, secret: &Secret) -> anyhow::Result<Opened> {
+/// Connects with a daemon's rights. If credentials supply the addresses, they also determine whether to use TLS.
+pub fn open_with_secret(command: &UserAccess, secret: &Secret) -> anyhow::Result<AdminSession> {
     let (access, mut tls) = (&command.access, command.cluster_tls);
     let mut addresses = command.meta.clone();
     if addresses.is_empty() {
@@ -194,11 +224,17 @@ pub fn open_with_secret(command: &UserAccess, secret: &Secret) -> anyhow::Result
     }
     let tls = tls.unwrap_or_default();
     let client = Client::builder().seeds(addresses.clone()).access_key(secret.access_key());
-    let client = client.connector(tls.connector(secret)).deadline(access.patience()).build()?;
-    Ok(Opened { client: access.traced(client), addresses, public_key: tls.public_key(secret) })
+    let client =
+        client.connector(tls.connector(secret)).deadline(access.request_timeout()).build()?;
+    Ok(AdminSession {
+        client: access.traced(client),
+        addresses,
+        public_key: tls.public_key(secret),
+    })
 }
 
-fn connect(access: &Access, credentials: &Credentials) -> anyhow::Result<Client> {
-    let client = Client::builder().credentials(credentials).deadline(access.patience()).build()?;
+fn connect(access: &ConnectionArgs, credentials: &Credentials) -> anyhow::Result<Client> {
+    let client =
+        Client::builder().credentials(credentials).deadline(access.request_timeout()).build()?;
     Ok(access.traced(client))
 }

@@ -1,67 +1,69 @@
 //! Commands that wait for the cluster's background work.
 
-use crate::{config::Span, output::Output};
+use crate::{config::TimeSpan, output::Output};
 use client::{Cluster, Error, Survey};
 use std::time::{Duration, Instant};
 
-/// How long a command waits for a new count before it goes on with the last one.
-pub const COUNT_PATIENCE: Duration = Duration::from_secs(10);
+/// How long a command waits for a new census before it falls back to the last one.
+pub const CENSUS_TIMEOUT: Duration = Duration::from_secs(10);
 
-const ASK_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// How often a line tells the progress.
-const LINE_EVERY: Duration = Duration::from_secs(5);
+/// The interval between progress lines.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Counts, then asks until `missing` has no words for something that is not done, or `wait` is over.
-/// Answers the last survey. A cluster that is unavailable meanwhile is asked again.
-pub async fn until(
+/// Starts a census, then polls the cluster's survey as [`poll`] does. Returns the last survey.
+pub async fn poll_survey(
     cluster: &Cluster,
-    wait: Option<Span>,
+    wait: Option<TimeSpan>,
     output: Output,
-    missing: impl Fn(&Survey) -> Option<String>,
+    pending_reason: impl Fn(&Survey) -> Option<String>,
 ) -> Result<Survey, Error> {
-    let mut is_first = true;
-    let ask = async || match std::mem::take(&mut is_first) {
-        true => cluster.count(COUNT_PATIENCE).await,
-        false => cluster.survey().await,
+    let mut has_started_census = false;
+    let request = async || match has_started_census {
+        false => cluster.count(CENSUS_TIMEOUT).await.inspect(|_| has_started_census = true),
+        true => cluster.survey().await,
     };
-    poll(wait.map(|it| it.0).unwrap_or_default(), output, ask, missing).await
+    poll(wait.map(|span| span.0).unwrap_or_default(), output, request, pending_reason).await
 }
 
-/// The same, and fails if something is not done in the end.
+/// Like [`poll_survey`], but fails if work remains when `wait` has elapsed.
 pub async fn until_done(
     cluster: &Cluster,
-    wait: Span,
+    wait: TimeSpan,
     output: Output,
-    missing: impl Fn(&Survey) -> Option<String>,
+    pending_reason: impl Fn(&Survey) -> Option<String>,
 ) -> anyhow::Result<Survey> {
-    let survey = until(cluster, Some(wait), output, &missing).await?;
-    match missing(&survey) {
-        Some(words) => anyhow::bail!("the wait is over, and the work goes on: {words}"),
+    let survey = poll_survey(cluster, Some(wait), output, &pending_reason).await?;
+    match pending_reason(&survey) {
+        Some(status) => {
+            anyhow::bail!("timed out waiting; the work continues in the background: {status}")
+        }
         None => Ok(survey),
     }
 }
 
-/// Asks until `missing` has no words for the answer, or `patience` is over. Answers the last one.
+/// Repeats `request` until `pending_reason` returns `None` or `timeout` elapses, and returns the last response.
+/// `pending_reason` describes the work that remains, for progress lines. Retries while the cluster is unavailable.
 pub async fn poll<T>(
-    patience: Duration,
+    timeout: Duration,
     output: Output,
-    mut ask: impl AsyncFnMut() -> Result<T, Error>,
-    missing: impl Fn(&T) -> Option<String>,
+    mut request: impl AsyncFnMut() -> Result<T, Error>,
+    pending_reason: impl Fn(&T) -> Option<String>,
 ) -> Result<T, Error> {
-    let (started, mut told) = (Instant::now(), Instant::now());
+    let (started, mut last_note) = (Instant::now(), Instant::now());
     loop {
-        let answer = ask().await;
-        let words = match &answer {
-            Ok(answer) => missing(answer),
+        let response = request().await;
+        let status = match &response {
+            Ok(response) => pending_reason(response),
             Err(error @ Error::Unavailable(_)) => Some(error.to_string()),
             Err(_) => None,
         };
-        let Some(words) = words.filter(|_| started.elapsed() < patience) else { return answer };
-        if told.elapsed() >= LINE_EVERY {
-            told = Instant::now();
-            output.note(&format!("waiting: {words}"));
+        let Some(status) = status.filter(|_| started.elapsed() < timeout) else { return response };
+        if last_note.elapsed() >= PROGRESS_INTERVAL {
+            last_note = Instant::now();
+            output.note(&format!("waiting: {status}"));
         }
-        tokio::time::sleep(ASK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

@@ -1,95 +1,102 @@
 //! `cairn account`.
 
-use super::{
-    each::{Each, told},
-    given, kept, session,
-};
 use crate::{
     arguments::{AccountAction, AccountCommand},
+    command::common::{
+        batch::{BatchResults, merge_output_error},
+        input, session, swift_properties,
+    },
+    config::ByteSize,
     failure::{Exit, usage},
-    output::{Output, printable, size, time},
+    output::{Output, printable, time, words},
 };
 use client::Client;
 use futures::{StreamExt, stream};
-use model::{Account, AccountName, Properties};
+use model::{Account, AccountName, ErrorKind, Properties, Quota, Subject};
 use serde::Serialize;
+use std::ffi::OsString;
+
+/// The property that `--quota` stands for.
+const QUOTA_PROPERTY: &str = Quota::ACCOUNT_PROPERTIES[0];
 
 /// An account that was created, or existed before.
 #[derive(Serialize)]
-struct Created<'a> {
+struct CreatedAccountView<'a> {
     account: &'a str,
     created: bool,
 }
 
-/// An account that is gone.
+/// A deleted account, for `--json`.
 #[derive(Serialize)]
-struct Deleted<'a> {
+struct DeletedAccountView<'a> {
     account: &'a str,
     deleted: bool,
 }
 
 /// An account whose counters are up to date.
 #[derive(Serialize)]
-struct Refreshed<'a> {
+struct RefreshedAccountView<'a> {
     account: &'a str,
     refreshed: bool,
 }
 
-/// An account that lists nothing.
+/// An account whose container list was cleared, for `--json`.
 #[derive(Serialize)]
-struct Flushed<'a> {
+struct FlushedAccountView<'a> {
     account: &'a str,
     flushed: bool,
 }
 
 /// A name in the list of accounts.
 #[derive(Serialize)]
-struct Listed<'a> {
+struct AccountNameView<'a> {
     name: &'a str,
 }
 
 pub async fn run(command: AccountCommand, output: Output) -> anyhow::Result<Exit> {
     let client = session::open(&command.access, output).await?;
     match command.action {
-        AccountAction::Create { accounts, properties } => {
-            let properties = given::properties(&properties)?;
-            let accounts = given::all(&accounts, given::account)?;
-            let mut each = Each::of(output, accounts.len());
+        AccountAction::Create { accounts, properties, quota } => {
+            let properties = with_quota(&properties, quota)?;
+            let accounts = input::parse_all(&accounts, input::account)?;
+            let mut batch = BatchResults::new(output, accounts.len());
             for account in accounts {
-                let create = client.create_account(&account).properties(properties.clone());
-                let done = create.await.map(|created| {
-                    let done = Created { account: account.as_str(), created };
-                    output.show(&done, |d| creation("account", d.account, d.created))
+                let result = create(&client, &account, &properties, quota).await.map(|created| {
+                    let view = CreatedAccountView { account: account.as_str(), created };
+                    output.show(&view, |view| creation_text("account", view.account, view.created))
                 });
-                each.take(told(done))?;
+                batch.record(merge_output_error(result))?;
             }
-            return Ok(each.exit());
+            return Ok(batch.exit());
         }
         AccountAction::Show { account } => {
-            show(&client, &given::account(&account)?, output).await?;
+            show(&client, &input::account(&account)?, output).await?;
         }
         AccountAction::List => {
             let accounts = client.list_accounts().await?;
-            let listed: Vec<_> = accounts.iter().map(|a| Listed { name: a.as_str() }).collect();
+            let listed: Vec<_> =
+                accounts.iter().map(|a| AccountNameView { name: a.as_str() }).collect();
             output.list(&listed, |listed| {
                 listed.iter().map(|l| format!("{}\n", printable(l.name))).collect()
             })?;
         }
         AccountAction::Delete { accounts } => {
-            let accounts = given::all(&accounts, given::account)?;
-            let mut each = Each::of(output, accounts.len());
+            let accounts = input::parse_all(&accounts, input::account)?;
+            let mut batch = BatchResults::new(output, accounts.len());
             for account in accounts {
-                let done = client.delete_account(&account).await.map(|()| {
-                    let done = Deleted { account: account.as_str(), deleted: true };
-                    output.show(&done, |d| format!("deleted account {}", printable(d.account)))
+                let result = client.delete_account(&account).await.map(|()| {
+                    let view = DeletedAccountView { account: account.as_str(), deleted: true };
+                    output
+                        .show(&view, |view| format!("deleted account {}", printable(view.account)))
                 });
-                each.take(told(done))?;
+                batch.record(merge_output_error(result))?;
             }
-            return Ok(each.exit());
+            return Ok(batch.exit());
         }
         AccountAction::Refresh { accounts, all } => {
-            let accounts = given::all(&accounts, given::account)?;
-            let mut each = Each::of(output, if all { usize::MAX } else { accounts.len() });
+            let accounts = input::parse_all(&accounts, input::account)?;
+            let mut batch =
+                BatchResults::new(output, if all { usize::MAX } else { accounts.len() });
             let refresh = |account: AccountName| {
                 let client = &client;
                 async move { client.refresh_account(&account).await.map(|()| account) }
@@ -98,73 +105,139 @@ pub async fn run(command: AccountCommand, output: Output) -> anyhow::Result<Exit
                 true => client.refresh_each_account(),
                 false => stream::iter(accounts).then(refresh).boxed(),
             };
-            while let Some(done) = refreshed.next().await {
-                each.take(told(done.map(|account| {
-                    let done = Refreshed { account: account.as_str(), refreshed: true };
-                    output.show(&done, |d| format!("refreshed account {}", printable(d.account)))
+            while let Some(result) = refreshed.next().await {
+                batch.record(merge_output_error(result.map(|account| {
+                    let view = RefreshedAccountView { account: account.as_str(), refreshed: true };
+                    output.show(&view, |view| {
+                        format!("refreshed account {}", printable(view.account))
+                    })
                 })))?;
             }
-            return Ok(each.exit());
+            return Ok(batch.exit());
         }
         AccountAction::Flush { account } => {
-            let account = given::account(&account)?;
+            let account = input::account(&account)?;
             client.flush_account(&account).await?;
-            let done = Flushed { account: account.as_str(), flushed: true };
-            output.show(&done, |d| format!("flushed account {}", printable(d.account)))?;
+            let view = FlushedAccountView { account: account.as_str(), flushed: true };
+            output.show(&view, |view| format!("flushed account {}", printable(view.account)))?;
         }
-        AccountAction::Set { account, change } => {
-            let properties = given::properties(&change.properties)?;
+        AccountAction::Set { account, change, quota } => {
+            let properties = with_quota(&change.properties, quota)?;
             if properties.is_empty() && !change.replace {
-                return Err(usage!("nothing is to be set: say --property KEY=VALUE"));
+                return Err(usage!("nothing to set: pass --property KEY=VALUE or --quota"));
             }
-            let account = given::account(&account)?;
+            let account = input::account(&account)?;
             let mut update = client.update_account(&account);
             if change.replace {
-                let shown = client.show_account(&account).await?;
-                let keys = kept::keys_of_users(&shown.properties);
+                let current = client.show_account(&account).await.map_err(advise_creation)?;
+                let keys = swift_properties::user_keys(&current.properties);
                 update = keys.fold(update, |update, key| update.remove(key));
             }
-            update.set_all(properties).await?;
-            changed(&client, &account, output).await?;
+            update.set_all(properties).await.map_err(advise_creation)?;
+            report_change(&client, &account, output).await?;
         }
-        AccountAction::Unset { account, unset } => {
-            let keys = given::keys(&unset.properties)?;
+        AccountAction::Unset { account, unset, quota } => {
+            let mut keys = input::keys(&unset.properties)?;
+            keys.extend(quota.then(|| QUOTA_PROPERTY.to_owned()));
             if keys.is_empty() && !unset.all_properties {
-                return Err(usage!("nothing is to be removed: say --property KEY"));
+                return Err(usage!("nothing to remove: pass --property KEY or --quota"));
             }
-            let account = given::account(&account)?;
+            let account = input::account(&account)?;
             let mut update = client.update_account(&account);
             if unset.all_properties {
-                let shown = client.show_account(&account).await?;
-                let keys = kept::keys_of_users(&shown.properties);
+                let current = client.show_account(&account).await?;
+                let keys = swift_properties::user_keys(&current.properties);
                 update = keys.fold(update, |update, key| update.remove(key));
             }
             keys.into_iter().fold(update, |update, key| update.remove(key)).await?;
-            changed(&client, &account, output).await?;
+            report_change(&client, &account, output).await?;
         }
     }
     Ok(Exit::Ok)
+}
+
+/// Creates an account, and returns whether it is new.
+async fn create(
+    client: &Client,
+    account: &AccountName,
+    properties: &Properties,
+    quota: Option<ByteSize>,
+) -> Result<bool, client::Error> {
+    let created = client.create_account(account).properties(properties.clone()).await?;
+    // An existing account keeps its properties, so do not let the user believe that the quota is set.
+    if let (false, Some(ByteSize(quota))) = (created, quota)
+        && quota_of(&client.show_account(account).await?) != Some(quota)
+    {
+        let message = format!(
+            "account {} exists without this quota: change it with `cairn account set --quota`",
+            printable(account.as_str())
+        );
+        let error = model::Error::new(ErrorKind::AlreadyExists, Subject::Account, message);
+        return Err(client::Error::AlreadyExists(error));
+    }
+    Ok(created)
+}
+
+fn quota_of(account: &Account) -> Option<u64> {
+    account.properties.get(QUOTA_PROPERTY)?.parse().ok()
+}
+
+/// Parses the properties, and adds the quota property if `--quota` is given.
+fn with_quota(pairs: &[OsString], quota: Option<ByteSize>) -> anyhow::Result<Properties> {
+    let mut properties = input::properties(pairs)?;
+    if let Some(value) = properties.get(QUOTA_PROPERTY) {
+        if quota.is_some() {
+            return Err(usage!(
+                "the quota is given twice: leave out the property {QUOTA_PROPERTY}"
+            ));
+        }
+        if value.parse::<u64>().is_err() {
+            return Err(usage!(
+                "the property {QUOTA_PROPERTY} is a quota: write a whole number, without a unit, or use \
+                 --quota, as in `--quota 1.5TiB`"
+            ));
+        }
+    }
+    properties.extend(quota.map(|quota| (QUOTA_PROPERTY.to_owned(), quota.0.to_string())));
+    Ok(properties)
+}
+
+/// Adds a hint to the error for a missing account: users expect that creating a user creates its account.
+fn advise_creation(error: client::Error) -> client::Error {
+    match error {
+        client::Error::NoSuchAccount(mut error) => {
+            error.message.push_str(
+                "; create it with `cairn account create` (creating a user does not create its account)",
+            );
+            client::Error::NoSuchAccount(error)
+        }
+        other => other,
+    }
 }
 
 async fn show(client: &Client, account: &AccountName, output: Output) -> anyhow::Result<()> {
     Ok(output.show(&client.show_account(account).await?, text)?)
 }
 
-/// Says that an account was changed; with `--json`, prints the account as it is now.
-async fn changed(client: &Client, account: &AccountName, output: Output) -> anyhow::Result<()> {
+/// Reports that an account was changed; with `--json`, prints the updated account.
+async fn report_change(
+    client: &Client,
+    account: &AccountName,
+    output: Output,
+) -> anyhow::Result<()> {
     if output.json {
         return show(client, account, output).await;
     }
     Ok(output.show(&(), |()| format!("changed account {}", printable(account.as_str())))?)
 }
 
-/// Says whether something is new.
-pub fn creation(what: &str, name: &str, created: bool) -> String {
+/// The message that a resource was created, or already existed.
+pub fn creation_text(kind: &str, name: &str, created: bool) -> String {
     let name = printable(name);
-    if created { format!("created {what} {name}") } else { format!("{what} {name} exists") }
+    if created { format!("created {kind} {name}") } else { format!("{kind} {name} already exists") }
 }
 
-/// Properties, one a line, below the rest.
+/// Formats properties, one per line.
 pub fn properties_text(properties: &Properties) -> String {
     let line = |(key, value): (&String, &String)| {
         format!("property    {}={}\n", printable(key), printable(value))
@@ -173,16 +246,17 @@ pub fn properties_text(properties: &Properties) -> String {
 }
 
 fn text(account: &Account) -> String {
+    let quota = quota_of(account).map_or("none".to_owned(), words::format_bytes);
     format!(
-        "account     {}\ncontainers  {}\nobjects     {}\nbytes       {} ({})\nlive        {} ({})\n\
-         created     {}\n{}",
+        "account     {}\nbuckets     {}\nobjects     {}\nbytes       {} ({})\nlive        {} ({})\n\
+         quota       {quota}\ncreated     {}\n{}",
         printable(account.name.as_str()),
         account.containers,
         account.objects,
         account.bytes,
-        size::human(account.bytes),
-        size::count(account.live_objects, "object"),
-        size::human(account.live_bytes),
+        words::format_bytes(account.bytes),
+        words::format_count(account.live_objects, "object"),
+        words::format_bytes(account.live_bytes),
         time::rfc3339(account.created),
         properties_text(&account.properties),
     )

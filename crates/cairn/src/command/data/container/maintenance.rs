@@ -1,21 +1,21 @@
-//! Commands for whole containers: flush, purge, refresh, touch and snapshot.
+//! Commands for whole containers: flush (delete all objects), purge (delete old versions), refresh, touch and snapshot.
 
 use crate::{
     arguments::{ContainerAction, SnapshotArgs},
-    command::{each::Each, given, kept, session},
+    command::common::{batch::BatchResults, confirm, input, session, swift_properties},
     failure::Exit,
-    output::{Output, printable, size},
+    output::{Output, printable, words},
 };
-use client::{Client, Removed, Snapshot};
+use client::{Client, Flushed, Removed, Snapshot};
 use futures::TryStreamExt;
-use gateway::whole::Kind;
+use gateway::resolve::IndirectKind;
 use model::{AccountName, ContainerName, ObjectEntry};
 use serde::Serialize;
 use std::ffi::{OsStr, OsString};
 
 /// The versions that a command removed, for `--json`.
 #[derive(Serialize)]
-struct Gone<'a> {
+struct RemovedVersionsView<'a> {
     account: &'a str,
     container: &'a str,
     #[serde(flatten)]
@@ -23,11 +23,24 @@ struct Gone<'a> {
     /// After a flush: the versions that stayed because they are locked.
     #[serde(skip_serializing_if = "Option::is_none")]
     locked: Option<u64>,
+    /// After a flush: how many of `versions` only got a delete marker.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    markers_added: Option<u64>,
 }
 
-/// A container that its account was told of.
+fn flush_warning(account: &AccountName, name: &ContainerName, all_versions: bool) -> String {
+    let bucket = confirm::bucket_label(account, name);
+    let objects = if all_versions {
+        format!("This permanently deletes all objects in {bucket}, with all unlocked versions.")
+    } else {
+        format!("This deletes all objects in {bucket}: permanently, unless versioning is on.")
+    };
+    format!("{objects}\nIncomplete multipart uploads that contain data are aborted.")
+}
+
+/// A container whose state was reported to its account, for `--json`.
 #[derive(Serialize)]
-struct Told<'a> {
+struct RefreshView<'a> {
     account: &'a str,
     container: &'a str,
     /// Whether there is such a container.
@@ -38,19 +51,19 @@ struct Told<'a> {
 
 /// A snapshot and its source, for `--json`.
 #[derive(Serialize)]
-struct Taken<'a> {
+struct SnapshotView<'a> {
     account: &'a str,
     container: &'a str,
     to_account: &'a str,
     to_container: &'a str,
     #[serde(flatten)]
     snapshot: Snapshot,
-    /// Objects in it whose content is in others, which it does not hold; null if nobody could look.
+    /// Objects whose data is in other objects that the snapshot lacks; null if the check failed.
     manifests: Option<u64>,
 }
 
 /// The client, account and output that the commands share.
-struct Upkeep<'a> {
+struct MaintenanceContext<'a> {
     client: &'a Client,
     account: &'a AccountName,
     output: Output,
@@ -62,16 +75,21 @@ pub async fn run(
     action: ContainerAction,
     output: Output,
 ) -> anyhow::Result<Exit> {
-    let upkeep = Upkeep { client, account, output };
+    let context = MaintenanceContext { client, account, output };
     match action {
-        ContainerAction::Flush { container, fast } => {
-            let name = given::container(&container)?;
-            let flush = client.flush_container(account, &name).fast(fast);
-            let done = async { Ok((flush.await?, Some(upkeep.locked(&name).await?))) };
-            upkeep.gone(done.await, &name, &container).await?;
+        ContainerAction::Flush { container, all_versions, fast, yes } => {
+            let name = input::container(&container)?;
+            confirm::require(flush_warning(account, &name, all_versions || fast), yes, output)
+                .await?;
+            let flush = client.flush_container(account, &name).fast(all_versions || fast);
+            let result = async {
+                let Flushed { removed, markers_added, .. } = flush.outcome().await?;
+                Ok((removed, Some(context.count_locked(&name).await?), Some(markers_added)))
+            };
+            context.report_removed(result.await, &name, &container).await?;
         }
         ContainerAction::Purge { container, keep, markers_older_than } => {
-            let name = given::container(&container)?;
+            let name = input::container(&container)?;
             let mut purge = client.purge_container(account, &name);
             if let Some(keep) = keep {
                 purge = purge.keep(keep);
@@ -79,50 +97,71 @@ pub async fn run(
             if let Some(age) = markers_older_than {
                 purge = purge.markers_older_than(age.0);
             }
-            upkeep.gone(purge.await.map(|removed| (removed, None)), &name, &container).await?;
+            context
+                .report_removed(purge.await.map(|removed| (removed, None, None)), &name, &container)
+                .await?;
         }
-        ContainerAction::Refresh { containers } => return upkeep.tell(&containers, false).await,
-        ContainerAction::Touch { containers } => return upkeep.tell(&containers, true).await,
-        ContainerAction::Snapshot(args) => upkeep.snapshot(args).await?,
-        // The others are not upkeep.
+        ContainerAction::Refresh { containers } => {
+            return context.refresh_or_touch(&containers, false).await;
+        }
+        ContainerAction::Touch { containers } => {
+            return context.refresh_or_touch(&containers, true).await;
+        }
+        ContainerAction::Snapshot(args) => context.snapshot(args).await?,
+        // The other actions are handled by the caller.
         _ => {}
     }
     Ok(Exit::Ok)
 }
 
-impl Upkeep<'_> {
-    async fn named(&self, error: client::Error, given: &OsStr) -> anyhow::Error {
-        session::naming(error.into(), self.client, self.account, given).await
+impl MaintenanceContext<'_> {
+    async fn name_missing_container(
+        &self,
+        error: client::Error,
+        argument: &OsStr,
+    ) -> anyhow::Error {
+        session::name_missing_container(error.into(), self.client, self.account, argument).await
     }
 
-    async fn gone(
+    async fn report_removed(
         &self,
-        done: Result<(Removed, Option<u64>), client::Error>,
+        result: Result<(Removed, Option<u64>, Option<u64>), client::Error>,
         container: &ContainerName,
-        given: &OsStr,
+        argument: &OsStr,
     ) -> anyhow::Result<()> {
-        let (removed, locked) = match done {
-            Ok(done) => done,
-            Err(error) => return Err(self.named(error, given).await),
+        let (removed, locked, markers_added) = match result {
+            Ok(result) => result,
+            Err(error) => return Err(self.name_missing_container(error, argument).await),
         };
         let (account, container) = (self.account.as_str(), container.as_str());
-        let gone = Gone { account, container, removed, locked };
-        Ok(self.output.show(&gone, |gone| {
-            let versions = size::count(gone.removed.versions, "version");
-            let markers = match gone.removed.markers {
+        let view = RemovedVersionsView { account, container, removed, locked, markers_added };
+        Ok(self.output.show(&view, |view| {
+            let (container, added) = (printable(view.container), view.markers_added.unwrap_or(0));
+            let versions = words::format_count(view.removed.versions - added, "version");
+            let markers = match view.removed.markers {
                 0 => String::new(),
-                markers => format!(" and {}", size::count(markers, "delete marker")),
+                markers => format!(" and {}", words::format_count(markers, "delete marker")),
             };
-            let stayed = match gone.locked {
-                Some(locked @ 1..) => format!("; {} stayed", size::count(locked, "locked version")),
+            let locked_suffix = match view.locked {
+                Some(locked @ 1..) => {
+                    format!("; kept {}", words::format_count(locked, "locked version"))
+                }
                 _ => String::new(),
             };
-            format!("removed {versions}{markers} from {}{stayed}", printable(gone.container))
+            let removed = format!("removed {versions}{markers} from {container}{locked_suffix}");
+            match added {
+                0 => removed,
+                _ => format!(
+                    "added {} and {removed}; --all-versions deletes the versions \
+                     permanently",
+                    words::format_count(added, "delete marker")
+                ),
+            }
         })?)
     }
 
     /// How many versions of a container are locked now.
-    async fn locked(&self, container: &ContainerName) -> Result<u64, client::Error> {
+    async fn count_locked(&self, container: &ContainerName) -> Result<u64, client::Error> {
         if self.client.show_container(self.account, container).await?.lock.is_none() {
             return Ok(0);
         }
@@ -136,30 +175,29 @@ impl Upkeep<'_> {
         Ok(count)
     }
 
-    /// Refreshes containers, or touches those that must exist.
-    async fn tell(&self, containers: &[OsString], touch: bool) -> anyhow::Result<Exit> {
-        let names = given::all(containers, given::container)?;
-        let mut each = Each::of(self.output, names.len());
-        for (container, given) in names.iter().zip(containers) {
-            let done = match touch {
+    /// Reports each container's state to its account. With `touch`, a missing container is an error.
+    async fn refresh_or_touch(&self, containers: &[OsString], touch: bool) -> anyhow::Result<Exit> {
+        let names = input::parse_all(containers, input::container)?;
+        let mut batch = BatchResults::new(self.output, names.len());
+        for (container, argument) in names.iter().zip(containers) {
+            let result = match touch {
                 true => self.client.touch_container(self.account, container).await.map(|()| true),
                 false => self.client.refresh_container(self.account, container).await,
             };
-            each.take(match done {
-                Err(error) => Err(self.named(error, given).await),
+            batch.record(match result {
+                Err(error) => Err(self.name_missing_container(error, argument).await),
                 Ok(exists) => {
                     let (account, container) = (self.account.as_str(), container.as_str());
-                    let told = Told { account, container, exists, touched: touch };
-                    self.output.show(&told, Told::text).map_err(Into::into)
+                    let view = RefreshView { account, container, exists, touched: touch };
+                    self.output.show(&view, RefreshView::text).map_err(Into::into)
                 }
             })?;
         }
-        Ok(each.exit())
+        Ok(batch.exit())
     }
 
-    /// Refuses to copy a container into another account, if versions in it have their content in other
-    /// objects of its own.
-    async fn check_account(
+    /// Rejects a copy into another account if some versions have their data in other objects of the source account.
+    async fn check_cross_account_copy(
         &self,
         container: &ContainerName,
         to_account: &AccountName,
@@ -171,13 +209,17 @@ impl Upkeep<'_> {
         let mut entries = list.versions(true).properties(true).entries();
         while let Some(entry) = entries.try_next().await? {
             let properties = entry.properties.unwrap_or_default();
-            kept::check_account(&entry.name, &properties, (self.account, to_account))?;
+            swift_properties::check_cross_account_copy(
+                &entry.name,
+                &properties,
+                (self.account, to_account),
+            )?;
         }
         Ok(())
     }
 
-    /// How many objects of a container have their content in others.
-    async fn manifests(
+    /// Counts the container's objects whose data is in other objects.
+    async fn count_manifests(
         &self,
         account: &AccountName,
         container: &ContainerName,
@@ -185,30 +227,36 @@ impl Upkeep<'_> {
         let mut entries = self.client.list_objects(account, container).properties(true).entries();
         let mut count = 0;
         while let Some(entry) = entries.try_next().await? {
-            let kind = entry.properties.as_ref().and_then(Kind::of_version);
+            let kind = entry.properties.as_ref().and_then(IndirectKind::of_version);
             count += u64::from(kind.is_some());
         }
         Ok(count)
     }
 
     async fn snapshot(&self, args: SnapshotArgs) -> anyhow::Result<()> {
-        let container = given::container(&args.container)?;
-        let to_container = given::container(&args.to_container)?;
+        let container = input::container(&args.container)?;
+        let to_container = input::container(&args.to_container)?;
         let to_account = match &args.to_account {
-            Some(account) => given::account(account)?,
+            Some(account) => input::account(account)?,
             None => self.account.clone(),
         };
         if args.discard {
             let removed = self.client.discard_snapshot(&to_account, &to_container).await?;
             let (account, container) = (to_account.as_str(), to_container.as_str());
-            let gone = Gone { account, container, removed, locked: None };
-            return Ok(self.output.show(&gone, |gone| {
-                let versions = size::count(gone.removed.versions, "version");
-                format!("discarded {}: {versions}", printable(gone.container))
+            let view = RemovedVersionsView {
+                account,
+                container,
+                removed,
+                locked: None,
+                markers_added: None,
+            };
+            return Ok(self.output.show(&view, |view| {
+                let versions = words::format_count(view.removed.versions, "version");
+                format!("discarded {}: {versions}", printable(view.container))
             })?);
         }
-        if let Err(error) = self.check_account(&container, &to_account).await {
-            return Err(self.named(error, &args.container).await);
+        if let Err(error) = self.check_cross_account_copy(&container, &to_account).await {
+            return Err(self.name_missing_container(error, &args.container).await);
         }
         let snapshot =
             self.client.snapshot_container(self.account, &container, &to_account, &to_container);
@@ -218,16 +266,16 @@ impl Upkeep<'_> {
         };
         let snapshot = match snapshot.await {
             Ok(snapshot) => snapshot,
-            Err(error) => return Err(self.named(error, &args.container).await),
+            Err(error) => return Err(self.name_missing_container(error, &args.container).await),
         };
-        let manifests = self.manifests(&to_account, &to_container).await.ok();
+        let manifests = self.count_manifests(&to_account, &to_container).await.ok();
         if let Some(manifests @ 1..) = manifests {
             self.output.note(&format!(
-                "note: large objects and symbolic links of Swift's clients in it: {manifests}. They can \
-                 be read only as long as the objects stay that have their content"
+                "note: the snapshot contains Swift large objects or symlinks ({manifests}). \
+                 They stay readable only as long as the objects that hold their data exist"
             ));
         }
-        let taken = Taken {
+        let view = SnapshotView {
             account: self.account.as_str(),
             container: container.as_str(),
             to_account: to_account.as_str(),
@@ -235,22 +283,22 @@ impl Upkeep<'_> {
             snapshot,
             manifests,
         };
-        Ok(self.output.show(&taken, |taken| {
-            let objects = size::count(taken.snapshot.objects, "object");
-            let bytes = size::human(taken.snapshot.bytes);
-            let to = printable(taken.to_container);
-            format!("{to} holds what {} held: {objects}, {bytes}", printable(taken.container))
+        Ok(self.output.show(&view, |view| {
+            let objects = words::format_count(view.snapshot.objects, "object");
+            let bytes = words::format_bytes(view.snapshot.bytes);
+            let to = printable(view.to_container);
+            format!("created snapshot {to} of {}: {objects}, {bytes}", printable(view.container))
         })?)
     }
 }
 
-impl Told<'_> {
+impl RefreshView<'_> {
     fn text(&self) -> String {
         let container = printable(self.container);
         match (self.exists, self.touched) {
-            (true, true) => format!("touched container {container}"),
-            (true, false) => format!("refreshed container {container}"),
-            (false, _) => format!("container {container} does not exist, and is listed no more"),
+            (true, true) => format!("touched bucket {container}"),
+            (true, false) => format!("refreshed bucket {container}"),
+            (false, _) => format!("bucket {container} does not exist, and is no longer listed"),
         }
     }
 }

@@ -1,13 +1,14 @@
 //! `cairn container`.
 
+mod maintenance;
 mod settings;
-mod upkeep;
 
-use super::{account::properties_text, each::Each, given, jobs::Jobs, listing, locks, session};
+use super::account::properties_text;
 use crate::{
     arguments::{ContainerAction, ContainerCommand, ListArgs},
+    command::common::{batch::BatchResults, input, jobs::JobTotals, listing, locks, session},
     failure::{Exit, usage},
-    output::{Output, printable, size, time},
+    output::{Output, printable, time, words},
 };
 use client::Client;
 use model::{
@@ -16,62 +17,64 @@ use model::{
 };
 use serde::Serialize;
 
-/// A container that is gone.
+/// A deleted container, for `--json`.
 #[derive(Serialize)]
-struct Deleted<'a> {
+struct DeletedContainerView<'a> {
     account: &'a str,
     container: &'a str,
     deleted: bool,
 }
 
-/// A container as machines see it.
+/// A container, for `--json`.
 #[derive(Serialize)]
-struct View<'a> {
+struct ContainerView<'a> {
     id: String,
     account: &'a str,
     container: &'a str,
     /// Null: the cluster's default.
     policy: Option<&'a PolicyName>,
-    /// `disabled`, `suspended`, `unlimited` or a number of versions, as text.
+    /// `disabled`, `suspended` (which means off), `unlimited` or a number of versions, as text.
     versioning: String,
-    /// Whether no more versions are added to those that are kept; `versioning` is `unlimited` then.
+    /// Whether versioning is paused: existing versions stay, and no new ones are added. `versioning` is then
+    /// `unlimited`.
     paused: bool,
-    /// The number of `versioning`, if each write removes the versions beyond it.
+    /// The limit in `versioning`, if each write deletes the versions beyond it.
     keep_newest: Option<u32>,
     /// Null: object lock is off.
     lock: Option<ContainerLock>,
     quota: Option<u64>,
-    /// Bytes in the parts of open uploads. The quota counts them.
+    /// Bytes in the parts of incomplete multipart uploads. The quota counts them.
     uploading: u64,
     objects: u64,
     bytes: u64,
     live_objects: u64,
     live_bytes: u64,
-    /// `no`, `snapshot` (until one that is being taken is done) or `yes`: it takes no writes.
+    /// Whether writes are rejected: `no`, `snapshot` (until a running snapshot finishes) or `yes`.
     frozen: &'static str,
-    /// The id of the container that it is the snapshot of.
+    /// For a snapshot, the ID of its source container.
     snapshot_of: Option<String>,
     created: u64,
     modified: u64,
     properties: &'a Properties,
-    /// Null: it has neither lifecycle rules nor notifications.
-    jobs: Option<Jobs>,
+    /// Null if the container has neither lifecycle rules nor notifications.
+    jobs: Option<JobTotals>,
 }
 
 pub async fn run(command: ContainerCommand, output: Output) -> anyhow::Result<Exit> {
-    let ContainerCommand { place, mut action } = command;
-    let (client, mut account) = session::open_in(&place, output).await?;
-    if place.cid {
+    let ContainerCommand { scope, mut action } = command;
+    let (client, mut account) = session::open_with_account(&scope, output).await?;
+    if scope.cid {
         match action {
             ContainerAction::Create { .. } => {
-                return Err(usage!("a container is created by its name, not by an id"));
+                return Err(usage!("--cid does not apply to `create`: pass the bucket's name"));
             }
             ContainerAction::List(_) => {
-                return Err(usage!("--cid goes with commands about containers: list names none"));
+                return Err(usage!("--cid does not apply to `list`"));
             }
             _ => {}
         }
-        account = session::names_of(&client, &account, action.containers_mut()).await?;
+        account =
+            session::resolve_container_ids(&client, &account, action.containers_mut()).await?;
     }
     match action {
         ContainerAction::Create { containers, settings, properties } => {
@@ -79,48 +82,59 @@ pub async fn run(command: ContainerCommand, output: Output) -> anyhow::Result<Ex
                 .await;
         }
         ContainerAction::Show { container } => {
-            let name = given::container(&container)?;
+            let name = input::container(&container)?;
             if let Err(error) = show(&client, &account, &name, output).await {
-                return Err(session::naming(error, &client, &account, &container).await);
+                return Err(
+                    session::name_missing_container(error, &client, &account, &container).await
+                );
             }
         }
         ContainerAction::List(args) => list(&client, &account, &args, output).await?,
         ContainerAction::Delete { containers } => {
-            let names = given::all(&containers, given::container)?;
-            let mut each = Each::of(output, names.len());
-            for (container, given) in names.iter().zip(&containers) {
-                each.take(match client.delete_container(&account, container).await {
-                    Err(error) => {
-                        Err(session::naming(error.into(), &client, &account, given).await)
-                    }
+            let names = input::parse_all(&containers, input::container)?;
+            let mut batch = BatchResults::new(output, names.len());
+            for (container, argument) in names.iter().zip(&containers) {
+                batch.record(match client.delete_container(&account, container).await {
+                    Err(error) => Err(session::name_missing_container(
+                        error.into(),
+                        &client,
+                        &account,
+                        argument,
+                    )
+                    .await),
                     Ok(()) => {
                         let (account, container) = (account.as_str(), container.as_str());
-                        let done = Deleted { account, container, deleted: true };
-                        let text =
-                            |d: &Deleted| format!("deleted container {}", printable(d.container));
-                        output.show(&done, text).map_err(Into::into)
+                        let view = DeletedContainerView { account, container, deleted: true };
+                        let text = |d: &DeletedContainerView| {
+                            format!("deleted bucket {}", printable(d.container))
+                        };
+                        output.show(&view, text).map_err(Into::into)
                     }
                 })?;
             }
-            return Ok(each.exit());
+            return Ok(batch.exit());
         }
         ContainerAction::Flush { .. }
         | ContainerAction::Purge { .. }
         | ContainerAction::Refresh { .. }
         | ContainerAction::Touch { .. }
         | ContainerAction::Snapshot(_) => {
-            return upkeep::run(&client, &account, action, output).await;
+            return maintenance::run(&client, &account, action, output).await;
         }
         ContainerAction::Set(args) => {
             let container = args.container.clone();
             if let Err(error) = settings::set(&client, &account, args, output).await {
-                return Err(session::naming(error, &client, &account, &container).await);
+                return Err(
+                    session::name_missing_container(error, &client, &account, &container).await
+                );
             }
         }
         ContainerAction::Unset(args) => {
             let container = args.container.clone();
             if let Err(error) = settings::unset(&client, &account, args, output).await {
-                return Err(session::naming(error, &client, &account, &container).await);
+                return Err(
+                    session::name_missing_container(error, &client, &account, &container).await
+                );
             }
         }
     }
@@ -133,9 +147,9 @@ async fn show(
     container: &ContainerName,
     output: Output,
 ) -> anyhow::Result<()> {
-    let found = client.show_container(account, container).await?;
-    let jobs = Jobs::of_container(client, &found).await?;
-    Ok(output.show(&View::of(&found, jobs), View::text)?)
+    let details = client.show_container(account, container).await?;
+    let jobs = JobTotals::fetch_for_container(client, &details).await?;
+    Ok(output.show(&ContainerView::of(&details, jobs), ContainerView::text)?)
 }
 
 async fn list(
@@ -144,49 +158,49 @@ async fn list(
     args: &ListArgs,
     output: Output,
 ) -> anyhow::Result<()> {
-    let mut wanted = listing::Wanted::new(args)?;
-    let mut first = true;
-    while let Some((limit, next)) = wanted.next_page() {
+    let mut pager = listing::ListingPager::new(args)?;
+    let mut is_first_page = true;
+    while let Some((limit, next)) = pager.next_page() {
         let mut page = client
             .list_containers(account)
-            .prefix(&wanted.prefix)
-            .delimiter(&wanted.delimiter)
-            .marker(&wanted.marker)
-            .end_marker(&wanted.end_marker)
-            .reverse(wanted.reverse)
+            .prefix(&pager.prefix)
+            .delimiter(&pager.delimiter)
+            .marker(&pager.marker)
+            .end_marker(&pager.end_marker)
+            .reverse(pager.reverse)
             .limit(limit);
         if let Some(next) = next {
             page = page.resume(next);
         }
-        let page = wanted.take(page.await?);
+        let page = pager.advance(page.await?);
         listing::show(
             output,
             &page,
             &[">OBJECTS", ">BYTES", "MODIFIED", "NAME"],
-            first,
+            is_first_page,
             |entry| {
                 vec![
                     entry.objects.to_string(),
-                    size::human(entry.bytes),
+                    words::format_bytes(entry.bytes),
                     time::rfc3339(entry.modified),
                     entry.name.to_string(),
                 ]
             },
             |entry| serde_json::json!(entry),
         )?;
-        first = false;
+        is_first_page = false;
     }
     Ok(())
 }
 
-impl<'a> View<'a> {
-    fn of(container: &'a Container, jobs: Option<Jobs>) -> Self {
+impl<'a> ContainerView<'a> {
+    fn of(container: &'a Container, jobs: Option<JobTotals>) -> Self {
         Self {
             id: container.id.to_string(),
             account: container.account.as_str(),
             container: container.name.as_str(),
             policy: container.policy.as_ref(),
-            versioning: given::versioning_text(container.versioning),
+            versioning: input::versioning_text(container.versioning),
             paused: container.versioning == Versioning::Paused,
             keep_newest: match container.versioning {
                 Versioning::Newest(versions) => Some(versions),
@@ -214,19 +228,26 @@ impl<'a> View<'a> {
 
     fn text(&self) -> String {
         let policy = self.policy.map_or("(the cluster's default)", PolicyName::as_str);
-        let quota = self.quota.map_or("none".to_owned(), size::human);
+        let quota = self.quota.map_or("none".to_owned(), words::format_bytes);
         let versioning = match self.keep_newest {
             Some(versions) => format!("the newest {versions}"),
             None if self.paused => "paused".to_owned(),
+            // JSON keeps the word of release 0.1, which is easily mistaken for S3's *Suspended*.
+            None if self.versioning == "suspended" => "off".to_owned(),
             None => self.versioning.clone(),
         };
         let uploading = match self.uploading {
             0 => String::new(),
-            bytes => format!("uploading   {} in open uploads\n", size::human(bytes)),
+            bytes => {
+                format!(
+                    "uploading   {} in incomplete multipart uploads\n",
+                    words::format_bytes(bytes)
+                )
+            }
         };
         let lock = self.lock.map_or("off".to_owned(), locks::container_text);
         format!(
-            "container   {}\naccount     {}\nid          {}\npolicy      {policy}\n\
+            "bucket      {}\naccount     {}\nid          {}\npolicy      {policy}\n\
              versioning  {versioning}\nlock        {lock}\nquota       {quota}\n\
              frozen      {}\nobjects     {}\n\
              bytes       {} ({})\nlive        {} ({})\n{uploading}\
@@ -237,12 +258,12 @@ impl<'a> View<'a> {
             self.frozen,
             self.objects,
             self.bytes,
-            size::human(self.bytes),
-            size::count(self.live_objects, "object"),
-            size::human(self.live_bytes),
+            words::format_bytes(self.bytes),
+            words::format_count(self.live_objects, "object"),
+            words::format_bytes(self.live_bytes),
             time::rfc3339(self.created),
             time::rfc3339(self.modified),
-            self.jobs.as_ref().map(Jobs::text).unwrap_or_default(),
+            self.jobs.as_ref().map(JobTotals::text).unwrap_or_default(),
             properties_text(self.properties),
         )
     }

@@ -3,7 +3,10 @@
 use super::show;
 use crate::{
     arguments::{ContainerChange, ContainerRemoval, ContainerSettings},
-    command::{account::creation, each::Each, given, kept, locks},
+    command::{
+        common::{batch::BatchResults, input, locks, swift_properties},
+        data::account::creation_text,
+    },
     failure::{Exit, usage},
     output::{Output, printable},
 };
@@ -16,27 +19,27 @@ use std::ffi::OsString;
 
 /// A container that was created, or existed before.
 #[derive(Serialize)]
-struct Created<'a> {
+struct CreatedContainerView<'a> {
     account: &'a str,
     container: &'a str,
     created: bool,
 }
 
-/// The settings that a command names, checked.
-struct Settings {
+/// The validated settings from the command line.
+struct ValidatedSettings {
     policy: Option<PolicyName>,
     versioning: Option<Versioning>,
     quota: Option<u64>,
     lock: Option<ContainerLock>,
 }
 
-impl Settings {
+impl ValidatedSettings {
     fn of(args: ContainerSettings) -> anyhow::Result<Self> {
-        let versioning = args.versioning.as_deref().map(given::versioning).transpose()?;
-        let lock = locks::of_container(&args.lock)?;
+        let versioning = args.versioning.as_deref().map(input::versioning).transpose()?;
+        let lock = locks::requested_container_lock(&args.lock)?;
         if lock.is_some() && versioning.is_some_and(|versioning| !versioning.keeps_versions()) {
             return Err(usage!(
-                "a container with --lock keeps versions: say --versioning unlimited, or \
+                "a bucket with --lock must keep versions: pass --versioning unlimited, or \
                  --keep-newest"
             ));
         }
@@ -57,10 +60,10 @@ pub async fn create(
     properties: &[OsString],
     output: Output,
 ) -> anyhow::Result<Exit> {
-    let properties = given::properties(properties)?;
-    let Settings { policy, versioning, quota, lock } = Settings::of(settings)?;
-    let containers = given::all(containers, given::container)?;
-    let one = async |container: &ContainerName| -> anyhow::Result<()> {
+    let properties = input::properties(properties)?;
+    let ValidatedSettings { policy, versioning, quota, lock } = ValidatedSettings::of(settings)?;
+    let containers = input::parse_all(containers, input::container)?;
+    let create_one = async |container: &ContainerName| -> anyhow::Result<()> {
         let mut create = client.create_container(account, container).properties(properties.clone());
         if let Some(policy) = &policy {
             create = create.policy(policy.clone());
@@ -75,27 +78,34 @@ pub async fn create(
             create = create.lock(lock);
         }
         let created = create.await?;
-        // A container that exists keeps its settings, and must not be taken for locked.
+        // An existing container keeps its settings, so do not let the user believe that it is locked.
         if let (false, Some(lock)) = (created, lock)
             && !has_lock(client, account, container, lock).await?
         {
-            let why = format!(
-                "container {} exists without this lock: change it with `cairn container set --lock`",
+            let message = format!(
+                "bucket {} exists without this lock: change it with `cairn bucket set \
+                 --lock`",
                 printable(container.as_str())
             );
-            return Err(model::Error::new(ErrorKind::AlreadyExists, Subject::Container, why).into());
+            return Err(
+                model::Error::new(ErrorKind::AlreadyExists, Subject::Container, message).into()
+            );
         }
-        let done = Created { account: account.as_str(), container: container.as_str(), created };
-        Ok(output.show(&done, |done| creation("container", done.container, done.created))?)
+        let view = CreatedContainerView {
+            account: account.as_str(),
+            container: container.as_str(),
+            created,
+        };
+        Ok(output.show(&view, |view| creation_text("bucket", view.container, view.created))?)
     };
-    let mut each = Each::of(output, containers.len());
+    let mut batch = BatchResults::new(output, containers.len());
     for container in &containers {
-        each.take(one(container).await)?;
+        batch.record(create_one(container).await)?;
     }
     if lock.is_some() {
-        note_lone_clock(client, output).await;
+        warn_if_single_clock(client, output).await;
     }
-    Ok(each.exit())
+    Ok(batch.exit())
 }
 
 pub async fn set(
@@ -105,28 +115,30 @@ pub async fn set(
     output: Output,
 ) -> anyhow::Result<()> {
     let ContainerChange { container, settings, change, frozen, thaw } = args;
-    let properties = given::properties(&change.properties)?;
-    let Settings { policy, versioning, quota, lock } = Settings::of(settings)?;
+    let properties = input::properties(&change.properties)?;
+    let ValidatedSettings { policy, versioning, quota, lock } = ValidatedSettings::of(settings)?;
     let has_settings = policy.is_some() || versioning.is_some() || quota.is_some();
-    let updates = has_settings || !properties.is_empty() || change.replace;
-    if !(updates || lock.is_some() || frozen || thaw) {
-        return Err(usage!("nothing is to be set: say --property KEY=VALUE or a setting"));
+    let needs_update = has_settings || !properties.is_empty() || change.replace;
+    if !(needs_update || lock.is_some() || frozen || thaw) {
+        return Err(usage!("nothing to set: pass --property KEY=VALUE or a setting"));
     }
-    // On the wire 0 stands for no quota; taking it away has its own command.
+    // The protocol reads 0 as "no quota", which the user probably does not intend.
     if quota == Some(0) {
         return Err(usage!(
-            "a quota must be at least 1 byte; `cairn container unset --quota` takes it away"
+            "a quota must be at least 1 byte; to remove it, run `cairn bucket unset \
+             --quota`"
         ));
     }
-    let name = given::container(&container)?;
-    // A container that is frozen takes no other change.
+    let name = input::container(&container)?;
+    // Thaw first: a frozen container rejects all other changes.
     if thaw {
         client.thaw_container(account, &name).await?;
     }
     let mut update = client.update_container(account, &name);
     if change.replace {
-        let shown = client.show_container(account, &name).await?;
-        update = kept::keys_of_users(&shown.properties).fold(update, |u, key| u.remove(key));
+        let current = client.show_container(account, &name).await?;
+        update =
+            swift_properties::user_keys(&current.properties).fold(update, |u, key| u.remove(key));
     }
     if policy.is_some() {
         update = update.policy(policy);
@@ -137,20 +149,20 @@ pub async fn set(
     if quota.is_some() {
         update = update.quota(quota);
     }
-    if updates {
+    if needs_update {
         update.set_all(properties).await?;
     }
-    // The lock comes after the versioning that it needs.
+    // Set the lock after the versioning mode, because object lock requires versioning.
     if let Some(lock) = lock {
         if !has_lock(client, account, &name, lock).await? {
             client.lock_container(account, &name, lock).await?;
         }
-        note_lone_clock(client, output).await;
+        warn_if_single_clock(client, output).await;
     }
     if frozen {
         client.freeze_container(account, &name).await?;
     }
-    changed(client, account, &name, output).await
+    report_change(client, account, &name, output).await
 }
 
 pub async fn unset(
@@ -160,15 +172,17 @@ pub async fn unset(
     output: Output,
 ) -> anyhow::Result<()> {
     let ContainerRemoval { container, unset, policy, quota, versioning, retention } = args;
-    let mut keys = given::keys(&unset.properties)?;
-    let updates = !keys.is_empty() || unset.all_properties || policy || quota || versioning;
-    if !(updates || retention) {
-        return Err(usage!("nothing is to be removed: say --property KEY or a setting"));
+    let mut keys = input::keys(&unset.properties)?;
+    let needs_update = !keys.is_empty() || unset.all_properties || policy || quota || versioning;
+    if !(needs_update || retention) {
+        return Err(usage!("nothing to remove: pass --property KEY or a setting"));
     }
-    let name = given::container(&container)?;
+    let name = input::container(&container)?;
     let mut update = client.update_container(account, &name);
     if unset.all_properties {
-        keys.extend(kept::keys_of_users(&client.show_container(account, &name).await?.properties));
+        keys.extend(swift_properties::user_keys(
+            &client.show_container(account, &name).await?.properties,
+        ));
     }
     if policy {
         update = update.policy(None);
@@ -179,39 +193,39 @@ pub async fn unset(
     if versioning {
         update = update.versioning(Versioning::Suspended);
     }
-    if updates {
+    if needs_update {
         keys.into_iter().fold(update, |update, key| update.remove(key)).await?;
     }
-    // In a container without object lock, this call would turn it on.
+    // In a container without object lock, `lock_container` would turn object lock on.
     if retention && client.show_container(account, &name).await?.lock.is_some() {
         client.lock_container(account, &name, ContainerLock { default: None }).await?;
     }
-    changed(client, account, &name, output).await
+    report_change(client, account, &name, output).await
 }
 
-/// Whether object lock is on, with the default retention of `wanted` if that names one.
+/// Whether object lock is on, with the default retention of `requested` if that has one.
 async fn has_lock(
     client: &Client,
     account: &AccountName,
     container: &ContainerName,
-    wanted: ContainerLock,
+    requested: ContainerLock,
 ) -> Result<bool, client::Error> {
     let lock = client.show_container(account, container).await?.lock;
-    Ok(lock.is_some_and(|lock| wanted.default.is_none() || lock == wanted))
+    Ok(lock.is_some_and(|lock| requested.default.is_none() || lock == requested))
 }
 
-/// Warns where no other metadata node can correct the clock that retentions end by.
-async fn note_lone_clock(client: &Client, output: Output) {
+/// Warns if no other metadata node can correct the clock by which retentions expire.
+async fn warn_if_single_clock(client: &Client, output: Output) {
     if client.cluster().cached_map().await.is_ok_and(|map| map.nodes.len() == 1) {
         output.note(
-            "note: this store has one metadata node, and no other corrects its clock: set ahead, \
-             the clock ends retentions early",
+            "note: this store has only one metadata node, so nothing corrects its clock: if \
+             the clock is set ahead, retention periods expire early",
         );
     }
 }
 
-/// Says that a container was changed; with `--json`, prints the container as it is now.
-async fn changed(
+/// Reports that a container was changed; with `--json`, prints the updated container.
+async fn report_change(
     client: &Client,
     account: &AccountName,
     container: &ContainerName,
@@ -220,5 +234,5 @@ async fn changed(
     if output.json {
         return show(client, account, container, output).await;
     }
-    Ok(output.show(&(), |()| format!("changed container {}", printable(container.as_str())))?)
+    Ok(output.show(&(), |()| format!("changed bucket {}", printable(container.as_str())))?)
 }

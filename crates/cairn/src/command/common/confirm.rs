@@ -1,0 +1,64 @@
+//! The confirmation prompt of destructive commands.
+
+use crate::output::{self, Output, printable};
+use model::{AccountName, ContainerName};
+use std::io::{self, IsTerminal, Write};
+
+/// Shows `warning` and fails unless the user agrees. Does nothing unless run interactively.
+pub async fn require(warning: String, yes: bool, output: Output) -> anyhow::Result<()> {
+    let terminals = [io::stdin().is_terminal(), output::stderr_is_terminal()];
+    if !should_prompt(terminals, yes, output) {
+        return Ok(());
+    }
+    // A blocking read in this task would keep Ctrl-C from being handled.
+    let answer = tokio::task::spawn_blocking(move || prompt(&warning)).await??;
+    anyhow::ensure!(is_yes(&answer), "cancelled: nothing was deleted");
+    Ok(())
+}
+
+/// Formats a bucket's name for a warning.
+pub fn bucket_label(account: &AccountName, name: &ContainerName) -> String {
+    format!("bucket {} of account {}", printable(name.as_str()), printable(account.as_str()))
+}
+
+fn should_prompt([stdin, stderr]: [bool; 2], yes: bool, output: Output) -> bool {
+    stdin && stderr && !yes && !output.json
+}
+
+fn prompt(warning: &str) -> io::Result<String> {
+    write!(io::stderr(), "{warning}\nContinue? [y/N] ")?;
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer)?;
+    Ok(answer)
+}
+
+fn is_yes(answer: &str) -> bool {
+    let answer = answer.trim();
+    answer.eq_ignore_ascii_case("y") || answer.eq_ignore_ascii_case("yes")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_interactive_commands_ask() {
+        let text = Output { json: false };
+        assert!(should_prompt([true, true], false, text));
+        assert!(!should_prompt([true, true], true, text));
+        assert!(!should_prompt([true, true], false, Output { json: true }));
+        for terminals in [[true, false], [false, true], [false, false]] {
+            assert!(!should_prompt(terminals, false, text), "{terminals:?}");
+        }
+    }
+
+    #[test]
+    fn only_yes_confirms() {
+        for answer in ["y\n", "Y\n", "yes\r\n", " YES "] {
+            assert!(is_yes(answer), "{answer:?}");
+        }
+        for answer in ["", "\n", "n\n", "no\n", "ye\n", "yes no\n"] {
+            assert!(!is_yes(answer), "{answer:?}");
+        }
+    }
+}

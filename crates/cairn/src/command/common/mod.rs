@@ -1,0 +1,12 @@
+//! Helpers that several commands share: the session, input validation, prompts, batches, listings and waiting.
+
+pub mod batch;
+pub mod confirm;
+pub mod input;
+pub mod jobs;
+pub mod listing;
+pub mod locks;
+pub mod session;
+pub mod swift_properties;
+pub mod timestamp;
+pub mod waiting;

@@ -1,0 +1,104 @@
+//! Parses timestamps on the command line. Times are seconds since 1970.
+
+use crate::{
+    failure::usage,
+    output::{Output, time},
+};
+use jiff::{Timestamp, ToSpan, civil::DateTime, tz::TimeZone};
+use model::units;
+
+/// Parses a time after `now`. If the text has no unit or zone, prints a note with the assumed one.
+pub fn parse_future(argument: &str, now: u64, output: Output) -> anyhow::Result<u64> {
+    let (seconds, assumed) = parse_time(argument.trim(), now).ok_or_else(|| {
+        usage!(
+            "{argument:?} is not a time: write 2027-01-31, 2027-01-31T12:00:00Z, +30d, or seconds \
+             since 1970"
+        )
+    })?;
+    let meaning = assumed.map(|unit| {
+        format!("{argument} counts as {unit}: {}", time::rfc3339_from_seconds(seconds))
+    });
+    if seconds <= now {
+        let meaning = meaning.map(|meaning| format!(" ({meaning})")).unwrap_or_default();
+        return Err(usage!("{argument} is in the past{meaning}"));
+    }
+    if let Some(meaning) = meaning {
+        output.note(&format!("note: {meaning}"));
+    }
+    Ok(seconds)
+}
+
+/// Parses a time. Also returns the unit or zone that was assumed because the text has none.
+fn parse_time(text: &str, now: u64) -> Option<(u64, Option<&'static str>)> {
+    // A fraction is rounded up, so that a retention does not end early.
+    let seconds = |at: Timestamp| {
+        u64::try_from(at.as_second() + i64::from(at.subsec_nanosecond() > 0)).unwrap_or(0)
+    };
+    if text.bytes().all(|b| b.is_ascii_digit()) {
+        return Some((text.parse().ok()?, Some("seconds since 1970")));
+    }
+    if let Ok(at) = text.parse::<Timestamp>() {
+        return Some((seconds(at), None));
+    }
+    // Reject a zone in brackets here, because the `DateTime` parser would silently ignore it.
+    if let Ok(civil) = text.trim_end_matches("UTC").trim_end().parse::<DateTime>()
+        && !text.contains(['[', '+'])
+    {
+        let assumed = (!text.ends_with("UTC")).then_some("UTC");
+        return Some((seconds(civil.to_zoned(TimeZone::UTC).ok()?.timestamp()), assumed));
+    }
+    // A relative time needs a plus sign or a unit, so that the date 31.01 is not read as a number of seconds.
+    let has_unit = text.ends_with(char::is_alphabetic);
+    let span =
+        text.strip_prefix('+').or_else(|| has_unit.then(|| text.trim_start_matches("in ")))?;
+    let (length, year) = (units::duration(span).ok()?.as_secs(), units::YEAR.as_secs());
+    if length % year == 0 && !span.contains(['d', 'D']) && span.contains(['y', 'Y']) {
+        // Add calendar years: a retention of seven years must not end early because of leap days.
+        let from = Timestamp::from_second(now.try_into().ok()?).ok()?.to_zoned(TimeZone::UTC);
+        let years = i16::try_from(length / year).ok().filter(|years| *years < 10_000)?;
+        return Some((seconds(from.checked_add(years.years()).ok()?.timestamp()), None));
+    }
+    Some((now.checked_add(length)?, (!has_unit).then_some("seconds from now")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// 2023-11-14T22:13:20Z
+    const NOW: u64 = 1_700_000_000;
+
+    #[test]
+    fn absolute_and_relative_times_report_their_assumptions() {
+        let table = [
+            ("4102444800", "2100-01-01T00:00:00Z", Some("seconds since 1970")),
+            ("2100-01-01T02:00:00+02:00", "2100-01-01T00:00:00Z", None),
+            ("2027-01-31T12:00:05.900Z", "2027-01-31T12:00:06Z", None),
+            ("2027-01-31", "2027-01-31T00:00:00Z", Some("UTC")),
+            ("2027-01-31 12:30", "2027-01-31T12:30:00Z", Some("UTC")),
+            ("2027-01-31 12:30 UTC", "2027-01-31T12:30:00Z", None),
+            ("+30", "2023-11-14T22:13:50Z", Some("seconds from now")),
+            ("+2 days", "2023-11-16T22:13:20Z", None),
+            ("in 1w", "2023-11-21T22:13:20Z", None),
+            ("+1y", "2024-11-14T22:13:20Z", None),
+            ("365 days", "2024-11-13T22:13:20Z", None),
+        ];
+        for (text, expected, assumed) in table {
+            let read = parse_time(text, NOW)
+                .map(|(seconds, assumed)| (time::rfc3339_from_seconds(seconds), assumed));
+            assert_eq!(read, Some((expected.to_owned(), assumed)), "{text}");
+        }
+    }
+
+    #[test]
+    fn ambiguous_and_past_times_are_rejected() {
+        let error = |text| parse_future(text, NOW, Output { json: true }).unwrap_err().to_string();
+        for bad in ["", "+", "-5", "tomorrow", "01/02/2027", "31.01", "+1M", "99999999999999999999"]
+        {
+            assert!(error(bad).contains("is not a time:"), "{bad}");
+        }
+        for past in ["0", "+0", "20270131", "1969-12-31T00:00:00Z", "2001-01-01"] {
+            assert!(error(past).contains("is in the past"), "{past}");
+        }
+    }
+}

@@ -1,0 +1,5 @@
+//! The commands that work on stored data: accounts, containers and objects.
+
+pub mod account;
+pub mod container;
+pub mod object;
