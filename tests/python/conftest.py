@@ -8,7 +8,7 @@ import uuid
 
 import cairn
 import pytest
-from daemon import PATIENCE_SECONDS, Daemon, binary
+from daemon import TIMEOUT_SECONDS, Daemon, binary
 
 collect_ignore = [] if os.environ.get("CAIRN_OPENIO") else ["test_openio.py"]
 
@@ -46,11 +46,11 @@ def box(client):
 
 @pytest.fixture
 def python(credentials, tmp_path):
-    """Runs Python in an empty directory, with the server's credentials; its output."""
+    """Runs Python in an empty directory with the server's credentials, and returns its output."""
 
     def run(*arguments):
         done = subprocess.run([sys.executable, *map(str, arguments)], cwd=tmp_path, text=True, capture_output=True,
-                              env=os.environ | {"CAIRN_CREDENTIALS": credentials}, timeout=2 * PATIENCE_SECONDS)
+                              env=os.environ | {"CAIRN_CREDENTIALS": credentials}, timeout=2 * TIMEOUT_SECONDS)
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout
 
@@ -62,7 +62,7 @@ def eventually():
     """Waits until a condition holds."""
 
     def wait(condition):
-        deadline = time.monotonic() + PATIENCE_SECONDS
+        deadline = time.monotonic() + TIMEOUT_SECONDS
         while not condition():
             assert time.monotonic() < deadline, "the condition never held"
             time.sleep(0.02)

@@ -1,4 +1,4 @@
-"""A parent with a used client and open files forks eight workers, which make 100 objects each."""
+"""A parent with an active client and open files forks eight workers, which store 100 objects each."""
 
 import hashlib
 import multiprocessing
@@ -17,7 +17,7 @@ writer.write(large)
 
 
 def content(name):
-    """Every tenth is too large to travel with its metadata."""
+    """Every tenth object is too large to be stored inline."""
     return name.encode() * (100_000 if name.endswith("0") else 10)
 
 

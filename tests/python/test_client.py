@@ -17,11 +17,11 @@ def login(credentials):
     return {key: file[key] for key in ("address", "user", "key")}
 
 
-def test_a_key_logs_in_and_is_neither_shown_nor_pickled(login, box):
+def test_the_key_is_absent_from_repr_and_cannot_be_pickled(login, box):
     client = cairn.Client(**login)
     assert box.account in client.accounts()
     assert login["key"] not in repr(client)
-    with pytest.raises(TypeError, match="file of credentials"):
+    with pytest.raises(TypeError, match="from a credentials file"):
         pickle.dumps(client)
 
 
@@ -31,7 +31,7 @@ def test_a_wrong_key_is_denied(login):
     assert refused.value.kind == "unauthenticated"
 
 
-def test_bad_credentials_are_named(credentials, tmp_path):
+def test_bad_credentials_raise_descriptive_errors(credentials, tmp_path):
     with pytest.raises(cairn.BadCredentials, match="absent.toml"):
         cairn.Client(tmp_path / "absent.toml")
     with pytest.raises(cairn.Invalid, match="all of address, user and key"):
@@ -50,11 +50,11 @@ def test_a_pickled_client_does_not_become_another_user(server, credentials, tmp_
     monkeypatch.setenv("CAIRN_CREDENTIALS", credentials)
     pickled = pickle.dumps(cairn.Client())
     monkeypatch.setenv("CAIRN_CREDENTIALS", str(tmp_path / "other.toml"))
-    with pytest.raises(cairn.Invalid, match="other's"):
+    with pytest.raises(cairn.Invalid, match="has credentials for other"):
         pickle.loads(pickled)
 
 
-def test_errors_and_answers_are_pickled(box):
+def test_errors_and_results_can_be_pickled(box):
     with pytest.raises(FileNotFoundError) as raised:
         box.read("absent")
     error = pickle.loads(pickle.dumps(raised.value))
@@ -64,7 +64,7 @@ def test_errors_and_answers_are_pickled(box):
 
 
 @pytest.mark.timeout(20)
-def test_a_deadline_ends_a_call_to_a_silent_server(login):
+def test_a_call_to_an_unresponsive_server_times_out(login):
     with socket.create_server(("127.0.0.1", 0)) as silent:
         client = cairn.Client(**login | {"address": f"127.0.0.1:{silent.getsockname()[1]}"})
         with pytest.raises(cairn.Unavailable):
@@ -76,7 +76,7 @@ def test_errors_name_the_trace_id(client):
         client.traced("order-7").account().show()
 
 
-def test_the_life_of_an_account(client):
+def test_account_lifecycle(client):
     account = client.account()
     assert account.create(properties={"a": "1", "b": "2"}) and not account.create()
     account.configure(properties={"c": "3"}, remove=["a"])
@@ -99,7 +99,7 @@ def test_versioning_is_shown_as_it_was_set(box, versioning):
     assert box.show().versioning == versioning
 
 
-def test_settings_stay_unless_they_are_named(box):
+def test_configure_changes_only_the_given_settings(box):
     box.configure(policy="EC42", quota=3)
     box.configure(properties={"a": "1"})
     assert (box.show().policy, box.show().quota) == ("EC42", 3)
@@ -123,7 +123,7 @@ def test_a_snapshot_is_frozen_until_it_is_thawed(client, box):
     assert not copy.refresh()
 
 
-def test_listings_go_over_pages(client, box):
+def test_listings_are_paginated(client, box):
     names = sorted(f"{n % 2}/{n}" for n in range(1010))
     for name in names:
         box.put(name, b"")
@@ -142,15 +142,15 @@ def test_listings_go_over_pages(client, box):
     (lambda box: box.put("a", b"", properties={"n": 1}), cairn.Invalid, "properties"),
     (lambda box: box.put("a", Path("absent")), FileNotFoundError, "absent"),
     (lambda box: box.put("a", b"1", etag="0" * 32), cairn.EtagMismatch, "MD5"),
-    (lambda box: box.put("a", [b"1"], size=2), cairn.LengthMismatch, "not 2"),
+    (lambda box: box.put("a", [b"1"], size=2), cairn.LengthMismatch, "expected length is 2"),
     (lambda box: box.put("a", b"1", policy="ABSENT"), cairn.Error, "ABSENT"),
     (lambda box: box.open("a", "r+"), cairn.Invalid, "mode"),
     (lambda box: box.open("a", "w", encoding="absent"), LookupError, "absent"),
     (lambda box: box.read("a", version=-1), cairn.Invalid, "version"),
-    (lambda box: box.delete_many("abc"), TypeError, "several"),
+    (lambda box: box.delete_many("abc"), TypeError, "must be a list of names"),
     (lambda box: box.configure(versioning=True), cairn.Invalid, "versioning"),
 ])
-def test_bad_input_is_refused_and_stores_nothing(box, call, error, words):
+def test_bad_input_is_rejected_and_stores_nothing(box, call, error, words):
     with pytest.raises(error, match=words):
         call(box)
     assert list(box) == []

@@ -1,4 +1,4 @@
-"""Sources, descriptions, versions and files."""
+"""Upload sources, object metadata, versions and file objects."""
 
 import gc
 import hashlib
@@ -16,7 +16,7 @@ DATA = os.urandom(3 * MIB + 17)
 
 
 @pytest.mark.parametrize("size", [0, 100, len(DATA)])
-def test_every_source_comes_back(box, tmp_path, size):
+def test_every_source_type_round_trips(box, tmp_path, size):
     data = DATA[:size]
     (tmp_path / "in").write_bytes(data)
     for source in data, bytearray(data), memoryview(data), tmp_path / "in", io.BytesIO(data), [b"", data[:7], data[7:]]:
@@ -34,7 +34,7 @@ def test_ranges_are_slices(box):
     assert b"".join(box.stream("a", [slice(-2, None), slice(0, 3)])[1]) == DATA[-2:] + DATA[:3]
 
 
-def test_a_description_is_kept_and_changed(box):
+def test_metadata_is_stored_and_updated(box):
     given = {"media_type": "text/x", "properties": {"é": "ü"}, "headers": {"cache-control": "no-cache"},
              "tags": {"t": "1"}, "expires": datetime(2100, 1, 1, tzinfo=UTC), "policy": "EC42", "content_id": "ab" * 16}
     stored = box.put("a", b"1", **given)
@@ -72,7 +72,7 @@ def test_link_truncate_and_drain(client, box):
         box.read("a")
 
 
-def test_an_exception_of_the_source_comes_out_and_the_old_content_stays(box):
+def test_a_source_exception_propagates_and_keeps_the_old_data(box):
     def source():
         yield DATA
         raise KeyError("mine")
@@ -118,7 +118,7 @@ def test_text_is_created_and_appended(box):
 
 
 @pytest.mark.parametrize(("mode", "half"), [("wb", DATA), ("w", "half")], ids=["bytes", "text"])
-def test_a_file_stores_nothing_after_an_exception_or_when_forgotten(box, mode, half):
+def test_a_file_stores_nothing_after_an_exception_or_without_close(box, mode, half):
     box.put("a", b"old")
     with pytest.raises(KeyError), box.open("a", mode) as file:
         file.write(half)
@@ -130,7 +130,7 @@ def test_a_file_stores_nothing_after_an_exception_or_when_forgotten(box, mode, h
     assert box.read("a") == b"old"
 
 
-def test_a_refusal_comes_out_of_a_write(box):
+def test_write_raises_the_servers_error(box):
     box.freeze()
     with pytest.raises(cairn.Frozen), box.open("a", "wb") as file:
         while True:

@@ -50,7 +50,7 @@ def test_it_has_the_42_methods_of_4_2_and_four_of_6_0():
     assert len(names) == 46 and names <= set(dir(ObjectStorageApi))
 
 
-def test_a_namespace_names_its_credentials(credentials, tmp_path, monkeypatch, at):
+def test_the_namespace_selects_the_credentials_file(credentials, tmp_path, monkeypatch, at):
     monkeypatch.delenv("CAIRN_CREDENTIALS", raising=False)
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
     monkeypatch.chdir(tmp_path)
@@ -73,14 +73,14 @@ def test_sources_and_ranges(api, at, tmp_path):
         assert fetch(api, *at, "b") == "é!".encode()
 
 
-def test_chunks_lead_to_their_metachunks(api, at):
+def test_chunk_urls_return_their_metachunks(api, at):
     chunks = api.object_create(*at, obj_name="a", data=DATA)[0]
     assert [chunk["pos"] for chunk in chunks] == [f"{n}.{index}" for n in range(3) for index in range(6)]
     assert b"".join(api.blob_client.chunk_get(chunks[-1]["url"])[1]) == DATA[2 << 20 :]
     assert not any("error" in chunk for chunk in api.object_locate(*at, "a", chunk_info=True)[1])
 
 
-def test_ids_stand_for_names(api, at):
+def test_ids_can_replace_names(api, at):
     meta = api.object_create_ext(*at, obj_name="a", data=b"1")[3]
     assert api.resolve_cid(cid_from_name(*at)) == at
     assert fetch(api, None, None, None, cid=cid_from_name(*at) + ".1", content=meta["id"]) == b"1"
@@ -105,14 +105,14 @@ def test_empty_values_and_lists_remove_properties(api, at):
     assert api.account_get_properties(account)["properties"] == {"b": "2"}
 
 
-def test_system_properties_outlast_a_clearing(api, at):
+def test_clearing_properties_keeps_system_properties(api, at):
     system = {"sys.m2.policy.storage": "EC42", "sys.m2.quota": "9", "sys.m2.policy.version": "4",
               "sys.m2.policy.version.delete_exceeding": "1", "sys.m2.keep_deleted_delay": "60"}
     api.container_set_properties(*at, {"a": "1"}, system=system)
     api.container_del_properties(*at, [])
     shown = api.container_get_properties(*at)
     assert shown["properties"] == {} and system.items() <= shown["system"].items()
-    with pytest.raises(exc.ClientException, match="sys.m2.usage cannot be set"):
+    with pytest.raises(exc.ClientException, match="sys.m2.usage is not writable"):
         api.container_set_properties(*at, system={"sys.m2.usage": "0"})
 
 

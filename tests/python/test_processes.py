@@ -1,4 +1,4 @@
-"""Forks, signals and the end of the interpreter."""
+"""Forks, signals and interpreter shutdown."""
 
 import os
 import re
@@ -19,7 +19,7 @@ def test_eight_forked_workers_make_800_objects(python):
     assert python(Path(__file__).with_name("forks.py")) == "800\n"
 
 
-def test_the_interpreter_ends_with_open_files(python, box):
+def test_the_interpreter_exits_with_open_files(python, box):
     box.put("a", bytes(8 << 20))
     python("-c", f"""if True:
         import cairn
@@ -50,7 +50,7 @@ def ctrl_c_after(wait):
 
 @pytest.fixture
 def silent():
-    """A server that never answers, and a client of it."""
+    """A server that never responds, and a client of it."""
     with socket.create_server(("127.0.0.1", 0)) as server:
         yield server, cairn.Client(address=f"127.0.0.1:{server.getsockname()[1]}", user="nobody", key="k" * 32)
 
@@ -60,7 +60,7 @@ def silent():
     lambda box: box.show(), lambda box: box.read("a"), lambda box: box.put("a", bytes(64 << 20)),
     lambda box: box.put("a", Path(__file__)),
 ], ids=["call", "read", "bytes", "path"])
-def test_ctrl_c_ends_a_waiting_call(silent, call):
+def test_ctrl_c_interrupts_a_blocked_call(silent, call):
     server, client = silent
     with ctrl_c_after(lambda: server.accept()[0].close()):
         call(client.container("box", account="any"))

@@ -1,4 +1,4 @@
-"""The client of the object store Cairn. Begin with `Client`."""
+"""The client for the Cairn object store. Start with `Client`."""
 
 from ._native import container_id
 from ._options import Bounds, PutOptions
@@ -42,6 +42,7 @@ from .errors import (
     NotFound,
     PreconditionFailed,
     RangeNotSatisfiable,
+    TimedOut,
     Unavailable,
 )
 from .files import Reader, TextWriter, Writer
@@ -53,5 +54,5 @@ __all__ = [
     "EtagMismatch", "Exhausted", "Frozen", "Indeterminate", "Invalid", "LengthMismatch", "Locked", "Newest",
     "NoSuchAccount", "NoSuchContainer", "NoSuchObject", "NotFound", "ObjectEntry", "ObjectInfo", "Page", "Place",
     "PreconditionFailed", "PutOptions", "RangeNotSatisfiable", "Reader", "Removed", "Source", "Stored", "TextWriter",
-    "Unavailable", "Versioning", "Writer", "container_id",
+    "TimedOut", "Unavailable", "Versioning", "Writer", "container_id",
 ]

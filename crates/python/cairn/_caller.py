@@ -1,4 +1,4 @@
-"""Calls of the native module, each with the deadline, the trace id and the names that apply to it."""
+"""Calls into the native module, each with its deadline, trace ID, account and container."""
 
 import json
 import os
@@ -20,23 +20,23 @@ class Login:
     def read(cls, path: str | os.PathLike[str] | None, user: str | None = None) -> Self:
         session = _native.Session.from_file(path)
         if user not in (None, session.user):
-            raise Invalid(f"the client was {user}'s, but the credentials in this process are {session.user}'s")
+            raise Invalid(f"the client was pickled as {user}, but this process has credentials for {session.user}")
         return cls(session, None if path is None else os.path.abspath(path), from_file=True)
 
     def __reduce__(self) -> tuple[Any, ...]:
         if not self._from_file:
-            raise TypeError("a client made with key= cannot be pickled: make it from a file of credentials")
+            raise TypeError("a client created with key= cannot be pickled: create it from a credentials file")
         return Login.read, (self._path, self.session.user)
 
 
 @dataclass(frozen=True)
 class Caller:
     login: Login
-    deadline: float | None = None  # by time.monotonic()
-    fixed: dict[str, str] = field(default_factory=dict)
+    deadline: float | None = None  # on the clock of time.monotonic()
+    fixed: dict[str, Any] = field(default_factory=dict)
 
-    def given(self, **arguments: str) -> Self:
-        """The same caller, with more arguments for every call."""
+    def with_arguments(self, **arguments: str | float) -> Self:
+        """Returns a copy that adds these arguments to every call."""
         return replace(self, fixed=self.fixed | arguments)
 
     def __call__(self, call: str, /, path: str | os.PathLike[str] | None = None, **arguments: object) -> Any:

@@ -1,4 +1,4 @@
-"""The JSON of the native module as answers."""
+"""Converts the native module's JSON into result objects."""
 
 from collections.abc import Callable
 from dataclasses import fields
@@ -11,7 +11,7 @@ from .answers import Chunk, Newest, ObjectInfo, Page, Place, Versioning
 T = TypeVar("T")
 
 EPOCH = datetime.fromtimestamp(0, UTC)
-LAST_SECOND = 253_402_300_799  # of the year 9999, where `datetime` ends
+LAST_SECOND = 253_402_300_799  # the end of the year 9999, the maximum of `datetime`
 
 # Fields that have another name in the library.
 RENAMED = {"size": "bytes", "content_id": "content", "media_type": "mime_type", "expires": "delete_at"}
@@ -37,8 +37,8 @@ CONVERTED: dict[str, Callable[[Any], object]] = {
 }
 
 
-def answer(kind: type[T], json: dict[str, Any]) -> T:
-    """Fills each field of a data class from the key of its name."""
+def result(kind: type[T], json: dict[str, Any]) -> T:
+    """Builds a data class, taking each field from the key with the same name."""
     values = {}
     for field in fields(kind):  # type: ignore[arg-type]
         name = field.name
@@ -48,15 +48,15 @@ def answer(kind: type[T], json: dict[str, Any]) -> T:
 
 
 def page(kind: type[T], json: dict[str, Any]) -> Page[T]:
-    entries = [answer(kind, item["Entry"]) for item in json["items"] if "Entry" in item]
+    entries = [result(kind, item["Entry"]) for item in json["items"] if "Entry" in item]
     prefixes = [item["Prefix"] for item in json["items"] if "Prefix" in item]
     return Page(entries, prefixes, json["next"] and tuple(json["next"]))
 
 
 def place(json: dict[str, Any]) -> Place:
-    def chunk(one: dict[str, Any]) -> Chunk:
-        volume, state = one.get("volume") or {}, one.get("state") or {}
-        return Chunk(one["name"], one["metachunk_length"], volume.get("address"), state.get("state"))
+    def chunk(item: dict[str, Any]) -> Chunk:
+        volume, state = item.get("volume") or {}, item.get("state") or {}
+        return Chunk(item["name"], item["metachunk_length"], volume.get("address"), state.get("state"))
 
-    metachunks = groupby(json["chunks"], lambda one: (one["extent"], one["metachunk"]))
-    return Place(answer(ObjectInfo, json["object"]), [list(map(chunk, chunks)) for _, chunks in metachunks])
+    metachunks = groupby(json["chunks"], lambda item: (item["extent"], item["metachunk"]))
+    return Place(result(ObjectInfo, json["object"]), [list(map(chunk, chunks)) for _, chunks in metachunks])

@@ -1,4 +1,4 @@
-"""Keywords that several methods share, and their form for the native module."""
+"""Keyword arguments that several methods share, and their conversion for the native module."""
 
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -20,14 +20,15 @@ class PutOptions(TypedDict, total=False):
     tags: Mapping[str, str] | None
     policy: str | None
     expires: datetime | None
-    md5: bool  # compute the MD5 too, which the gateways then show as the entity tag
-    etag: str | None  # the BLAKE3 or MD5 that the content must have
-    size: int | None  # the number of bytes that a file object or an iterable must give
+    md5: bool  # also compute the MD5, which the gateways then return as the ETag
+    etag: str | None  # the BLAKE3 or MD5 that the data must have
+    size: int | None  # the number of bytes that a file object or an iterable must supply
     content_id: str | None
     append: bool
     autocreate: bool  # create a missing container; the default
     if_absent: bool
     if_version: int | None
+    write_timeout: float | None  # seconds for the cluster to accept each MiB, and to finish after the last
 
 
 class Bounds(TypedDict, total=False):
@@ -40,9 +41,9 @@ class Bounds(TypedDict, total=False):
 
 
 def checked(known: Iterable[str], options: Mapping[str, object]) -> dict[str, object]:
-    """Refuses an unknown keyword, as Python does for named parameters."""
+    """Rejects an unknown keyword, as Python does for named parameters."""
     if unknown := options.keys() - known:
-        raise TypeError(f"unexpected keyword argument {min(unknown)!r}; there are {', '.join(known)}")
+        raise TypeError(f"unexpected keyword argument {min(unknown)!r}; valid keywords: {', '.join(known)}")
     return dict(options)
 
 
@@ -51,7 +52,7 @@ def put_arguments(options: PutOptions) -> dict[str, object]:
     version, expires = options.get("if_version"), options.get("expires")
     if options.get("if_absent"):
         if version is not None:
-            raise Invalid("if_absent and if_version exclude each other")
+            raise Invalid("if_absent and if_version are mutually exclusive")
         arguments["precondition"] = "Absent"
     elif version is not None:
         arguments["precondition"] = {"Version": version}
@@ -65,12 +66,12 @@ def put_arguments(options: PutOptions) -> dict[str, object]:
 
 
 def changes(properties: Mapping[str, str] | None, remove: Iterable[str], clear: bool) -> dict[str, object]:
-    return {"properties": properties or {}, "remove": several("remove", remove), "clear": clear}
+    return {"properties": properties or {}, "remove": name_list("remove", remove), "clear": clear}
 
 
-def several(parameter: str, names: Iterable[str]) -> list[str]:
+def name_list(parameter: str, names: Iterable[str]) -> list[str]:
     if isinstance(names, str):
-        raise TypeError(f"{parameter} takes several names: write [{names!r}]")
+        raise TypeError(f"{parameter} must be a list of names: write [{names!r}]")
     return list(names)
 
 
@@ -85,12 +86,13 @@ def versioning_argument(versioning: Versioning | None) -> object:
         case "disabled" | "suspended" | "unlimited" | "paused":
             return versioning.capitalize()
     raise Invalid(
-        f"versioning is 'disabled', 'suspended', 'unlimited', 'paused', 2 or more, or Newest(n); not {versioning!r}"
+        f"versioning must be 'disabled', 'suspended', 'unlimited', 'paused', 2 or more, or Newest(n), "
+        f"not {versioning!r}"
     )
 
 
 def entries(page_after: Callable[[tuple[str, int | None] | None], Page[T]]) -> Iterator[T]:
-    """The entries of all pages, each page fetched when it is needed."""
+    """Yields the entries of all pages, fetching each page on demand."""
     page = page_after(None)
     yield from page.entries
     while page.next:

@@ -1,4 +1,4 @@
-"""An account: its properties, its sums and the list of its containers."""
+"""Accounts: their properties, usage totals and container listings."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Unpack
@@ -10,7 +10,7 @@ from .answers import AccountInfo, ContainerEntry, Page
 
 
 class Account:
-    """An account by its name, from `Client.account`."""
+    """A handle for an account, from `Client.account`."""
 
     def __init__(self, caller: Caller) -> None:
         self._call, self.name = caller, caller.fixed["account"]
@@ -23,8 +23,8 @@ class Account:
         return bool(self._call("account.create", properties=properties))
 
     def show(self) -> AccountInfo:
-        """The sums and properties."""
-        return _decode.answer(AccountInfo, self._call("account.show"))
+        """Returns the account's usage totals and properties."""
+        return _decode.result(AccountInfo, self._call("account.show"))
 
     def configure(
         self, *, properties: Mapping[str, str] | None = None, remove: Iterable[str] = (), clear: bool = False
@@ -33,26 +33,26 @@ class Account:
         self._call("account.update", None, **changes(properties, remove, clear))
 
     def destroy(self) -> None:
-        """Deletes the account; `Conflict` if it has containers."""
+        """Deletes the account. Raises `Conflict` if it has containers."""
         self._call("account.delete")
 
     def list(self, **bounds: Unpack[Bounds]) -> Iterator[ContainerEntry]:
-        """The containers in byte order of names. The list follows them with a short delay."""
+        """Lists the containers in byte order of their names. The listing reflects changes after a short delay."""
         return entries(lambda resume: self.page(resume=resume, **bounds))
 
     def page(
         self, *, limit: int | None = None, delimiter: str | None = None, resume: tuple[str, int | None] | None = None,
         **bounds: Unpack[Bounds],
     ) -> Page[ContainerEntry]:
-        """One page of containers. Names with `delimiter` behind the prefix are folded into `prefixes`."""
+        """Returns one page of containers. Names with `delimiter` after the prefix are grouped into `prefixes`."""
         known = checked(Bounds.__annotations__, bounds)
         page = self._call("account.list", None, limit=limit, delimiter=delimiter, resume=resume, **known)
         return _decode.page(ContainerEntry, page)
 
     def refresh(self) -> None:
-        """Brings the list of containers and the sums up to date."""
+        """Recomputes the container listing and the usage totals."""
         self._call("account.refresh")
 
     def flush(self) -> None:
-        """Empties the list of containers and the sums. The containers stay, and are listed again when they change."""
+        """Clears the container listing and the usage totals. The containers remain, and reappear when they change."""
         self._call("account.flush")

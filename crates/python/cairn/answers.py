@@ -1,4 +1,4 @@
-"""Answers of the store. Times are in UTC, sizes in bytes, hashes and ids in hexadecimal."""
+"""The results of calls. Times are in UTC, sizes in bytes, and hashes and IDs in hexadecimal."""
 
 from dataclasses import dataclass
 from datetime import datetime
@@ -14,13 +14,13 @@ class Newest:
     count: int
 
 
-# A number (2 or more) keeps all versions until `purge` cuts them to that many.
+# A number (2 or more) keeps all versions until `purge` reduces them to that number.
 Versioning = Literal["disabled", "suspended", "unlimited", "paused"] | int | Newest
 
 
 @dataclass(frozen=True)
 class AccountInfo:
-    """An account. Its sums count every version, and follow its containers with a short delay."""
+    """An account. Its totals include every version, and are updated after a short delay."""
 
     name: str
     containers: int
@@ -32,7 +32,7 @@ class AccountInfo:
 
 @dataclass(frozen=True)
 class ContainerEntry:
-    """A container in a listing. Its sums count every version."""
+    """A container in a listing. Its totals include every version."""
 
     name: str
     objects: int
@@ -77,9 +77,9 @@ class ObjectEntry:
 
 @dataclass(frozen=True)
 class ObjectInfo(ObjectEntry):
-    """A version with its whole description. `method` says how its chunks are coded.
+    """A version with all its metadata. `method` is the erasure code or replication of its chunks.
 
-    Each header is also the property `swift:NAME`, by which `update` changes it.
+    Each header also appears as the property `swift:NAME`, through which `update` can change it.
     """
 
     properties: dict[str, str]
@@ -99,9 +99,9 @@ class Page(Generic[Entry]):
 
 @dataclass(frozen=True)
 class Stored:
-    """An upload. After an append, `size` and the hashes are those of the added bytes.
+    """The result of an upload. After an append, `size` and the hashes refer to the appended data.
 
-    `tolerance` is the number of volumes that may be lost; `seconds` has the time of each stage.
+    `tolerance` is the number of volumes that may be lost; `seconds` has the duration of each stage.
     """
 
     version: int
@@ -124,7 +124,7 @@ class Removed:
 
 @dataclass(frozen=True)
 class Chunk:
-    """A position of a metachunk. `address` is its chunk server; `state` is known if the servers were asked."""
+    """A position of a metachunk. `address` is its chunk server; `state` is set only with `ask_servers`."""
 
     name: str
     metachunk_size: int
@@ -134,7 +134,7 @@ class Chunk:
 
 @dataclass(frozen=True)
 class Place:
-    """The chunks of a version, by metachunk. A small content has no chunks of its own."""
+    """The chunks of a version, grouped by metachunk. A small object has no chunks of its own."""
 
     object: ObjectInfo
     metachunks: list[list[Chunk]]

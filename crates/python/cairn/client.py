@@ -1,4 +1,4 @@
-"""The client: credentials, deadlines, and the way to accounts and containers."""
+"""The client: credentials, deadlines, and handles for accounts and containers."""
 
 import copy
 import os
@@ -15,11 +15,11 @@ from .errors import Invalid
 
 
 class Client:
-    """Access to a store. It connects at its first call; threads and forked children may share it.
+    """A client for a cluster. It connects on first use, and may be shared by threads and forked children.
 
-    It reads the file `credentials`, or takes `address` (one `host:port` or several), `user`, `key` and, for TLS,
-    `public_key`. Without either it finds credentials as the command line does. Its own account is `account`, else
-    that of the credentials, else "default".
+    Pass either the path of a `credentials` file, or `address` (one `host:port` or several), `user`, `key` and, for
+    TLS, `public_key`. With neither, it finds credentials as the command line does. The default account is `account`,
+    else that of the credentials, else "default".
     """
 
     def __init__(
@@ -32,7 +32,7 @@ class Client:
             addresses = [address] if isinstance(address, str) else address
             login = Login(_native.Session.from_key(addresses, user, key, public_key), None, from_file=False)
         else:
-            raise Invalid("give either a file of credentials, or all of address, user and key")
+            raise Invalid("pass either a credentials file, or all of address, user and key")
         self._call = Caller(login)
         self._account = (login.session.account or "default") if account is None else account
         self.user = login.session.user
@@ -41,35 +41,39 @@ class Client:
         return f"<cairn.Client {self.user}>"
 
     def within(self, seconds: float) -> Self:
-        """The same client, whose calls end `seconds` from now. The flow of a download's bytes is not bounded."""
+        """Returns a client whose calls time out `seconds` from now. This does not limit a download's data transfer."""
         deadline = time.monotonic() + seconds
         if self._call.deadline is not None:
             deadline = min(deadline, self._call.deadline)
         return self._with(replace(self._call, deadline=deadline))
 
+    def connecting_within(self, seconds: float) -> Self:
+        """Returns a client whose connection attempts, and calls without any connection, time out after `seconds`."""
+        return self._with(self._call.with_arguments(connection_timeout=seconds))
+
     def traced(self, trace_id: str) -> Self:
-        """The same client, whose calls show this id in the servers' logs and in errors."""
-        return self._with(self._call.given(trace=trace_id))
+        """Returns a client that sends this ID with its calls. It appears in the servers' logs and in errors."""
+        return self._with(self._call.with_arguments(trace=trace_id))
 
     def account(self, name: str | None = None) -> Account:
-        """An account; the client's own without a name."""
+        """Returns a handle for an account, by default the client's own."""
         return Account(self._in(name))
 
     def accounts(self) -> list[str]:
-        """The names of all accounts."""
+        """Returns the names of all accounts."""
         return list(self._call("accounts.list"))
 
     def container(self, name: str, *, account: str | None = None) -> Container:
-        """A container, in the client's own account unless another is named."""
-        return Container(self._in(account).given(container=name))
+        """Returns a handle for a container, by default in the client's own account."""
+        return Container(self._in(account).with_arguments(container=name))
 
     def resolve(self, container_id: str) -> Container:
-        """The container with an id."""
+        """Returns a handle for the container with this ID."""
         account, name = self._call("accounts.resolve", id=container_id)
         return self.container(name, account=account)
 
     def _in(self, account: str | None) -> Caller:
-        return self._call.given(account=self._account if account is None else account)
+        return self._call.with_arguments(account=self._account if account is None else account)
 
     def _with(self, caller: Caller) -> Self:
         client = copy.copy(self)

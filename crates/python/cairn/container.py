@@ -1,4 +1,4 @@
-"""A container: its settings, its listings and its upkeep."""
+"""Containers: their settings, listings and maintenance."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import timedelta
@@ -12,27 +12,27 @@ from .objects import Objects
 
 
 class Container(Objects):
-    """A container by its name, from `Client.container`. It need not exist: `create` or the first upload makes it."""
+    """A handle for a container, from `Client.container`. `create` or the first upload creates the container."""
 
     def __repr__(self) -> str:
         return f"<cairn.Container {self.account}/{self.name}>"
 
     @property
     def id(self) -> str:
-        """The id, which follows from the names."""
+        """The container's ID, which is derived from its account and name."""
         return _native.container_id(self.account, self.name)
 
     def create(
         self, *, properties: Mapping[str, str] | None = None,
         policy: str | None = None, versioning: Versioning | None = None, quota: int | None = None,
     ) -> bool:
-        """Creates the container, and its account if need be. Returns False, and changes nothing, if it exists."""
+        """Creates the container, and its account if necessary. Returns False, and changes nothing, if it exists."""
         kept = versioning_argument(versioning)
         return bool(self._call("container.create", properties=properties, policy=policy, versioning=kept, quota=quota))
 
     def show(self) -> ContainerInfo:
-        """The settings, sums and properties."""
-        return _decode.answer(ContainerInfo, self._call("container.show"))
+        """Returns the container's settings, usage totals and properties."""
+        return _decode.result(ContainerInfo, self._call("container.show"))
 
     def configure(
         self, *, properties: Mapping[str, str] | None = None, remove: Iterable[str] = (), clear: bool = False,
@@ -46,13 +46,13 @@ class Container(Objects):
         )
 
     def destroy(self) -> None:
-        """Deletes the container; `Conflict` if it has objects."""
+        """Deletes the container. Raises `Conflict` if it has objects."""
         self._call("container.delete")
 
     def list(
         self, *, versions: bool = False, properties: bool = False, **bounds: Unpack[Bounds]
     ) -> Iterator[ObjectEntry]:
-        """The objects in byte order of names; with `versions`, every version and delete marker, newest first."""
+        """Lists the objects in byte order of names; with `versions`, all versions and delete markers, newest first."""
         return entries(lambda resume: self.page(versions=versions, properties=properties, resume=resume, **bounds))
 
     def __iter__(self) -> Iterator[str]:
@@ -62,7 +62,7 @@ class Container(Objects):
         self, *, limit: int | None = None, delimiter: str | None = None, resume: tuple[str, int | None] | None = None,
         versions: bool = False, properties: bool = False, with_deleted: bool = False, **bounds: Unpack[Bounds],
     ) -> Page[ObjectEntry]:
-        """One page of objects. Names with `delimiter` behind the prefix are folded into `prefixes`."""
+        """Returns one page of objects. Names with `delimiter` after the prefix are grouped into `prefixes`."""
         page = self._call(
             "container.list", None, limit=limit, delimiter=delimiter, resume=resume, versions=versions,
             properties=properties, with_deleted=with_deleted, **checked(Bounds.__annotations__, bounds),
@@ -70,35 +70,35 @@ class Container(Objects):
         return _decode.page(ObjectEntry, page)
 
     def flush(self, *, fast: bool = False) -> Removed:
-        """Deletes all objects, as `delete` does; with `fast`, every version for good."""
-        return _decode.answer(Removed, self._call("container.flush", fast=fast))
+        """Deletes all objects, as `delete` does. With `fast`, permanently deletes every version."""
+        return _decode.result(Removed, self._call("container.flush", fast=fast))
 
     def purge(
         self, name: str | None = None, *, keep: int | None = None, markers_older_than: timedelta | None = None
     ) -> Removed:
-        """Removes versions beyond the newest `keep`, or beyond those that the versioning keeps.
+        """Permanently deletes all but the newest `keep` versions; the default is the limit of the versioning.
 
-        With `markers_older_than`, objects that were deleted so long ago lose all their versions.
+        With `markers_older_than`, objects that were deleted at least that long ago lose all their versions.
         """
         age = None if markers_older_than is None else -(-markers_older_than // timedelta(seconds=1))
-        return _decode.answer(Removed, self._call("container.purge", name=name, keep=keep, markers_older_than=age))
+        return _decode.result(Removed, self._call("container.purge", name=name, keep=keep, markers_older_than=age))
 
     def snapshot(self, to: "Container") -> None:
-        """Makes `to` a new, frozen container with the versions that this one has now."""
+        """Creates `to` as a frozen container with all of this container's versions."""
         self._call("container.snapshot", to_account=to.account, to_container=to.name)
 
     def freeze(self) -> None:
-        """Refuses every write until `thaw`."""
+        """Makes the container read-only until `thaw`."""
         self._call("container.freeze")
 
     def thaw(self) -> None:
-        """Takes writes again."""
+        """Makes the container writable again."""
         self._call("container.thaw")
 
     def refresh(self) -> bool:
-        """Counts the contents anew and tells the account. Returns whether the container exists."""
+        """Recounts the objects and updates the account's totals. Returns whether the container exists."""
         return bool(self._call("container.refresh"))
 
     def mark_changed(self) -> None:
-        """Sets the container's time of change to now, and tells the account."""
+        """Updates the container's modification time, and notifies the account and the bucket's webhooks."""
         self._call("container.touch")

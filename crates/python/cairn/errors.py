@@ -1,4 +1,4 @@
-"""Exceptions, by the remedy that a caller has. All can be pickled."""
+"""Exceptions, grouped by what the caller can do about them. All can be pickled."""
 
 
 class Error(Exception):
@@ -8,25 +8,25 @@ class Error(Exception):
 
 
 class Invalid(Error, ValueError):
-    """The request is wrong in itself; do not repeat it."""
+    """The request is invalid; do not retry it."""
 
     kind = "invalid"
 
 
 class BadCredentials(Invalid):
-    """The file with the credentials cannot be read, or others than its owner can read it."""
+    """The credentials file cannot be read, or is readable by anyone but its owner."""
 
 
 class RangeNotSatisfiable(Invalid):
-    """A range starts behind the end of the content."""
+    """A range starts beyond the end of the object."""
 
 
 class EtagMismatch(Invalid):
-    """The content does not have the hash that was announced. Nothing was stored."""
+    """The data does not match the expected hash. Nothing was stored."""
 
 
 class LengthMismatch(Invalid):
-    """The source gave another number of bytes than announced. Nothing was stored."""
+    """The source's length differs from the expected size. Nothing was stored."""
 
 
 class Denied(Error):
@@ -36,11 +36,11 @@ class Denied(Error):
 
 
 class Locked(Denied):
-    """A retention or a legal hold of the version forbids the change."""
+    """The version's retention or legal hold forbids the change."""
 
 
 class NotFound(Error):
-    """Something that was named does not exist, such as a policy."""
+    """A resource, such as a policy, does not exist."""
 
     kind = "not_found"
 
@@ -54,64 +54,68 @@ class NoSuchContainer(NotFound):
 
 
 class NoSuchObject(NotFound, FileNotFoundError):
-    """The object, or the version asked for, does not exist."""
+    """The object, or the requested version, does not exist."""
 
 
 class AlreadyExists(Error):
-    """Something that should be new exists."""
+    """The resource to be created already exists."""
 
     kind = "already_exists"
 
 
 class PreconditionFailed(Error):
-    """The object is not as `if_absent` or `if_version` demands. Nothing was stored."""
+    """The condition `if_absent` or `if_version` does not hold. Nothing was stored."""
 
     kind = "precondition"
 
 
 class Conflict(Error):
-    """The present state does not allow the call: a container is not empty, for example."""
+    """The resource's state forbids the call: a container is not empty, for example."""
 
     kind = "conflict"
 
 
 class Frozen(Conflict):
-    """The container takes no writes until somebody thaws it."""
+    """The container is read-only until it is thawed."""
 
 
 class Exhausted(Error):
-    """Space, a quota or a limit is used up."""
+    """Free space, a quota or another limit is exhausted."""
 
     kind = "exhausted"
 
 
 class Unavailable(Error):
-    """The call certainly had no effect; it may work later."""
+    """The call certainly had no effect; a later retry may succeed."""
 
     kind = "unavailable"
 
 
 class BelowQuorum(Unavailable):
-    """Too few volumes took their chunks. Nothing was stored."""
+    """Too few chunks were written for the write quorum. Nothing was stored."""
 
 
 class DeadlineReached(Unavailable):
     """The deadline passed before the upload was committed. Nothing was stored."""
 
 
+class TimedOut(Unavailable):
+    """A timeout for connecting, reading or writing expired. Nothing was changed."""
+
+
 class Indeterminate(Error):
-    """The change may or may not have been made: look before repeating it."""
+    """The change may or may not have taken effect: check before retrying."""
 
     kind = "indeterminate"
 
 
 class Corrupt(Error):
-    """More of the content is lost or damaged than can be rebuilt."""
+    """The data is unrecoverable: too many chunks are lost or corrupt."""
 
     kind = "corrupt"
 
 
 class Drained(Error):
-    """The content was dropped on purpose; only the object's description is left."""
+    """The object's data was deliberately discarded; only its metadata remains."""
 
     kind = "drained"

@@ -1,4 +1,4 @@
-"""Objects as Python's files."""
+"""File objects for reading and writing objects."""
 
 import io
 import json
@@ -18,11 +18,11 @@ PIECE_BYTES = 1 << 20
 
 
 class _RawReader(io.RawIOBase):
-    """Begins a new range at the first read after each seek, and after each failure."""
+    """Starts a new range request at the first read after each seek, and after each failure."""
 
     def __init__(self, download: _native.Download) -> None:
         self._download = download
-        self.info = _decode.answer(ObjectInfo, json.loads(download.describe()))
+        self.info = _decode.result(ObjectInfo, json.loads(download.describe()))
         self.name, self.mode = self.info.name, "rb"
         self._position = 0
         self._ahead: memoryview | None = None  # the rest of the last piece; None without a range
@@ -74,7 +74,7 @@ class Reader(io.BufferedReader):
 
 
 class _RawWriter(io.RawIOBase):
-    """Stores by `finish` alone; `close` abandons the upload."""
+    """Only `finish` stores the object; `close` abandons the upload."""
 
     def __init__(self, upload: _native.Upload, name: str) -> None:
         self._upload, self.name, self.mode = upload, name, "wb"
@@ -94,12 +94,12 @@ class _RawWriter(io.RawIOBase):
             self._position += len(piece)
             return len(piece)
         except BaseException:
-            # After a signal, the buffer above would write the same piece again.
+            # After a signal, the `BufferedWriter` that wraps this file would write the same piece again.
             self._upload.abandon()
             raise
 
     def finish(self) -> Stored:
-        return _decode.answer(Stored, json.loads(self._upload.finish()))
+        return _decode.result(Stored, json.loads(self._upload.finish()))
 
     def close(self) -> None:
         self._upload.abandon()
@@ -107,7 +107,7 @@ class _RawWriter(io.RawIOBase):
 
 
 class _Storing:
-    """Python's files also close after an exception and when they are collected, which would store half an object."""
+    """Stores the object only on an explicit `close`, not after an exception or on garbage collection."""
 
     _sink: _RawWriter
     stored: Stored | None = None
@@ -149,7 +149,7 @@ class Writer(_Storing, io.BufferedWriter):
 
 
 class TextWriter(_Storing, io.TextIOWrapper):
-    """As `Writer`, for text."""
+    """Like `Writer`, for text."""
 
     def __init__(self, upload: _native.Upload, name: str, encoding: str, errors: str | None, newline: str | None):
         self._sink = _RawWriter(upload, name)

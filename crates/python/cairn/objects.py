@@ -1,4 +1,4 @@
-"""The calls about single objects, which `Container` inherits."""
+"""The calls on single objects, which `Container` inherits."""
 
 import io
 import json
@@ -10,7 +10,7 @@ from typing import Literal, Protocol, Unpack, overload
 
 from . import _decode
 from ._caller import Caller
-from ._options import PutOptions, changes, put_arguments, several
+from ._options import PutOptions, changes, name_list, put_arguments
 from .answers import ObjectInfo, Place, Stored
 from .errors import Invalid, NoSuchAccount, NoSuchContainer, NoSuchObject
 from .files import PIECE_BYTES, Reader, TextWriter, Writer
@@ -25,45 +25,52 @@ Source = Buffer | os.PathLike[str] | Readable | Iterable[Buffer]
 
 
 class Objects:
-    """The objects of a container. Without a `version`, a call means the current one."""
+    """The objects of a container. Without a `version`, calls refer to the current version."""
 
     def __init__(self, caller: Caller) -> None:
         self._call = caller
-        self.account, self.name = caller.fixed["account"], caller.fixed["container"]
+        self.account: str = caller.fixed["account"]
+        self.name: str = caller.fixed["container"]
 
     def put(self, name: str, source: Source, **options: Unpack[PutOptions]) -> Stored:
         """Stores bytes, the file at a `Path`, a binary file or an iterable of bytes.
 
-        An exception of the source comes out unchanged, and nothing is stored.
+        An exception from the source propagates unchanged, and nothing is stored.
         """
         arguments = put_arguments(options)
         if isinstance(source, str):
-            raise TypeError("a str could be a content or a file's name: pass text.encode() or Path(name)")
+            raise TypeError("a str could be either data or a file name: pass text.encode() or Path(name)")
         if isinstance(source, os.PathLike):
-            return _decode.answer(Stored, self._call("object.put", source, name=name, **arguments))
+            if options.get("write_timeout") is None:
+                return _decode.result(Stored, self._call("object.put", source, name=name, **arguments))
+            # The native module can time out only on pieces that Python passes to it.
+            with open(source, "rb") as file:
+                options["size"] = os.fstat(file.fileno()).st_size or None
+                return self.put(name, file, **options)
         if isinstance(source, Buffer) and options.get("size") is None:
             arguments["size"] = memoryview(source).nbytes
         upload = self._call.upload(name=name, **arguments)
         try:
             for piece in _pieces(source):
                 upload.write(piece)
-            return _decode.answer(Stored, json.loads(upload.finish()))
+            return _decode.result(Stored, json.loads(upload.finish()))
         finally:
             upload.abandon()
 
     def read(self, name: str, start: int = 0, end: int | None = None, *, version: int | None = None) -> bytes:
-        """The content, or the slice `[start:end]` of it."""
+        """Returns the object's data, or the slice `[start:end]` of it."""
         with closing(self._call.download(name=name, version=version)) as download:
             start, end, _ = slice(start, end).indices(json.loads(download.describe())["size"])
             download.start(start, end)
             return download.all()
 
     def stream(
-        self, name: str, ranges: Iterable[slice] = (slice(None),), *, version: int | None = None
+        self, name: str, ranges: Iterable[slice] = (slice(None),), *, version: int | None = None,
+        read_timeout: float | None = None,
     ) -> tuple[ObjectInfo, Generator[bytes, None, None]]:
-        """The description, and the content or slices of it in pieces as they arrive."""
-        download = self._call.download(name=name, version=version)
-        info = _decode.answer(ObjectInfo, json.loads(download.describe()))
+        """Returns the metadata, and a generator of the data or of slices. `read_timeout` applies to each piece."""
+        download = self._call.download(name=name, version=version, read_timeout=read_timeout)
+        info = _decode.result(ObjectInfo, json.loads(download.describe()))
         bounds = [part.indices(info.size) for part in ranges]
         if any(step != 1 for _, _, step in bounds):
             raise Invalid("a range cannot have a step")
@@ -77,8 +84,8 @@ class Objects:
         return info, pieces()
 
     def download(self, name: str, path: str | os.PathLike[str], *, version: int | None = None) -> ObjectInfo:
-        """Writes the content to a file, which gets its name only once it is whole and durable."""
-        return _decode.answer(ObjectInfo, self._call("object.get", os.fspath(path), name=name, version=version))
+        """Writes the data to a file, which appears under its name only once it is complete and synced."""
+        return _decode.result(ObjectInfo, self._call("object.get", os.fspath(path), name=name, version=version))
 
     @overload
     def open(self, name: str, mode: Literal["rb"] = "rb", *, version: int | None = None) -> Reader: ...
@@ -98,17 +105,17 @@ class Objects:
         self, name: str, mode: str = "rb", *, version: int | None = None,
         encoding: str = "utf-8", errors: str | None = None, newline: str | None = None, **options: Unpack[PutOptions],
     ) -> io.IOBase:
-        """The object as a file: to read (`r`), replace (`w`), append to (`a`) or create (`x`), with `b` for bytes."""
+        """Opens the object to read (`r`), replace (`w`), append to (`a`) or create (`x`) it; add `b` for bytes."""
         action, binary = mode.removesuffix("b"), mode.endswith("b")
         if action not in ("r", "w", "a", "x"):
-            raise Invalid(f"the mode is r, w, a or x, with b behind it for bytes; not {mode!r}")
+            raise Invalid(f"the mode must be r, w, a or x, followed by b for bytes, not {mode!r}")
         if action == "r":
             if options:
-                raise TypeError(f"{min(options)} is no keyword for reading")
+                raise TypeError(f"{min(options)} is not a valid keyword for reading")
             reader = Reader(self._call.download(name=name, version=version))
             return reader if binary else io.TextIOWrapper(reader, encoding, errors, newline)
         if version is not None:
-            raise TypeError("version is no keyword for writing: the store numbers the versions")
+            raise TypeError("version is not a valid keyword for writing: the cluster assigns version numbers")
         if action == "a":
             options["append"] = True
         if action == "x":
@@ -117,13 +124,13 @@ class Objects:
         return Writer(upload, name) if binary else TextWriter(upload, name, encoding, errors, newline)
 
     def stat(self, name: str, *, version: int | None = None, markers: bool = False) -> ObjectInfo:
-        """The description. With `markers`, a deleted object shows its delete marker."""
-        return _decode.answer(ObjectInfo, self._call("object.show", name=name, version=version, markers=markers))
+        """Returns the object's metadata. With `markers`, returns the delete marker of a deleted object."""
+        return _decode.result(ObjectInfo, self._call("object.show", name=name, version=version, markers=markers))
 
     def exists(
         self, name: str, *, version: int | None = None, trust: Literal["metadata", "readable", "complete"] = "metadata"
     ) -> bool:
-        """Whether the object is there: in the metadata, with enough chunks to be read, or with all chunks."""
+        """Returns whether the object exists: in the metadata, with enough chunks to read it, or with all chunks."""
         try:
             return bool(self._call("object.head", name=name, version=version, trust=trust))
         except (NoSuchAccount, NoSuchContainer, NoSuchObject):
@@ -141,18 +148,18 @@ class Objects:
         self._call("object.update", None, name=name, version=version, mime_type=media_type, **arguments)
 
     def delete(self, name: str, *, version: int | None = None) -> None:
-        """Deletes an object, which leaves a delete marker where versions are kept; or one version for good."""
+        """Deletes an object, leaving a delete marker in a versioned container. A `version` is deleted permanently."""
         self._call("object.delete", name=name, version=version)
 
     def delete_many(self, names: Iterable[str]) -> list[bool]:
-        """Deletes objects, and tells for each whether it existed. After an exception, some may be deleted."""
-        return list(self._call("container.delete_many", names=several("names", names)))
+        """Deletes objects, and returns whether each existed. After an exception, some may have been deleted."""
+        return list(self._call("container.delete_many", names=name_list("names", names)))
 
     def link(
         self, name: str, new_name: str, *, to: "Objects | None" = None, version: int | None = None,
         properties: Mapping[str, str] | None = None, content_id: str | None = None, autocreate: bool = True,
     ) -> int:
-        """Copies an object inside the store, to this container or another; returns the copy's version.
+        """Makes a server-side copy in this container or another, and returns the copy's version.
 
         The copy has the object's properties unless `properties` replaces them.
         """
@@ -164,23 +171,23 @@ class Objects:
         return int(linked["version"])
 
     def truncate(self, name: str, size: int, *, version: int | None = None) -> None:
-        """Cuts an object to its first `size` bytes."""
+        """Truncates an object to `size` bytes."""
         self._call("object.truncate", name=name, size=size, version=version)
 
     def drain(self, name: str, *, version: int | None = None) -> None:
-        """Drops the content and keeps the description."""
+        """Permanently deletes the object's data, and keeps its metadata."""
         self._call("object.drain", name=name, version=version)
 
     def touch(self, name: str, *, version: int | None = None) -> None:
-        """Sets the time of change to now."""
+        """Updates the modification time, and resends the object's creation event to the bucket's webhooks."""
         self._call("object.touch", name=name, version=version)
 
     def locate(self, name: str, *, version: int | None = None, ask_servers: bool = False) -> Place:
-        """Where the chunks are; with `ask_servers` also their state."""
+        """Returns the locations of the object's chunks; with `ask_servers`, also their states."""
         return _decode.place(self._call("object.place", name=name, version=version, ask_servers=ask_servers))
 
     def resolve(self, content_id: str) -> tuple[str, int]:
-        """The name and the version that have a content id."""
+        """Returns the name and the version of the object with this content ID."""
         name, version = self._call("container.resolve", content=content_id)
         return name, version
 

@@ -1,22 +1,27 @@
-//! Calls about accounts.
+//! Calls on accounts.
 
 use crate::{
-    arguments::{Arguments, unknown, with, with_bounds, with_changes},
+    arguments::{Arguments, unknown_call_error, with, with_bounds, with_changes},
     error::Result,
 };
 use client::Client;
 use serde_json::{Value, json};
 
-/// The calls that name no account.
-pub async fn all(call: &str, client: &Client, arguments: &Arguments) -> Result<Value> {
+/// The calls that are not specific to one account.
+pub async fn call_without_account(
+    call: &str,
+    client: &Client,
+    arguments: &Arguments,
+) -> Result<Value> {
     Ok(match call {
         "list" => json!(client.list_accounts().await?),
         "resolve" => json!(client.resolve_container(&arguments.get("id")?).await?),
-        _ => return Err(unknown(call)),
+        _ => return Err(unknown_call_error(call)),
     })
 }
 
-pub async fn one(call: &str, client: &Client, arguments: &Arguments) -> Result<Value> {
+/// The calls on the account that the arguments name.
+pub async fn call_on_account(call: &str, client: &Client, arguments: &Arguments) -> Result<Value> {
     let account = &arguments.get("account")?;
     Ok(match call {
         "create" => json!(with!(client.create_account(account), arguments, properties).await?),
@@ -26,6 +31,6 @@ pub async fn one(call: &str, client: &Client, arguments: &Arguments) -> Result<V
         "refresh" => json!(client.refresh_account(account).await?),
         "flush" => json!(client.flush_account(account).await?),
         "list" => json!(with_bounds!(client.list_containers(account), arguments).await?),
-        _ => return Err(unknown(call)),
+        _ => return Err(unknown_call_error(call)),
     })
 }

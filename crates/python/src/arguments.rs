@@ -1,29 +1,41 @@
 //! The arguments of a call, from JSON.
 
-use crate::error::{Failure, Result};
+use crate::error::{BindingError, Result};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
+use std::time::Duration;
 
 pub struct Arguments(Map<String, Value>);
 
 impl Arguments {
     pub fn parse(json: &[u8]) -> Result<Self> {
-        let unfit = |error| Failure::invalid(format!("an argument is not valid: {error}"));
-        serde_json::from_slice(json).map(Self).map_err(unfit)
+        let invalid = |error| BindingError::invalid(format!("invalid argument: {error}"));
+        serde_json::from_slice(json).map(Self).map_err(invalid)
     }
 
-    /// An argument that is left out counts as `null`.
+    /// Deserializes an argument. A missing argument counts as `null`.
     pub fn get<T: DeserializeOwned>(&self, name: &str) -> Result<T> {
         T::deserialize(self.0.get(name).unwrap_or(&Value::Null))
-            .map_err(|error| Failure::invalid(format!("{name}: {error}")))
+            .map_err(|error| BindingError::invalid(format!("{name}: {error}")))
+    }
+
+    /// Reads a timeout in seconds.
+    pub fn timeout(&self, name: &str) -> Result<Option<Duration>> {
+        let Some(seconds) = self.get::<Option<f64>>(name)? else { return Ok(None) };
+        match Duration::try_from_secs_f64(seconds) {
+            Ok(timeout) if !timeout.is_zero() => Ok(Some(timeout)),
+            _ => Err(BindingError::invalid(format!(
+                "{name} must be a positive number of seconds, not {seconds}"
+            ))),
+        }
     }
 }
 
-pub fn unknown(call: &str) -> Failure {
-    Failure::invalid(format!("there is no call {call}"))
+pub fn unknown_call_error(call: &str) -> BindingError {
+    BindingError::invalid(format!("unknown call {call}"))
 }
 
-/// Gives a builder each of the named arguments that is not `null`, by the method of that name.
+/// Passes each listed argument that is not `null` to the builder's method of the same name.
 macro_rules! with {
     ($builder:expr, $arguments:expr, $($option:ident $(: $type:ty)?),+) => {{
         let mut builder = $builder;
@@ -34,7 +46,7 @@ macro_rules! with {
     }};
 }
 
-/// Gives the builder of an update its changes of properties.
+/// Passes the property changes to the builder of an update.
 macro_rules! with_changes {
     ($builder:expr, $arguments:expr) => {{
         let mut builder = $builder;
@@ -48,7 +60,7 @@ macro_rules! with_changes {
     }};
 }
 
-/// Gives the builder of a listing its bounds.
+/// Passes the bounds to the builder of a listing.
 macro_rules! with_bounds {
     ($builder:expr, $arguments:expr) => {
         $crate::arguments::with!(

@@ -1,7 +1,7 @@
-//! Calls about a container as a whole.
+//! Calls on a container as a whole.
 
 use crate::{
-    arguments::{Arguments, unknown, with, with_bounds, with_changes},
+    arguments::{Arguments, unknown_call_error, with, with_bounds, with_changes},
     error::Result,
 };
 use client::{Client, Error, ObjectName};
@@ -19,7 +19,7 @@ pub async fn call(call: &str, client: &Client, arguments: &Arguments) -> Result<
         "update" => {
             let update = with_changes!(client.update_container(account, container), arguments);
             let mut update = with!(update, arguments, versioning);
-            // `null` takes these two away, so each comes in a list: of one value, or empty.
+            // For these two settings `null` means removal, so each is wrapped in a list that is empty for no change.
             if let Some(policy) = arguments.get::<Vec<_>>("policy")?.pop() {
                 update = update.policy(policy);
             }
@@ -67,6 +67,6 @@ pub async fn call(call: &str, client: &Client, arguments: &Arguments) -> Result<
             }
             json!(existed)
         }
-        _ => return Err(unknown(call)),
+        _ => return Err(unknown_call_error(call)),
     })
 }

@@ -1,56 +1,73 @@
 //! One version of an object, read range by range.
 
 use crate::{
-    error::{Failure, Result},
+    connector::with_connection_timeout,
+    error::{BindingError, Result},
     objects,
-    process::{Owned, Process},
+    process::{ProcessLocal, within},
+    session::PendingCall,
 };
-use client::{GetObject, OpenObject};
+use client::OpenObject;
 use futures::TryStreamExt;
 use pyo3::{prelude::*, types::PyBytes};
+use std::time::Duration;
 
 #[pyclass(module = "cairn._native")]
-pub struct Download(Owned<Reading>);
+pub struct Download(ProcessLocal<DownloadState>);
 
-struct Reading {
+struct DownloadState {
     object: OpenObject,
     /// The range that is being read.
     stream: Option<client::Download>,
+    /// The timeout for the next piece of data.
+    timeout: Option<Duration>,
 }
 
 impl Download {
-    pub fn open(py: Python<'_>, process: &'static Process, get: GetObject) -> Result<Self> {
-        let object = process.run(py, Box::pin(async move { Ok(get.open().await?) }))?;
-        Ok(Self(process.own(Reading { object, stream: None })))
+    pub fn open(py: Python<'_>, call: PendingCall) -> Result<Self> {
+        let PendingCall { process, client, connector, arguments } = call;
+        let timeout = arguments.timeout("read_timeout")?;
+        let get = objects::get(&client, &arguments)?;
+        let open = async move { get.open().await.map_err(BindingError::from) };
+        let object = process.run(py, Box::pin(with_connection_timeout(connector, open)))?;
+        Ok(Self(process.bind(DownloadState { object, stream: None, timeout })))
     }
 
     fn next(&mut self, py: Python<'_>) -> Result<Option<bytes::Bytes>> {
         let process = self.0.process;
-        let Some(stream) = &mut self.0.get()?.stream else { return Ok(None) };
-        Ok(process.wait(py, stream.try_next())??)
+        let state = self.0.get()?;
+        let timeout = state.timeout;
+        let Some(stream) = &mut state.stream else { return Ok(None) };
+        match process.wait(py, within(timeout, stream.try_next()))? {
+            Ok(piece) => Ok(piece?),
+            Err(timeout) => Err(BindingError::TimedOut(format!(
+                "the download received no data for {timeout:?}: try again, or raise \
+                 read_timeout"
+            ))),
+        }
     }
 }
 
 #[pymethods]
 impl Download {
-    /// The object as JSON.
+    /// Returns the object's metadata as JSON.
     fn describe(&mut self) -> PyResult<String> {
-        Ok(objects::described(self.0.get()?.object.object()).to_string())
+        Ok(objects::object_json(self.0.get()?.object.object()).to_string())
     }
 
-    /// Begins to read from `start` to before `end`, in place of the range before.
+    /// Starts reading the range `start..end`, replacing the previous range.
     fn start(&mut self, start: u64, end: u64) -> Result<()> {
         let process = self.0.process;
-        let reading = self.0.get()?;
-        let _inside = process.runtime.enter();
-        reading.stream = None;
+        let state = self.0.get()?;
+        let _runtime_guard = process.runtime.enter();
+        state.stream = None;
         if start < end {
-            reading.stream = Some(reading.object.read([(start, end - 1)])?);
+            state.stream = Some(state.object.read([(start, end - 1)])?);
         }
         Ok(())
     }
 
-    /// The next bytes of the range; empty at its end.
+    /// Returns the next bytes of the range; empty at its end.
     fn piece<'py>(&mut self, py: Python<'py>) -> Result<Bound<'py, PyBytes>> {
         loop {
             match self.next(py)? {
@@ -60,23 +77,27 @@ impl Download {
         }
     }
 
-    /// All bytes of a range that was just started.
+    /// Returns all bytes of a range that was just started.
     fn all<'py>(&mut self, py: Python<'py>) -> PyResult<Bound<'py, PyBytes>> {
         let length = self.0.get()?.stream.as_ref().map_or(0, client::Download::length);
-        let broken = || Failure::from(model::Error::internal("a read gave another length"));
+        let length_error = || {
+            BindingError::from(model::Error::internal(
+                "the download returned the wrong number of bytes",
+            ))
+        };
         PyBytes::new_with(py, length as usize, |mut rest| {
             while let Some(piece) = self.next(py)? {
-                rest.split_off_mut(..piece.len()).ok_or_else(broken)?.copy_from_slice(&piece);
+                rest.split_off_mut(..piece.len()).ok_or_else(length_error)?.copy_from_slice(&piece);
                 py.check_signals()?;
             }
-            if rest.is_empty() { Ok(()) } else { Err(broken().into()) }
+            if rest.is_empty() { Ok(()) } else { Err(length_error().into()) }
         })
     }
 
     fn close(&mut self) {
-        if let Some(reading) = self.0.take() {
-            let _inside = self.0.process.runtime.enter();
-            drop(reading);
+        if let Some(state) = self.0.take() {
+            let _runtime_guard = self.0.process.runtime.enter();
+            drop(state);
         }
     }
 }

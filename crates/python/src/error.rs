@@ -3,54 +3,63 @@
 use client::Error;
 use pyo3::prelude::*;
 
-pub type Result<T> = std::result::Result<T, Failure>;
+pub type Result<T> = std::result::Result<T, BindingError>;
 
 /// An error that becomes an exception once its thread is attached to the interpreter.
-pub enum Failure {
-    Store(Error),
+pub enum BindingError {
+    Client(Error),
     Python(PyErr),
+    /// One of the caller's timeouts expired, and the call had no effect.
+    TimedOut(String),
 }
 
-impl Failure {
+impl BindingError {
     pub fn invalid(message: String) -> Self {
         model::Error::invalid(message).into()
     }
 }
 
-impl From<Error> for Failure {
+impl From<Error> for BindingError {
     fn from(error: Error) -> Self {
-        Self::Store(error)
+        Self::Client(error)
     }
 }
 
-impl From<model::Error> for Failure {
+impl From<model::Error> for BindingError {
     fn from(error: model::Error) -> Self {
-        Self::Store(error.into())
+        Self::Client(error.into())
     }
 }
 
-impl From<tokio::task::JoinError> for Failure {
+impl From<tokio::task::JoinError> for BindingError {
     fn from(error: tokio::task::JoinError) -> Self {
         model::Error::internal(format!("the call did not finish: {error}")).into()
     }
 }
 
-impl From<PyErr> for Failure {
+impl From<PyErr> for BindingError {
     fn from(error: PyErr) -> Self {
         Self::Python(error)
     }
 }
 
-impl From<Failure> for PyErr {
-    fn from(failure: Failure) -> Self {
+impl From<BindingError> for PyErr {
+    fn from(failure: BindingError) -> Self {
         match failure {
-            Failure::Python(error) => error,
-            Failure::Store(Error::Source(error) | Error::Destination(error)) => error.into(),
-            Failure::Store(error) => {
+            BindingError::Python(error) => error,
+            BindingError::TimedOut(message) => {
+                Python::attach(|py| timed_out(py, message).unwrap_or_else(|other| other))
+            }
+            BindingError::Client(Error::Source(error) | Error::Destination(error)) => error.into(),
+            BindingError::Client(error) => {
                 Python::attach(|py| exception(py, &error).unwrap_or_else(|other| other))
             }
         }
     }
+}
+
+fn timed_out(py: Python<'_>, message: String) -> PyResult<PyErr> {
+    Ok(PyErr::from_value(py.import("cairn.errors")?.getattr("TimedOut")?.call1((message,))?))
 }
 
 fn exception(py: Python<'_>, error: &Error) -> PyResult<PyErr> {
@@ -58,12 +67,13 @@ fn exception(py: Python<'_>, error: &Error) -> PyResult<PyErr> {
     if let Some(cause) = std::error::Error::source(error) {
         message = format!("{message}: {cause}");
     }
-    let exception = py.import("cairn.errors")?.getattr(class(error))?.call1((message,))?;
+    let exception =
+        py.import("cairn.errors")?.getattr(exception_class_name(error))?.call1((message,))?;
     exception.setattr("kind", error.kind().to_string())?;
     Ok(PyErr::from_value(exception))
 }
 
-fn class(error: &Error) -> &'static str {
+fn exception_class_name(error: &Error) -> &'static str {
     match error {
         Error::Invalid(_) => "Invalid",
         Error::Denied(_) if error.is_locked() => "Locked",

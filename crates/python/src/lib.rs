@@ -1,17 +1,19 @@
 //! `cairn._native`: the client library for the Python package `cairn`.
 //!
-//! Arguments and answers cross as JSON, contents as bytes. Defaults, data classes and files are
-//! Python's part. Two rules keep the interpreter and the runtime from waiting for each other: a
-//! thread detaches from the interpreter before it waits, and the runtime's threads never attach.
+//! Arguments and results cross the boundary as JSON, and object data as bytes. Defaults, data classes and file objects
+//! are implemented in Python. Two rules prevent deadlocks between the interpreter and the runtime: a thread detaches
+//! from the interpreter before it blocks, and the runtime's threads never attach.
 //!
-//! - `process`: the runtime, waiting for it, and forks.
+//! - `process`: the runtime, blocking on it, and fork safety.
 //! - `session`: credentials and their client.
-//! - `arguments`, `error`: into the library's types and out of them.
-//! - `accounts`, `containers`, `objects`: the calls, by name.
-//! - `upload`, `download`: contents in pieces.
+//! - `connector`: connections with a timeout.
+//! - `arguments`, `error`: conversions to and from the library's types.
+//! - `accounts`, `containers`, `objects`: the calls, dispatched by name.
+//! - `upload`, `download`: streaming of object data.
 
 mod accounts;
 mod arguments;
+mod connector;
 mod containers;
 mod download;
 mod error;
@@ -23,7 +25,7 @@ mod upload;
 use client::ContainerId;
 use pyo3::prelude::*;
 
-/// The id of a container, which follows from its names.
+/// Computes a container's ID from its account's name and its own name.
 #[pyfunction]
 fn container_id(account: &str, container: &str) -> error::Result<String> {
     Ok(ContainerId::of(&account.parse()?, &container.parse()?).to_string())

@@ -1,8 +1,8 @@
-//! Calls about one object.
+//! Calls on one object.
 
 use crate::{
-    arguments::{Arguments, unknown, with, with_changes},
-    error::{Failure, Result},
+    arguments::{Arguments, unknown_call_error, with, with_changes},
+    error::{BindingError, Result},
 };
 use client::{
     AccountName, Client, ContainerName, Description, GetObject, Object, ObjectName, PutObject,
@@ -20,7 +20,7 @@ pub async fn call(call: &str, client: &Client, arguments: &Arguments) -> Result<
     Ok(match call {
         "show" => {
             let show = client.show_object(account, container, name);
-            described(&with!(show, arguments, version, markers).await?)
+            object_json(&with!(show, arguments, version, markers).await?)
         }
         "update" => {
             let update = with_changes!(client.update_object(account, container, name), arguments);
@@ -45,8 +45,9 @@ pub async fn call(call: &str, client: &Client, arguments: &Arguments) -> Result<
                 "readable" => TrustLevel::Readable,
                 "complete" => TrustLevel::Complete,
                 other => {
-                    let message = format!("trust is metadata, readable or complete, not {other}");
-                    return Err(Failure::invalid(message));
+                    let message =
+                        format!("trust must be metadata, readable or complete, not {other}");
+                    return Err(BindingError::invalid(message));
                 }
             };
             let head = client.head_object(account, container, name).trust(trust);
@@ -55,13 +56,13 @@ pub async fn call(call: &str, client: &Client, arguments: &Arguments) -> Result<
         "place" => {
             let place = client.place_of_object(account, container, name);
             let placed = with!(place, arguments, version, ask_servers).await?;
-            let own = placed.located.chunks.iter().filter(|_| placed.small.is_none());
-            let chunks = Vec::from_iter(own.map(|chunk| {
+            let own_chunks = placed.located.chunks.iter().filter(|_| placed.small.is_none());
+            let chunks = Vec::from_iter(own_chunks.map(|chunk| {
                 let mut json = json!(chunk);
                 json["metachunk"] = json!(chunk.name.metachunk);
                 json
             }));
-            json!({ "object": described(&placed.located.object), "chunks": chunks })
+            json!({ "object": object_json(&placed.located.object), "chunks": chunks })
         }
         "link" => {
             let link = with!(client.link_object(account, container, name), arguments, version).to(
@@ -71,26 +72,26 @@ pub async fn call(call: &str, client: &Client, arguments: &Arguments) -> Result<
             );
             json!(with!(link, arguments, content, replace_properties, autocreate).await?)
         }
-        _ => return Err(unknown(call)),
+        _ => return Err(unknown_call_error(call)),
     })
 }
 
 /// The calls that read or write a local file.
-pub async fn with_file(
+pub async fn call_with_file(
     call: &str,
     client: &Client,
     arguments: &Arguments,
     path: PathBuf,
 ) -> Result<Value> {
     match call {
-        "put" => stored(put(client, arguments, Source::file(path).await?)?).await,
+        "put" => run_upload(put(client, arguments, Source::file(path).await?)?).await,
         "get" => {
             let download = get(client, arguments)?.await?;
-            let object = described(download.object());
+            let object = object_json(download.object());
             download.to_file(path).await?;
             Ok(object)
         }
-        _ => Err(unknown(call)),
+        _ => Err(unknown_call_error(call)),
     }
 }
 
@@ -121,8 +122,8 @@ pub fn put(client: &Client, arguments: &Arguments, source: Source) -> Result<Put
     ))
 }
 
-/// Runs an upload. The answer has the time of each stage too.
-pub async fn stored(put: PutObject) -> Result<Value> {
+/// Runs an upload, and adds the duration of each stage to its result.
+pub async fn run_upload(put: PutObject) -> Result<Value> {
     let timings = Timings::default();
     let mut stored = json!(put.timings(&timings).await?);
     let stages = timings.stages();
@@ -136,12 +137,12 @@ pub async fn stored(put: PutObject) -> Result<Value> {
     Ok(stored)
 }
 
-/// An object as a listing has it, and the parts of its description that listings lack.
-pub fn described(object: &Object) -> Value {
-    let mut described = json!(object.entry);
-    described["properties"] = json!(object.properties);
-    described["headers"] = json!(object.description.headers);
-    described["tags"] = json!(object.description.tags);
-    described["method"] = json!(object.method);
-    described
+/// An object's listing entry as JSON, with the metadata that listings lack.
+pub fn object_json(object: &Object) -> Value {
+    let mut object_json = json!(object.entry);
+    object_json["properties"] = json!(object.properties);
+    object_json["headers"] = json!(object.description.headers);
+    object_json["tags"] = json!(object.description.tags);
+    object_json["method"] = json!(object.method);
+    object_json
 }

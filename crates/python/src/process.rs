@@ -1,7 +1,7 @@
-//! The runtime of the process, and values that belong to it.
+//! The process's runtime, and values that are bound to the process.
 //!
-//! A forked child has none of its parent's threads and shares its parent's sockets. So the child
-//! starts a runtime of its own, and neither uses nor drops anything of the parent's.
+//! A forked child has none of its parent's threads, and shares its parent's sockets. So the child starts its own
+//! runtime, and neither uses nor drops anything of the parent's.
 
 use crate::error::Result;
 use client::Hashers;
@@ -13,15 +13,17 @@ use std::{
 };
 use tokio::runtime::{Builder, Runtime};
 
-const MOST_THREADS: usize = 4;
+const MAX_THREADS: usize = 4;
 
 /// How often a waiting thread lets Python handle signals.
 const SIGNAL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Locked only while attached to the interpreter, as `os.fork` is: no child finds it locked.
+/// The runtime of the current process. The mutex is locked only while holding the GIL, which `os.fork` also needs, so a
+/// child never inherits it locked.
 static CURRENT: Mutex<Option<&'static Process>> = Mutex::new(None);
 
-/// Never dropped: that would wait for its threads under the interpreter's lock.
+/// The runtime and the MD5 threads of one process. Never dropped, because that would wait for the threads while holding
+/// the GIL.
 pub struct Process {
     id: u32,
     pub runtime: Runtime,
@@ -31,21 +33,21 @@ pub struct Process {
 impl Process {
     pub fn current(_attached: Python<'_>) -> PyResult<&'static Self> {
         let mut current = CURRENT.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(process) = current.filter(|process| process.is_ours()) {
+        if let Some(process) = current.filter(|process| process.is_current()) {
             return Ok(process);
         }
-        let threads = std::thread::available_parallelism().map_or(1, usize::from).min(MOST_THREADS);
+        let threads = std::thread::available_parallelism().map_or(1, usize::from).min(MAX_THREADS);
         let runtime = Builder::new_multi_thread().worker_threads(threads).enable_all().build()?;
         let process = Self { id: std::process::id(), runtime, hashers: Hashers::start(threads)? };
         Ok(*current.insert(Box::leak(Box::new(process))))
     }
 
-    fn is_ours(&self) -> bool {
+    fn is_current(&self) -> bool {
         self.id == std::process::id()
     }
 
-    /// Waits for a future, unless a signal handler raises. Handlers run outside of the runtime, so
-    /// they may make calls themselves.
+    /// Blocks on a future, unless a signal handler raises an exception. Handlers run outside the runtime, so they may
+    /// make calls themselves.
     pub fn wait<T: Send>(
         &self,
         py: Python<'_>,
@@ -61,7 +63,7 @@ impl Process {
         }
     }
 
-    /// Runs a call as a task, which ends if a signal handler raises.
+    /// Runs a call as a task, which is aborted if a signal handler raises an exception.
     pub fn run<T: Send + 'static>(
         &self,
         py: Python<'_>,
@@ -71,21 +73,32 @@ impl Process {
         self.wait(py, &mut task).inspect_err(|_| task.abort())??
     }
 
-    pub fn own<T>(&'static self, value: T) -> Owned<T> {
-        Owned { process: self, value: Some(value) }
+    pub fn bind<T>(&'static self, value: T) -> ProcessLocal<T> {
+        ProcessLocal { process: self, value: Some(value) }
     }
 }
 
-/// A value that works only in the process that made it.
-pub struct Owned<T> {
+/// Returns the output of a future, or the timeout if that expires first.
+pub async fn within<T>(
+    timeout: Option<Duration>,
+    future: impl Future<Output = T>,
+) -> std::result::Result<T, Duration> {
+    match timeout {
+        Some(timeout) => tokio::time::timeout(timeout, future).await.map_err(|_| timeout),
+        None => Ok(future.await),
+    }
+}
+
+/// A value that is usable only in the process that created it.
+pub struct ProcessLocal<T> {
     pub process: &'static Process,
     value: Option<T>,
 }
 
-impl<T> Owned<T> {
-    /// The value, unless this is a child or the value was taken.
+impl<T> ProcessLocal<T> {
+    /// Returns the value, unless this is a forked child or the value was taken.
     pub fn get(&mut self) -> PyResult<&mut T> {
-        if !self.process.is_ours() {
+        if !self.process.is_current() {
             return Err(PyValueError::new_err(
                 "the file was opened before the fork: open it again in this process",
             ));
@@ -94,15 +107,15 @@ impl<T> Owned<T> {
     }
 
     pub fn take(&mut self) -> Option<T> {
-        self.value.take_if(|_| self.process.is_ours())
+        self.value.take_if(|_| self.process.is_current())
     }
 }
 
-impl<T> Drop for Owned<T> {
+impl<T> Drop for ProcessLocal<T> {
     fn drop(&mut self) {
         match self.take() {
             Some(value) => {
-                let _inside = self.process.runtime.enter();
+                let _runtime_guard = self.process.runtime.enter();
                 drop(value);
             }
             None => std::mem::forget(self.value.take()),

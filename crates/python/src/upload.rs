@@ -1,13 +1,14 @@
 //! An upload that Python feeds piece by piece.
 
 use crate::{
-    arguments::Arguments,
-    error::Result,
+    connector::with_connection_timeout,
+    error::{BindingError, Result},
     objects,
-    process::{Owned, Process},
+    process::{ProcessLocal, within},
+    session::PendingCall,
 };
 use bytes::Bytes;
-use client::{Client, Source};
+use client::Source;
 use pyo3::{exceptions::PyValueError, prelude::*, pybacked::PyBackedBytes};
 use serde_json::Value;
 use std::{io, task::Poll, time::Duration};
@@ -16,25 +17,25 @@ use tokio::{sync::mpsc, task::JoinHandle};
 const PIECE_BYTES: usize = 1 << 20;
 const PIECES_AHEAD: usize = 2;
 
-/// How long an abandoned upload may delete its chunks before the caller goes on.
-const TIDY: Duration = Duration::from_secs(3);
+/// How long an abandoned upload may spend deleting its chunks before the caller continues.
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Stores the object only by `finish`: dropped before that, it fails its source.
+/// Only `finish` stores the object. If the upload is dropped earlier, its source fails.
 #[pyclass(module = "cairn._native")]
-pub struct Upload(Owned<Running>);
+pub struct Upload(ProcessLocal<UploadState>);
 
-struct Running {
-    /// `None` is the end of the content.
+struct UploadState {
+    /// `None` marks the end of the data.
     pieces: mpsc::Sender<Option<Bytes>>,
     task: JoinHandle<Result<Value>>,
+    /// The timeout for the cluster to accept a piece, or to finish.
+    timeout: Option<Duration>,
 }
 
 impl Upload {
-    pub fn start(
-        process: &'static Process,
-        client: &Client,
-        arguments: &Arguments,
-    ) -> Result<Self> {
+    pub fn start(call: PendingCall) -> Result<Self> {
+        let PendingCall { process, client, connector, arguments } = call;
+        let timeout = arguments.timeout("write_timeout")?;
         let (pieces, mut receiver) = mpsc::channel(PIECES_AHEAD);
         let stream = futures::stream::poll_fn(move |task| {
             Poll::Ready(match std::task::ready!(receiver.poll_recv(task)) {
@@ -46,37 +47,63 @@ impl Upload {
         if let Some(size) = arguments.get("size")? {
             source = source.sized(size);
         }
-        let put = objects::put(client, arguments, source)?;
-        let task = process.runtime.spawn(objects::stored(put));
-        Ok(Self(process.own(Running { pieces, task })))
+        let put = objects::put(&client, &arguments, source)?;
+        let task = process
+            .runtime
+            .spawn(Box::pin(with_connection_timeout(connector, objects::run_upload(put))));
+        Ok(Self(process.bind(UploadState { pieces, task, timeout })))
     }
 
-    /// Waits for the task, which has been told the end or has failed.
+    /// Waits for the task, which has received the end of the data or has failed.
     fn outcome(&mut self, py: Python<'_>) -> Result<Value> {
         let process = self.0.process;
-        let outcome = process.wait(py, &mut self.0.get()?.task);
+        let state = self.0.get()?;
+        let outcome = process.wait(py, within(state.timeout, &mut state.task));
         let outcome = outcome.inspect_err(|_| self.abandon(py))?;
-        self.0.take();
-        outcome?
+        let state = self.0.take();
+        match outcome {
+            Ok(outcome) => outcome?,
+            Err(timeout) => {
+                // A commit must not start after the failure was reported to the caller.
+                if let Some(state) = state {
+                    state.task.abort();
+                }
+                let message = format!(
+                    "the upload did not finish within {timeout:?}: check whether the object \
+                     was stored, or raise write_timeout"
+                );
+                Err(model::Error::indeterminate(message).into())
+            }
+        }
     }
 
-    /// Whether the task took all pieces. An interrupted upload has a gap, so it is abandoned.
+    /// Sends pieces to the upload task, and returns whether it accepted them all. If a signal interrupts this, the data
+    /// has a gap, so the upload is abandoned.
     fn send(
         &mut self,
         py: Python<'_>,
         pieces: impl Iterator<Item = Option<Bytes>> + Send,
-    ) -> PyResult<bool> {
+    ) -> Result<bool> {
         let process = self.0.process;
-        let sender = &self.0.get()?.pieces;
+        let state = self.0.get()?;
+        let (sender, timeout) = (&state.pieces, state.timeout);
         let send = async move {
             for piece in pieces {
-                if sender.send(piece).await.is_err() {
-                    return false;
+                if within(timeout, sender.send(piece)).await?.is_err() {
+                    return Ok(false);
                 }
             }
-            true
+            Ok::<bool, Duration>(true)
         };
-        process.wait(py, send).inspect_err(|_| self.abandon(py))
+        let sent = process.wait(py, send).inspect_err(|_| self.abandon(py))?;
+        sent.map_err(|timeout| {
+            // The task deletes its chunks when the cluster responds again.
+            self.0.take();
+            BindingError::TimedOut(format!(
+                "the cluster accepted no data for {timeout:?}, and nothing was stored: try \
+                 again, or raise write_timeout"
+            ))
+        })
     }
 }
 
@@ -94,19 +121,19 @@ impl Upload {
         Err(PyValueError::new_err("the object was complete before this write").into())
     }
 
-    /// Stores the object, and gives the answer as JSON.
+    /// Stores the object, and returns the result as JSON.
     fn finish(&mut self, py: Python<'_>) -> Result<String> {
         self.send(py, std::iter::once(None))?;
         Ok(self.outcome(py)?.to_string())
     }
 
-    /// Fails the source, and waits until the chunks are deleted. Does nothing after the end.
+    /// Fails the source, and waits until the chunks are deleted. Does nothing once the upload has finished.
     fn abandon(&mut self, py: Python<'_>) {
-        let Some(Running { pieces, mut task }) = self.0.take() else { return };
+        let Some(UploadState { pieces, mut task, .. }) = self.0.take() else { return };
         drop(pieces);
         let runtime = &self.0.process.runtime;
-        let tidy = async { tokio::time::timeout(TIDY, &mut task).await.is_ok() };
-        if !py.detach(|| runtime.block_on(tidy)) {
+        let cleanup = async { tokio::time::timeout(CLEANUP_TIMEOUT, &mut task).await.is_ok() };
+        if !py.detach(|| runtime.block_on(cleanup)) {
             task.abort();
         }
     }

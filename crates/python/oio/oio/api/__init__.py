@@ -1,1 +1,1 @@
-"""`ObjectStorageApi`, which is in `object_storage`, and its parts."""
+"""`ObjectStorageApi` (in `object_storage`), its mixins, and `HttpApi` (in `base`)."""

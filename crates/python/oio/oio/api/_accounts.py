@@ -1,4 +1,4 @@
-"""The methods about accounts."""
+"""The methods for accounts."""
 
 from collections.abc import Iterable
 from contextlib import suppress
@@ -24,7 +24,7 @@ class Accounts(Calls):
             return client.accounts()
 
     def account_show(self, account: str, **kwargs: Any) -> dict[str, Any]:
-        """The sums, and the properties as `metadata`."""
+        """Returns the usage totals, and the properties as `metadata`."""
         with self._call(kwargs) as client:
             info = client.account(account).show()
         return {
@@ -33,13 +33,13 @@ class Accounts(Calls):
         }
 
     def account_get_properties(self, account: str, **kwargs: Any) -> dict[str, Any]:
-        """The sums, and the properties as `properties`."""
-        shown = self.account_show(account, **kwargs)
-        shown["properties"] = shown.pop("metadata")
-        return shown
+        """Returns the usage totals, and the properties as `properties`."""
+        result = self.account_show(account, **kwargs)
+        result["properties"] = result.pop("metadata")
+        return result
 
     def account_set_properties(self, account: str, properties: Properties, **kwargs: Any) -> None:
-        """Creates the account if need be."""
+        """Creates the account if necessary."""
         self._update_account(account, properties, None, kwargs)
 
     def account_del_properties(self, account: str, properties: Iterable[str], **kwargs: Any) -> None:
@@ -52,7 +52,7 @@ class Accounts(Calls):
         self._update_account(account, metadata, to_delete, kwargs)
 
     def account_refresh(self, account: str | None = None, **kwargs: Any) -> None:
-        """Brings an account's list and sums up to date; those of all accounts without a name."""
+        """Recomputes an account's container listing and totals, or those of all accounts if none is given."""
         with self._call(kwargs) as client:
             if account is not None:
                 return client.account(account).refresh()
@@ -65,7 +65,7 @@ class Accounts(Calls):
         self.account_refresh(None, **kwargs)
 
     def account_flush(self, account: str, **kwargs: Any) -> None:
-        """Empties the list of containers and the sums. The containers stay."""
+        """Clears the container listing and the totals. The containers remain."""
         with self._call(kwargs) as client:
             client.account(account).flush()
 
@@ -73,7 +73,7 @@ class Accounts(Calls):
         self, account: str, limit: int | None = None, marker: str | None = None, end_marker: str | None = None,
         prefix: str | None = None, delimiter: str | None = None, **kwargs: Any,
     ) -> list[list[Any]]:
-        """A page of rows: name, objects, bytes, 1 for a prefix or else 0, time of change."""
+        """Returns a page of rows: name, objects, bytes, 1 for a prefix or else 0, modification time."""
         with self._call(kwargs) as client:
             page = client.account(account).page(
                 limit=number("limit", limit) if limit else None, delimiter=delimiter or None,

@@ -1,4 +1,4 @@
-"""The methods that move the bytes of objects."""
+"""The methods that transfer object data."""
 
 import os
 import time
@@ -12,7 +12,7 @@ import cairn
 
 from ..common import exceptions as exc
 from . import _shapes
-from ._calls import Calls, Properties, Version, deprecated, present
+from ._calls import Calls, Properties, Version, deprecated, non_empty
 from ._errors import translated
 
 Chunks = list[dict[str, Any]]
@@ -37,46 +37,53 @@ class Contents(Calls):
         policy: str | None = None, key_file: str | None = None, append: bool = False,
         properties: Properties | None = None, **kwargs: Any,
     ) -> tuple[Chunks, int, str, dict[str, Any]]:
-        """As `object_create`, and returns the description too."""
+        """Like `object_create`, but also returns the object's metadata."""
         source, name = _source(file_or_path, data, obj_name)
         if metadata:
             deprecated("properties= in place of metadata=")
-        with self._container(account, container, kwargs | {"perfdata": None}) as box:
+        keywords = kwargs | {"perfdata": None, "key_file": key_file}
+        with self._container(account, container, keywords, "content_id") as bucket:
             try:
-                stored = box.put(
+                stored = bucket.put(
                     name, source, md5=True, etag=etag or None, media_type=mime_type or None, policy=policy or None,
-                    properties=present({**(properties or {}), **(metadata or {})}), append=bool(append),
-                    content_id=kwargs.get("content_id"), autocreate=bool(self._keyword(kwargs, "autocreate", True)),
+                    properties=non_empty({**(properties or {}), **(metadata or {})}), append=bool(append),
+                    content_id=kwargs.get("content_id"), autocreate=bool(self._keyword(kwargs, "autocreate")),
+                    write_timeout=self._timeout(kwargs, "write_timeout"),
                 )
             except cairn.Error:
                 raise
             except OSError as error:
                 raise exc.SourceReadError(str(error)) from error
-            return self._created(box, name, stored, kwargs)
+            return self._created(bucket, name, stored, kwargs)
 
     def object_change_policy(
         self, account: str, container: str, obj: str, policy: str, **kwargs: Any
     ) -> tuple[Chunks, int, str, dict[str, Any]]:
-        """Stores the current version anew, as a new version; `PreconditionFailed` if another is current by then."""
-        with self._object(account, container, obj, kwargs.get("version"), kwargs | {"perfdata": None}) as found:
-            box, name, version = found
-            info, pieces = box.stream(name, version=version)
+        """Uploads the current version again. Raises `PreconditionFailed` if it is no longer current by then."""
+        keywords = kwargs | {"perfdata": None}
+        with self._object(account, container, obj, kwargs.get("version"), keywords, "version") as target:
+            bucket, name, version = target
+            info, pieces = bucket.stream(name, version=version, read_timeout=self._timeout(kwargs, "read_timeout"))
             with closing(pieces):
-                stored = box.put(
+                stored = bucket.put(
                     name, pieces, policy=policy, if_version=info.version, size=info.size, md5=True, etag=info.md5,
                     media_type=info.media_type, properties=info.properties, headers=info.headers or None,
-                    tags=info.tags or None, expires=info.expires,
+                    tags=info.tags or None, expires=info.expires, write_timeout=self._timeout(kwargs, "write_timeout"),
                 )
-            return self._created(box, name, stored, kwargs)
+            return self._created(bucket, name, stored, kwargs)
 
     def object_fetch(
         self, account: str, container: str, obj: str | None, version: Version = None,
         ranges: Iterable[tuple[int | None, int | None]] | None = None, key_file: str | None = None, **kwargs: Any,
     ) -> tuple[dict[str, Any], Generator[bytes, None, None]]:
-        """The description and the bytes. Ranges include both ends; `(None, n)` is the last n bytes."""
+        """Returns the metadata and the data. Ranges include both ends; `(None, n)` is the last n bytes."""
         start = time.monotonic()
-        with self._object(account, container, obj, version, kwargs) as (box, name, number):
-            info, pieces = box.stream(name, [_slice(*ends) for ends in ranges or [(0, None)]], version=number)
+        slices = [_slice(*ends) for ends in ranges or [(0, None)]]
+        # The properties come with the metadata at no cost, so `properties=` is ignored.
+        with self._object(account, container, obj, version, kwargs | {"key_file": key_file}, "properties") as target:
+            bucket, name, number = target
+            timeout = self._timeout(kwargs, "read_timeout")
+            info, pieces = bucket.stream(name, slices, version=number, read_timeout=timeout)
         perfdata = self._keyword(kwargs, "perfdata")
         times = {} if perfdata is None else perfdata
 
@@ -87,21 +94,21 @@ class Contents(Calls):
                     yield piece
             times["ttlb"] = time.monotonic() - start
 
-        return _shapes.description(info) | {"container_id": box.id.upper(), "ns": self.namespace}, stream()
+        return _shapes.description(info) | {"container_id": bucket.id.upper(), "ns": self.namespace}, stream()
 
     def _created(
-        self, box: cairn.Container, name: str, stored: cairn.Stored, kwargs: dict[str, Any]
+        self, bucket: cairn.Container, name: str, stored: cairn.Stored, kwargs: dict[str, Any]
     ) -> tuple[Chunks, int, str, dict[str, Any]]:
         seconds, md5 = stored.seconds, (stored.md5 or "").upper()
         meta2 = seconds["prepare"] + seconds["commit"]
-        self._spent(kwargs, resolve=seconds["resolve"], meta2=meta2, rawx=seconds["upload"])
+        self._add_perfdata(kwargs, resolve=seconds["resolve"], meta2=meta2, rawx=seconds["upload"])
         try:
-            place = box.locate(name, version=stored.version)
+            place = bucket.locate(name, version=stored.version)
         except cairn.Error:
-            # The upload has succeeded, even if the version is replaced by now or the deadline has passed.
+            # The upload succeeded, even if the version has since been replaced or the deadline has passed.
             known = {"name": name, "version": str(stored.version), "id": stored.content_id.upper()}
             return [], stored.size, md5, known | {"policy": stored.policy}
-        return _shapes.chunks(box, place), stored.size, md5, _shapes.description(place.object)
+        return _shapes.chunks(bucket, place), stored.size, md5, _shapes.description(place.object)
 
 
 def _slice(first: int | None, last: int | None) -> slice:
@@ -111,7 +118,7 @@ def _slice(first: int | None, last: int | None) -> slice:
 
 
 def _source(file_or_path: Any, data: Any, name: str | None) -> tuple[cairn.Source, str]:
-    """The source of an upload, and the object's name, which is the file's unless one is given."""
+    """Returns the source of an upload, and the object's name, which defaults to the file's."""
     if data is None:
         if file_or_path is None:
             raise exc.MissingData("an object needs data= or file_or_path=")

@@ -1,11 +1,11 @@
-"""The methods about objects that move no bytes."""
+"""The methods for objects that transfer no data."""
 
 from collections.abc import Iterable
 from typing import Any, Literal
 
 from ..common import exceptions as exc
 from . import _shapes, _system
-from ._calls import Calls, Properties, Version, changes, deprecated, named, number, present
+from ._calls import Calls, Properties, Version, changes, container_handle, deprecated, non_empty, number
 
 TRUST: dict[int, Literal["metadata", "readable", "complete"]] = {0: "metadata", 1: "readable", 2: "complete"}
 
@@ -16,23 +16,23 @@ class Objects(Calls):
         delimiter: str | None = None, prefix: str | None = None, end_marker: str | None = None,
         properties: bool = False, versions: bool = False, deleted: bool = False, **kwargs: Any,
     ) -> dict[str, Any]:
-        """A page of `objects` and `prefixes`. If it is `truncated`, `next_marker` leads to the next."""
-        with self._container(account, container, kwargs) as box:
-            page = box.page(
+        """Returns a page of `objects` and `prefixes`. If it is `truncated`, continue from `next_marker`."""
+        with self._container(account, container, kwargs) as bucket:
+            page = bucket.page(
                 limit=number("limit", limit) if limit else None, delimiter=delimiter or None, prefix=prefix,
                 marker=marker or None, end_marker=end_marker or None,
                 properties=bool(properties), versions=bool(versions), with_deleted=bool(deleted and not versions),
             )
             return {
-                **_system.shown(box.show(), self.namespace),
-                "objects": list(map(_shapes.listed, page.entries)), "prefixes": page.prefixes,
+                **_system.all_properties(bucket.show(), self.namespace),
+                "objects": list(map(_shapes.listing_entry, page.entries)), "prefixes": page.prefixes,
                 "truncated": page.next is not None, **({"next_marker": page.next[0]} if page.next else {}),
             }
 
     def object_get_properties(self, account: str, container: str, obj: str | None, **kwargs: Any) -> dict[str, Any]:
-        """The description with its `properties`; of a deleted object, that of its delete marker."""
-        with self._object(account, container, obj, kwargs.get("version"), kwargs) as (box, name, version):
-            return _shapes.description(box.stat(name, version=version, markers=True))
+        """Returns the metadata with its `properties`. For a deleted object, returns that of its delete marker."""
+        with self._object(account, container, obj, kwargs.get("version"), kwargs, "version") as (bucket, name, version):
+            return _shapes.description(bucket.stat(name, version=version, markers=True))
 
     def object_show(
         self, account: str, container: str, obj: str | None, version: Version = None, **kwargs: Any
@@ -41,12 +41,13 @@ class Objects(Calls):
         return self.object_get_properties(account, container, obj, version=version, **kwargs)
 
     def object_head(self, account: str, container: str, obj: str | None, trust_level: int = 0, **kwargs: Any) -> bool:
-        """Whether the object is there: in the metadata (0), with enough chunks to be read (1), with all chunks (2)."""
+        """Returns whether the object exists: in the metadata (0), with enough chunks (1), or with all chunks (2)."""
         if trust_level not in TRUST:
-            raise ValueError(f"trust_level is 0, 1 or 2, not {trust_level!r}")
+            raise ValueError(f"trust_level must be 0, 1 or 2, not {trust_level!r}")
         try:
-            with self._object(account, container, obj, kwargs.get("version"), kwargs) as (box, name, version):
-                return box.exists(name, version=version, trust=TRUST[trust_level])
+            with self._object(account, container, obj, kwargs.get("version"), kwargs, "version") as target:
+                bucket, name, version = target
+                return bucket.exists(name, version=version, trust=TRUST[trust_level])
         except exc.NotFound:
             return False
 
@@ -54,11 +55,11 @@ class Objects(Calls):
         self, account: str, container: str, obj: str | None, version: Version = None, chunk_info: bool = False,
         properties: bool = True, **kwargs: Any,
     ) -> tuple[dict[str, Any], list[dict[str, Any]]]:
-        """The description and the chunks. With `chunk_info`, a chunk that its server lacks has an `error`."""
-        with self._object(account, container, obj, version, kwargs) as (box, name, wanted):
-            place = box.locate(name, version=wanted, ask_servers=bool(chunk_info))
-        more = {"full_path": _shapes.full_path(box, place.object)} if chunk_info else {}
-        return _shapes.description(place.object), [chunk | more for chunk in _shapes.chunks(box, place)]
+        """Returns the metadata and the chunks. With `chunk_info`, a chunk that its server lacks has an `error`."""
+        with self._object(account, container, obj, version, kwargs) as (bucket, name, selected):
+            place = bucket.locate(name, version=selected, ask_servers=bool(chunk_info))
+        more = {"full_path": _shapes.full_path(bucket, place.object)} if chunk_info else {}
+        return _shapes.description(place.object), [chunk | more for chunk in _shapes.chunks(bucket, place)]
 
     def object_analyze(self, *args: Any, **kwargs: Any) -> tuple[dict[str, Any], list[dict[str, Any]]]:
         deprecated("object_locate")
@@ -68,14 +69,18 @@ class Objects(Calls):
         self, account: str, container: str, obj: str | None, properties: Properties | None, version: Version = None,
         clear: bool = False, **kwargs: Any,
     ) -> None:
-        with self._object(account, container, obj, version, kwargs) as (box, name, wanted):
-            box.update(name, **changes(properties), clear=bool(clear), version=wanted)
+        with self._object(account, container, obj, version, kwargs) as (bucket, name, selected):
+            if properties or clear:
+                bucket.update(name, **changes(properties), clear=bool(clear), version=selected)
+            else:
+                # An update without changes would be a touch, and send its event.
+                bucket.stat(name, version=selected)
 
     def object_del_properties(
         self, account: str, container: str, obj: str | None, properties: Iterable[str], version: Version = None,
         **kwargs: Any,
     ) -> bool:
-        """Removes the named properties; all for an empty list."""
+        """Removes the listed properties, or all properties if the list is empty."""
         names = dict.fromkeys(properties)
         self.object_set_properties(account, container, obj, names, version, clear=not names, **kwargs)
         return True
@@ -93,15 +98,17 @@ class Objects(Calls):
         target_content_id: str | None = None, link_content_id: str | None = None, properties_directive: str = "COPY",
         **kwargs: Any,
     ) -> dict[str, Any]:
-        """Copies an object inside the store, and describes the copy. "REPLACE" gives it `properties=`."""
+        """Makes a server-side copy, and returns its metadata. With "REPLACE", the copy gets `properties=`."""
         given = kwargs.get("metadata", kwargs.get("properties"))
-        target = kwargs | {"content": target_content_id}
-        with self._object(target_account, target_container, target_obj, target_version, target) as (box, name, version):
-            to = named(self._client, link_account, link_container)
-            linked = box.link(
+        keywords = kwargs | {"content": target_content_id}
+        own = ("metadata", "properties") if properties_directive == "REPLACE" else ()
+        with self._object(target_account, target_container, target_obj, target_version, keywords, *own) as target:
+            bucket, name, version = target
+            to = container_handle(self._client_for(kwargs), link_account, link_container)
+            linked = bucket.link(
                 name, link_obj, to=to, version=version, content_id=link_content_id,
-                properties=present(given) if properties_directive == "REPLACE" else None,
-                autocreate=bool(self._keyword(kwargs, "autocreate", True)),
+                properties=non_empty(given) if properties_directive == "REPLACE" else None,
+                autocreate=bool(self._keyword(kwargs, "autocreate")),
             )
             return _shapes.description(to.stat(link_obj, version=linked))
 
@@ -112,28 +119,29 @@ class Objects(Calls):
     def object_touch(
         self, account: str, container: str, obj: str | None, version: Version = None, **kwargs: Any
     ) -> None:
-        with self._object(account, container, obj, version, kwargs) as (box, name, wanted):
-            box.touch(name, version=wanted)
+        """Resends the version's creation event to the bucket's webhooks."""
+        with self._object(account, container, obj, version, kwargs) as (bucket, name, selected):
+            bucket.touch(name, version=selected)
 
     def object_drain(
         self, account: str, container: str, obj: str | None, version: Version = None, **kwargs: Any
     ) -> None:
-        """Drops the content and keeps the description."""
-        with self._object(account, container, obj, version, kwargs) as (box, name, wanted):
-            box.drain(name, version=wanted)
+        """Permanently deletes the object's data, and keeps its metadata."""
+        with self._object(account, container, obj, version, kwargs) as (bucket, name, selected):
+            bucket.drain(name, version=selected)
 
     def object_truncate(
         self, account: str, container: str, obj: str | None, version: Version = None, size: int | None = None,
         **kwargs: Any,
     ) -> None:
-        with self._object(account, container, obj, version, kwargs) as (box, name, wanted):
-            box.truncate(name, number("size", size), version=wanted)
+        with self._object(account, container, obj, version, kwargs) as (bucket, name, selected):
+            bucket.truncate(name, number("size", size), version=selected)
 
     def object_delete(
         self, account: str, container: str, obj: str | None, version: Version = None, **kwargs: Any
     ) -> bool:
-        with self._object(account, container, obj, version, kwargs) as (box, name, wanted):
-            box.delete(name, version=wanted)
+        with self._object(account, container, obj, version, kwargs) as (bucket, name, selected):
+            bucket.delete(name, version=selected)
         return True
 
     def object_delete_many(
@@ -141,5 +149,5 @@ class Objects(Calls):
     ) -> list[tuple[str, bool]]:
         """Returns each name, and whether its object existed."""
         names = list(objs)
-        with self._container(account, container, kwargs) as box:
-            return list(zip(names, box.delete_many(names), strict=True))
+        with self._container(account, container, kwargs) as bucket:
+            return list(zip(names, bucket.delete_many(names), strict=True))

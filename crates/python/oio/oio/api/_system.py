@@ -12,7 +12,7 @@ from ._calls import number
 
 POLICY, QUOTA, STATUS = "sys.m2.policy.storage", "sys.m2.quota", "sys.status"
 VERSIONS, EXCEEDING = "sys.m2.policy.version", "sys.m2.policy.version.delete_exceeding"
-# The store has no such setting: it is kept as a property of this name, for purges.
+# Cairn has no such setting, so it is stored as a property with this name, and applied by purges.
 DELAY = "sys.m2.keep_deleted_delay"
 WRITABLE = (POLICY, QUOTA, STATUS, VERSIONS, EXCEEDING, DELAY)
 
@@ -20,8 +20,8 @@ ENABLED, FROZEN = 0, 2**32 - 1
 NUMBERS = {"disabled": 0, "suspended": 1, "unlimited": -1, "paused": -1}
 
 
-def shown(info: cairn.ContainerInfo, namespace: str) -> dict[str, dict[str, str]]:
-    """The answer of `container_get_properties`."""
+def all_properties(info: cairn.ContainerInfo, namespace: str) -> dict[str, dict[str, str]]:
+    """The result of `container_get_properties`."""
     properties = dict(info.properties)
     system = {
         "sys.ns": namespace, "sys.account": info.account, "sys.user.name": info.name,
@@ -35,9 +35,9 @@ def shown(info: cairn.ContainerInfo, namespace: str) -> dict[str, dict[str, str]
 
 
 def settings(system: Mapping[str, Any], versioning: cairn.Versioning | None) -> dict[str, Any]:
-    """The keywords of `Container.create` and `configure`, for a container that has `versioning` so far."""
+    """Returns the keywords for `Container.create` and `configure`, given the container's current `versioning`."""
     if unknown := system.keys() - WRITABLE:
-        raise exc.ClientException(message=f"{min(unknown)} cannot be set; these can: {', '.join(WRITABLE)}")
+        raise exc.ClientException(message=f"{min(unknown)} is not writable; writable keys: {', '.join(WRITABLE)}")
     keywords: dict[str, Any] = {}
     if POLICY in system:
         keywords["policy"] = system[POLICY] or None
@@ -63,12 +63,12 @@ def kept_as_properties(system: Mapping[str, Any]) -> dict[str, str]:
 
 
 def frozen(system: Mapping[str, Any]) -> bool | None:
-    """Whether the container is to be frozen; None if that stays as it is."""
+    """Returns whether to freeze the container, or None for no change."""
     if STATUS not in system:
         return None
     status = number(STATUS, system[STATUS]) % 2**32
     if status not in (ENABLED, FROZEN):
-        raise exc.ClientException(message=f"{STATUS} is {ENABLED} (enabled) or {FROZEN} (frozen), not {system[STATUS]}")
+        raise exc.ClientException(message=f"{STATUS} must be {ENABLED} or {FROZEN} (frozen), not {system[STATUS]}")
     return status == FROZEN
 
 

@@ -1,4 +1,4 @@
-"""Values of configurations and descriptions, which are text."""
+"""Parses the string values of configurations and metadata."""
 
 from typing import Any, TypeVar
 
@@ -6,7 +6,7 @@ T = TypeVar("T")
 
 
 def true_value(value: object) -> bool:
-    """Whether a value is True, or a word for it."""
+    """Returns whether a value is True, or a string such as "yes"."""
     return value.lower() in {"1", "on", "t", "true", "y", "yes"} if isinstance(value, str) else value is True
 
 

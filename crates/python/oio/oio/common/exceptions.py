@@ -2,11 +2,11 @@
 
 
 class OioException(Exception):
-    """The base of all others."""
+    """The base class of the other exceptions."""
 
 
 class ClientException(OioException):
-    """A refusal, with the HTTP status and the status code that OpenIO's proxy gives it."""
+    """A rejected request, with the HTTP status and the status code that OpenIO's proxy would return."""
 
     default_http_status = 400
 
@@ -85,7 +85,17 @@ class ContentException(OioException): ...
 class UnrecoverableContent(ContentException): ...
 
 
-# Never raised here; applications name them in `except`.
+class ServiceTimeout(OioTimeout, ServiceBusy):
+    """A timeout expired, and the call had no effect. Also a `ServiceBusy`, as for any unresponsive cluster."""
+
+
+def from_status(status: int, reason: str = "n/a") -> ClientException:
+    """Returns the exception for an HTTP status."""
+    kinds = (Forbidden, NotFound, MethodNotAllowed, Conflict, TooLarge, UnsatisfiableRange, ServiceBusy)
+    return next((kind for kind in kinds if kind.default_http_status == status), ClientException)(status, None, reason)
+
+
+# Applications use these in `except` clauses. Only `FaultyChunk` is ever raised here.
 class ChunkException(OioException): ...
 class CorruptedChunk(ChunkException): ...
 class FaultyChunk(ChunkException): ...

@@ -1,4 +1,4 @@
-"""A version of an object as one string: account, container, name, version and content id."""
+"""A version of an object as one string: account, container, name, version and content ID."""
 
 from urllib.parse import quote, unquote
 

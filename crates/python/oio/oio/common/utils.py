@@ -1,4 +1,4 @@
-"""Container ids and deadlines."""
+"""Container IDs and deadlines."""
 
 import time
 
@@ -6,7 +6,7 @@ import cairn
 
 
 def cid_from_name(account: str, ref: str) -> str:
-    """The id of a container. It is Cairn's, and differs from the id that OpenIO gave the same names."""
+    """Returns Cairn's ID for a container, which differs from OpenIO's ID for the same names."""
     return cairn.container_id(account, ref).upper()
 
 
