@@ -1,0 +1,6 @@
+//! Dependencies point one way, both between crates and between the modules of a crate.
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
+
+mod crates;
+mod imports;
+mod modules;
