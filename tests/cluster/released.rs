@@ -1,5 +1,5 @@
-//! Promises of the first release: programs written for it keep working, scripts find every field
-//! that its commands printed, and stores that it wrote open whole.
+//! Promises of the earlier releases: programs written for them keep working, scripts find every field
+//! that their commands printed, and stores that they wrote open whole.
 
 mod application;
 
@@ -19,18 +19,32 @@ fn server(scene: &Scene, flags: &[&str]) -> (Daemon, Value) {
     (server, ready)
 }
 
-#[test]
-fn a_store_of_the_first_release_opens_and_answers_as_before() {
+/// Has a script of `tests/released` hold the binary against what a release left in a file there.
+fn check(script: &str, file: &str) {
     let _scene = Scene::new();
     let checked = Command::new("python3")
-        .arg(format!("{TESTS}/store.py"))
-        .args(["check", env!("CARGO_BIN_EXE_cairn")])
-        .arg(format!("{TESTS}/9e4b56e.tar.xz"))
+        .args(["-B", &format!("{TESTS}/{script}"), "check", env!("CARGO_BIN_EXE_cairn")])
+        .arg(format!("{TESTS}/{file}"))
         .output()
         .unwrap();
     let said =
         [checked.stdout, checked.stderr].map(|out| String::from_utf8_lossy(&out).into_owned());
     assert!(checked.status.success(), "{}", said.concat());
+}
+
+#[test]
+fn a_store_of_the_first_release_opens_and_answers_as_before() {
+    check("store.py", "9e4b56e.tar.xz");
+}
+
+#[test]
+fn a_store_of_the_second_release_opens_and_answers_as_before() {
+    check("store.py", "ba7f173.tar.xz");
+}
+
+#[test]
+fn the_fields_and_metrics_of_the_second_release_are_there() {
+    check("fields.py", "ba7f173-fields.txt");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-"""The upgrade of a cluster, in the steps of `deploy/README.md`."""
+"""The upgrade of a cluster, in the steps of `deploy/docs/operate/upgrades.md`."""
 
 import contextlib
 
@@ -13,7 +13,7 @@ ROOT = f"/v1/AUTH_{ACCOUNT}"
 class Cluster:
     """Three metadata nodes, three chunk servers and two gateways of the old release, stopped with `stack`."""
 
-    def __init__(self, old: str, new: str, scratch: str, stack: contextlib.ExitStack) -> None:
+    def __init__(self, old: str, new: str, scratch: str, stack: contextlib.ExitStack, *meta_options: str) -> None:
         free, secret, credentials = free_addresses(10), f"{scratch}/secret", f"{scratch}/credentials.toml"
         metas, chunks, fronts, admins = free[:3], free[3:6], free[6:8], free[8:]
         peers = ",".join(metas)
@@ -29,7 +29,7 @@ class Cluster:
             place = ["--listen", address, "--secret", secret, "--peers" if role == "meta" else "--meta", peers]
             return stack.enter_context(Daemon(old, name, role, *place, *data, *options))
 
-        founding = ["--partitions", "2", "--snapshot-log", "1", "--delete-grace", "2s"]
+        founding = ["--partitions", "2", "--snapshot-log", "1", "--delete-grace", "2s", *meta_options]
         self.metas = [start("meta", n, address, *founding) for n, address in enumerate(metas)]
         self.chunks = [
             start("chunk", n, address, *(f"--volume={scratch}/volume{n}{v}=host{n}.{v}" for v in "ab"))
@@ -61,6 +61,21 @@ class Cluster:
     def compare_hashes(self, when: str) -> None:
         hashes.compare(self.new, [meta.name for meta in self.metas])
         print(f"{when}: the replicas' hashes are equal", flush=True)
+
+    def writers(self, gateways: list[Http]) -> list[Writer]:
+        writers: list[Writer] = []
+        for kind, versioned in (("plain", False), ("versions", True)):
+            writers.append(SwiftWriter(f"swift-{kind}", versioned, gateways, self.token))
+            writers.append(NativeWriter(f"old-{kind}", versioned, self.old))
+            writers.append(NativeWriter(f"new-{kind}", versioned, self.new))
+        return writers
+
+    def verify(self, writers: list[Writer]) -> None:
+        self.compare_hashes("all daemons replaced")
+        self.expect_all_ready()
+        for writer in writers:
+            writer.verify()
+            print(f"{writer.container}: as {writer.acknowledged} changes left it; {writer.unanswered} requests failed")
 
     def expect_refusal(self, line: str, words: str) -> None:
         done = self.new.run(*line.split())
@@ -136,11 +151,7 @@ def upgrade(old: str, new: str, scratch: str) -> None:
         cluster = Cluster(old, new, scratch, stack)
         cluster.fill_for_old_gateway()
         gateways = [cluster.old.swift, cluster.new.swift]
-        writers: list[Writer] = []
-        for kind, versioned in (("plain", False), ("versions", True)):
-            writers.append(SwiftWriter(f"swift-{kind}", versioned, gateways, cluster.token))
-            writers.append(NativeWriter(f"old-{kind}", versioned, cluster.old))
-            writers.append(NativeWriter(f"new-{kind}", versioned, cluster.new))
+        writers = cluster.writers(gateways)
 
         for count, meta in enumerate(cluster.metas, 1):
             cluster.expect_refusal("cluster upgrade", "older release")
@@ -172,8 +183,4 @@ def upgrade(old: str, new: str, scratch: str) -> None:
                 cluster.replace(chunk)
             cluster.finish_drain()
         cluster.new.cli("container", "create", "late", "--keep-newest", "3", "--lock", "-a", ACCOUNT)
-        cluster.compare_hashes("all daemons replaced")
-        cluster.expect_all_ready()
-        for writer in writers:
-            writer.verify()
-            print(f"{writer.container}: as {writer.acknowledged} changes left it; {writer.unanswered} requests failed")
+        cluster.verify(writers)

@@ -176,8 +176,8 @@ def under_load(writers: list[Writer]) -> Iterator[None]:
     done = threading.Event()
 
     def work(writer: Writer) -> None:
-        # The pause leaves processor time to the daemons.
-        while not done.wait(0.05):
+        # Faster writers would give the state store tables on disk, and hashes.py would then wait for snapshots in vain.
+        while not done.wait(0.5):
             writer.step()
 
     def advance(changes: int) -> None:

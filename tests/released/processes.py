@@ -23,8 +23,8 @@ PATIENCE = 120
 
 # The caller's settings could name a store of their own.
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("CAIRN_")}
-# No flag, because the first release has none for it.
-ENVIRONMENT["CAIRN_S3_LISTEN"] = "127.0.0.1:0"
+# No flags, because the first release has none for these.
+ENVIRONMENT |= {"CAIRN_S3_LISTEN": ANY_PORT, "CAIRN_CONSOLE_LISTEN": ANY_PORT}
 
 
 class Failed(Exception):

@@ -1,4 +1,4 @@
-"""Upgrades stores of the first release to this one, with the real programs of both."""
+"""Upgrades stores of the earlier releases to this one, with the real programs of both."""
 
 import argparse
 import os
@@ -9,21 +9,24 @@ import tempfile
 from pathlib import Path
 
 import cluster
+import second
 import single
 import small
 from processes import Failed
 
-RELEASE = "9e4b56e"
 TREE = Path(__file__).resolve().parents[2]
-PARTS = {
-    "cluster": cluster.upgrade,
-    "unraised": single.unraised,
-    "back": single.back,
-    "kills": single.kills,
-    "small": small.old_clients,
+RELEASES = {
+    "9e4b56e": {
+        "cluster": cluster.upgrade,
+        "unraised": single.unraised,
+        "back": single.back,
+        "kills": single.kills,
+        "small": small.old_clients,
+    },
+    "ba7f173": {"cluster": second.upgrade, "back": second.back, "s3": second.s3},
 }
 
-# The release's own profile optimises every crate and macro, which takes longer than it saves these tests.
+# A release's own profile optimises every crate and macro, which takes longer than it saves these tests.
 UNOPTIMISED = ["--config=profile.dev.opt-level=0", '--config=profile.dev.package."*".opt-level=0']
 
 
@@ -33,14 +36,14 @@ def build(source: Path, target: Path, *options: str) -> Path:
     return target / "debug/cairn"
 
 
-def released() -> Path:
+def released(release: str) -> Path:
     """The binary of the release. It is built from git once, and kept outside the tree."""
     cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "cairn-tests")
-    binary = cache / f"cairn-{RELEASE}"
+    binary = cache / f"cairn-{release}"
     if not binary.exists():
         cache.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=cache) as source:
-            archive = subprocess.check_output(["git", "archive", RELEASE], cwd=TREE)
+            archive = subprocess.check_output(["git", "archive", release], cwd=TREE)
             subprocess.run(["tar", "-x", "-C", source], input=archive, check=True)
             build(Path(source), Path(source, "target"), *UNOPTIMISED).rename(binary)
     return binary
@@ -48,20 +51,27 @@ def released() -> Path:
 
 def main() -> None:
     parser = argparse.ArgumentParser("tests/rolling", description=__doc__)
-    parser.add_argument("--old", type=Path, metavar="BINARY", help=f"of {RELEASE}; by default it is built from git")
+    parser.add_argument("--release", choices=RELEASES, help="upgrade only from this release")
+    parser.add_argument("--old", type=Path, metavar="BINARY", help="of that release; by default it is built from git")
     parser.add_argument("--new", type=Path, metavar="BINARY", help="by default it is built from this tree")
-    parser.add_argument("--only", action="append", choices=PARTS, help="run this part; may be repeated")
+    parts = sorted({name for of_release in RELEASES.values() for name in of_release})
+    parser.add_argument("--only", action="append", choices=parts, help="run this part; may be repeated")
     options = parser.parse_args()
     for binary in (options.old, options.new):
         if binary and not (binary.is_file() and os.access(binary, os.X_OK)):
             parser.error(f"{binary} is not a program")
-    old = options.old or released()
+    # With --old alone, the binary is that of the first release.
+    releases = [options.release] if options.release else ["9e4b56e"] if options.old else list(RELEASES)
+    chosen = [(it, name) for it in releases for name in options.only or RELEASES[it] if name in RELEASES[it]]
+    if not chosen:
+        parser.error(f"{releases[0]} has only the parts {', '.join(RELEASES[releases[0]])}")
     new = options.new or build(TREE, TREE / os.environ.get("CARGO_TARGET_DIR", "target"))
-    for name in options.only or PARTS:
-        print(f"== {name}: {PARTS[name].__doc__}", flush=True)
+    for release, name in chosen:
+        old, part = options.old or released(release), RELEASES[release][name]
+        print(f"== {release}, {name}: {part.__doc__}", flush=True)
         scratch = tempfile.mkdtemp(prefix="cairn-rolling-")
         try:
-            PARTS[name](str(old.resolve()), str(new.resolve()), scratch)
+            part(str(old.resolve()), str(new.resolve()), scratch)
         except Failed as failure:
             sys.exit(f"FAILED: {failure}\nLogs and data are in {scratch}")
         shutil.rmtree(scratch)

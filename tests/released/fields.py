@@ -1,0 +1,155 @@
+#!/usr/bin/env python3
+"""Do the commands still print the JSON fields of an earlier release, and does the server still export its metrics?
+
+    tests/released/fields.py check BINARY FILE    every line of FILE must hold for BINARY; there may be more fields
+    tests/released/fields.py record BINARY FILE   writes the fields and metrics of BINARY, with their types
+
+Both start `cairn server` on free ports of 127.0.0.1 and stop it.
+"""
+
+import contextlib
+import json
+import os
+import re
+import sys
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from processes import Failed, Http, Server, eventually, expect
+
+COMMANDS = """
+account create acme
+account show acme
+user create acme:ada --role admin
+user show acme:ada
+key create acme:ada --access-key TESTADA --secret-key secret-of-ada
+key set TESTADA --disable
+key list acme:ada
+key delete TESTADA
+policy list
+container create c --versioning unlimited --quota 1GiB
+container create locked --lock --retention-mode governance --retention-days 1
+container show locked
+container list
+object put locked o small --legal-hold
+object lock locked o --retention-mode governance --retain-until +2d
+object unlock locked o --legal-hold
+object show locked o
+object put c o large --md5 --perfdata
+object get c o copy --perfdata
+object head c o --trust-level complete
+object locate c o --chunk-info
+object explain c o
+object repair c o
+object link c o c link
+object delete c link
+object list c --versions --properties
+object put -r c tree
+object save -r c saved
+container purge c --keep 1
+cluster upgrade
+cluster health --wait 100s
+cluster status
+cluster lost
+volume list
+volume show 1
+rebalance --plan
+worker run comparison --wait 100s
+worker run scrub --wait 100s
+worker set scrub --period 20d
+worker list
+member list
+token --role chunk
+console --url http://127.0.0.1:1
+secret status data/secret
+backup backup
+backup check backup
+container flush c
+"""
+
+TYPES = {bool: "boolean", int: "number", float: "number", str: "string", list: "list", dict: "object"}
+
+
+def fields(path: str, value: Any) -> Iterator[str]:
+    """A line for each field, and one for its type. A null or an empty list gives `PATH*`: no field in it is known."""
+    yield path
+    if value is not None:
+        yield f"{path}: {TYPES[type(value)]}"
+    if value is None or value == []:
+        yield f"{path}*"
+    elif isinstance(value, dict):
+        for name, inner in value.items():
+            yield from fields(f"{path}.{name}", inner)
+    elif isinstance(value, list):
+        for inner in value:
+            yield from fields(f"{path}[]", inner)
+
+
+def printed(server: Server) -> set[str]:
+    Path("small").write_bytes(b"small")
+    Path("large").write_bytes(b"large" * 20_000)
+    Path("tree").mkdir()
+    Path("tree/file").write_bytes(b"file")
+    ready = server.daemon.ready()
+    found = set(fields("server | ", ready))
+    for api in ("s3", "swift"):
+        Http(ready[api]).ask("GET", "/v1/AUTH_acme")
+    for command in COMMANDS.strip().splitlines():
+        done = server.run(*command.split(), "--json")
+        expect(not done.returncode, f"cairn {command}: {done.stderr.decode()}")
+        for line in done.stdout.splitlines():
+            found.update(fields(f"{command} | ", json.loads(line)))
+    return found
+
+
+def metrics(server: Server) -> set[str]:
+    page = Http(server.daemon.ready()["metrics"]).ok("GET", "/metrics")[1].decode()
+    found = {f"metric | {name}: {kind}" for name, kind in re.findall(r"(?m)^# TYPE (\w+) (\w+)", page)}
+    for name, labels in re.findall(r"(?m)^(\w+)\{(.*)\}", page):
+        found.update(f"metric | {name} by {label}" for label in re.findall(r'(\w+)="', labels))
+    return found
+
+
+@contextlib.contextmanager
+def new_server(binary: str) -> Iterator[Server]:
+    with tempfile.TemporaryDirectory() as scratch, contextlib.chdir(scratch):
+        with Server(binary, f"{scratch}/data", "--partitions=2") as server:
+            yield server
+
+
+def record(binary: str, file: Path) -> None:
+    with new_server(binary) as server:
+        found = printed(server)
+        eventually("the last gauges are set", lambda: any("cairn_worker" in it for it in metrics(server)), pause=0.5)
+        found |= metrics(server)
+    typed = {line.rpartition(": ")[0] for line in found}
+    lines = sorted(line for line in found - typed if not line.endswith("*") and " | : " not in line)
+    file.write_text("".join(f"{line}\n" for line in lines))
+
+
+def check(binary: str, file: Path) -> None:
+    promised = set(file.read_text().splitlines())
+    promised_metrics = {line for line in promised if line.startswith("metric | ")}
+    with new_server(binary) as server:
+        found = printed(server)
+        unknown = tuple(line[:-1] + below for line in found if line.endswith("*") for below in (".", "[]", ":"))
+        gone = sorted(line for line in promised - promised_metrics - found if not line.startswith(unknown))
+        expect(not gone, "\n".join(["these fields are gone, or have another type:", *gone]))
+        # Workers set their gauges in their own time.
+        with contextlib.suppress(Failed):
+            eventually("all metrics are exported", lambda: promised_metrics <= metrics(server), pause=0.5)
+        gone = sorted(promised_metrics - metrics(server))
+        expect(not gone, "\n".join(["these metrics are gone:", *gone]))
+    print(f"all {len(promised)} fields and metrics are there")
+
+
+if __name__ == "__main__":
+    verbs = {"check": check, "record": record}
+    if len(sys.argv) != 4 or sys.argv[1] not in verbs:
+        sys.exit(__doc__)
+    try:
+        verbs[sys.argv[1]](os.path.abspath(sys.argv[2]), Path(sys.argv[3]).resolve())
+    except Failed as failure:
+        sys.exit(str(failure))

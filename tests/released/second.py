@@ -1,0 +1,66 @@
+"""Upgrades from the second release, ba7f173."""
+
+import contextlib
+from pathlib import Path
+
+import s3_store
+from cluster import Cluster
+from load import under_load
+from processes import Server, eventually, expect
+from single import expect_refusal, go_back
+from store import compare, unpack
+
+ARCHIVE = str(Path(__file__).with_name("ba7f173.tar.xz"))
+LEVEL = 11
+
+
+def upgrade(old: str, new: str, scratch: str) -> None:
+    """every daemon of a cluster is replaced under load"""
+    with contextlib.ExitStack() as stack:
+        # Hashes are read from snapshots. After small contents the state is compacted, and snapshots become rare.
+        cluster = Cluster(old, new, scratch, stack, "--small-bytes=0")
+        eventually("the old release has raised its cluster", lambda: level(cluster) == LEVEL, pause=0.5)
+        writers = cluster.writers([cluster.old.swift, cluster.new.swift])
+        for count, meta in enumerate(cluster.metas, 1):
+            if count > 1:
+                cluster.expect_refusal("cluster upgrade", "older release")
+            with under_load(writers):
+                cluster.replace(meta)
+            cluster.compare_hashes(f"{count} of 3 metadata nodes replaced")
+        with under_load(writers):
+            cluster.replace(cluster.gateways[1])
+            cluster.replace(cluster.chunks[0])
+        expect(level(cluster) == LEVEL, "the cluster raised its level by itself")
+        with under_load(writers):
+            levels = cluster.new.cli("cluster", "upgrade")
+            expect(levels["from"] == LEVEL < levels["to"], f"the upgrade went {levels}")
+        # Old chunk servers and an old gateway serve the raised cluster.
+        with under_load(writers):
+            cluster.begin_slow_drain()
+            for daemon in (cluster.gateways[0], *cluster.chunks[1:]):
+                cluster.replace(daemon)
+            cluster.finish_drain()
+        cluster.verify(writers)
+
+
+def level(cluster: Cluster) -> int | None:
+    levels = cluster.old.cli("cluster", "status")["levels"]
+    return int(levels["current"]) if levels else None
+
+
+def back(old: str, new: str, scratch: str) -> None:
+    """the released store is raised, written to, refused by its release, and put back"""
+    answers, data = unpack(ARCHIVE, scratch), f"{scratch}/store"
+    with Server(new, data) as store:
+        compare(answers, store, "raised")
+        store.cli("object", "put", "plain", "new", "-", "-a", "alpha", data=b"new")
+    expect_refusal(old, data)
+    go_back(store.daemon)
+    with Server(old, data) as store:
+        compare(answers, store, "put back")
+
+
+def s3(old: str, new: str, scratch: str) -> None:
+    """a store that was filled through S3, with large encrypted parts, answers as before"""
+    s3_store.make(old, f"{scratch}/store.tar.xz", (s3_store.SMALLEST_PART, 1000))
+    s3_store.check(new, f"{scratch}/store.tar.xz")
