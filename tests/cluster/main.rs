@@ -1,47 +1,35 @@
-//! Cairn as it runs: the real binary, as daemons of their own over real files, killed for real.
+//! End-to-end tests: the real binary runs as separate daemons on real files, and is killed with real signals.
 //!
-//! A test starts its daemons in a [`harness::Scene`], which bounds the number of concurrent tests, keeps
-//! everything in a temporary directory, and shows the daemons' logs when the test fails.
-//! Daemons that a test leaves running are killed. Nothing waits for a fixed time: what is
-//! waited for has a deadline.
-#![allow(clippy::unwrap_used, clippy::print_stderr, reason = "a test may")]
+//! A test starts its daemons in a [`harness::Scene`], which limits the number of concurrent tests, keeps everything in
+//! a temporary directory, and prints the daemons' logs if the test fails. Daemons that a test leaves running are
+//! killed. Tests wait for conditions, with a timeout, and not for a fixed time.
+#![allow(clippy::unwrap_used, clippy::print_stderr, reason = "allowed in tests")]
 #![forbid(unsafe_code)]
 
-mod addresses;
-mod backups;
-mod buckets;
-mod classes;
-mod clients;
-mod codes;
-mod commands;
+mod cli;
+mod cluster_status;
 mod crashes;
 mod dashboards;
-mod disks;
-mod documents;
-mod expiry;
-mod front;
-mod hangs;
+mod data_loss;
+mod disk_faults;
+mod erasure_coding;
+mod feature_levels;
+mod gateway;
 mod harness;
-mod levels;
 mod library;
-mod listings;
-mod locks;
-mod losses;
-mod members;
+mod maintenance;
+mod membership;
 mod memory;
-mod operations;
+mod metadata;
+mod monitoring;
+mod objects;
 mod packages;
-mod parts;
-mod power;
-mod refusals;
+mod power_cuts;
 mod released;
+mod remote_volumes;
 mod repair;
-mod replicas;
+mod s3_clients;
 mod server;
-mod small;
-mod status;
-mod tables;
-mod trees;
-mod upkeep;
+mod small_objects;
 mod users;
-mod versions;
+mod volume_classes;

@@ -1,8 +1,8 @@
-//! Whole directories are uploaded and saved, with files of all kinds and with interruptions.
+//! Recursive uploads and downloads of directories, with special files and with interruptions.
 
 use crate::harness::{
-    Answer, Cluster, Daemon, Scene, Store, as_soon_as, chunk_files, content, eventually,
-    server_arguments, volumes_of,
+    CliOutput, Daemon, Scene, Store, TestCluster, as_soon_as, chunk_files, eventually,
+    seeded_bytes, server_arguments, volumes_of,
 };
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -20,16 +20,16 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-fn server(scene: &Scene) -> (Daemon, Store, Vec<PathBuf>) {
+fn start_server(scene: &Scene) -> (Daemon, Store, Vec<PathBuf>) {
     let mut server = scene.daemon("server", &server_arguments(scene, &scene.path("data")));
     let ready = server.ready();
     let store = Store { credentials: ready["credentials"].as_str().unwrap().into() };
     (server, store, volumes_of(&ready))
 }
 
-/// Writes a file as it was some time ago: long enough for its time to be its content's mark.
+/// Writes a file with an mtime in the past, old enough that the command trusts it to detect changes.
 fn write(path: &Path, bytes: &[u8], seconds_ago: u64) {
     fs::create_dir_all(path.parent().unwrap()).unwrap();
     fs::write(path, bytes).unwrap();
@@ -41,9 +41,9 @@ fn set_age(path: &Path, seconds_ago: u64) {
     File::options().write(true).open(path).unwrap().set_modified(time).unwrap();
 }
 
-/// Every file below a directory: its bytes and its time.
-fn files(root: &Path) -> BTreeMap<PathBuf, (Vec<u8>, SystemTime)> {
-    let mut found = BTreeMap::new();
+/// The data and mtime of every file below a directory.
+fn read_files(root: &Path) -> BTreeMap<PathBuf, (Vec<u8>, SystemTime)> {
+    let mut files_by_path = BTreeMap::new();
     let mut directories = vec![root.to_path_buf()];
     while let Some(directory) = directories.pop() {
         for entry in fs::read_dir(directory).unwrap() {
@@ -54,136 +54,145 @@ fn files(root: &Path) -> BTreeMap<PathBuf, (Vec<u8>, SystemTime)> {
             } else if metadata.is_file() {
                 let name = path.strip_prefix(root).unwrap().to_path_buf();
                 let bytes = fs::read(&path).unwrap();
-                found.insert(name, (bytes, metadata.modified().unwrap()));
+                files_by_path.insert(name, (bytes, metadata.modified().unwrap()));
             }
         }
     }
-    found
+    files_by_path
 }
 
 #[track_caller]
-fn same(there: &Path, here: &Path) {
-    let (there, here) = (files(there), files(here));
-    assert_eq!(there.keys().collect::<Vec<_>>(), here.keys().collect::<Vec<_>>());
-    for (name, file) in &there {
-        assert!(*file == here[name], "{} is another file", name.display());
+fn assert_same_files(expected: &Path, actual: &Path) {
+    let (expected, actual) = (read_files(expected), read_files(actual));
+    assert_eq!(expected.keys().collect::<Vec<_>>(), actual.keys().collect::<Vec<_>>());
+    for (name, file) in &expected {
+        assert!(*file == actual[name], "{} differs", name.display());
     }
 }
 
-/// The last document a command printed, and those before it, whether it succeeded or not.
-fn told(answer: &Answer) -> (Value, Vec<Value>) {
-    let text = String::from_utf8(answer.out.clone()).unwrap();
+/// Parses the JSON lines of a command, whatever its exit code. Returns the last line, which is the summary, and the
+/// lines before it.
+fn summary_and_lines(output: &CliOutput) -> (Value, Vec<Value>) {
+    let text = String::from_utf8(output.stdout.clone()).unwrap();
     let mut lines: Vec<Value> =
         text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     (lines.pop().unwrap(), lines)
 }
 
-/// The objects of which a command says this.
-fn objects(lines: &[Value], outcome: &str) -> Vec<String> {
-    let of = lines.iter().filter(|line| line["outcome"] == outcome);
-    let mut names: Vec<_> = of.map(|line| line["object"].as_str().unwrap().to_owned()).collect();
+/// The sorted names of the objects that are reported with this outcome.
+fn objects_with_outcome(lines: &[Value], outcome: &str) -> Vec<String> {
+    let matching = lines.iter().filter(|line| line["outcome"] == outcome);
+    let mut names: Vec<_> =
+        matching.map(|line| line["object"].as_str().unwrap().to_owned()).collect();
     names.sort();
     names
 }
 
-/// Up, changed in part, up again, down, down again.
+/// Uploads a directory, changes some files and uploads it again. Then does the same with downloads.
 fn round_trip(scene: &Scene, store: &Store, container: &str, policy: &str) {
-    let (tree, back) = (scene.path(container), scene.path(format!("{container}-back")));
-    let (t, b) = (tree.to_str().unwrap(), back.to_str().unwrap());
+    let (tree, download_dir) = (scene.path(container), scene.path(format!("{container}-back")));
+    let (tree_path, download_path) = (tree.to_str().unwrap(), download_dir.to_str().unwrap());
     for n in 0..40u64 {
         let name = format!("dir{}/sub-{}/file {n}", n % 3, n % 2);
-        write(&tree.join(name), &content(n, 1000 * n as usize), 100 + n);
+        write(&tree.join(name), &seeded_bytes(n, 1000 * n as usize), 100 + n);
     }
     for name in ["a", "a-", "a0", "ü/ñ", "new\nline", ".hidden/x", "-p", "c/d/e/f/g/h"] {
         write(&tree.join(if name == "a" { "a/b" } else { name }), name.as_bytes(), 1000);
     }
-    write(&tree.join("large"), &content(77, 3_000_000), 5000);
-    let all = files(&tree).len() as u64;
+    write(&tree.join("large"), &seeded_bytes(77, 3_000_000), 5000);
+    let file_count = read_files(&tree).len() as u64;
 
-    let up = |more: &[&str]| {
-        let line = [&["object", "put", "-r", container, t, "--json", "--policy", policy], more];
-        told(&store.cli(&line.concat()).ok())
+    let upload = |more: &[&str]| {
+        let line =
+            [&["object", "put", "-r", container, tree_path, "--json", "--policy", policy], more];
+        summary_and_lines(&store.cli(&line.concat()).ok())
     };
-    let (summary, lines) = up(&["-p", "colour=blue"]);
-    assert_eq!((summary["transferred"].as_u64(), summary["failed"].as_u64()), (Some(all), Some(0)));
-    assert_eq!(objects(&lines, "transferred").len() as u64, all);
-    let bytes: u64 = files(&tree).values().map(|(bytes, _)| bytes.len() as u64).sum();
-    assert_eq!(summary["transferred_bytes"], bytes);
-    let shown = store.cli(&["object", "show", container, "large", "--json"]).json();
+    let (summary, lines) = upload(&["-p", "colour=blue"]);
     assert_eq!(
-        (&shown["policy"], &shown["properties"]["colour"]),
+        (summary["transferred"].as_u64(), summary["failed"].as_u64()),
+        (Some(file_count), Some(0))
+    );
+    assert_eq!(objects_with_outcome(&lines, "transferred").len() as u64, file_count);
+    let bytes: u64 = read_files(&tree).values().map(|(bytes, _)| bytes.len() as u64).sum();
+    assert_eq!(summary["transferred_bytes"], bytes);
+    let object_info = store.cli(&["object", "show", container, "large", "--json"]).json();
+    assert_eq!(
+        (&object_info["policy"], &object_info["properties"]["colour"]),
         (&policy.into(), &"blue".into())
     );
 
-    let (summary, lines) = up(&[]);
-    assert_eq!((summary["unchanged"].as_u64(), lines.len()), (Some(all), 0), "{lines:?}");
+    let (summary, lines) = upload(&[]);
+    assert_eq!((summary["unchanged"].as_u64(), lines.len()), (Some(file_count), 0), "{lines:?}");
     assert_eq!(summary["unchanged_bytes"], bytes);
 
-    // Changed, changed within the size, new: sent. Touched: found to be the same.
+    // Changed files, also of the same size, and new files are uploaded. A file with only a new mtime is not.
     write(&tree.join("a0"), b"longer than before", 50);
     write(&tree.join("c/d/e/f/g/h"), b"c/d/e/f/g/H", 50);
     write(&tree.join("new/file"), b"new", 50);
     set_age(&tree.join("large"), 60);
     let changed = ["a0", "c/d/e/f/g/h", "new/file"];
-    let (summary, lines) = up(&[]);
-    assert_eq!(objects(&lines, "transferred"), changed);
-    assert_eq!(summary["unchanged"], all - 2);
-    // A change that keeps the size and the time shows to those who compare the bytes.
+    let (summary, lines) = upload(&[]);
+    assert_eq!(objects_with_outcome(&lines, "transferred"), changed);
+    assert_eq!(summary["unchanged"], file_count - 2);
+    // Only `--checksum` detects a change that keeps both the size and the mtime.
     let before = fs::metadata(tree.join("ü/ñ")).unwrap().modified().unwrap();
     fs::write(tree.join("ü/ñ"), "ü/n~").unwrap();
     fs::write(tree.join("ü/ñ"), "Ü/ñ").unwrap();
     File::options().write(true).open(tree.join("ü/ñ")).unwrap().set_modified(before).unwrap();
-    assert_eq!(up(&[]).1.len(), 0);
-    assert_eq!(objects(&up(&["--checksum"]).1, "transferred"), ["ü/ñ"]);
+    assert_eq!(upload(&[]).1.len(), 0);
+    assert_eq!(objects_with_outcome(&upload(&["--checksum"]).1, "transferred"), ["ü/ñ"]);
 
-    let down = |more: &[&str]| {
-        let line = [&["object", "save", "-r", container, b, "--json"], more];
-        told(&store.cli(&line.concat()).ok())
+    let download = |more: &[&str]| {
+        let line = [&["object", "save", "-r", container, download_path, "--json"], more];
+        summary_and_lines(&store.cli(&line.concat()).ok())
     };
-    let (summary, lines) = down(&["--jobs", "3"]);
-    assert_eq!(summary["transferred"], all + 1);
-    assert_eq!(lines.len() as u64, all + 1);
-    same(&tree, &back);
-    let (summary, lines) = down(&[]);
-    assert_eq!((summary["unchanged"].as_u64(), lines.len()), (Some(all + 1), 0), "{lines:?}");
-    // Files that were changed here are fetched again; those that were touched only get their time
-    // back.
-    fs::write(back.join("a0"), "longer than befora").unwrap();
-    fs::write(back.join("a-"), "much longer than before").unwrap();
-    set_age(&back.join("large"), 10);
-    fs::remove_file(back.join("new/file")).unwrap();
-    assert_eq!(objects(&down(&[]).1, "transferred"), ["a-", "a0", "new/file"]);
-    same(&tree, &back);
+    let (summary, lines) = download(&["--jobs", "3"]);
+    assert_eq!(summary["transferred"], file_count + 1);
+    assert_eq!(lines.len() as u64, file_count + 1);
+    assert_same_files(&tree, &download_dir);
+    let (summary, lines) = download(&[]);
+    assert_eq!(
+        (summary["unchanged"].as_u64(), lines.len()),
+        (Some(file_count + 1), 0),
+        "{lines:?}"
+    );
+    // Locally changed files are downloaded again. A file with only a new mtime gets its old mtime back.
+    fs::write(download_dir.join("a0"), "longer than befora").unwrap();
+    fs::write(download_dir.join("a-"), "much longer than before").unwrap();
+    set_age(&download_dir.join("large"), 10);
+    fs::remove_file(download_dir.join("new/file")).unwrap();
+    assert_eq!(objects_with_outcome(&download(&[]).1, "transferred"), ["a-", "a0", "new/file"]);
+    assert_same_files(&tree, &download_dir);
 }
 
 #[test]
-fn trees_go_up_and_come_down_in_fragments_and_in_copies() {
+fn directories_round_trip_with_erasure_coding_and_replication() {
     let scene = Scene::new();
-    let cluster = Cluster::start(&scene, 1, &[3, 3, 3]);
+    let cluster = TestCluster::start(&scene, 1, &[3, 3, 3]);
     round_trip(&scene, &cluster.store, "fragments", "EC63S");
     round_trip(&scene, &cluster.store, "copies", "THREECOPIES");
 
-    // Below a name, and from there.
+    // Upload to a prefix, and download from it.
     let (store, tree) = (&cluster.store, scene.path("small"));
-    let t = tree.to_str().unwrap();
+    let tree_path = tree.to_str().unwrap();
     write(&tree.join("x/y"), b"y", 100);
     for prefix in ["deep/er", "deep/er/"] {
-        let line = ["object", "put", "-r", "fragments", t, "--prefix", prefix, "--json"];
-        let (summary, _) = told(&store.cli(&line).ok());
+        let line = ["object", "put", "-r", "fragments", tree_path, "--prefix", prefix, "--json"];
+        let (summary, _) = summary_and_lines(&store.cli(&line).ok());
         assert_eq!(summary["transferred"], u64::from(prefix == "deep/er"));
     }
-    let back = scene.path("small-back");
-    let b = back.to_str().unwrap();
-    store.cli(&["object", "save", "-r", "fragments", b, "--prefix", "deep/er"]).ok();
-    same(&tree, &back);
+    let download_dir = scene.path("small-back");
+    let download_path = download_dir.to_str().unwrap();
+    store.cli(&["object", "save", "-r", "fragments", download_path, "--prefix", "deep/er"]).ok();
+    assert_same_files(&tree, &download_dir);
 }
 
-/// A tree that takes a while.
-fn many(scene: &Scene) -> PathBuf {
+/// Creates a directory whose transfer takes long enough to interrupt.
+fn large_directory(scene: &Scene) -> PathBuf {
     let tree = scene.path("many");
     for n in 0..400u64 {
         let path = tree.join(format!("{}/{n:04}", n % 7));
-        write(&path, &content(n, 20_000 + 100 * n as usize), 100);
+        write(&path, &seeded_bytes(n, 20_000 + 100 * n as usize), 100);
     }
     tree
 }
@@ -193,76 +202,79 @@ fn signal(child: &Child, signal: Signal) {
 }
 
 #[test]
-fn what_was_broken_off_goes_on_where_it_was() {
+fn interrupted_transfers_resume() {
     let scene = Scene::new();
-    let (_server, store, volumes) = server(&scene);
-    let (tree, back) = (many(&scene), scene.path("back"));
-    let (t, b) = (tree.to_str().unwrap(), back.to_str().unwrap());
-    let listed =
-        || store.cli(&["object", "list", "c", "--json"]).out.split(|b| *b == b'\n').count();
+    let (_server, store, volumes) = start_server(&scene);
+    let (tree, download_dir) = (large_directory(&scene), scene.path("back"));
+    let (tree_path, download_path) = (tree.to_str().unwrap(), download_dir.to_str().unwrap());
+    let count_listed =
+        || store.cli(&["object", "list", "c", "--json"]).stdout.split(|b| *b == b'\n').count();
 
-    let up = ["object", "put", "-r", "c", t, "--jobs", "2", "--json"];
-    let mut ends = vec![(Signal::KILL, 20), (Signal::INT, 60)];
-    // Below `nohup` a command goes on when its terminal closes.
+    let upload = ["object", "put", "-r", "c", tree_path, "--jobs", "2", "--json"];
+    let mut interruptions = vec![(Signal::KILL, 20), (Signal::INT, 60)];
+    // Under `nohup`, the command inherits an ignored SIGHUP.
     let status = std::fs::read_to_string("/proc/self/status").unwrap();
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:")).unwrap();
     if u64::from_str_radix(ignored.trim(), 16).unwrap() & 1 == 0 {
-        ends.push((Signal::HUP, 90));
+        interruptions.push((Signal::HUP, 90));
     }
-    for (how, at_least) in ends {
-        let child = store.spawn(&up);
-        as_soon_as("some files are stored", PATIENCE, || (listed() > at_least).then_some(()));
-        signal(&child, how);
-        let answer = Answer::finish(child);
-        assert_eq!(answer.code, (how != Signal::KILL).then_some(130), "{}", answer.error);
-        assert!(listed() < 400, "it was too quick to be broken off");
+    for (stop_signal, at_least) in interruptions {
+        let child = store.spawn(&upload);
+        as_soon_as("some files are stored", TIMEOUT, || (count_listed() > at_least).then_some(()));
+        signal(&child, stop_signal);
+        let output = CliOutput::finish(child);
+        assert_eq!(output.code, (stop_signal != Signal::KILL).then_some(130), "{}", output.stderr);
+        assert!(count_listed() < 400, "the upload finished before the signal");
     }
-    let (summary, _) = told(&store.cli(&up).ok());
+    let (summary, _) = summary_and_lines(&store.cli(&upload).ok());
     assert_eq!(
         summary["transferred"].as_u64().unwrap() + summary["unchanged"].as_u64().unwrap(),
         400
     );
     assert!(summary["unchanged"].as_u64().unwrap() >= 60, "{summary}");
-    assert_eq!(listed(), 401);
+    assert_eq!(count_listed(), 401);
 
-    // A file that is there under its name is whole at any time.
-    let down = ["object", "save", "-r", "c", b, "--jobs", "2", "--json"];
-    // A walk through the directory would race with the renaming of unfinished files.
-    let originals = files(&tree);
-    let saved = || originals.keys().filter(|name| back.join(name).exists()).count();
-    for (how, at_least) in [(Signal::KILL, 20), (Signal::INT, 60)] {
-        let child = store.spawn(&down);
-        as_soon_as("some files are saved", PATIENCE, || (saved() > at_least).then_some(()));
-        signal(&child, how);
-        let answer = Answer::finish(child);
-        assert_eq!(answer.code, (how == Signal::INT).then_some(130), "{}", answer.error);
-        assert!(saved() < 400, "it was too quick to be broken off");
-        for (name, file) in files(&back) {
+    // A file is always complete once it has its final name.
+    let download = ["object", "save", "-r", "c", download_path, "--jobs", "2", "--json"];
+    // Check only the final names: listing the directory would race with the renaming of unfinished files.
+    let originals = read_files(&tree);
+    let saved_files = || originals.keys().filter(|name| download_dir.join(name).exists()).count();
+    for (stop_signal, at_least) in [(Signal::KILL, 20), (Signal::INT, 60)] {
+        let child = store.spawn(&download);
+        as_soon_as("some files are saved", TIMEOUT, || (saved_files() > at_least).then_some(()));
+        signal(&child, stop_signal);
+        let output = CliOutput::finish(child);
+        assert_eq!(output.code, (stop_signal == Signal::INT).then_some(130), "{}", output.stderr);
+        assert!(saved_files() < 400, "the download finished before the signal");
+        for (name, file) in read_files(&download_dir) {
             let partial = name.starts_with(".cairn-partial");
             assert!(partial || originals[&name] == file, "{}", name.display());
-            assert!(!partial || how == Signal::KILL, "an interrupted save leaves nothing half");
+            assert!(
+                !partial || stop_signal == Signal::KILL,
+                "an interrupted download leaves no partial file"
+            );
         }
     }
-    let (summary, _) = told(&store.cli(&down).ok());
+    let (summary, _) = summary_and_lines(&store.cli(&download).ok());
     assert!(summary["unchanged"].as_u64().unwrap() >= 60, "{summary}");
-    same(&tree, &back);
-    assert!(!back.join(".cairn-partial").exists());
+    assert_same_files(&tree, &download_dir);
+    assert!(!download_dir.join(".cairn-partial").exists());
 
-    // The chunks of an interrupted upload are deleted, unless its commit was on its way: then, as
-    // after a kill, only garbage collection could find them. That is two transfers at most each
-    // time.
-    let most = (400 + 2 + 2) * 6;
-    eventually("what was broken off is gone", PATIENCE, || {
-        (volumes.iter().map(|v| chunk_files(v).len()).sum::<usize>() <= most).then_some(())
+    // The chunks of an interrupted upload are deleted, unless its commit was in flight. In that case, as after a kill,
+    // only garbage collection can find them. Each interruption affects at most two transfers, and an object has six
+    // chunks.
+    let max_chunks = (400 + 2 + 2) * 6;
+    eventually("the chunks of interrupted uploads are deleted", TIMEOUT, || {
+        (volumes.iter().map(|v| chunk_files(v).len()).sum::<usize>() <= max_chunks).then_some(())
     });
 }
 
 #[test]
-fn what_cannot_be_an_object_is_told() {
+fn files_that_cannot_be_uploaded_are_reported() {
     let scene = Scene::new();
-    let (_server, store, _) = server(&scene);
+    let (_server, store, _) = start_server(&scene);
     let tree = scene.path("tree");
-    let t = tree.to_str().unwrap();
+    let tree_path = tree.to_str().unwrap();
     write(&tree.join("good"), b"good", 100);
     write(&tree.join("d/x".repeat(150)), b"a long name", 100);
     write(&tree.join(["y".repeat(250).as_str(); 5].join("/")), b"too long a name", 100);
@@ -275,35 +287,41 @@ fn what_cannot_be_an_object_is_told() {
     let mode = rustix::fs::Mode::RWXU;
     rustix::fs::mknodat(rustix::fs::CWD, tree.join("pipe"), pipe, mode, 0).unwrap();
 
-    let answer = store.cli(&["object", "put", "-r", "c", t]);
-    answer.refused_with_notes(1, &["2 of 5 files not stored", "UTF-8", "1254", "1024"]);
-    for what in ["link: a symbolic link", "pipe: neither"] {
-        assert!(answer.error.contains(what), "{what:?} is not in {}", answer.error);
+    let output = store.cli(&["object", "put", "-r", "c", tree_path]);
+    output.assert_error_with_notes(1, &["2 of 5 files not stored", "UTF-8", "1254", "1024"]);
+    for expected in ["link: a symbolic link", "pipe: neither"] {
+        assert!(output.stderr.contains(expected), "{expected:?} is not in {}", output.stderr);
     }
-    let text = String::from_utf8(answer.out).unwrap();
+    let text = String::from_utf8(output.stdout).unwrap();
     assert!(text.contains("stored 3 files") && text.contains("4 skipped; 2 failed"), "{text}");
 
-    let answer = store.cli(&["object", "put", "-r", "c", t, "--json", "--follow-links"]);
-    assert_eq!(answer.code, Some(1));
-    let (summary, lines) = told(&answer);
-    assert_eq!(objects(&lines, "transferred"), ["link"]);
+    let output = store.cli(&["object", "put", "-r", "c", tree_path, "--json", "--follow-links"]);
+    assert_eq!(output.code, Some(1));
+    let (summary, lines) = summary_and_lines(&output);
+    assert_eq!(objects_with_outcome(&lines, "transferred"), ["link"]);
     assert_eq!((&summary["skipped"], &summary["failed"]), (&2.into(), &3.into()));
-    let error: Value = serde_json::from_str(answer.error.trim()).unwrap();
+    let error: Value = serde_json::from_str(output.stderr.trim()).unwrap();
     assert_eq!(error["error"]["kind"], "failure");
     assert!(error["error"]["message"].as_str().unwrap().contains("broken"), "{error}");
 
     let put = |more: &[&str]| store.cli(&[&["object", "put", "-r", "c"], more].concat());
-    put(&[scene.file("file", b"x").to_str().unwrap()]).refused(2, &["leave out -r"]);
-    put(&["/nonexistent"]).refused(1, &["/nonexistent"]);
-    put(&[t, "-p", "mtime=0"]).refused(2, &["mtime"]);
-    let nowhere = ["object", "put", "-r", "nowhere", t, "--no-autocreate"];
-    store.cli(&nowhere).refused_with_notes(5, &["nowhere"]);
-    store.cli(&["object", "put", "c", "o", "-", "--checksum"]).refused(2, &["--checksum", "-r"]);
-    store.cli(&["object", "get", "c", "o", "-", "--jobs", "2"]).refused(2, &["--jobs", "-r"]);
+    put(&[scene.file("file", b"x").to_str().unwrap()]).assert_error(2, &["leave out -r"]);
+    put(&["/nonexistent"]).assert_error(1, &["/nonexistent"]);
+    put(&[tree_path, "-p", "mtime=0"]).assert_error(2, &["mtime"]);
+    let nowhere = ["object", "put", "-r", "nowhere", tree_path, "--no-autocreate"];
+    store.cli(&nowhere).assert_error_with_notes(5, &["nowhere"]);
+    store
+        .cli(&["object", "put", "c", "o", "-", "--checksum"])
+        .assert_error(2, &["--checksum", "-r"]);
+    store.cli(&["object", "get", "c", "o", "-", "--jobs", "2"]).assert_error(2, &["--jobs", "-r"]);
 }
 
-/// Does something to a file again and again until the work is done.
-fn while_written<T>(path: &Path, write: impl Fn(&File, u64) + Sync, work: impl FnOnce() -> T) -> T {
+/// Calls `write` on the file repeatedly while `work` runs.
+fn while_file_changes<T>(
+    path: &Path,
+    write: impl Fn(&File, u64) + Sync,
+    work: impl FnOnce() -> T,
+) -> T {
     let (stop, path) = (AtomicBool::new(false), path.to_path_buf());
     std::thread::scope(|scope| {
         scope.spawn(|| {
@@ -316,46 +334,51 @@ fn while_written<T>(path: &Path, write: impl Fn(&File, u64) + Sync, work: impl F
                 std::thread::sleep(Duration::from_millis(1));
             }
         });
-        let done = work();
+        let result = work();
         stop.store(true, Ordering::Relaxed);
-        done
+        result
     })
 }
 
 #[test]
-fn of_a_file_that_is_written_to_one_moment_is_stored_or_nothing() {
+fn changing_file_is_stored_consistently_or_rejected() {
     let scene = Scene::new();
-    let (_server, store, _) = server(&scene);
-    let (tree, bytes) = (scene.path("tree"), content(5, 8_000_000));
+    let (_server, store, _) = start_server(&scene);
+    let (tree, bytes) = (scene.path("tree"), seeded_bytes(5, 8_000_000));
     let log = tree.join("log");
-    let (t, l) = (tree.to_str().unwrap(), log.to_str().unwrap());
-    for line in [&["object", "put", "-r", "c", t][..], &["object", "put", "c", "log", l]] {
+    let (tree_path, log_path) = (tree.to_str().unwrap(), log.to_str().unwrap());
+    for line in
+        [&["object", "put", "-r", "c", tree_path][..], &["object", "put", "c", "log", log_path]]
+    {
         write(&log, &bytes, 0);
-        let at_the_end = |file: &File, number| {
+        let append_line = |file: &File, number| {
             file.write_all_at(b"a line\n", bytes.len() as u64 + 7 * number).unwrap();
         };
-        while_written(&log, at_the_end, || store.cli(line)).ok();
-        let stored = store.cli(&["object", "get", "c", "log", "-"]).ok().out;
+        while_file_changes(&log, append_line, || store.cli(line)).ok();
+        let stored = store.cli(&["object", "get", "c", "log", "-"]).ok().stdout;
         assert!(stored.starts_with(&bytes), "{line:?}");
         assert!(stored[bytes.len()..].chunks(7).all(|line| line == b"a line\n"));
         store.cli(&["object", "delete", "c", "log"]).ok();
 
-        // A file that changes at its beginning never was as it was read: it is refused.
-        let at_the_beginning = |file: &File, number: u64| {
+        // If the start of the file changes, the bytes that were read never existed together, so the upload fails.
+        let overwrite_start = |file: &File, number: u64| {
             file.write_all_at(&number.to_be_bytes(), 0).unwrap();
         };
-        let answer = while_written(&log, at_the_beginning, || store.cli(line));
-        answer.refused_with_notes(1, &["log", "changed while it was read", "a copy or a snapshot"]);
-        store.cli(&["object", "show", "c", "log"]).refused(5, &["log"]);
+        let output = while_file_changes(&log, overwrite_start, || store.cli(line));
+        output.assert_error_with_notes(
+            1,
+            &["log", "changed while it was read", "a copy or a snapshot"],
+        );
+        store.cli(&["object", "show", "c", "log"]).assert_error(5, &["log"]);
     }
 }
 
 #[test]
-fn names_that_lead_elsewhere_stay_where_they_are() {
+fn download_never_writes_outside_the_target_directory() {
     let scene = Scene::new();
-    let (_server, store, _) = server(&scene);
+    let (_server, store, _) = start_server(&scene);
     let file = scene.file("file", b"hostile");
-    let refused = [
+    let unsafe_names = [
         "../up",
         "..",
         "a/../../up",
@@ -368,32 +391,33 @@ fn names_that_lead_elsewhere_stay_where_they_are() {
         "in-the-way",
         "full",
     ];
-    let fine = ["good", "deep/er/good", "clash", "clash-", "...", "a/..b"];
-    for name in refused.iter().chain(&fine) {
+    let safe_names = ["good", "deep/er/good", "clash", "clash-", "...", "a/..b"];
+    for name in unsafe_names.iter().chain(&safe_names) {
         store.cli(&["object", "put", "c", name, file.to_str().unwrap()]).ok();
     }
     let root = scene.path("root");
-    let back = root.join("a/b");
+    let download_dir = root.join("a/b");
     for directory in ["outside", "full/of/things"] {
-        fs::create_dir_all(back.join(directory)).unwrap();
+        fs::create_dir_all(download_dir.join(directory)).unwrap();
     }
     fs::create_dir_all(scene.path("outside")).unwrap();
-    symlink(scene.path("outside"), back.join("link")).unwrap();
-    symlink(scene.file("precious", b"precious"), back.join("in-the-way")).unwrap();
+    symlink(scene.path("outside"), download_dir.join("link")).unwrap();
+    symlink(scene.file("precious", b"precious"), download_dir.join("in-the-way")).unwrap();
 
-    let answer = store.cli(&["object", "save", "-r", "c", back.to_str().unwrap(), "--json"]);
-    assert_eq!(answer.code, Some(1), "{}", answer.error);
-    let (summary, lines) = told(&answer);
-    let mut expected: Vec<_> = refused.iter().map(|n| (*n).to_owned()).collect();
+    let output =
+        store.cli(&["object", "save", "-r", "c", download_dir.to_str().unwrap(), "--json"]);
+    assert_eq!(output.code, Some(1), "{}", output.stderr);
+    let (summary, lines) = summary_and_lines(&output);
+    let mut expected: Vec<_> = unsafe_names.iter().map(|n| (*n).to_owned()).collect();
     expected.sort();
-    assert_eq!(objects(&lines, "failed"), expected);
-    assert_eq!(summary["transferred"], fine.len());
-    let mut saved: Vec<_> =
-        files(&root).into_keys().map(|n| n.to_str().unwrap().to_owned()).collect();
-    saved.sort();
-    let mut expected: Vec<_> = fine.iter().map(|n| format!("a/b/{n}")).collect();
+    assert_eq!(objects_with_outcome(&lines, "failed"), expected);
+    assert_eq!(summary["transferred"], safe_names.len());
+    let mut saved_files: Vec<_> =
+        read_files(&root).into_keys().map(|n| n.to_str().unwrap().to_owned()).collect();
+    saved_files.sort();
+    let mut expected: Vec<_> = safe_names.iter().map(|n| format!("a/b/{n}")).collect();
     expected.sort();
-    assert_eq!(saved, expected);
+    assert_eq!(saved_files, expected);
     assert_eq!(fs::read(scene.path("precious")).unwrap(), b"precious");
     assert_eq!(fs::read_dir(scene.path("outside")).unwrap().count(), 0);
     assert!(!scene.path("up").exists() && !Path::new("/absolute").exists());
@@ -402,7 +426,7 @@ fn names_that_lead_elsewhere_stay_where_they_are() {
         store.cli(&["object", "save", "-r", container, to.to_str().unwrap()])
     };
     let new = scene.path("new");
-    save("nowhere", &new).refused(5, &["nowhere"]);
-    assert!(!new.exists(), "nothing is made for a container that is not there");
-    save("c", &file).refused(2, &["is a file"]);
+    save("nowhere", &new).assert_error(5, &["nowhere"]);
+    assert!(!new.exists(), "no directory is created for a missing container");
+    save("c", &file).assert_error(2, &["is a file"]);
 }

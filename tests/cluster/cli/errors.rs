@@ -1,8 +1,8 @@
-//! What is wrong is refused in clear words, with the exit code promised, and the store goes on.
+//! Invalid input is rejected with a clear message and the documented exit code, and the server keeps working.
 
 use crate::harness::{
-    Answer, Refusal, Scene, Store, chunk_files, content, eventually, exchange, server_arguments,
-    volumes_of,
+    CliOutput, DaemonExit, Scene, Store, chunk_files, eventually, exchange, seeded_bytes,
+    server_arguments, volumes_of,
 };
 use std::{
     ffi::OsString,
@@ -11,9 +11,9 @@ use std::{
     time::Duration,
 };
 
-const PATIENCE: Duration = Duration::from_secs(40);
+const TIMEOUT: Duration = Duration::from_secs(40);
 
-/// A store of one process that serves.
+/// Starts `cairn server` and waits until it is ready.
 fn start(scene: &Scene, name: &str) -> (crate::harness::Daemon, Store, serde_json::Value) {
     let mut server = scene.daemon(name, &server_arguments(scene, &scene.path(name)));
     let ready = server.ready();
@@ -21,32 +21,32 @@ fn start(scene: &Scene, name: &str) -> (crate::harness::Daemon, Store, serde_jso
     (server, store, ready)
 }
 
-/// The store still does what it is there for.
+/// Asserts that an upload and a download still work.
 #[track_caller]
-fn still_serves(store: &Store, file: &Path) {
+fn assert_still_works(store: &Store, file: &Path) {
     let file = file.to_str().unwrap();
     store.cli(&["object", "put", "good", "object", file]).ok();
-    let got = store.cli(&["object", "get", "good", "object", "-"]).ok().out;
-    assert!(got == std::fs::read(file).unwrap());
+    let downloaded = store.cli(&["object", "get", "good", "object", "-"]).ok().stdout;
+    assert!(downloaded == std::fs::read(file).unwrap());
 }
 
-/// A daemon that must not come to serve.
+/// Starts a daemon that must exit before it is ready.
 #[track_caller]
-fn refused(scene: &Scene, name: &str, arguments: &[String]) -> Refusal {
-    match scene.daemon(name, arguments).ready_or_refused() {
-        Ok(ready) => panic!("{name} serves: {ready}"),
-        Err(refusal) => {
-            assert!(!refusal.log.contains("panicked"), "{}", refusal.log);
-            refusal
+fn expect_startup_failure(scene: &Scene, name: &str, arguments: &[String]) -> DaemonExit {
+    match scene.daemon(name, arguments).try_ready() {
+        Ok(ready) => panic!("{name} started: {ready}"),
+        Err(exit) => {
+            assert!(!exit.log.contains("panicked"), "{}", exit.log);
+            exit
         }
     }
 }
 
 #[track_caller]
-fn says(refusal: &Refusal, code: i32, words: &[&str]) {
-    assert_eq!(refusal.code, Some(code), "{}", refusal.log);
-    // The last line is for scripts: an error with its kind.
-    let last = refusal.log.lines().last().unwrap_or_default();
+fn assert_exit_error(exit: &DaemonExit, code: i32, words: &[&str]) {
+    assert_eq!(exit.code, Some(code), "{}", exit.log);
+    // The last line is for scripts: the error as JSON.
+    let last = exit.log.lines().last().unwrap_or_default();
     let error: serde_json::Value = serde_json::from_str(last).unwrap();
     let message = error["error"]["message"].as_str().unwrap();
     for word in words {
@@ -54,146 +54,157 @@ fn says(refusal: &Refusal, code: i32, words: &[&str]) {
     }
 }
 
-fn files(volumes: &[PathBuf]) -> usize {
+fn count_chunk_files(volumes: &[PathBuf]) -> usize {
     volumes.iter().map(|v| chunk_files(v).len()).sum()
 }
 
 #[test]
-fn wrong_requests_are_refused_and_change_nothing() {
+fn invalid_requests_are_rejected_and_change_nothing() {
     let scene = Scene::new();
     let (mut server, store, ready) = start(&scene, "data");
     let volumes = volumes_of(&ready);
-    let bytes = content(9, 1_000_000);
+    let bytes = seeded_bytes(9, 1_000_000);
     let file = scene.file("file", &bytes);
-    let f = file.to_str().unwrap();
-    still_serves(&store, &file);
-    let stored = files(&volumes);
+    let file_path = file.to_str().unwrap();
+    assert_still_works(&store, &file);
+    let stored = count_chunk_files(&volumes);
     assert_eq!(stored, 6);
 
     // Names.
     let put = |container: &str, object: &str| {
-        store.cli(&["object", "put", container, object, f, "--timeout", "20s"])
+        store.cli(&["object", "put", container, object, file_path, "--timeout", "20s"])
     };
-    put("good", "").refused(2, &["name", "empty"]);
-    put("", "x").refused(2, &["name", "empty"]);
-    put("good", &"x".repeat(1025)).refused(2, &["1025", "1024"]);
-    put(&"x".repeat(257), "x").refused(2, &["257", "256"]);
-    let not_text = OsString::from_vec(vec![b'x', 0xff]);
+    put("good", "").assert_error(2, &["name", "empty"]);
+    put("", "x").assert_error(2, &["name", "empty"]);
+    put("good", &"x".repeat(1025)).assert_error(2, &["1025", "1024"]);
+    put(&"x".repeat(257), "x").assert_error(2, &["257", "256"]);
+    let non_utf8_name = OsString::from_vec(vec![b'x', 0xff]);
     let word = |w: &str| OsString::from(w);
-    let strange = [word("object"), word("put"), word("good"), not_text.clone(), word(f)];
-    store.cli(&strange).refused(2, &["UTF-8"]);
+    let non_utf8_arguments =
+        [word("object"), word("put"), word("good"), non_utf8_name.clone(), word(file_path)];
+    store.cli(&non_utf8_arguments).assert_error(2, &["UTF-8"]);
     store
-        .cli(&[word("object"), word("list"), word("good"), word("-a"), not_text])
-        .refused(2, &["UTF-8"]);
-    // The longest that is allowed works.
+        .cli(&[word("object"), word("list"), word("good"), word("-a"), non_utf8_name])
+        .assert_error(2, &["UTF-8"]);
+    // A name of the maximum length is accepted.
     let longest = "é".repeat(512);
     put("good", &longest).ok();
     store.cli(&["object", "show", "good", &longest]).ok();
     store.cli(&["object", "delete", "good", &longest]).ok();
 
     // Policies.
-    let with = |option: &str, value: &str| {
-        store.cli(&["object", "put", "good", "object", f, option, value])
+    let put_with = |option: &str, value: &str| {
+        store.cli(&["object", "put", "good", "object", file_path, option, value])
     };
-    with("--policy", "NOSUCH").refused(2, &["NOSUCH", "EC42"]);
-    store.cli(&["object", "put", "new", "x", f, "--policy", "NOSUCH"]).refused(2, &["NOSUCH"]);
-    store.cli(&["container", "show", "new"]).refused(5, &["new"]);
-    with("--policy", "EC63").refused(2, &["EC63", "9", "6"]);
-    with("--policy", "a b").refused(2, &["policy"]);
-    store.cli(&["container", "create", "p", "--policy", "NOSUCH"]).refused(2, &["NOSUCH"]);
-    store.cli(&["policy", "set", "WIDE", "ec/algo=rs_vand,k=30,m=3"]).refused(2, &["32"]);
-    store.cli(&["policy", "set", "ODD", "ec/k=x"]).refused(2, &["chunk method"]);
+    put_with("--policy", "NOSUCH").assert_error(2, &["NOSUCH", "EC42"]);
+    store
+        .cli(&["object", "put", "new", "x", file_path, "--policy", "NOSUCH"])
+        .assert_error(2, &["NOSUCH"]);
+    store.cli(&["container", "show", "new"]).assert_error(5, &["new"]);
+    put_with("--policy", "EC63").assert_error(2, &["EC63", "9", "6"]);
+    put_with("--policy", "a b").assert_error(2, &["policy"]);
+    store.cli(&["container", "create", "p", "--policy", "NOSUCH"]).assert_error(2, &["NOSUCH"]);
+    store.cli(&["policy", "set", "WIDE", "ec/algo=rs_vand,k=30,m=3"]).assert_error(2, &["32"]);
+    store.cli(&["policy", "set", "ODD", "ec/k=x"]).assert_error(2, &["chunk method"]);
 
     // Properties.
     let large = format!("k={}", "v".repeat(64 * 1024));
-    with("--property", &large).refused(2, &["properties"]);
-    with("--property", "novalue").refused(2, &["KEY=VALUE"]);
+    put_with("--property", &large).assert_error(2, &["properties"]);
+    put_with("--property", "novalue").assert_error(2, &["KEY=VALUE"]);
 
-    // Contents that are not what was announced leave what was there, and no chunks.
+    // An upload with the wrong ETag keeps the previous object and leaves no chunks.
     let wrong = "0".repeat(64);
-    with("--etag", &wrong).refused(1, &["BLAKE3", &wrong]);
-    with("--etag", &"0".repeat(32)).refused(1, &["MD5"]);
-    with("--etag", "xyz").refused(2, &["etag"]);
-    let shown = store.cli(&["object", "show", "good", "object", "--json"]).json();
-    assert_eq!(shown["hash"], blake3::hash(&bytes).to_hex().as_str());
-    store.cli(&["object", "put", "good", "new", f, "--etag", &wrong]).refused(1, &["BLAKE3"]);
-    store.cli(&["object", "show", "good", "new"]).refused(5, &["new"]);
-    eventually("what was written in vain is gone", PATIENCE, || {
-        (files(&volumes) == stored).then_some(())
+    put_with("--etag", &wrong).assert_error(1, &["BLAKE3", &wrong]);
+    put_with("--etag", &"0".repeat(32)).assert_error(1, &["MD5"]);
+    put_with("--etag", "xyz").assert_error(2, &["ETag"]);
+    let object_info = store.cli(&["object", "show", "good", "object", "--json"]).json();
+    assert_eq!(object_info["hash"], blake3::hash(&bytes).to_hex().as_str());
+    store
+        .cli(&["object", "put", "good", "new", file_path, "--etag", &wrong])
+        .assert_error(1, &["BLAKE3"]);
+    store.cli(&["object", "show", "good", "new"]).assert_error(5, &["new"]);
+    eventually("the chunks of the failed uploads are deleted", TIMEOUT, || {
+        (count_chunk_files(&volumes) == stored).then_some(())
     });
-    let if_absent = ["object", "put", "good", "object", f, "--if-absent"];
-    store.cli(&if_absent).refused(6, &[]);
+    let if_absent = ["object", "put", "good", "object", file_path, "--if-absent"];
+    store.cli(&if_absent).assert_error(6, &[]);
 
     // Ranges.
     let range =
         |range: &str| store.cli(&["object", "get", "good", "object", "-", "--range", range]);
-    range("1000000-").refused(1, &["1000000"]);
-    range("5000000-6000000").refused(1, &["5000000", "1000000"]);
-    for nonsense in ["9-3", "x-y", "", "1", "18446744073709551616-"] {
-        assert_eq!(range(nonsense).code, Some(2), "{nonsense:?}");
+    range("1000000-").assert_error(1, &["1000000"]);
+    range("5000000-6000000").assert_error(1, &["5000000", "1000000"]);
+    for malformed in ["9-3", "x-y", "", "1", "18446744073709551616-"] {
+        assert_eq!(range(malformed).code, Some(2), "{malformed:?}");
     }
-    assert_eq!(range("999999-9999999").ok().out, bytes[999_999..]);
+    assert_eq!(range("999999-9999999").ok().stdout, bytes[999_999..]);
 
-    // What does not exist.
-    store.cli(&["object", "get", "good", "nothing", "-"]).refused(5, &["nothing"]);
-    store.cli(&["object", "locate", "good", "nothing"]).refused(5, &["nothing"]);
-    store.cli(&["object", "delete", "good", "nothing"]).refused(5, &["nothing"]);
-    store.cli(&["object", "get", "nowhere", "x", "-"]).refused(5, &["nowhere"]);
-    store.cli(&["object", "list", "nowhere"]).refused(5, &["nowhere"]);
-    store.cli(&["container", "show", "nowhere"]).refused(5, &["nowhere"]);
-    store.cli(&["account", "show", "nobody"]).refused(5, &["nobody"]);
-    store.cli(&["object", "get", "good", "x", "-", "--account", "nobody"]).refused(5, &["nobody"]);
-    store.cli(&["volume", "show", "99"]).refused(5, &["99"]);
-    store.cli(&["object", "put", "nowhere", "x", f, "--no-autocreate"]).refused(5, &["nowhere"]);
-    store.cli(&["container", "show", "nowhere"]).refused(5, &["nowhere"]);
-    // A file that is to be stored and does not exist is this machine's affair.
-    store.cli(&["object", "put", "good", "x", "/nonexistent/file"]).refused(1, &["/nonexistent"]);
+    // Missing objects, containers, accounts and volumes.
+    store.cli(&["object", "get", "good", "nothing", "-"]).assert_error(5, &["nothing"]);
+    store.cli(&["object", "locate", "good", "nothing"]).assert_error(5, &["nothing"]);
+    store.cli(&["object", "delete", "good", "nothing"]).assert_error(5, &["nothing"]);
+    store.cli(&["object", "get", "nowhere", "x", "-"]).assert_error(5, &["nowhere"]);
+    store.cli(&["object", "list", "nowhere"]).assert_error(5, &["nowhere"]);
+    store.cli(&["container", "show", "nowhere"]).assert_error(5, &["nowhere"]);
+    store.cli(&["account", "show", "nobody"]).assert_error(5, &["nobody"]);
+    store
+        .cli(&["object", "get", "good", "x", "-", "--account", "nobody"])
+        .assert_error(5, &["nobody"]);
+    store.cli(&["volume", "show", "99"]).assert_error(5, &["99"]);
+    store
+        .cli(&["object", "put", "nowhere", "x", file_path, "--no-autocreate"])
+        .assert_error(5, &["nowhere"]);
+    store.cli(&["container", "show", "nowhere"]).assert_error(5, &["nowhere"]);
+    // A missing input file is a local error, so the exit code is 1 and not 5.
+    store
+        .cli(&["object", "put", "good", "x", "/nonexistent/file"])
+        .assert_error(1, &["/nonexistent"]);
 
-    // What is in use stays.
-    store.cli(&["container", "delete", "good"]).refused(6, &["not empty"]);
-    store.cli(&["account", "delete", "default"]).refused(6, &["default"]);
+    // A container or account that is not empty cannot be deleted.
+    store.cli(&["container", "delete", "good"]).assert_error(6, &["not empty"]);
+    store.cli(&["account", "delete", "default"]).assert_error(6, &["default"]);
 
-    // Command lines, for people and for scripts.
+    // Usage errors, and errors as JSON.
     for wrong in [&["object", "put"][..], &["nonsense"], &["object", "get", "--nonsense"], &[]] {
-        let answer = Answer::bare(wrong);
-        assert_eq!(answer.code, Some(2), "{wrong:?}: {}", answer.error);
-        assert!(!answer.error.is_empty(), "{wrong:?}");
+        let output = CliOutput::without_credentials(wrong);
+        assert_eq!(output.code, Some(2), "{wrong:?}: {}", output.stderr);
+        assert!(!output.stderr.is_empty(), "{wrong:?}");
     }
     let json = store.cli(&["object", "get", "good", "nothing", "-", "--json"]);
-    let error: serde_json::Value = serde_json::from_str(json.error.trim()).unwrap();
+    let error: serde_json::Value = serde_json::from_str(json.stderr.trim()).unwrap();
     assert_eq!((json.code, &error["error"]["kind"]), (Some(5), &"not_found".into()));
 
-    // Nonsense on the wire.
+    // Malformed HTTP.
     let address = ready["address"].as_str().unwrap();
     let mut large_header = b"GET / HTTP/1.1\r\nx: ".to_vec();
     large_header.resize(2 << 20, b'x');
-    let nonsense = [
+    let malformed = [
         &b"nonsense\r\n\r\n"[..],
         b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\nnonsense",
         b"GET /../../etc/passwd HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n",
         b"PUT / HTTP/1.1\r\nhost: x\r\ncontent-length: -1\r\n\r\n",
         &large_header,
     ];
-    for bytes in nonsense {
-        let answer = exchange(address, bytes);
-        let text = String::from_utf8_lossy(&answer);
+    for bytes in malformed {
+        let output = exchange(address, bytes);
+        let text = String::from_utf8_lossy(&output);
         assert!(!text.starts_with("HTTP/1.1 2") && !text.contains("root:"), "{text}");
     }
 
-    still_serves(&store, &file);
+    assert_still_works(&store, &file);
     assert_eq!(server.stop().code(), Some(0));
     assert!(!server.log().contains("panicked"), "{}", server.log());
 }
 
 #[test]
-fn who_is_not_let_in_or_finds_nobody_is_told_so() {
+fn bad_credentials_and_unreachable_servers_are_reported() {
     let scene = Scene::new();
     let (mut server, store, ready) = start(&scene, "data");
     let file = scene.file("file", b"some bytes");
-    still_serves(&store, &file);
+    assert_still_works(&store, &file);
     let address = ready["address"].as_str().unwrap();
-    let good = std::fs::read_to_string(&store.credentials).unwrap();
-    let private = |name: &str, text: &str, mode: u32| {
+    let valid_credentials = std::fs::read_to_string(&store.credentials).unwrap();
+    let with_credentials = |name: &str, text: &str, mode: u32| {
         let path = scene.file(name, text.as_bytes());
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(mode)).unwrap();
         Store { credentials: path }
@@ -201,99 +212,142 @@ fn who_is_not_let_in_or_finds_nobody_is_told_so() {
     let get = ["object", "get", "good", "object", "-", "--timeout", "3s"];
 
     let text = format!("address = \"{address}\"\nuser = \"operator\"\nkey = \"guessed\"\n");
-    let wrong = private("wrong", &text, 0o600);
-    wrong.cli(&get).refused(4, &["key"]);
-    wrong.cli(&["object", "put", "good", "object", "/dev/null"]).refused(4, &["key"]);
-    wrong.cli(&["cluster", "status"]).refused(4, &["key"]);
-    private("open", &good, 0o644).cli(&get).refused(4, &["chmod 600"]);
-    private("empty", "", 0o600).cli(&get).refused(2, &["credentials"]);
+    let wrong = with_credentials("wrong", &text, 0o600);
+    wrong.cli(&["object", "get", "good", "object", "-"]).assert_error(4, &["key"]);
+    wrong.cli(&["object", "put", "good", "object", "/dev/null"]).assert_error(4, &["key"]);
+    wrong.cli(&["cluster", "status"]).assert_error(4, &["key"]);
+    with_credentials("open", &valid_credentials, 0o644).cli(&get).assert_error(4, &["chmod 600"]);
+    with_credentials("empty", "", 0o600).cli(&get).assert_error(2, &["credentials"]);
 
-    let nobody = scene.free_address();
-    let text = good.replace(address, &nobody);
-    let unreachable = private("unreachable", &text, 0o600);
-    unreachable.cli(&get).refused_with_notes(3, &[&nobody]);
-    unreachable.cli(&["cluster", "status", "--timeout", "2s"]).refused_with_notes(3, &[&nobody]);
-    // It listens and says nothing.
-    let silent = std::net::TcpListener::bind(&nobody).unwrap();
-    unreachable.cli(&get).refused_with_notes(3, &[]);
+    let unused_address = scene.free_address();
+    let text = valid_credentials.replace(address, &unused_address);
+    let unreachable = with_credentials("unreachable", &text, 0o600);
+    unreachable.cli(&get).assert_error_with_notes(3, &[&unused_address]);
+    unreachable
+        .cli(&["cluster", "status", "--timeout", "2s"])
+        .assert_error_with_notes(3, &[&unused_address]);
+    // The server accepts connections but never responds.
+    let silent = std::net::TcpListener::bind(&unused_address).unwrap();
+    unreachable.cli(&get).assert_error_with_notes(3, &[]);
     drop(silent);
 
-    still_serves(&store, &file);
+    assert_still_works(&store, &file);
     assert_eq!(server.stop().code(), Some(0));
-    store.cli(&get).refused_with_notes(3, &[address]);
+    store.cli(&get).assert_error_with_notes(3, &[address]);
 }
 
 #[test]
-fn daemons_that_must_not_start_do_not() {
+fn misconfigured_daemons_fail_to_start() {
     let scene = Scene::new();
     let (mut server, store, ready) = start(&scene, "data");
     let file = scene.file("file", b"some bytes");
-    still_serves(&store, &file);
+    assert_still_works(&store, &file);
     let volumes = volumes_of(&ready);
     let arguments = server_arguments(&scene, &scene.path("data"));
-    let another = |name: &str, options: &[&str]| {
+    let arguments_for = |name: &str, options: &[&str]| {
         let mut arguments = server_arguments(&scene, &scene.path(name));
         arguments.extend(options.iter().map(|o| (*o).to_owned()));
         arguments
     };
 
-    says(&refused(&scene, "second", &arguments), 1, &["in use by another process", "data"]);
-    let mut clash = another("clash", &[]);
-    let at = clash.iter().position(|a| a == "127.0.0.1:0").unwrap();
-    clash[at] = ready["address"].as_str().unwrap().to_owned();
-    says(&refused(&scene, "clash", &clash), 1, &["another process listens", &clash[at]]);
-    let held = volumes[0].to_str().unwrap();
-    let taken = another("taken", &["--volume", held]);
-    says(&refused(&scene, "taken", &taken), 1, &["in use by another process", held]);
-    let twice = scene.path("twice-volume");
-    let twice = twice.to_str().unwrap();
-    let options = ["--volume", twice, "--volume", &format!("{twice}/")];
-    says(&refused(&scene, "twice", &another("twice", &options)), 2, &["given twice"]);
-    let options = ["--volume", twice, "--volume", &format!("{twice}/../twice-volume")];
-    says(&refused(&scene, "roundabout", &another("roundabout", &options)), 2, &["given twice"]);
-    let inside = format!("{twice}/inside");
-    let options = ["--volume", twice, "--volume", &inside];
-    says(&refused(&scene, "nested", &another("nested", &options)), 2, &["one in the other", twice]);
+    assert_exit_error(
+        &expect_startup_failure(&scene, "second", &arguments),
+        1,
+        &["in use by another process", "data"],
+    );
+    let mut same_address = arguments_for("clash", &[]);
+    let at = same_address.iter().position(|a| a == "127.0.0.1:0").unwrap();
+    same_address[at] = ready["address"].as_str().unwrap().to_owned();
+    assert_exit_error(
+        &expect_startup_failure(&scene, "clash", &same_address),
+        1,
+        &["the address is in use", &same_address[at]],
+    );
+    let volume_in_use = volumes[0].to_str().unwrap();
+    let reusing_arguments = arguments_for("taken", &["--volume", volume_in_use]);
+    assert_exit_error(
+        &expect_startup_failure(&scene, "taken", &reusing_arguments),
+        1,
+        &["in use by another process", volume_in_use],
+    );
+    let repeated_volume = scene.path("twice-volume");
+    let repeated_volume = repeated_volume.to_str().unwrap();
+    let options = ["--volume", repeated_volume, "--volume", &format!("{repeated_volume}/")];
+    assert_exit_error(
+        &expect_startup_failure(&scene, "twice", &arguments_for("twice", &options)),
+        2,
+        &["given twice"],
+    );
+    let options =
+        ["--volume", repeated_volume, "--volume", &format!("{repeated_volume}/../twice-volume")];
+    assert_exit_error(
+        &expect_startup_failure(&scene, "roundabout", &arguments_for("roundabout", &options)),
+        2,
+        &["given twice"],
+    );
+    let inside = format!("{repeated_volume}/inside");
+    let options = ["--volume", repeated_volume, "--volume", &inside];
+    assert_exit_error(
+        &expect_startup_failure(&scene, "nested", &arguments_for("nested", &options)),
+        2,
+        &["are nested", repeated_volume],
+    );
     let options = ["--partitions", "0"];
-    says(&refused(&scene, "none", &another("none", &options)), 2, &["1 to 4096"]);
+    assert_exit_error(
+        &expect_startup_failure(&scene, "none", &arguments_for("none", &options)),
+        2,
+        &["1 to 4096"],
+    );
     let options = ["--default-policy", "NOSUCH"];
-    says(&refused(&scene, "policy", &another("policy", &options)), 2, &["NOSUCH"]);
+    assert_exit_error(
+        &expect_startup_failure(&scene, "policy", &arguments_for("policy", &options)),
+        2,
+        &["NOSUCH"],
+    );
     let misspelt = scene.file("misspelt.toml", b"[metadata]\npartition = 4\n");
     let misspelt = ["server", "--config", misspelt.to_str().unwrap()].map(str::to_owned);
-    says(&refused(&scene, "misspelt", &misspelt), 2, &["partition", "misspelt.toml"]);
-    let full = scene.path("full");
-    std::fs::create_dir(&full).unwrap();
-    std::fs::write(full.join("somebody's file"), "precious").unwrap();
-    let options = ["--volume", full.to_str().unwrap()];
-    says(&refused(&scene, "foreign", &another("foreign", &options)), 1, &["not empty"]);
-    assert_eq!(std::fs::read_dir(&full).unwrap().count(), 1);
-    still_serves(&store, &file);
+    assert_exit_error(
+        &expect_startup_failure(&scene, "misspelt", &misspelt),
+        2,
+        &["partition", "misspelt.toml"],
+    );
+    let non_empty_dir = scene.path("full");
+    std::fs::create_dir(&non_empty_dir).unwrap();
+    std::fs::write(non_empty_dir.join("somebody's file"), "precious").unwrap();
+    let options = ["--volume", non_empty_dir.to_str().unwrap()];
+    assert_exit_error(
+        &expect_startup_failure(&scene, "foreign", &arguments_for("foreign", &options)),
+        1,
+        &["not empty"],
+    );
+    assert_eq!(std::fs::read_dir(&non_empty_dir).unwrap().count(), 1);
+    assert_still_works(&store, &file);
     assert_eq!(server.stop().code(), Some(0));
 
-    // Another cluster's volume, now that nobody holds it.
+    // A volume of another cluster, which no process has open any more.
     let (mut other, other_store, _) = start(&scene, "other");
-    still_serves(&other_store, &file);
+    assert_still_works(&other_store, &file);
     assert_eq!(other.stop().code(), Some(0));
-    let mut mixed = server_arguments(&scene, &scene.path("other"));
-    mixed.extend(["--volume".to_owned(), held.to_owned()]);
-    let refusal = refused(&scene, "mixed", &mixed);
-    says(&refusal, 6, &["belongs to cluster"]);
-    assert!(refusal.log.contains(held), "{}", refusal.log);
+    let mut mixed_arguments = server_arguments(&scene, &scene.path("other"));
+    mixed_arguments.extend(["--volume".to_owned(), volume_in_use.to_owned()]);
+    let exit = expect_startup_failure(&scene, "mixed", &mixed_arguments);
+    assert_exit_error(&exit, 6, &["belongs to cluster"]);
+    assert!(exit.log.contains(volume_in_use), "{}", exit.log);
 
-    // A secret that others can read.
+    // A secret file that other users can read.
     let secret = scene.path("data").join("secret");
     let mode = |mode| {
         std::fs::set_permissions(&secret, std::fs::Permissions::from_mode(mode)).unwrap();
     };
     mode(0o644);
-    says(&refused(&scene, "open", &arguments), 4, &["chmod 600"]);
+    assert_exit_error(&expect_startup_failure(&scene, "open", &arguments), 4, &["chmod 600"]);
     mode(0o600);
 
-    // After all of this it is as it was.
+    // None of the failed starts has damaged the data.
     let mut server = scene.daemon("data", &arguments);
     server.ready();
     store.wait_until_healthy();
-    let got = store.cli(&["object", "get", "good", "object", "-"]).ok().out;
-    assert_eq!(got, b"some bytes");
-    still_serves(&store, &file);
+    let downloaded = store.cli(&["object", "get", "good", "object", "-"]).ok().stdout;
+    assert_eq!(downloaded, b"some bytes");
+    assert_still_works(&store, &file);
 }

@@ -1,4 +1,4 @@
-//! The command line as its users have it.
+//! Runs the `cairn` binary, and checks its output.
 
 use serde_json::Value;
 use std::{
@@ -13,12 +13,12 @@ use std::{
 /// How long a command may take.
 const TIMEOUT: Duration = Duration::from_secs(180);
 
-/// The binary, with nothing of this process's settings.
+/// A command for the binary under test, without this process's `CAIRN_` variables.
 pub fn command() -> Command {
     program(Path::new(env!("CARGO_BIN_EXE_cairn")))
 }
 
-/// The same of another binary, one that was installed.
+/// Like [`command`], for another binary, such as an installed one.
 pub fn program(binary: &Path) -> Command {
     let mut command = Command::new(binary);
     for (name, _) in std::env::vars_os() {
@@ -31,27 +31,27 @@ pub fn program(binary: &Path) -> Command {
     command
 }
 
-/// What a command said and how it ended.
+/// The exit code and the output of a finished command.
 #[derive(Debug)]
-pub struct Answer {
-    /// Its exit code; `None` after a signal.
+pub struct CliOutput {
+    /// The exit code; `None` if a signal killed the command.
     pub code: Option<i32>,
-    /// Its standard output.
-    pub out: Vec<u8>,
-    /// Its standard error.
-    pub error: String,
+    /// Standard output.
+    pub stdout: Vec<u8>,
+    /// Standard error.
+    pub stderr: String,
 }
 
-impl Answer {
-    /// Runs `cairn --credentials <file> <arguments>`; `input` goes to its standard input.
+impl CliOutput {
+    /// Runs `cairn <arguments> --credentials <file>`.
     #[track_caller]
-    pub fn of<A: AsRef<OsStr>>(credentials: &Path, arguments: &[A]) -> Self {
+    pub fn with_credentials<A: AsRef<OsStr>>(credentials: &Path, arguments: &[A]) -> Self {
         Self::finish(spawn(credentials, arguments, Stdio::null()))
     }
 
     /// Runs `cairn <arguments>`.
     #[track_caller]
-    pub fn bare<A: AsRef<OsStr>>(arguments: &[A]) -> Self {
+    pub fn without_credentials<A: AsRef<OsStr>>(arguments: &[A]) -> Self {
         let mut command = command();
         command.args(arguments).stdin(Stdio::null());
         Self::finish(command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap())
@@ -77,70 +77,79 @@ impl Answer {
             child.kill().unwrap();
             panic!("not within {TIMEOUT:?}: the command exits; it printed {:?}", closed.recv());
         };
-        Self { code: child.wait().unwrap().code(), out: out.join().unwrap(), error: error.unwrap() }
+        Self {
+            code: child.wait().unwrap().code(),
+            stdout: out.join().unwrap(),
+            stderr: error.unwrap(),
+        }
     }
 
-    /// It must have worked.
+    /// Asserts that the command succeeded.
     #[track_caller]
     pub fn ok(self) -> Self {
-        assert_eq!(self.code, Some(0), "{}", self.error);
+        assert_eq!(self.code, Some(0), "{}", self.stderr);
         self
     }
 
-    /// It must have worked; the JSON document it printed.
+    /// Asserts success, and parses the output as one JSON value.
     #[track_caller]
     pub fn json(self) -> Value {
-        serde_json::from_slice(&self.ok().out).unwrap()
+        serde_json::from_slice(&self.ok().stdout).unwrap()
     }
 
-    /// It must have worked; the JSON documents it printed, one a line.
+    /// Asserts success, and parses each line of the output as JSON.
     #[track_caller]
     pub fn lines(self) -> Vec<Value> {
-        let out = String::from_utf8(self.ok().out).unwrap();
+        let out = String::from_utf8(self.ok().stdout).unwrap();
         out.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
     }
 
-    /// It must have said that something is not there, which is no error.
+    /// Asserts the exit code for "not found", without an error message.
     #[track_caller]
-    pub fn gone(&self) {
-        assert_eq!((self.code, &*self.error), (Some(5), ""));
+    pub fn assert_not_found(&self) {
+        assert_eq!((self.code, &*self.stderr), (Some(5), ""));
     }
 
-    /// It must have failed with this code, and said these things, in a line for people.
+    /// Asserts this exit code, and that standard error starts with `error: ` and contains each of `expected`.
+    ///
+    /// The exit codes are 1 (failure), 2 (usage), 3 (unavailable), 4 (denied), 5 (not found) and 6 (conflict).
     #[track_caller]
-    pub fn refused(&self, code: i32, says: &[&str]) {
-        assert!(self.error.starts_with("error: "), "{}", self.error);
-        self.refused_with_notes(code, says);
+    pub fn assert_error(&self, code: i32, expected: &[&str]) {
+        assert!(self.stderr.starts_with("error: "), "{}", self.stderr);
+        self.assert_error_with_notes(code, expected);
     }
 
-    /// The same; it may have said other things before the error.
+    /// Like [`Self::assert_error`], but other lines may precede the error.
     #[track_caller]
-    pub fn refused_with_notes(&self, code: i32, says: &[&str]) {
-        assert_eq!(self.code, Some(code), "{}", self.error);
-        let mut lines = self.error.lines();
-        assert!(lines.any(|line| line.starts_with("error: ")), "{}", self.error);
-        for words in says {
-            assert!(self.error.contains(words), "{words:?} is not in {}", self.error);
+    pub fn assert_error_with_notes(&self, code: i32, expected: &[&str]) {
+        assert_eq!(self.code, Some(code), "{}", self.stderr);
+        let mut lines = self.stderr.lines();
+        assert!(lines.any(|line| line.starts_with("error: ")), "{}", self.stderr);
+        for words in expected {
+            assert!(self.stderr.contains(words), "{words:?} is not in {}", self.stderr);
         }
-        assert!(!self.error.contains("panicked"), "{}", self.error);
+        assert!(!self.stderr.contains("panicked"), "{}", self.stderr);
     }
 }
 
-/// Starts `cairn --credentials <file> <arguments>`; standard output and error are piped.
+/// Starts `cairn <arguments> --credentials <file>`; standard output and error are piped.
 pub fn spawn<A: AsRef<OsStr>>(credentials: &Path, arguments: &[A], input: Stdio) -> Child {
     let mut command = command();
     command.args(arguments).arg("--credentials").arg(credentials);
     command.stdin(input).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
 }
 
-/// Starts a command as [`spawn`] does, in a process that may have so many bytes of memory of its
-/// own: heap and stacks.
-pub fn limited<A: AsRef<OsStr>>(credentials: &Path, arguments: &[A], bytes: u64) -> Child {
-    let mut limiting = Command::new("sh");
+/// Like [`spawn`], with the heap and stacks of the process limited to `bytes`.
+pub fn spawn_with_memory_limit<A: AsRef<OsStr>>(
+    credentials: &Path,
+    arguments: &[A],
+    bytes: u64,
+) -> Child {
+    let mut shell = Command::new("sh");
     // The shell counts in KiB.
-    limiting.args(["-c", "ulimit -d $0 && exec \"$@\""]).arg((bytes / 1024).to_string());
-    limiting.arg(env!("CARGO_BIN_EXE_cairn")).args(arguments);
-    limiting.arg("--credentials").arg(credentials);
-    limiting.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    limiting.spawn().unwrap()
+    shell.args(["-c", "ulimit -d $0 && exec \"$@\""]).arg((bytes / 1024).to_string());
+    shell.arg(env!("CARGO_BIN_EXE_cairn")).args(arguments);
+    shell.arg("--credentials").arg(credentials);
+    shell.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    shell.spawn().unwrap()
 }

@@ -1,8 +1,8 @@
-//! Stores of one process and of many.
+//! Starts single servers and clusters of several daemons.
 
 use super::{
-    cli::{Answer, spawn},
-    daemon::{Daemon, Refusal},
+    cli::{CliOutput, spawn},
+    daemon::{Daemon, DaemonExit},
     scene::Scene,
     volume::volumes_of,
     wait::eventually,
@@ -16,11 +16,11 @@ use std::{
     time::Duration,
 };
 
-/// How long a cluster may take to be healthy.
-const HEALTHY: Duration = Duration::from_secs(60);
+/// How long a cluster may take to become healthy.
+const HEALTHY_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The settings that all stores of the tests are founded with: little of everything, and a policy
-/// whose metachunks are so small that a content of a few MB has several.
+/// The default configuration of the tests: few partitions, short delays, and a policy with small metachunks, so that an
+/// object of a few MB has several.
 const CONFIG: &str = r#"
 [metadata]
 partitions = 4
@@ -33,17 +33,17 @@ method = "ec/algo=rs_vand,k=6,m=3"
 chunk_blocks = 4
 "#;
 
-/// A store, as those see it who use it.
+/// A client's access to a running server or cluster, through the command line or the library.
 pub struct Store {
-    /// The file with its addresses, a user and its key.
+    /// The credentials file: addresses, a user and its key.
     pub credentials: PathBuf,
 }
 
 impl Store {
     /// Runs a command.
     #[track_caller]
-    pub fn cli<A: AsRef<OsStr>>(&self, arguments: &[A]) -> Answer {
-        Answer::of(&self.credentials, arguments)
+    pub fn cli<A: AsRef<OsStr>>(&self, arguments: &[A]) -> CliOutput {
+        CliOutput::with_credentials(&self.credentials, arguments)
     }
 
     /// Starts a command that reads standard input.
@@ -63,78 +63,81 @@ impl Store {
         self.cli(&["cluster", "status", "--json"]).json()
     }
 
-    /// Waits until no small content waits for a pack.
+    /// Waits until every partition has a leader and all small objects are packed.
     #[track_caller]
     pub fn wait_until_packed(&self) {
-        eventually("all small contents are packed", HEALTHY, || {
+        eventually("all small objects are packed", HEALTHY_TIMEOUT, || {
             let status = self.status();
-            let led = status["partitions"].as_array()?.iter().all(|p| p["leader"].is_string());
-            (led && status["waiting"]["contents"] == 0).then_some(())
+            let all_have_leaders =
+                status["partitions"].as_array()?.iter().all(|p| p["leader"].is_string());
+            (all_have_leaders && status["waiting"]["contents"] == 0).then_some(())
         });
     }
 
     /// Waits until every node, partition and volume works.
     #[track_caller]
     pub fn wait_until_healthy(&self) {
-        // Contents that lost chunks stay a problem until they are repaired, and few volumes are
-        // one for good: neither is waited for.
-        let others = ["repairs_waiting", "searching", "volume_not_empty", "policy_unwritable"];
-        let is_other = |kind: &Value| kind.as_str().is_some_and(|kind| others.contains(&kind));
-        eventually("every node and volume is up", HEALTHY, || {
-            let answer = self.cli(&["cluster", "status", "--json"]);
-            let status: Value = serde_json::from_slice(&answer.out).ok()?;
-            status["problem_kinds"].as_array()?.iter().all(is_other).then_some(())
+        // These problems are ignored: missing chunks are reported until they are repaired, and some tests never have
+        // enough volumes for the default policy.
+        let ignored_kinds =
+            ["repairs_waiting", "searching", "volume_not_empty", "policy_unwritable"];
+        let is_ignored =
+            |kind: &Value| kind.as_str().is_some_and(|kind| ignored_kinds.contains(&kind));
+        eventually("every node and volume is up", HEALTHY_TIMEOUT, || {
+            let output = self.cli(&["cluster", "status", "--json"]);
+            let status: Value = serde_json::from_slice(&output.stdout).ok()?;
+            status["problem_kinds"].as_array()?.iter().all(is_ignored).then_some(())
         });
     }
 }
 
-/// Names, for the library.
+/// The default account, and the parsed names of a container and an object.
 pub fn names(container: &str, object: &str) -> (AccountName, ContainerName, ObjectName) {
     ("default".parse().unwrap(), container.parse().unwrap(), object.parse().unwrap())
 }
 
 /// A cluster of metadata nodes and chunk servers.
-pub struct Cluster<'a> {
+pub struct TestCluster<'a> {
     scene: &'a Scene,
-    /// How it is used.
+    /// The operator's access to the cluster.
     pub store: Store,
-    metas: Vec<Member>,
-    chunks: Vec<Member>,
+    metas: Vec<ClusterDaemon>,
+    chunks: Vec<ClusterDaemon>,
 }
 
 /// A daemon of the cluster, which may be down.
-struct Member {
+struct ClusterDaemon {
     name: String,
     arguments: Vec<String>,
     daemon: Option<Daemon>,
     ready: Value,
 }
 
-/// Which daemon.
+/// Identifies a daemon of the cluster.
 #[derive(Debug, Clone, Copy)]
-pub enum Role {
+pub enum DaemonId {
     /// A metadata node, by its number.
     Meta(usize),
     /// A chunk server, by its number.
     Chunk(usize),
 }
 
-impl<'a> Cluster<'a> {
-    /// Starts `metas` metadata nodes, and a chunk server for each number of volumes; once it is
-    /// healthy it is returned.
+impl<'a> TestCluster<'a> {
+    /// Starts `metas` metadata nodes, and one chunk server for each entry of `volumes`, with that many volumes. Waits
+    /// until the cluster is healthy.
     #[track_caller]
     pub fn start(scene: &'a Scene, metas: usize, volumes: &[usize]) -> Self {
         Self::start_in(scene, &scene.path(""), CONFIG, metas, volumes)
     }
 
-    /// The same, where the smallest content has chunks of its own.
+    /// Like [`Self::start`], but even the smallest object gets its own chunks.
     #[track_caller]
     pub fn without_packs(scene: &'a Scene, metas: usize, volumes: &[usize]) -> Self {
         let config = CONFIG.replace("[metadata]", "[metadata]\nsmall_bytes = 0");
         Self::start_in(scene, &scene.path(""), &config, metas, volumes)
     }
 
-    /// The same, with the daemons' data in another directory, and another configuration.
+    /// Like [`Self::start`], with the daemons' data in `root`, and with this configuration.
     #[track_caller]
     pub fn start_in(
         scene: &'a Scene,
@@ -145,11 +148,11 @@ impl<'a> Cluster<'a> {
     ) -> Self {
         let config = scene.file("cairn.toml", config.as_bytes()).display().to_string();
         let secret = scene.path("secret").display().to_string();
-        Answer::bare(&["secret", "new", &secret]).ok();
+        CliOutput::without_credentials(&["secret", "new", &secret]).ok();
         let (metas, peers) = Self::start_metas(scene, root, metas, &config, &secret);
         let credentials = scene.path("credentials.toml");
         let out = credentials.display().to_string();
-        Answer::bare(&[
+        CliOutput::without_credentials(&[
             "user",
             "create",
             "root",
@@ -180,7 +183,7 @@ impl<'a> Cluster<'a> {
                     arguments.push(format!("{}=host{number}.v{volume}", path.display()));
                 }
                 let daemon = Some(scene.daemon(&name, &arguments));
-                Member { name, arguments, daemon, ready: Value::Null }
+                ClusterDaemon { name, arguments, daemon, ready: Value::Null }
             })
             .collect();
         for chunk in &mut chunks {
@@ -191,7 +194,7 @@ impl<'a> Cluster<'a> {
         cluster
     }
 
-    /// Starts metadata nodes, and returns them with their addresses as one argument.
+    /// Starts metadata nodes. Returns them, and their addresses joined by commas.
     #[track_caller]
     fn start_metas(
         scene: &Scene,
@@ -199,7 +202,7 @@ impl<'a> Cluster<'a> {
         count: usize,
         config: &str,
         secret: &str,
-    ) -> (Vec<Member>, String) {
+    ) -> (Vec<ClusterDaemon>, String) {
         let addresses = scene.free_addresses(count);
         let peers = addresses.join(",");
         let start = |(number, address): (usize, &String)| {
@@ -212,46 +215,46 @@ impl<'a> Cluster<'a> {
             .map(Into::into)
             .to_vec();
             let daemon = Some(scene.daemon(&name, &arguments));
-            Member { name, arguments, daemon, ready: Value::Null }
+            ClusterDaemon { name, arguments, daemon, ready: Value::Null }
         };
         let mut metas: Vec<_> = addresses.iter().enumerate().map(start).collect();
-        metas.iter_mut().for_each(Member::ready);
+        metas.iter_mut().for_each(ClusterDaemon::ready);
         (metas, peers)
     }
 
-    fn member(&self, role: Role) -> &Member {
-        match role {
-            Role::Meta(number) => &self.metas[number],
-            Role::Chunk(number) => &self.chunks[number],
+    fn member(&self, daemon_id: DaemonId) -> &ClusterDaemon {
+        match daemon_id {
+            DaemonId::Meta(number) => &self.metas[number],
+            DaemonId::Chunk(number) => &self.chunks[number],
         }
     }
 
-    fn member_mut(&mut self, role: Role) -> &mut Member {
-        match role {
-            Role::Meta(number) => &mut self.metas[number],
-            Role::Chunk(number) => &mut self.chunks[number],
+    fn member_mut(&mut self, daemon_id: DaemonId) -> &mut ClusterDaemon {
+        match daemon_id {
+            DaemonId::Meta(number) => &mut self.metas[number],
+            DaemonId::Chunk(number) => &mut self.chunks[number],
         }
     }
 
-    /// A daemon that runs.
+    /// The daemon, which must be running.
     #[track_caller]
-    pub fn daemon(&mut self, role: Role) -> &mut Daemon {
-        self.member_mut(role).daemon.as_mut().unwrap()
+    pub fn daemon(&mut self, daemon_id: DaemonId) -> &mut Daemon {
+        self.member_mut(daemon_id).daemon.as_mut().unwrap()
     }
 
-    /// The line that a daemon printed when it last came to serve.
-    pub fn ready(&self, role: Role) -> &Value {
-        &self.member(role).ready
+    /// The ready line of the daemon's latest start.
+    pub fn ready(&self, daemon_id: DaemonId) -> &Value {
+        &self.member(daemon_id).ready
     }
 
-    /// Where a daemon listens.
-    pub fn address(&self, role: Role) -> &str {
-        self.ready(role)["address"].as_str().unwrap()
+    /// The address that a daemon listens on.
+    pub fn address(&self, daemon_id: DaemonId) -> &str {
+        self.ready(daemon_id)["address"].as_str().unwrap()
     }
 
     /// The directories of a chunk server's volumes.
     pub fn volumes(&self, chunk: usize) -> Vec<PathBuf> {
-        volumes_of(self.ready(Role::Chunk(chunk)))
+        volumes_of(self.ready(DaemonId::Chunk(chunk)))
     }
 
     /// The directories of all volumes.
@@ -260,119 +263,122 @@ impl<'a> Cluster<'a> {
     }
 
     /// Every daemon.
-    pub fn roles(&self) -> Vec<Role> {
-        let metas = (0..self.metas.len()).map(Role::Meta);
-        metas.chain((0..self.chunks.len()).map(Role::Chunk)).collect()
+    pub fn daemon_ids(&self) -> Vec<DaemonId> {
+        let metas = (0..self.metas.len()).map(DaemonId::Meta);
+        metas.chain((0..self.chunks.len()).map(DaemonId::Chunk)).collect()
     }
 
-    /// Kills a daemon without notice.
+    /// Kills a daemon with SIGKILL.
     #[track_caller]
-    pub fn kill(&mut self, role: Role) {
-        self.daemon(role).kill();
-        self.member_mut(role).daemon = None;
+    pub fn kill(&mut self, daemon_id: DaemonId) {
+        self.daemon(daemon_id).kill();
+        self.member_mut(daemon_id).daemon = None;
     }
 
-    /// Ends a daemon in good order. A metadata node writes its state stores out then.
+    /// Stops a daemon gracefully. A metadata node then flushes its state stores.
     #[track_caller]
-    pub fn stop(&mut self, role: Role) {
-        assert_eq!(self.daemon(role).stop().code(), Some(0));
-        self.member_mut(role).daemon = None;
+    pub fn stop(&mut self, daemon_id: DaemonId) {
+        assert_eq!(self.daemon(daemon_id).stop().code(), Some(0));
+        self.member_mut(daemon_id).daemon = None;
     }
 
-    /// Stops every daemon where it is, has something done, and kills them.
+    /// Suspends all daemons, calls `action`, and kills them.
     #[track_caller]
-    pub fn kill_all_after(&mut self, then: impl FnOnce()) {
-        let roles = self.roles();
-        for &role in &roles {
-            self.daemon(role).freeze();
+    pub fn kill_all_after(&mut self, action: impl FnOnce()) {
+        let daemon_ids = self.daemon_ids();
+        for &daemon_id in &daemon_ids {
+            self.daemon(daemon_id).freeze();
         }
-        then();
-        for &role in &roles {
-            self.kill(role);
+        action();
+        for &daemon_id in &daemon_ids {
+            self.kill(daemon_id);
         }
     }
 
-    /// Starts daemons that are down, and waits until they serve.
+    /// Starts daemons that are down, and waits until they are ready.
     #[track_caller]
-    pub fn restart(&mut self, roles: &[Role]) {
+    pub fn restart(&mut self, daemon_ids: &[DaemonId]) {
         let scene = self.scene;
-        for &role in roles {
-            let member = self.member_mut(role);
-            assert!(member.daemon.is_none(), "{} runs", member.name);
+        for &daemon_id in daemon_ids {
+            let member = self.member_mut(daemon_id);
+            assert!(member.daemon.is_none(), "{} is already running", member.name);
             member.daemon = Some(scene.daemon(&member.name, &member.arguments));
         }
-        for &role in roles {
-            self.member_mut(role).ready();
+        for &daemon_id in daemon_ids {
+            self.member_mut(daemon_id).ready();
         }
     }
 
     /// Starts one more metadata node, and does not wait for it.
-    pub fn add_meta(&mut self, address: &str, arguments: Vec<String>) -> Role {
+    pub fn add_meta(&mut self, address: &str, arguments: Vec<String>) -> DaemonId {
         let name = format!("meta{}", self.metas.len());
         let (daemon, ready) =
             (Some(self.scene.daemon(&name, &arguments)), serde_json::json!({ "address": address }));
-        self.metas.push(Member { name, arguments, daemon, ready });
-        Role::Meta(self.metas.len() - 1)
+        self.metas.push(ClusterDaemon { name, arguments, daemon, ready });
+        DaemonId::Meta(self.metas.len() - 1)
     }
 
     /// Replaces a text in the arguments of a daemon's next start.
-    pub fn edit(&mut self, role: Role, this: &str, that: &str) {
-        self.member_mut(role).arguments.iter_mut().for_each(|it| *it = it.replace(this, that));
+    pub fn edit_arguments(&mut self, daemon_id: DaemonId, old: &str, new: &str) {
+        self.member_mut(daemon_id)
+            .arguments
+            .iter_mut()
+            .for_each(|argument| *argument = argument.replace(old, new));
     }
 
-    /// Starts a daemon that is down, and must not come to serve.
+    /// Starts a daemon that is down, and expects it to exit before it is ready.
     #[track_caller]
-    pub fn refused(&mut self, role: Role) -> Refusal {
-        let member = self.member(role);
+    pub fn expect_startup_failure(&mut self, daemon_id: DaemonId) -> DaemonExit {
+        let member = self.member(daemon_id);
         let mut daemon = self.scene.daemon(&member.name, &member.arguments);
-        match daemon.ready_or_refused() {
-            Ok(ready) => panic!("{} serves: {ready}", member.name),
-            Err(refusal) => refusal,
+        match daemon.try_ready() {
+            Ok(ready) => panic!("{} started: {ready}", member.name),
+            Err(exit) => exit,
         }
     }
 
-    /// Starts a daemon that is down, and waits until `works` with its address has something to
-    /// show; how it ended instead, if it did.
+    /// Starts a daemon that is down, and waits until `works` returns `Some` for its address. If the daemon exits first,
+    /// returns its exit code and log.
     #[track_caller]
-    pub fn restart_or_end(
+    pub fn restart_or_exit(
         &mut self,
-        role: Role,
+        daemon_id: DaemonId,
         mut works: impl FnMut(&str) -> Option<()>,
-    ) -> Option<Refusal> {
-        let member = self.member(role);
+    ) -> Option<DaemonExit> {
+        let member = self.member(daemon_id);
         let mut daemon = self.scene.daemon(&member.name, &member.arguments);
-        if let Err(refusal) = daemon.ready_or_refused() {
-            return Some(refusal);
+        if let Err(exit) = daemon.try_ready() {
+            return Some(exit);
         }
-        let address = self.address(role);
-        let ended = eventually("the daemon works or ends", HEALTHY, || {
-            if !daemon.runs() {
+        let address = self.address(daemon_id);
+        let has_exited = eventually("the daemon works or exits", HEALTHY_TIMEOUT, || {
+            if !daemon.is_running() {
                 return Some(true);
             }
             works(address).map(|()| false)
         });
-        if ended {
-            return Some(daemon.ended());
+        if has_exited {
+            return Some(daemon.exited());
         }
-        self.member_mut(role).daemon = Some(daemon);
+        self.member_mut(daemon_id).daemon = Some(daemon);
         None
     }
 
     /// The arguments that a daemon is started with.
-    pub fn arguments(&self, role: Role) -> &[String] {
-        &self.member(role).arguments
+    pub fn arguments(&self, daemon_id: DaemonId) -> &[String] {
+        &self.member(daemon_id).arguments
     }
 
-    /// Where a daemon keeps its data.
-    pub fn data(&self, role: Role) -> PathBuf {
-        let arguments = &self.member(role).arguments;
+    /// A daemon's data directory.
+    pub fn data(&self, daemon_id: DaemonId) -> PathBuf {
+        let arguments = &self.member(daemon_id).arguments;
         arguments[arguments.iter().position(|a| a == "--data").unwrap() + 1].clone().into()
     }
 
-    /// Waits until the directory counts so many volumes as down.
+    /// Waits until the status reports this number of volumes as down.
     #[track_caller]
     pub fn wait_until_down(&self, volumes: usize) {
-        eventually("the directory misses the volumes", HEALTHY, || {
+        eventually("the volumes are reported down", HEALTHY_TIMEOUT, || {
             (self.store.status()["volumes"]["down"] == volumes).then_some(())
         });
     }
@@ -380,23 +386,23 @@ impl<'a> Cluster<'a> {
     /// The number of the metadata node that listens at an address.
     #[track_caller]
     pub fn meta_at(&self, address: &str) -> usize {
-        (0..self.metas.len()).find(|&n| self.address(Role::Meta(n)) == address).unwrap()
+        (0..self.metas.len()).find(|&n| self.address(DaemonId::Meta(n)) == address).unwrap()
     }
 }
 
-impl Member {
+impl ClusterDaemon {
     #[track_caller]
     fn ready(&mut self) {
         self.ready = self.daemon.as_mut().unwrap().ready();
     }
 }
 
-/// The settings of `cairn server` over a directory, on any port.
+/// The arguments of `cairn server` with this data directory, on free ports.
 pub fn server_arguments(scene: &Scene, data: &Path) -> Vec<String> {
     server_arguments_with(scene, data, CONFIG)
 }
 
-/// The same, with a configuration of the test's own.
+/// Like [`server_arguments`], with this configuration.
 pub fn server_arguments_with(scene: &Scene, data: &Path, config: &str) -> Vec<String> {
     let config = scene.file("cairn.toml", config.as_bytes()).display().to_string();
     let data = data.display().to_string();

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-/// Copies a directory with all that is in it.
+/// Copies a directory recursively.
 pub fn copy(from: &Path, to: &Path) {
     std::fs::create_dir_all(to).unwrap();
     for entry in std::fs::read_dir(from).unwrap() {
@@ -15,8 +15,8 @@ pub fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// Puts a copy in the place of a directory.
-pub fn replace(dir: &Path, by: &Path) {
+/// Replaces `dir` with a copy of `source`.
+pub fn replace(dir: &Path, source: &Path) {
     std::fs::remove_dir_all(dir).unwrap();
-    copy(by, dir);
+    copy(source, dir);
 }

@@ -1,4 +1,4 @@
-//! A daemon: a process of the binary, its log, and its end.
+//! A daemon process and its log.
 
 use super::{ports::Ports, wait::as_soon_as};
 use parking_lot::Mutex;
@@ -16,34 +16,34 @@ use std::{
     time::Duration,
 };
 
-/// How long a daemon may take until it serves. Formatting volumes is most of it.
-const START: Duration = Duration::from_secs(60);
+/// How long a daemon may take to become ready. Most of that time is spent formatting volumes.
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How long it may take to end when told to.
-const END: Duration = Duration::from_secs(25);
+/// How long a daemon may take to exit after SIGTERM.
+const STOP_TIMEOUT: Duration = Duration::from_secs(25);
 
-/// A daemon that did not come to serve.
+/// The result of a daemon that exited by itself, usually during startup.
 #[derive(Debug)]
-pub struct Refusal {
+pub struct DaemonExit {
     /// Its exit code.
     pub code: Option<i32>,
-    /// What it said in this life.
+    /// Its log since the latest start.
     pub log: String,
 }
 
-/// A process started by a test. Dropped, it is killed.
+/// A process started by a test. It is killed on drop.
 pub struct Daemon {
     name: String,
     child: Child,
     /// The lines of its standard output. The channel closes when the process exits.
     lines: Mutex<Receiver<String>>,
-    /// The first of them, once it was received.
+    /// The first line, once it has been received.
     ready: Option<Value>,
     ports: Arc<Ports>,
     log: PathBuf,
-    /// Bytes of the log from earlier lives.
-    before: usize,
-    ended: bool,
+    /// The size of the log before this start.
+    log_offset: usize,
+    exited: bool,
 }
 
 impl Daemon {
@@ -57,7 +57,7 @@ impl Daemon {
     ) -> Self {
         let log = dir.join(format!("{name}.log"));
         let append = OpenOptions::new().create(true).append(true).open(&log).unwrap();
-        let before = append.metadata().unwrap().len() as usize;
+        let log_offset = append.metadata().unwrap().len() as usize;
         let mut child = command
             .args(arguments)
             .arg("--json")
@@ -71,56 +71,67 @@ impl Daemon {
             (BufReader::new(child.stdout.take().unwrap()), mpsc::channel());
         std::thread::spawn(move || out.lines().try_for_each(|line| sender.send(line.ok()?).ok()));
         let lines = Mutex::new(lines);
-        Self { name: name.to_owned(), child, lines, ready: None, ports, log, before, ended: false }
+        Self {
+            name: name.to_owned(),
+            child,
+            lines,
+            ready: None,
+            ports,
+            log,
+            log_offset,
+            exited: false,
+        }
     }
 
-    /// The number of its process.
+    /// The process ID.
     pub fn pid(&self) -> u32 {
         self.child.id()
     }
 
-    /// Where its log is.
+    /// The path of the log.
     pub fn log_path(&self) -> &Path {
         &self.log
     }
 
-    /// What it logged so far, over all its lives.
+    /// The whole log, including earlier runs of a daemon with this name.
     pub fn log(&self) -> String {
         String::from_utf8_lossy(&std::fs::read(&self.log).unwrap()).into_owned()
     }
 
-    /// What it logged in this life.
-    pub fn life(&self) -> String {
-        String::from_utf8_lossy(&std::fs::read(&self.log).unwrap()[self.before..]).into_owned()
+    /// The log since the latest start.
+    pub fn log_since_start(&self) -> String {
+        String::from_utf8_lossy(&std::fs::read(&self.log).unwrap()[self.log_offset..]).into_owned()
     }
 
-    /// Waits until it has ended by itself.
+    /// Waits until the daemon exits by itself.
     #[track_caller]
-    pub fn ended(&mut self) -> Refusal {
-        Refusal { code: self.wait_for_exit(START).code(), log: self.life() }
+    pub fn exited(&mut self) -> DaemonExit {
+        DaemonExit { code: self.wait_for_exit(START_TIMEOUT).code(), log: self.log_since_start() }
     }
 
-    /// The line it prints once it serves.
+    /// Waits for the JSON line that the daemon prints when it is ready.
     #[track_caller]
     pub fn ready(&mut self) -> Value {
-        match self.ready_or_refused() {
+        match self.try_ready() {
             Ok(ready) => ready,
-            Err(refusal) => panic!("{} does not serve: {refusal:?}", self.name),
+            Err(exit) => panic!("{} failed to start: {exit:?}", self.name),
         }
     }
 
-    /// The line it prints once it serves, or how it ended instead.
+    /// Waits for the ready line. Returns an error if the daemon exits instead.
     #[track_caller]
-    pub fn ready_or_refused(&mut self) -> Result<Value, Refusal> {
-        match self.wait_until_ready(START) {
+    pub fn try_ready(&mut self) -> Result<Value, DaemonExit> {
+        match self.wait_until_ready(START_TIMEOUT) {
             Ok(ready) => Ok(ready.clone()),
-            Err(RecvTimeoutError::Disconnected) => Err(self.ended()),
-            Err(RecvTimeoutError::Timeout) => panic!("not within {START:?}: {} serves", self.name),
+            Err(RecvTimeoutError::Disconnected) => Err(self.exited()),
+            Err(RecvTimeoutError::Timeout) => {
+                panic!("not within {START_TIMEOUT:?}: {} is ready", self.name)
+            }
         }
     }
 
-    /// Whether it has printed that it serves.
-    pub fn has_said_ready(&mut self) -> bool {
+    /// Whether the daemon has printed its ready line.
+    pub fn is_ready(&mut self) -> bool {
         self.wait_until_ready(Duration::ZERO).is_ok()
     }
 
@@ -142,35 +153,37 @@ impl Daemon {
         let closed = closed.expect("a daemon prints one line");
         assert!(closed != RecvTimeoutError::Timeout, "not within {timeout:?}: {} exits", self.name);
         let status = self.child.wait().unwrap();
-        self.ended = true;
-        let fields = self.ready.iter().filter_map(Value::as_object).flat_map(|it| it.values());
-        for address in fields.filter_map(|it| it.as_str()?.rsplit("://").next()?.parse().ok()) {
-            // If that fails, the test listens there itself, or the port was lost in this very moment.
+        self.exited = true;
+        let fields =
+            self.ready.iter().filter_map(Value::as_object).flat_map(|object| object.values());
+        for address in fields.filter_map(|field| field.as_str()?.rsplit("://").next()?.parse().ok())
+        {
+            // An error means that the test itself listens on the port, or that another process has just taken it.
             let _ = self.ports.reserve(address);
         }
         status
     }
 
-    /// Whether it still runs.
-    pub fn runs(&mut self) -> bool {
-        !self.ended && self.child.try_wait().unwrap().is_none()
+    /// Whether the process is still running.
+    pub fn is_running(&mut self) -> bool {
+        !self.exited && self.child.try_wait().unwrap().is_none()
     }
 
-    /// Sends a signal to this process, which has not been waited for.
+    /// Sends a signal. The process must not have been reaped yet.
     pub fn signal(&self, signal: Signal) {
-        assert!(!self.ended, "{} has ended", self.name);
+        assert!(!self.exited, "{} has exited", self.name);
         kill_process(Pid::from_child(&self.child), signal).unwrap();
     }
 
-    /// Stops every thread where it is, as a loss of power does: when this returns, none of them
-    /// runs a step of the program any more. One that waits for the disk may go on to wait.
+    /// Suspends the process with SIGSTOP, and waits until no thread can execute any more, as after a power cut. A
+    /// thread that is blocked on the disk may stay blocked.
     #[track_caller]
     pub fn freeze(&self) {
         self.signal(Signal::STOP);
         let tasks = format!("/proc/{}/task", self.child.id());
-        let what = format!("{} stands still", self.name);
-        as_soon_as(&what, END, || {
-            let stands = |stat: String| {
+        let condition = format!("{} is suspended", self.name);
+        as_soon_as(&condition, STOP_TIMEOUT, || {
+            let is_suspended = |stat: String| {
                 // The state follows the name, which is in parentheses.
                 let state = stat.rsplit_once(") ").and_then(|(_, rest)| rest.chars().next());
                 matches!(state, Some('T' | 't' | 'D' | 'Z' | 'X'))
@@ -178,30 +191,30 @@ impl Daemon {
             let mut threads = std::fs::read_dir(&tasks).unwrap();
             let stat =
                 |thread: std::fs::DirEntry| std::fs::read_to_string(thread.path().join("stat"));
-            // A thread that has ended meanwhile stands still as well.
-            threads.all(|thread| stat(thread.unwrap()).map_or(true, stands)).then_some(())
+            // A thread that has exited meanwhile counts as suspended.
+            threads.all(|thread| stat(thread.unwrap()).map_or(true, is_suspended)).then_some(())
         });
     }
 
-    /// Ends it without notice, as a crash does.
+    /// Kills the process with SIGKILL, to simulate a crash.
     #[track_caller]
     pub fn kill(&mut self) {
         self.signal(Signal::KILL);
-        self.wait_for_exit(START);
+        self.wait_for_exit(START_TIMEOUT);
     }
 
-    /// Tells it to end, and waits until it has.
+    /// Sends SIGTERM, and waits until the process exits.
     #[track_caller]
     pub fn stop(&mut self) -> ExitStatus {
         self.signal(Signal::TERM);
-        self.wait_for_exit(END)
+        self.wait_for_exit(STOP_TIMEOUT)
     }
 }
 
 impl Drop for Daemon {
     fn drop(&mut self) {
-        if !self.ended {
-            // It may have ended by itself, which is as good.
+        if !self.exited {
+            // The process may already have exited.
             let _ = self.child.kill();
             let _ = self.child.wait();
         }

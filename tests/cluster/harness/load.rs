@@ -1,6 +1,6 @@
-//! Writers at work while things break, and what must be true afterwards.
+//! Writers that run while a test injects faults, and a check of their objects afterwards.
 
-use super::{content::content, scene::Scene, wait::eventually};
+use super::{scene::Scene, test_data::seeded_bytes, wait::eventually};
 use client::{Client, Error, ObjectName, PolicyName, Source};
 use parking_lot::Mutex;
 use std::{
@@ -13,46 +13,47 @@ use std::{
 };
 use tokio::task::JoinHandle;
 
-/// Sizes of the contents, in turn: without a metachunk, in one stripe, in several.
+/// Object sizes, used in rotation: empty, small enough for a pack, within one stripe, and with several stripes.
 const SIZES: [usize; 5] = [1, 70_000, 0, 400_000, 5_000];
 
-/// Every so many writes one goes to the name that the writer always overwrites.
+/// One in this many writes overwrites the same object.
 const OVERWRITE_EVERY: u64 = 3;
 
-/// How long a writer rests after a failure, so that it does not fill its record with them.
-const REST: Duration = Duration::from_millis(50);
+/// A writer's pause after a failure, so that failures do not flood the history.
+const FAILURE_PAUSE: Duration = Duration::from_millis(50);
 
 /// How long reading one object back may take.
-const READ: Duration = Duration::from_secs(60);
+const READ_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// One write that was tried.
+/// One attempted write.
 #[derive(Debug, Clone)]
-struct Write {
+struct WriteAttempt {
     seed: u64,
     size: usize,
-    begun: Instant,
+    started: Instant,
     acknowledged: bool,
-    took: Duration,
+    duration: Duration,
 }
 
-/// The writes of every object, in the order they were tried; never two at a time.
-type Record = BTreeMap<(usize, String), Vec<Write>>;
+/// The attempted writes of every object, in order. Writes of one object never overlap.
+type AttemptsByObject = BTreeMap<(usize, String), Vec<WriteAttempt>>;
 
-/// Writers at work.
-pub struct Load {
-    record: Arc<Mutex<Record>>,
+/// Running writers.
+pub struct WriteLoad {
+    record: Arc<Mutex<AttemptsByObject>>,
     stop: Arc<AtomicBool>,
     writers: Vec<JoinHandle<()>>,
     containers: usize,
 }
 
-impl Load {
-    /// Sets `writers` to work in as many containers, `load0` and so on.
+impl WriteLoad {
+    /// Starts `writers` writers, each in its own container: `load0`, `load1` and so on.
     pub fn start(scene: &Scene, client: &Client, writers: usize, policy: &str, round: u64) -> Self {
-        let (record, stop) = (Arc::<Mutex<Record>>::default(), Arc::<AtomicBool>::default());
+        let (record, stop) =
+            (Arc::<Mutex<AttemptsByObject>>::default(), Arc::<AtomicBool>::default());
         let policy: PolicyName = policy.parse().unwrap();
         let tasks = (0..writers).map(|writer| {
-            let writer = Writer {
+            let writer = LoadWriter {
                 client: client.clone(),
                 number: writer,
                 policy: policy.clone(),
@@ -61,11 +62,11 @@ impl Load {
             };
             let stop = stop.clone();
             scene.runtime().spawn(async move {
-                for n in 0.. {
+                for sequence in 0.. {
                     if stop.load(Ordering::Relaxed) {
                         return;
                     }
-                    writer.one(n).await;
+                    writer.write_one(sequence).await;
                 }
             })
         });
@@ -73,28 +74,28 @@ impl Load {
         Self { record, stop, containers: writers.len(), writers }
     }
 
-    /// The fewest writes begun after `since` that any container has acknowledged.
+    /// The minimum, over all containers, of the acknowledged writes that began after `since`.
     pub fn fewest_acknowledged(&self, since: Instant) -> usize {
         let record = self.record.lock();
-        let of = |container: usize| {
+        let count_in = |container: usize| {
             let writes = record.iter().filter(|((c, _), _)| *c == container);
-            let done = |w: &&Write| w.acknowledged && w.begun >= since;
-            writes.flat_map(|(_, writes)| writes.iter().filter(done)).count()
+            let is_counted = |w: &&WriteAttempt| w.acknowledged && w.started >= since;
+            writes.flat_map(|(_, writes)| writes.iter().filter(is_counted)).count()
         };
-        (0..self.containers).map(of).min().unwrap_or(0)
+        (0..self.containers).map(count_in).min().unwrap_or(0)
     }
 
     /// Waits until every container has acknowledged some new writes.
     #[track_caller]
-    pub fn goes_on(&self) {
-        let (since, patience) = (Instant::now(), Duration::from_secs(180));
-        eventually("writes are acknowledged", patience, || {
+    pub fn wait_for_progress(&self) {
+        let (since, timeout) = (Instant::now(), Duration::from_secs(180));
+        eventually("writes are acknowledged", timeout, || {
             (self.fewest_acknowledged(since) >= 5).then_some(())
         });
     }
 
-    /// Lets every writer finish what it is at.
-    pub fn finish(self, scene: &Scene) -> Done {
+    /// Stops the writers after their current write.
+    pub fn finish(self, scene: &Scene) -> WriteHistory {
         self.stop.store(true, Ordering::Relaxed);
         scene.run(async {
             for writer in self.writers {
@@ -102,47 +103,49 @@ impl Load {
             }
         });
         let record = std::mem::take(&mut *self.record.lock());
-        Done(record)
+        WriteHistory(record)
     }
 }
 
-/// What was written.
-pub struct Done(Record);
+/// All writes that a finished load has attempted.
+pub struct WriteHistory(AttemptsByObject);
 
-impl Done {
-    /// Writes acknowledged, and writes that were not.
+impl WriteHistory {
+    /// The numbers of acknowledged and of failed writes.
     pub fn counts(&self) -> (usize, usize) {
         let writes = self.0.values().flatten();
-        let (yes, no): (Vec<_>, Vec<_>) = writes.partition(|w| w.acknowledged);
-        (yes.len(), no.len())
+        let (acknowledged, failed): (Vec<_>, Vec<_>) = writes.partition(|w| w.acknowledged);
+        (acknowledged.len(), failed.len())
     }
 
     /// The longest time that an acknowledged write took.
-    pub fn longest(&self) -> Duration {
-        self.0.values().flatten().map(|write| write.took).max().unwrap_or_default()
+    pub fn longest_write(&self) -> Duration {
+        self.0.values().flatten().map(|write| write.duration).max().unwrap_or_default()
     }
 
-    /// Every object is what its last acknowledged write made it, or what one tried after that
-    /// would have; it is absent only if none was acknowledged.
+    /// Asserts that every object has the data of its last acknowledged write, or of a later attempt. An object may be
+    /// absent only if none of its writes was acknowledged.
     pub fn check(&self, scene: &Scene, client: &Client) {
         for ((container, object), writes) in &self.0 {
             let read = scene.run(async {
                 let read = async {
-                    let (account, container) = place(*container);
+                    let (account, container) = container_names(*container);
                     let object: ObjectName = object.parse().unwrap();
                     client.get_object(&account, &container, &object).await?.bytes().await
                 };
-                tokio::time::timeout(READ, read).await.unwrap()
+                tokio::time::timeout(READ_TIMEOUT, read).await.unwrap()
             });
             let last = writes.iter().rposition(|w| w.acknowledged);
             match read {
                 Ok(bytes) => {
                     let possible = &writes[last.unwrap_or(0)..];
-                    let is = |w: &Write| bytes[..] == content(w.seed, w.size)[..];
+                    let matches_write =
+                        |w: &WriteAttempt| bytes[..] == seeded_bytes(w.seed, w.size)[..];
                     let size = bytes.len();
                     assert!(
-                        possible.iter().any(is),
-                        "load{container}/{object} has {size} bytes that nobody wrote last: {writes:?}"
+                        possible.iter().any(matches_write),
+                        "load{container}/{object} has {size} bytes that match no recent \
+                         write: {writes:?}"
                     );
                 }
                 Err(
@@ -156,41 +159,46 @@ impl Done {
     }
 }
 
-fn place(container: usize) -> (client::AccountName, client::ContainerName) {
+fn container_names(container: usize) -> (client::AccountName, client::ContainerName) {
     ("default".parse().unwrap(), format!("load{container}").parse().unwrap())
 }
 
-struct Writer {
+struct LoadWriter {
     client: Client,
     number: usize,
     policy: PolicyName,
     round: u64,
-    record: Arc<Mutex<Record>>,
+    record: Arc<Mutex<AttemptsByObject>>,
 }
 
-impl Writer {
-    async fn one(&self, n: u64) {
-        let object = match n % OVERWRITE_EVERY {
+impl LoadWriter {
+    async fn write_one(&self, sequence: u64) {
+        let object = match sequence % OVERWRITE_EVERY {
             0 => format!("r{}-again", self.round),
-            _ => format!("r{}-{n}", self.round),
+            _ => format!("r{}-{sequence}", self.round),
         };
-        let size = SIZES[n as usize % SIZES.len()];
-        let seed = (self.round << 48) | ((self.number as u64) << 32) | (n + 1);
-        let write =
-            Write { seed, size, begun: Instant::now(), acknowledged: false, took: Duration::ZERO };
+        let size = SIZES[sequence as usize % SIZES.len()];
+        let seed = (self.round << 48) | ((self.number as u64) << 32) | (sequence + 1);
+        let write = WriteAttempt {
+            seed,
+            size,
+            started: Instant::now(),
+            acknowledged: false,
+            duration: Duration::ZERO,
+        };
         let key = (self.number, object.clone());
         self.record.lock().entry(key.clone()).or_default().push(write);
-        let (account, container) = place(self.number);
+        let (account, container) = container_names(self.number);
         let object: ObjectName = object.parse().unwrap();
-        let source = Source::from(content(seed, size));
+        let source = Source::from(seeded_bytes(seed, size));
         let put = self.client.put_object(&account, &container, &object, source);
         match put.policy(self.policy.clone()).await {
             Ok(_) => {
                 if let Some(write) = self.record.lock().get_mut(&key).and_then(|w| w.last_mut()) {
-                    (write.acknowledged, write.took) = (true, write.begun.elapsed());
+                    (write.acknowledged, write.duration) = (true, write.started.elapsed());
                 }
             }
-            Err(_) => tokio::time::sleep(REST).await,
+            Err(_) => tokio::time::sleep(FAILURE_PAUSE).await,
         }
     }
 }

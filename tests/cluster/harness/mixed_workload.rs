@@ -1,10 +1,9 @@
-//! Clients that do all kinds of things at once, and the record that says what must be there.
+//! Concurrent clients that put, delete, list and read, with a record of the expected state.
 //!
-//! Each client has names of its own and does one thing at a time, so what an object must be is
-//! known: what the last acknowledged change made it, or one of those tried since whose outcome
-//! is not known. A change that was refused for certain must not have happened.
+//! Each client uses its own names and has one request in flight. An object must therefore reflect its last acknowledged
+//! change, or a later change whose outcome is unknown. A change that was definitely rejected must have no effect.
 
-use super::{Scene, content::content, names};
+use super::{Scene, names, test_data::seeded_bytes};
 use client::{Client, Error, Source};
 use parking_lot::Mutex;
 use rand::{RngExt, rngs::StdRng, seq::IndexedRandom};
@@ -18,86 +17,86 @@ use std::{
 };
 use tokio::task::JoinHandle;
 
-/// Names of objects in a client's container.
+/// Number of object names in a client's container.
 const NAMES: usize = 20;
 
-/// Policies, and sizes of contents: nothing, in one block, in one stripe, in several.
+/// Policies, and object sizes: empty, within one block, within one stripe, and with several stripes.
 const POLICIES: [&str; 3] = ["EC42", "THREECOPIES", "SINGLE"];
 const SIZES: [usize; 7] = [0, 1, 4_000, 60_000, 70_000, 400_000, 1_500_000];
 
-/// How long a client rests after a failure.
-const REST: Duration = Duration::from_millis(20);
+/// A client's pause after a failure.
+const FAILURE_PAUSE: Duration = Duration::from_millis(20);
 
-/// Objects checked at the same time.
-const CHECKS_AT_ONCE: usize = 16;
+/// Number of objects that are checked concurrently.
+const CONCURRENT_CHECKS: usize = 16;
 
-/// What an object is.
+/// The state of an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Content {
-    /// It does not exist.
+enum ExpectedObject {
+    /// The object does not exist.
     Absent,
-    /// It was made of this seed and size.
+    /// The object's data was generated from this seed and size.
     Bytes { seed: u64, size: usize },
 }
 
-/// What is known of a thing that changes.
+/// The possible states of an object or a container.
 #[derive(Debug, Clone)]
-struct Known<T> {
-    /// What the last acknowledged change made it.
+struct PossibleStates<T> {
+    /// The state after the last acknowledged change.
     acknowledged: T,
-    /// What changes tried since may have made it.
-    maybe: Vec<T>,
+    /// The states after later changes whose outcome is unknown.
+    unconfirmed: Vec<T>,
 }
 
-impl<T: Copy + PartialEq> Known<T> {
-    fn new(is: T) -> Self {
-        Self { acknowledged: is, maybe: Vec::new() }
+impl<T: Copy + PartialEq> PossibleStates<T> {
+    fn new(state: T) -> Self {
+        Self { acknowledged: state, unconfirmed: Vec::new() }
     }
 
-    /// What it can be.
+    /// All possible states.
     fn possible(&self) -> impl Iterator<Item = T> + '_ {
-        std::iter::once(self.acknowledged).chain(self.maybe.iter().copied())
+        std::iter::once(self.acknowledged).chain(self.unconfirmed.iter().copied())
     }
 
-    /// What it is, if that is known.
+    /// The state, if only one is possible.
     fn certain(&self) -> Option<T> {
-        self.maybe.is_empty().then_some(self.acknowledged)
+        self.unconfirmed.is_empty().then_some(self.acknowledged)
     }
 }
 
-/// A container's and an object's name.
-pub type Place = (String, String);
+/// The names of a container and an object.
+pub type ObjectPath = (String, String);
 
-/// All that was done.
+/// The expected state of all objects and containers.
 #[derive(Debug, Clone, Default)]
-struct Record {
-    objects: BTreeMap<Place, Known<Content>>,
-    /// Containers that come and go, and whether they exist.
-    containers: BTreeMap<String, Known<bool>>,
+struct ExpectedState {
+    objects: BTreeMap<ObjectPath, PossibleStates<ExpectedObject>>,
+    /// The containers that clients create and delete, and whether each exists.
+    containers: BTreeMap<String, PossibleStates<bool>>,
 }
 
-/// How many things were done, by what they were.
+/// The number of successful operations of each kind.
 #[derive(Debug, Default)]
-pub struct Counts {
+pub struct OperationCounts {
     puts: AtomicUsize,
     deletes: AtomicUsize,
     listings: AtomicUsize,
     containers: AtomicUsize,
     reads: AtomicUsize,
-    /// Things of which it was not known what they were when they were checked.
-    open: AtomicUsize,
+    /// Objects and containers that had several possible states when they were checked.
+    uncertain: AtomicUsize,
 }
 
-impl Counts {
-    /// The fewest of any kind.
+impl OperationCounts {
+    /// The smallest count of any kind of operation.
     pub fn fewest(&self) -> usize {
         let all = [&self.puts, &self.deletes, &self.listings, &self.containers, &self.reads];
         all.iter().map(|n| n.load(Ordering::Relaxed)).min().unwrap_or(0)
     }
 
-    /// Things of which it was not known what they were when they were checked.
-    pub fn open(&self) -> usize {
-        self.open.load(Ordering::Relaxed)
+    /// Objects and containers that had several possible states when they were checked.
+    pub fn uncertain(&self) -> usize {
+        self.uncertain.load(Ordering::Relaxed)
     }
 
     /// Objects stored.
@@ -106,35 +105,35 @@ impl Counts {
     }
 }
 
-/// What was done so far, over any number of rounds.
+/// The workload's record, which accumulates over any number of rounds.
 #[derive(Clone, Default)]
-pub struct Mixed {
-    record: Arc<Mutex<Record>>,
-    /// What was done.
-    pub counts: Arc<Counts>,
+pub struct MixedWorkload {
+    record: Arc<Mutex<ExpectedState>>,
+    /// The operations so far.
+    pub counts: Arc<OperationCounts>,
 }
 
-/// Clients at work.
-pub struct Clients {
+/// The running clients of one round.
+pub struct RunningClients {
     stop: Arc<AtomicBool>,
     tasks: Vec<JoinHandle<()>>,
 }
 
-impl Clients {
-    /// Ends them after a while: what they are at then has no known outcome.
-    pub fn end(self, scene: &Scene, after: Duration) {
+impl RunningClients {
+    /// Stops the clients, and aborts those that take longer than `after`. An aborted request has an unknown outcome.
+    pub fn stop(self, scene: &Scene, timeout: Duration) {
         self.stop.store(true, Ordering::Relaxed);
         scene.run(async {
-            let end = tokio::time::Instant::now() + after;
+            let end = tokio::time::Instant::now() + timeout;
             for mut task in self.tasks {
-                let ended = match tokio::time::timeout_at(end, &mut task).await {
-                    Ok(ended) => ended,
+                let result = match tokio::time::timeout_at(end, &mut task).await {
+                    Ok(result) => result,
                     Err(_) => {
                         task.abort();
                         task.await
                     }
                 };
-                if let Err(error) = ended {
+                if let Err(error) = result {
                     assert!(error.is_cancelled(), "{error}");
                 }
             }
@@ -142,14 +141,20 @@ impl Clients {
     }
 }
 
-impl Mixed {
-    /// Sets `clients` to work, in containers of their own.
-    pub fn start(&self, scene: &Scene, client: &Client, clients: usize, round: u64) -> Clients {
+impl MixedWorkload {
+    /// Starts `clients` clients, each with its own containers.
+    pub fn start(
+        &self,
+        scene: &Scene,
+        client: &Client,
+        clients: usize,
+        round: u64,
+    ) -> RunningClients {
         let stop = Arc::<AtomicBool>::default();
         let tasks = (0..clients).map(|number| {
             let seed = (round << 16) | number as u64;
-            let mut worker = Worker {
-                mixed: self.clone(),
+            let mut worker = WorkloadClient {
+                workload: self.clone(),
                 client: client.clone(),
                 number,
                 seed: seed << 24,
@@ -162,63 +167,66 @@ impl Mixed {
                 }
             })
         });
-        Clients { tasks: tasks.collect(), stop }
+        RunningClients { tasks: tasks.collect(), stop }
     }
 
-    /// Reads everything. What is not as it must be is told; what had no known outcome has one
-    /// from now on.
+    /// Reads everything, and returns a message for each mismatch. Records the observed state of everything that was
+    /// uncertain.
     pub async fn check(&self, client: &Client) -> Vec<String> {
-        let mut wrong = Vec::new();
-        let Record { objects, containers } = self.record.lock().clone();
-        let open = objects.values().filter(|known| known.certain().is_none()).count()
-            + containers.values().filter(|known| known.certain().is_none()).count();
-        self.counts.open.fetch_add(open, Ordering::Relaxed);
+        let mut mismatches = Vec::new();
+        let ExpectedState { objects, containers } = self.record.lock().clone();
+        let uncertain = objects.values().filter(|expected| expected.certain().is_none()).count()
+            + containers.values().filter(|expected| expected.certain().is_none()).count();
+        self.counts.uncertain.fetch_add(uncertain, Ordering::Relaxed);
         let mut checks = tokio::task::JoinSet::new();
-        let turns = Arc::new(tokio::sync::Semaphore::new(CHECKS_AT_ONCE));
-        for (place, known) in objects {
-            let (client, turns) = (client.clone(), turns.clone());
+        let permits = Arc::new(tokio::sync::Semaphore::new(CONCURRENT_CHECKS));
+        for (path, expected) in objects {
+            let (client, permits) = (client.clone(), permits.clone());
             checks.spawn(async move {
-                let _turn = turns.acquire_owned().await;
-                let found = read(&client, &place, known.possible()).await;
-                (place, known, found)
+                let _permit = permits.acquire_owned().await;
+                let actual = read(&client, &path, expected.possible()).await;
+                (path, expected, actual)
             });
         }
         while let Some(check) = checks.join_next().await {
-            let (place, known, found) = check.unwrap();
-            match found {
-                Ok(found) => {
-                    self.record.lock().objects.insert(place, Known::new(found));
+            let (path, expected, actual) = check.unwrap();
+            match actual {
+                Ok(actual) => {
+                    self.record.lock().objects.insert(path, PossibleStates::new(actual));
                 }
-                Err(why) => wrong.push(format!("{}/{}: {why}; {known:?}", place.0, place.1)),
+                Err(reason) => {
+                    mismatches.push(format!("{}/{}: {reason}; {expected:?}", path.0, path.1))
+                }
             }
         }
-        for (name, known) in containers {
+        for (name, expected) in containers {
             match exists(client, &name).await {
-                Ok(found) if known.possible().any(|possible| possible == found) => {
-                    self.record.lock().containers.insert(name, Known::new(found));
+                Ok(actual) if expected.possible().any(|possible| possible == actual) => {
+                    self.record.lock().containers.insert(name, PossibleStates::new(actual));
                 }
-                found => wrong.push(format!("container {name} is {found:?}; {known:?}")),
+                actual => mismatches.push(format!("container {name} is {actual:?}; {expected:?}")),
             }
         }
-        if wrong.is_empty() {
+        if mismatches.is_empty() {
             let all: BTreeSet<_> =
                 self.record.lock().objects.keys().map(|(container, _)| container.clone()).collect();
             for container in all {
-                wrong.extend(self.check_listing(client, &container).await.err());
+                mismatches.extend(self.check_listing(client, &container).await.err());
             }
         }
-        wrong
+        mismatches
     }
 
-    /// Where there are objects.
-    pub fn places(&self) -> Vec<Place> {
+    /// The objects that may exist.
+    pub fn object_paths(&self) -> Vec<ObjectPath> {
         let record = self.record.lock();
-        let there = |known: &Known<Content>| known.certain() != Some(Content::Absent);
-        record.objects.iter().filter(|(_, k)| there(k)).map(|(place, _)| place.clone()).collect()
+        let may_exist = |expected: &PossibleStates<ExpectedObject>| {
+            expected.certain() != Some(ExpectedObject::Absent)
+        };
+        record.objects.iter().filter(|(_, k)| may_exist(k)).map(|(path, _)| path.clone()).collect()
     }
 
-    /// A listing has exactly the names that are known to exist, and of those whose existence is
-    /// not known any.
+    /// Checks that a listing has every object that must exist, and none that must be absent.
     async fn check_listing(&self, client: &Client, container: &str) -> Result<(), String> {
         let (account, name, _) = names(container, "any");
         let before = self.objects_of(container);
@@ -232,7 +240,7 @@ impl Mixed {
             let page = match page.await {
                 Ok(page) => page,
                 Err(Error::NoSuchContainer(_) | Error::NoSuchAccount(_)) => break,
-                // It was not listed; that is no wrong listing.
+                // An unavailable listing is not a wrong listing.
                 Err(Error::Unavailable(_)) => return Ok(()),
                 Err(error) => return Err(format!("{container} cannot be listed: {error}")),
             };
@@ -249,43 +257,43 @@ impl Mixed {
             return Err(format!("{container} is listed out of order or twice: {listed:?}"));
         }
         let listed: BTreeSet<_> = listed.into_iter().collect();
-        for (object, known) in before {
-            let is = listed.contains(&object);
-            if !known.possible().any(|content| (content != Content::Absent) == is) {
-                return Err(format!("{container}/{object}: listed: {is}, but {known:?}"));
+        for (object, expected) in before {
+            let is_listed = listed.contains(&object);
+            if !expected.possible().any(|state| (state != ExpectedObject::Absent) == is_listed) {
+                return Err(format!("{container}/{object}: listed: {is_listed}, but {expected:?}"));
             }
         }
         Ok(())
     }
 
-    fn objects_of(&self, container: &str) -> BTreeMap<String, Known<Content>> {
+    fn objects_of(&self, container: &str) -> BTreeMap<String, PossibleStates<ExpectedObject>> {
         let record = self.record.lock();
         let own = record.objects.iter().filter(|((c, _), _)| c == container);
-        own.map(|((_, object), known)| (object.clone(), known.clone())).collect()
+        own.map(|((_, object), expected)| (object.clone(), expected.clone())).collect()
     }
 }
 
-/// What an object is, which must be one of what is possible.
+/// Reads an object, and returns which of the possible states it has.
 async fn read(
     client: &Client,
-    place: &Place,
-    possible: impl Iterator<Item = Content>,
-) -> Result<Content, String> {
-    let (account, container, object) = names(&place.0, &place.1);
+    path: &ObjectPath,
+    possible: impl Iterator<Item = ExpectedObject>,
+) -> Result<ExpectedObject, String> {
+    let (account, container, object) = names(&path.0, &path.1);
     let read = async { client.get_object(&account, &container, &object).await?.bytes().await };
     let possible: Vec<_> = possible.collect();
     match read.await {
         Ok(bytes) => {
-            let is = |possible: &Content| match *possible {
-                Content::Absent => false,
-                Content::Bytes { seed, size } => bytes[..] == content(seed, size)[..],
+            let matches_data = |possible: &ExpectedObject| match *possible {
+                ExpectedObject::Absent => false,
+                ExpectedObject::Bytes { seed, size } => bytes[..] == seeded_bytes(seed, size)[..],
             };
-            let found = possible.into_iter().find(is);
-            found.ok_or_else(|| format!("has {} bytes that it should not have", bytes.len()))
+            let actual = possible.into_iter().find(matches_data);
+            actual.ok_or_else(|| format!("has {} bytes that it should not have", bytes.len()))
         }
         Err(Error::NoSuchObject(_) | Error::NoSuchContainer(_) | Error::NoSuchAccount(_)) => {
-            let absent = possible.contains(&Content::Absent);
-            absent.then_some(Content::Absent).ok_or_else(|| "is lost".to_owned())
+            let absent = possible.contains(&ExpectedObject::Absent);
+            absent.then_some(ExpectedObject::Absent).ok_or_else(|| "is lost".to_owned())
         }
         Err(error) => Err(format!("cannot be read: {error}")),
     }
@@ -300,113 +308,117 @@ async fn exists(client: &Client, container: &str) -> Result<bool, Error> {
     }
 }
 
-/// How a change ended.
-enum Outcome {
+/// The outcome of a change.
+enum ChangeOutcome {
     Done,
-    /// For certain it did not happen.
-    Refused,
+    /// The change definitely did not happen.
+    Rejected,
     Unknown,
 }
 
-fn outcome<T>(result: Result<T, Error>) -> Outcome {
+fn outcome<T>(result: Result<T, Error>) -> ChangeOutcome {
     match result {
-        Ok(_) => Outcome::Done,
-        Err(Error::Indeterminate(_)) => Outcome::Unknown,
-        Err(_) => Outcome::Refused,
+        Ok(_) => ChangeOutcome::Done,
+        Err(Error::Indeterminate(_)) => ChangeOutcome::Unknown,
+        Err(_) => ChangeOutcome::Rejected,
     }
 }
 
-struct Worker {
-    mixed: Mixed,
+struct WorkloadClient {
+    workload: MixedWorkload,
     client: Client,
     number: usize,
-    /// The seed of the last content.
+    /// The seed of the last object's data.
     seed: u64,
     rng: StdRng,
 }
 
-impl Worker {
+impl WorkloadClient {
     async fn step(&mut self) {
         let outcome = match self.rng.random_range(0..100) {
             0..50 => self.put().await,
             50..70 => self.delete().await,
-            70..80 => self.container().await,
+            70..80 => self.create_or_delete_container().await,
             80..90 => self.list().await,
             _ => self.get().await,
         };
-        if !matches!(outcome, Outcome::Done) {
-            tokio::time::sleep(REST).await;
+        if !matches!(outcome, ChangeOutcome::Done) {
+            tokio::time::sleep(FAILURE_PAUSE).await;
         }
     }
 
-    fn name(&mut self) -> Place {
+    fn random_path(&mut self) -> ObjectPath {
         let name = format!("k{:02}", self.rng.random_range(0..NAMES));
         (format!("mixed{}", self.number), name)
     }
 
-    /// Carries out a change of an object, with what comes of it written down.
+    /// Changes an object, and records the outcome.
     async fn change(
         &self,
-        place: Place,
-        to: Content,
+        path: ObjectPath,
+        new_state: ExpectedObject,
         change: impl IntoFuture<Output = Result<(), Error>>,
-    ) -> Outcome {
-        // Before it is begun: whoever dies in the middle has said what it was at.
-        self.note(&place, |known| known.maybe.push(to));
+    ) -> ChangeOutcome {
+        // Record the attempt first, in case this task is aborted during the request.
+        self.update_expected(&path, |expected| expected.unconfirmed.push(new_state));
         let outcome = outcome(change.await);
-        self.note(&place, |known| match outcome {
-            Outcome::Done => *known = Known::new(to),
-            Outcome::Refused => drop(known.maybe.pop()),
-            Outcome::Unknown => {}
+        self.update_expected(&path, |expected| match outcome {
+            ChangeOutcome::Done => *expected = PossibleStates::new(new_state),
+            ChangeOutcome::Rejected => drop(expected.unconfirmed.pop()),
+            ChangeOutcome::Unknown => {}
         });
         outcome
     }
 
-    fn note(&self, place: &Place, note: impl FnOnce(&mut Known<Content>)) {
-        let mut record = self.mixed.record.lock();
-        let new = || Known::new(Content::Absent);
-        note(record.objects.entry(place.clone()).or_insert_with(new));
+    fn update_expected(
+        &self,
+        path: &ObjectPath,
+        note: impl FnOnce(&mut PossibleStates<ExpectedObject>),
+    ) {
+        let mut record = self.workload.record.lock();
+        let new = || PossibleStates::new(ExpectedObject::Absent);
+        note(record.objects.entry(path.clone()).or_insert_with(new));
     }
 
-    async fn put(&mut self) -> Outcome {
+    async fn put(&mut self) -> ChangeOutcome {
         self.seed += 1;
-        let place = self.name();
+        let path = self.random_path();
         let size = *SIZES.choose(&mut self.rng).unwrap();
         let policy = *POLICIES.choose(&mut self.rng).unwrap();
-        let (account, container, object) = names(&place.0, &place.1);
-        let source = Source::from(content(self.seed, size));
+        let (account, container, object) = names(&path.0, &path.1);
+        let source = Source::from(seeded_bytes(self.seed, size));
         let put = self.client.put_object(&account, &container, &object, source);
         let put = put.policy(policy.parse().unwrap());
-        let to = Content::Bytes { seed: self.seed, size };
-        let outcome = self.change(place, to, async { put.await.map(drop) }).await;
-        self.counted(outcome, |counts| &counts.puts)
+        let new_state = ExpectedObject::Bytes { seed: self.seed, size };
+        let outcome = self.change(path, new_state, async { put.await.map(drop) }).await;
+        self.count_if_done(outcome, |counts| &counts.puts)
     }
 
-    async fn delete(&mut self) -> Outcome {
-        let place = self.name();
-        let (account, container, object) = names(&place.0, &place.1);
+    async fn delete(&mut self) -> ChangeOutcome {
+        let path = self.random_path();
+        let (account, container, object) = names(&path.0, &path.1);
         let delete = self.client.delete_object(&account, &container, &object);
         let delete = async {
             match delete.await {
-                // It is as gone as it can be.
+                // An object that is already absent counts as deleted.
                 Ok(_) | Err(Error::NoSuchObject(_)) => Ok(()),
                 Err(error) => Err(error),
             }
         };
-        let outcome = self.change(place, Content::Absent, delete).await;
-        self.counted(outcome, |counts| &counts.deletes)
+        let outcome = self.change(path, ExpectedObject::Absent, delete).await;
+        self.count_if_done(outcome, |counts| &counts.deletes)
     }
 
     /// Creates a container, or deletes one.
-    async fn container(&mut self) -> Outcome {
+    async fn create_or_delete_container(&mut self) -> ChangeOutcome {
         let name = format!("own{}-{}", self.number, self.rng.random_range(0..6));
-        let known = self.mixed.record.lock().containers.get(&name).cloned();
-        let create = known.and_then(|known| known.certain()) != Some(true);
-        let note = |note: &dyn Fn(&mut Known<bool>)| {
-            let mut record = self.mixed.record.lock();
-            note(record.containers.entry(name.clone()).or_insert(Known::new(false)));
+        let expected = self.workload.record.lock().containers.get(&name).cloned();
+        let create = expected.and_then(|expected| expected.certain()) != Some(true);
+        let note = |note: &dyn Fn(&mut PossibleStates<bool>)| {
+            let mut record = self.workload.record.lock();
+            note(record.containers.entry(name.clone()).or_insert(PossibleStates::new(false)));
         };
-        note(&|known| known.maybe.push(create));
+        note(&|expected| expected.unconfirmed.push(create));
         let (account, container, _) = names(&name, "any");
         let result = if create {
             match self.client.create_container(&account, &container).await {
@@ -420,37 +432,41 @@ impl Worker {
             }
         };
         let outcome = outcome(result);
-        note(&|known| match outcome {
-            Outcome::Done => *known = Known::new(create),
-            Outcome::Refused => drop(known.maybe.pop()),
-            Outcome::Unknown => {}
+        note(&|expected| match outcome {
+            ChangeOutcome::Done => *expected = PossibleStates::new(create),
+            ChangeOutcome::Rejected => drop(expected.unconfirmed.pop()),
+            ChangeOutcome::Unknown => {}
         });
-        self.counted(outcome, |counts| &counts.containers)
+        self.count_if_done(outcome, |counts| &counts.containers)
     }
 
-    async fn list(&mut self) -> Outcome {
+    async fn list(&mut self) -> ChangeOutcome {
         let container = format!("mixed{}", self.number);
-        self.mixed.check_listing(&self.client, &container).await.unwrap();
-        self.counted(Outcome::Done, |counts| &counts.listings)
+        self.workload.check_listing(&self.client, &container).await.unwrap();
+        self.count_if_done(ChangeOutcome::Done, |counts| &counts.listings)
     }
 
-    async fn get(&mut self) -> Outcome {
-        let place = self.name();
-        let Some(known) = self.mixed.record.lock().objects.get(&place).cloned() else {
-            return Outcome::Done;
+    async fn get(&mut self) -> ChangeOutcome {
+        let path = self.random_path();
+        let Some(expected) = self.workload.record.lock().objects.get(&path).cloned() else {
+            return ChangeOutcome::Done;
         };
-        let read = read(&self.client, &place, known.possible()).await;
+        let read = read(&self.client, &path, expected.possible()).await;
         match read {
-            Ok(_) => self.counted(Outcome::Done, |counts| &counts.reads),
-            // The power may be gone by now; what the store says then is checked afterwards.
-            Err(why) if why.starts_with("cannot be read") => Outcome::Unknown,
-            Err(why) => panic!("{place:?} {why}; {known:?}"),
+            Ok(_) => self.count_if_done(ChangeOutcome::Done, |counts| &counts.reads),
+            // The power may already be cut. The object is checked again after the restart.
+            Err(reason) if reason.starts_with("cannot be read") => ChangeOutcome::Unknown,
+            Err(reason) => panic!("{path:?} {reason}; {expected:?}"),
         }
     }
 
-    fn counted(&self, outcome: Outcome, of: impl FnOnce(&Counts) -> &AtomicUsize) -> Outcome {
-        if matches!(outcome, Outcome::Done) {
-            of(&self.mixed.counts).fetch_add(1, Ordering::Relaxed);
+    fn count_if_done(
+        &self,
+        outcome: ChangeOutcome,
+        counter: impl FnOnce(&OperationCounts) -> &AtomicUsize,
+    ) -> ChangeOutcome {
+        if matches!(outcome, ChangeOutcome::Done) {
+            counter(&self.workload.counts).fetch_add(1, Ordering::Relaxed);
         }
         outcome
     }

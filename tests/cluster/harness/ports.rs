@@ -4,10 +4,11 @@ use parking_lot::Mutex;
 use std::{io, net::SocketAddr};
 use tokio::net::TcpSocket;
 
-/// Sockets that are bound and do not listen.
+/// Reserved ports, each held by a socket that is bound and does not listen.
 ///
-/// Linux gives such a port neither to a listener on port 0 nor to an outgoing connection, so no concurrent test gets it.
-/// Connections to the port are refused, and a daemon that names the port can listen there: both set `SO_REUSEADDR`.
+/// Linux gives such a port neither to a listener on port 0 nor to an outgoing connection, so no concurrent test gets
+/// it. Connections to the port are refused. A daemon that is given the port explicitly can still listen there, because
+/// the daemon and this socket both set `SO_REUSEADDR`.
 #[derive(Default)]
 pub struct Ports(Mutex<Vec<TcpSocket>>);
 

@@ -1,15 +1,15 @@
-//! A drive with a cache that forgets, for tests that cut the power.
+//! A drive with a volatile write cache, for tests that cut the power.
 //!
-//! Two file systems on loop devices, one in the other. The upper one is where daemons keep their
-//! data; its device is a file on the lower one, and that file's cached pages are the drive's
-//! volatile cache: what the upper file system writes stays there until it tells its device to
-//! flush. A cut shuts the lower file system down without flushing its log or anything else
-//! (`FS_IOC_SHUTDOWN` with `NOLOGFLUSH`, which is `xfs_io -x -c shutdown` without `-f`), so all
-//! is lost that was not synced through both: dirty pages, the upper one's open journal
-//! transaction, and what it had written to the drive without a flush. Shutting down the file
-//! system that the daemons use, as is usually done, keeps the last of the three.
+//! There are two nested file systems on loop devices. Daemons keep their data on the upper one, whose device is a file
+//! on the lower one. That file's page cache acts as the drive's volatile cache: writes of the upper file system stay
+//! there until it flushes its device.
 //!
-//! Before the cut a part of the cache is written out in no order, as a drive may.
+//! A power cut shuts the lower file system down without flushing its journal or anything else (`FS_IOC_SHUTDOWN` with
+//! `NOLOGFLUSH`, which is `xfs_io -x -c shutdown` without `-f`). That loses everything that was not synced through both
+//! layers: dirty pages, the upper file system's open journal transaction, and its unflushed writes to the drive. The
+//! usual method, shutting down the daemons' own file system, would keep the last of these.
+//!
+//! Before the cut, random parts of the cache are written out, as a real drive may do.
 
 use super::{Scene, eventually};
 use rand::RngExt;
@@ -22,49 +22,49 @@ use std::{
     time::Duration,
 };
 
-/// Set to anything but nothing, tests that need loop devices are skipped.
-const SKIP: &str = "CAIRN_SKIP_POWER_CUTS";
+/// If this variable is set and not empty, tests that need loop devices are skipped.
+const SKIP_VARIABLE: &str = "CAIRN_SKIP_POWER_CUTS";
 
-/// Bytes of the drive.
-const BYTES: u64 = 768 << 20;
+/// Size of the drive.
+const DRIVE_BYTES: u64 = 768 << 20;
 
-/// Bytes of the lower file system: the drive, and its journal and tables.
-const LOWER_BYTES: u64 = BYTES + (192 << 20);
+/// Size of the lower file system: the drive, plus its own journal and metadata.
+const LOWER_BYTES: u64 = DRIVE_BYTES + (192 << 20);
 
-/// Pieces of the cache that reach the drive before a cut, and how large one may be.
+/// The number of cache ranges that are written out before a cut, and their maximum size.
 const PIECES: usize = 48;
 const PIECE_BYTES: u64 = 512 << 10;
 
 /// How long a file system may be busy after its last user was killed.
-const BUSY: Duration = Duration::from_secs(20);
+const UNMOUNT_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// What the daemons' file system is.
+/// The file system that the daemons use.
 #[derive(Debug, Clone, Copy)]
-pub enum Format {
-    /// ext4 as it comes.
+pub enum DriveFormat {
+    /// ext4 with default options.
     Ext4,
-    /// XFS as it comes.
+    /// XFS with default options.
     Xfs,
-    /// ext4 that never tells its device to flush: nothing on it is durable.
+    /// ext4 that never flushes its device, so nothing on it is durable.
     Ext4WithoutFlush,
 }
 
-/// A drive, and the file system on it. Dropped, both are unmounted.
-pub struct Drive {
+/// A drive and the file system on it. Both layers are unmounted on drop.
+pub struct PowerCutDrive {
     image: PathBuf,
     lower: PathBuf,
     upper: PathBuf,
-    format: Format,
+    format: DriveFormat,
 }
 
-impl Drive {
-    /// A new one, mounted; `None` if the tests are told to do without.
+impl PowerCutDrive {
+    /// Creates and mounts a drive. Returns `None` if `CAIRN_SKIP_POWER_CUTS` is set.
     ///
     /// # Panics
-    /// Loop devices cannot be mounted here, and nobody has said that this is as it should be.
+    /// If loop devices cannot be mounted and that variable is not set.
     #[track_caller]
-    pub fn new(scene: &Scene, format: Format) -> Option<Self> {
-        if skipped() {
+    pub fn new(scene: &Scene, format: DriveFormat) -> Option<Self> {
+        if should_skip() {
             return None;
         }
         let drive = Self {
@@ -77,56 +77,54 @@ impl Drive {
             std::fs::create_dir(dir).unwrap();
         }
         File::create(&drive.image).unwrap().set_len(LOWER_BYTES).unwrap();
-        run("mkfs.ext4", &["-q", "-F", "-m", "0", text(&drive.image)]);
+        run("mkfs.ext4", &["-q", "-F", "-m", "0", path_str(&drive.image)]);
         drive.mount_lower();
-        // Every block is there from the start, so that a part of the cache can reach the drive
-        // while the rest does not.
-        let mut medium = File::create(drive.medium()).unwrap();
+        // Allocate every block in advance, so that one part of the cache can become durable without the rest.
+        let mut medium = File::create(drive.backing_file()).unwrap();
         let zeros = vec![0; 1 << 20];
-        (0..BYTES >> 20).for_each(|_| medium.write_all(&zeros).unwrap());
+        (0..DRIVE_BYTES >> 20).for_each(|_| medium.write_all(&zeros).unwrap());
         medium.sync_all().unwrap();
         drop(medium);
-        let medium = drive.medium();
+        let medium = drive.backing_file();
         match format {
-            Format::Xfs => run("mkfs.xfs", &["-q", "-K", text(&medium)]),
-            _ => run("mkfs.ext4", &["-q", "-F", "-E", "nodiscard", text(&medium)]),
+            DriveFormat::Xfs => run("mkfs.xfs", &["-q", "-K", path_str(&medium)]),
+            _ => run("mkfs.ext4", &["-q", "-F", "-E", "nodiscard", path_str(&medium)]),
         }
-        run("sync", &["-f", text(&medium)]);
+        run("sync", &["-f", path_str(&medium)]);
         drive.mount_upper().unwrap();
         Some(drive)
     }
 
-    /// Where its file system is.
+    /// The mount point of the daemons' file system.
     pub fn path(&self) -> &Path {
         &self.upper
     }
 
-    /// The file that is the drive.
-    fn medium(&self) -> PathBuf {
+    /// The file that backs the drive.
+    fn backing_file(&self) -> PathBuf {
         self.lower.join("medium")
     }
 
-    /// Cuts the power. Who still runs gets errors from now on.
+    /// Cuts the power. Processes that still run get I/O errors from now on.
     #[track_caller]
     pub fn cut(&self) {
         self.write_out_some();
-        run("xfs_io", &["-x", "-c", "shutdown", text(&self.lower)]);
+        run("xfs_io", &["-x", "-c", "shutdown", path_str(&self.lower)]);
     }
 
-    /// Some of what is in the cache reaches the drive, in no order.
+    /// Writes random ranges of the cache to the drive.
     fn write_out_some(&self) {
-        let medium = OpenOptions::new().read(true).write(true).open(self.medium()).unwrap();
+        let medium = OpenOptions::new().read(true).write(true).open(self.backing_file()).unwrap();
         let mut rng = rand::rng();
         for _ in 0..PIECES {
-            let from = rng.random_range(0..BYTES);
+            let from = rng.random_range(0..DRIVE_BYTES);
             let bytes = NonZeroU64::new(rng.random_range(1..PIECE_BYTES));
             // Starts to write out the dirty pages of the range.
             rustix::fs::fadvise(&medium, from, bytes, rustix::fs::Advice::DontNeed).unwrap();
         }
     }
 
-    /// Gives it power again, once nobody uses it any more. An error if the file system on it
-    /// cannot be mounted.
+    /// Restores the power, once no process uses the drive. Returns an error if its file system cannot be mounted.
     #[track_caller]
     pub fn restore(&self) -> Result<(), String> {
         self.unmount(&self.upper);
@@ -137,64 +135,64 @@ impl Drive {
 
     #[track_caller]
     fn unmount(&self, dir: &Path) {
-        eventually("the file system is let go", BUSY, || {
+        eventually("the file system is unmounted", UNMOUNT_TIMEOUT, || {
             Command::new("umount").arg(dir).output().unwrap().status.success().then_some(())
         });
     }
 
     #[track_caller]
     fn mount_lower(&self) {
-        run("mount", &["-o", "loop", text(&self.image), text(&self.lower)]);
+        run("mount", &["-o", "loop", path_str(&self.image), path_str(&self.lower)]);
     }
 
     fn mount_upper(&self) -> Result<(), String> {
         let options = match self.format {
-            Format::Ext4 | Format::Xfs => "loop",
-            Format::Ext4WithoutFlush => "loop,barrier=0",
+            DriveFormat::Ext4 | DriveFormat::Xfs => "loop",
+            DriveFormat::Ext4WithoutFlush => "loop,barrier=0",
         };
-        tried("mount", &["-o", options, text(&self.medium()), text(&self.upper)])
+        try_run("mount", &["-o", options, path_str(&self.backing_file()), path_str(&self.upper)])
     }
 }
 
-impl Drop for Drive {
+impl Drop for PowerCutDrive {
     fn drop(&mut self) {
         for dir in [&self.upper, &self.lower] {
-            // A test that failed may have users left; the mount goes with the last of them.
-            if let Err(why) = tried("umount", &["-l", text(dir)]) {
-                eprintln!("{why}");
+            // After a failed test, files may still be open, so unmount lazily.
+            if let Err(reason) = try_run("umount", &["-l", path_str(dir)]) {
+                eprintln!("{reason}");
             }
         }
     }
 }
 
-/// Whether tests that need loop devices are to be left out.
-pub(super) fn skipped() -> bool {
-    let skipped = std::env::var_os(SKIP).is_some_and(|value| !value.is_empty());
+/// Whether tests that need loop devices must be skipped.
+pub(super) fn should_skip() -> bool {
+    let skipped = std::env::var_os(SKIP_VARIABLE).is_some_and(|value| !value.is_empty());
     if skipped {
-        eprintln!("skipped: {SKIP} is set");
+        eprintln!("skipped: {SKIP_VARIABLE} is set");
     }
     skipped
 }
 
-pub(super) fn text(path: &Path) -> &str {
+pub(super) fn path_str(path: &Path) -> &str {
     path.to_str().unwrap()
 }
 
-pub(super) fn tried(program: &str, arguments: &[&str]) -> Result<(), String> {
-    let why = match Command::new(program).args(arguments).output() {
+pub(super) fn try_run(program: &str, arguments: &[&str]) -> Result<(), String> {
+    let reason = match Command::new(program).args(arguments).output() {
         Ok(output) if output.status.success() => return Ok(()),
         Ok(output) => String::from_utf8_lossy(&output.stderr).into_owned(),
         Err(error) => error.to_string(),
     };
-    Err(format!("{program} {} failed: {why}", arguments.join(" ")))
+    Err(format!("{program} {} failed: {reason}", arguments.join(" ")))
 }
 
 #[track_caller]
 pub(super) fn run(program: &str, arguments: &[&str]) {
-    if let Err(why) = tried(program, arguments) {
+    if let Err(reason) = try_run(program, arguments) {
         panic!(
-            "{why}\nthis test needs root, loop devices, and what tests/prepare.sh installs; where \
-             there can be none, set {SKIP}=1"
+            "{reason}\nthis test needs root, loop devices, and the packages that \
+             tests/prepare.sh installs; to skip it, set {SKIP_VARIABLE}=1"
         );
     }
 }

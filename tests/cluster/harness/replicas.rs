@@ -4,11 +4,11 @@ use super::{cluster::names, scene::Scene};
 use client::{Client, ContainerId, PartitionId, ReplicaStatus};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The report of each node that answers, by its address.
+/// The replicas of each responding node, by the node's address.
 fn replicas(scene: &Scene, client: &Client) -> BTreeMap<String, Vec<ReplicaStatus>> {
     let reports = scene.run(async { client.cluster().status().await }).unwrap();
-    let answered = reports.into_iter().filter_map(|r| Some((r.node.address, r.status.ok()?)));
-    answered.map(|(address, status)| (address, status.replicas)).collect()
+    let responding = reports.into_iter().filter_map(|r| Some((r.node.address, r.status.ok()?)));
+    responding.map(|(address, status)| (address, status.replicas)).collect()
 }
 
 /// The address of the node that leads a container's partition.
@@ -17,29 +17,32 @@ pub fn leader_of(scene: &Scene, client: &Client, container: &str) -> Option<Stri
     let (account, container, _) = names(container, "any");
     let partition = map.slots.partition_of(ContainerId::of(&account, &container).slot());
     let leads = |r: &ReplicaStatus| r.partition == partition && r.state == "leader";
-    let all = replicas(scene, client);
-    all.into_iter().find(|(_, replicas)| replicas.iter().any(leads)).map(|(address, _)| address)
+    let by_node = replicas(scene, client);
+    by_node.into_iter().find(|(_, replicas)| replicas.iter().any(leads)).map(|(address, _)| address)
 }
 
 /// The addresses of the nodes that lead partitions.
 pub fn leaders(scene: &Scene, client: &Client) -> BTreeSet<String> {
     let leads = |replicas: &[ReplicaStatus]| replicas.iter().any(|r| r.state == "leader");
-    let all = replicas(scene, client).into_iter();
-    all.filter(|(_, replicas)| leads(replicas)).map(|(address, _)| address).collect()
+    let by_node = replicas(scene, client).into_iter();
+    by_node.filter(|(_, replicas)| leads(replicas)).map(|(address, _)| address).collect()
 }
 
-/// Whether a node has applied all that the leaders have, in every partition.
+/// Returns `Some` if the node has applied as much as the leader, in every partition.
 pub fn caught_up(scene: &Scene, client: &Client, address: &str) -> Option<()> {
-    let all = replicas(scene, client);
+    let by_node = replicas(scene, client);
     let mut leaders = BTreeMap::<PartitionId, &ReplicaStatus>::new();
-    for replica in all.values().flatten().filter(|r| r.state == "leader") {
+    for replica in by_node.values().flatten().filter(|r| r.state == "leader") {
         leaders.insert(replica.partition, replica);
     }
-    let mine = all.get(address)?;
-    let level = |r: &ReplicaStatus| {
+    let node_replicas = by_node.get(address)?;
+    let is_current = |r: &ReplicaStatus| {
         let works = r.state == "follower" || r.state == "leader";
         works
             && leaders.get(&r.partition).is_some_and(|l| (l.term, l.applied) == (r.term, r.applied))
     };
-    (!mine.is_empty() && leaders.len() == mine.len() && mine.iter().all(level)).then_some(())
+    (!node_replicas.is_empty()
+        && leaders.len() == node_replicas.len()
+        && node_replicas.iter().all(is_current))
+    .then_some(())
 }

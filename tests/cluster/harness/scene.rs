@@ -1,4 +1,4 @@
-//! One test's place in the world.
+//! The environment of one test: its directory, ports, daemons and runtime.
 
 use super::{cli::command, daemon::Daemon, ports::Ports};
 use futures::executor::block_on;
@@ -12,18 +12,19 @@ use std::{
 use tempfile::TempDir;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-/// Tests with daemons that run concurrently. They mostly wait for the product's timers, so two cores are enough.
+/// Limits the number of tests with daemons that run concurrently. They mostly wait for the product's timers, so two
+/// cores are enough for four.
 static SLOTS: Semaphore = Semaphore::const_new(4);
 
 /// Held by a test that writes hundreds of megabytes. Several of them would delay the syncs of all others by seconds.
 static HEAVY: Mutex<()> = Mutex::new(());
 
-/// Bytes of the end of a log that a failed test shows.
-const LOG_SHOWN: usize = 6000;
+/// How many bytes from the end of each log a failed test prints.
+const LOG_TAIL_BYTES: usize = 6000;
 
 /// A temporary directory and the daemons started in it.
 pub struct Scene {
-    // Logs are shown before the directory is removed, and the slot is freed last.
+    // The order of the fields matters: logs are printed before the directory is removed, and the slot is freed last.
     logs: Mutex<Vec<PathBuf>>,
     dir: TempDir,
     ports: Arc<Ports>,
@@ -59,17 +60,17 @@ impl Scene {
         self.ports.reserve((Ipv4Addr::LOCALHOST, 0).into()).unwrap().to_string()
     }
 
-    /// Several such addresses.
+    /// Several addresses like that of [`Self::free_address`].
     pub fn free_addresses(&self, count: usize) -> Vec<String> {
         (0..count).map(|_| self.free_address()).collect()
     }
 
-    /// A path in it.
+    /// A path in the scene's directory.
     pub fn path(&self, name: impl AsRef<Path>) -> PathBuf {
         self.dir.path().join(name)
     }
 
-    /// A new file in it.
+    /// Writes a file in the scene's directory.
     pub fn file(&self, name: &str, bytes: &[u8]) -> PathBuf {
         let path = self.path(name);
         std::fs::write(&path, bytes).unwrap();
@@ -78,11 +79,16 @@ impl Scene {
 
     /// Starts a daemon, `cairn <arguments>`.
     pub fn daemon(&self, name: &str, arguments: &[String]) -> Daemon {
-        self.daemon_by(command(), name, arguments)
+        self.daemon_with_command(command(), name, arguments)
     }
 
-    /// The same by the command of another binary.
-    pub fn daemon_by(&self, command: Command, name: &str, arguments: &[String]) -> Daemon {
+    /// Like [`Self::daemon`], with another binary or a wrapper as `command`.
+    pub fn daemon_with_command(
+        &self,
+        command: Command,
+        name: &str,
+        arguments: &[String],
+    ) -> Daemon {
         let daemon = Daemon::start(command, name, self.dir.path(), arguments, self.ports.clone());
         let mut logs = self.logs.lock();
         if !logs.contains(&daemon.log_path().to_path_buf()) {
@@ -96,7 +102,7 @@ impl Scene {
         self.runtime().block_on(async { call.await })
     }
 
-    /// Where calls of the client library run.
+    /// The runtime for calls of the client library.
     pub fn runtime(&self) -> &tokio::runtime::Runtime {
         self.runtime.as_ref().unwrap()
     }
@@ -112,9 +118,9 @@ impl Drop for Scene {
         }
         for path in self.logs.lock().iter() {
             let log = std::fs::read(path).unwrap_or_default();
-            let end = &log[log.len().saturating_sub(LOG_SHOWN)..];
+            let end = &log[log.len().saturating_sub(LOG_TAIL_BYTES)..];
             let name = path.file_name().unwrap_or_default().to_string_lossy();
-            eprintln!("--- {name}, its end ---\n{}", String::from_utf8_lossy(end));
+            eprintln!("--- end of {name} ---\n{}", String::from_utf8_lossy(end));
         }
     }
 }

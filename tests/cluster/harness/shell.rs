@@ -1,22 +1,22 @@
-//! A store of one process, used by whole command lines.
+//! Starts a single server, and runs commands that are given as one string.
 
-use super::{Answer, Daemon, Scene, Store, server_arguments, server_arguments_with};
+use super::{CliOutput, Daemon, Scene, Store, server_arguments, server_arguments_with};
 use serde_json::Value;
 
-/// One user's command line. Lines are split at blanks.
-pub struct Shell<'a> {
+/// One user's command line. Commands are split at whitespace.
+pub struct TestShell<'a> {
     scene: &'a Scene,
-    /// The store, with that user's credentials.
+    /// Access to the server, with this user's credentials.
     pub store: Store,
 }
 
-impl<'a> Shell<'a> {
+impl<'a> TestShell<'a> {
     /// Starts a server, and returns it with its operator's command line.
     pub fn start(scene: &'a Scene) -> (Daemon, Self) {
         Self::start_with(scene, &[])
     }
 
-    /// The same, with flags for the server.
+    /// Like [`Self::start`], with flags for the server.
     pub fn start_with(scene: &'a Scene, flags: &[&str]) -> (Daemon, Self) {
         let mut arguments = server_arguments(scene, &scene.path("data"));
         arguments.extend(flags.iter().map(|&flag| flag.to_owned()));
@@ -25,15 +25,15 @@ impl<'a> Shell<'a> {
         (server, Self { scene, store })
     }
 
-    /// The same, with a name and settings of its own.
-    pub fn start_by(scene: &'a Scene, name: &str, config: &str) -> (Daemon, Self) {
+    /// Like [`Self::start`], with this name and configuration.
+    pub fn start_named(scene: &'a Scene, name: &str, config: &str) -> (Daemon, Self) {
         let mut server =
             scene.daemon(name, &server_arguments_with(scene, &scene.path(name), config));
         let store = Store { credentials: server.ready()["credentials"].as_str().unwrap().into() };
         (server, Self { scene, store })
     }
 
-    /// That of a new user with a role in the default account.
+    /// Creates a user with this role in the default account, and returns that user's command line.
     pub fn with_role(&self, role: &str) -> Self {
         let credentials = self.scene.path(format!("{role}.toml"));
         let out = credentials.display();
@@ -43,41 +43,41 @@ impl<'a> Shell<'a> {
 
     /// Runs `cairn <line>`.
     #[track_caller]
-    pub fn run(&self, line: &str) -> Answer {
+    pub fn run(&self, line: &str) -> CliOutput {
         self.store.cli(&line.split_whitespace().collect::<Vec<_>>())
     }
 
-    /// The output of a command that must work.
+    /// The output of a command that must succeed.
     #[track_caller]
     pub fn text(&self, line: &str) -> String {
-        String::from_utf8(self.run(line).ok().out).unwrap()
+        String::from_utf8(self.run(line).ok().stdout).unwrap()
     }
 
-    /// The same must contain these words.
+    /// Asserts that a command succeeds, and that its output contains `words`.
     #[track_caller]
-    pub fn says(&self, line: &str, words: &str) {
+    pub fn assert_prints(&self, line: &str, words: &str) {
         let text = self.text(line);
         assert!(text.contains(words), "{words:?} is not in {text}");
     }
 
-    /// The document of a command that must work.
+    /// The JSON output of a command that must succeed.
     #[track_caller]
     pub fn json(&self, line: &str) -> Value {
         self.run(&format!("{line} --json")).json()
     }
 
-    /// Runs `cairn object put <line>` with a content, and returns the version.
+    /// Runs `cairn object put <line>` with this data, and returns the version.
     #[track_caller]
-    pub fn put(&self, line: &str, content: &str) -> u64 {
-        let file = self.scene.file("content", content.as_bytes());
+    pub fn put(&self, line: &str, data: &str) -> u64 {
+        let file = self.scene.file("content", data.as_bytes());
         self.json(&format!("object put {line} {}", file.display()))["version"].as_u64().unwrap()
     }
 
-    /// The versions in a container without its delete markers: by name, then the newest first.
+    /// The version numbers in a container, without delete markers: sorted by object name, then newest first.
     #[track_caller]
     pub fn versions(&self, container: &str) -> Vec<u64> {
-        let listed = self.run(&format!("object list {container} --versions --json")).lines();
-        let versions = listed.iter().filter(|entry| entry["marker"] == false);
+        let entries = self.run(&format!("object list {container} --versions --json")).lines();
+        let versions = entries.iter().filter(|entry| entry["marker"] == false);
         versions.map(|entry| entry["version"].as_u64().unwrap()).collect()
     }
 }

@@ -1,4 +1,4 @@
-//! A network link in front of a daemon, which can become slow.
+//! A TCP proxy in front of a daemon, with an optional bandwidth limit.
 
 use super::Scene;
 use parking_lot::Mutex;
@@ -9,26 +9,27 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
-/// An idle link saves up this much time, so that late timers do not lower its rate.
+/// After an idle period, the link may send this much time's worth of data at once, so that late timers do not lower its
+/// rate.
 const BURST: Duration = Duration::from_millis(20);
 
-/// Passes connections on until its scene ends. All bytes towards the daemon share one rate.
+/// Forwards connections until the scene is dropped. All traffic towards the daemon shares one limit.
 #[derive(Clone, Default)]
-pub struct Link(Arc<Mutex<Option<Pace>>>);
+pub struct SlowLink(Arc<Mutex<Option<BandwidthLimit>>>);
 
-struct Pace {
+struct BandwidthLimit {
     per_byte: Duration,
     busy_until: Instant,
 }
 
-impl Link {
-    /// Listens at `from` for the daemon at `to`.
+impl SlowLink {
+    /// Listens on `from`, and forwards to the daemon at `to`.
     pub fn start(scene: &Scene, from: &str, to: String) -> Self {
         let (link, listener) = (Self::default(), scene.run(TcpListener::bind(from)).unwrap());
         let shared = link.clone();
         scene.runtime().spawn(async move {
             while let Ok((caller, _)) = listener.accept().await {
-                tokio::spawn(shared.clone().carry(caller, to.clone()));
+                tokio::spawn(shared.clone().forward(caller, to.clone()));
             }
         });
         link
@@ -37,25 +38,25 @@ impl Link {
     /// Limits the rate from now on.
     pub fn limit(&self, bits_per_second: u32) {
         let per_byte = Duration::from_secs(8) / bits_per_second;
-        *self.0.lock() = Some(Pace { per_byte, busy_until: Instant::now() });
+        *self.0.lock() = Some(BandwidthLimit { per_byte, busy_until: Instant::now() });
     }
 
-    /// When so many more bytes will have passed, if there is a limit.
+    /// The time at which `bytes` more bytes will have been transmitted, if there is a limit.
     fn arrival(&self, bytes: usize) -> Option<Instant> {
-        self.0.lock().as_mut().map(|pace| {
-            let begin = pace.busy_until.max(Instant::now() - BURST);
-            pace.busy_until = begin + pace.per_byte * bytes as u32;
-            pace.busy_until
+        self.0.lock().as_mut().map(|limit| {
+            let begin = limit.busy_until.max(Instant::now() - BURST);
+            limit.busy_until = begin + limit.per_byte * bytes as u32;
+            limit.busy_until
         })
     }
 
-    async fn carry(self, mut caller: TcpStream, to: String) -> io::Result<()> {
+    async fn forward(self, mut caller: TcpStream, to: String) -> io::Result<()> {
         let mut daemon = TcpStream::connect(to).await?;
         caller.set_nodelay(true)?;
         daemon.set_nodelay(true)?;
         let (mut requests, mut to_caller) = caller.split();
-        let (mut answers, mut to_daemon) = daemon.split();
-        let forth = async {
+        let (mut responses, mut to_daemon) = daemon.split();
+        let to_daemon_loop = async {
             let mut buffer = vec![0; 16 << 10];
             while let bytes @ 1.. = requests.read(&mut buffer).await? {
                 if let Some(arrival) = self.arrival(bytes) {
@@ -66,8 +67,8 @@ impl Link {
             io::Result::Ok(())
         };
         tokio::select! {
-            ended = forth => ended,
-            ended = tokio::io::copy(&mut answers, &mut to_caller) => ended.map(drop),
+            result = to_daemon_loop => result,
+            result = tokio::io::copy(&mut responses, &mut to_caller) => result.map(drop),
         }
     }
 }

@@ -1,7 +1,8 @@
-//! Contents that can be made again.
+//! Reproducible object data.
 
-/// Bytes that look random, always the same for a seed. BLAKE3 is optimised in test builds, and a loop here would not be.
-pub fn content(seed: u64, length: usize) -> Vec<u8> {
+/// Pseudorandom bytes, always the same for a seed. BLAKE3 generates them because it is optimised even in test builds,
+/// which a loop in this crate would not be.
+pub fn seeded_bytes(seed: u64, length: usize) -> Vec<u8> {
     let mut bytes = vec![0; length];
     blake3::Hasher::new().update(&seed.to_le_bytes()).finalize_xof().fill(&mut bytes);
     bytes

@@ -1,16 +1,16 @@
-//! Volumes as directories, which tests look into and damage.
+//! Direct access to volume directories, to inspect and damage them.
 
 use model::VolumeId;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 
-/// The directories of volumes, from the line a daemon prints when it serves.
+/// The volume directories in a daemon's ready line.
 pub fn volumes_of(ready: &Value) -> Vec<PathBuf> {
     ready["volumes"].as_array().unwrap().iter().map(|v| v.as_str().unwrap().into()).collect()
 }
 
-/// The number the directory gave a volume.
-pub fn numbered(volume: &Path) -> VolumeId {
+/// The ID that the cluster assigned to a volume.
+pub fn read_volume_id(volume: &Path) -> VolumeId {
     let text = std::fs::read_to_string(volume.join("volume.json")).unwrap();
     let identity: Value = serde_json::from_str(&text).unwrap();
     VolumeId(identity["id"].as_u64().unwrap() as u32)
@@ -32,7 +32,7 @@ pub fn chunk_path(volume: &Path, chunk: &str) -> PathBuf {
     files.into_iter().find(|f| f.file_name().unwrap() == chunk).unwrap()
 }
 
-/// Removes every chunk of a volume behind its server's back; how many there were.
+/// Deletes all chunk files of a volume without notifying its server. Returns their number.
 pub fn empty_volume(volume: &Path) -> usize {
     let files = chunk_files(volume);
     for file in &files {

@@ -1,4 +1,4 @@
-//! Waiting for a condition that no event announces.
+//! Polling for conditions, with a timeout.
 
 use std::time::{Duration, Instant};
 
@@ -10,38 +10,42 @@ const PAUSE_PER_CHECK: u32 = 5;
 
 /// Repeats `check` until it returns a value. The test fails at the timeout.
 #[track_caller]
-pub fn eventually<T>(what: &str, timeout: Duration, check: impl FnMut() -> Option<T>) -> T {
-    poll(what, timeout, check, |took| (PAUSE_PER_CHECK * took).clamp(PAUSE.0, PAUSE.1))
+pub fn eventually<T>(description: &str, timeout: Duration, check: impl FnMut() -> Option<T>) -> T {
+    poll(description, timeout, check, |took| (PAUSE_PER_CHECK * took).clamp(PAUSE.0, PAUSE.1))
 }
 
 /// Like [`eventually`], almost without pauses: for a state that passes quickly.
 #[track_caller]
-pub fn as_soon_as<T>(what: &str, timeout: Duration, check: impl FnMut() -> Option<T>) -> T {
-    poll(what, timeout, check, |_| Duration::from_millis(1))
+pub fn as_soon_as<T>(description: &str, timeout: Duration, check: impl FnMut() -> Option<T>) -> T {
+    poll(description, timeout, check, |_| Duration::from_millis(1))
 }
 
 #[track_caller]
 fn poll<T>(
-    what: &str,
+    description: &str,
     timeout: Duration,
     mut check: impl FnMut() -> Option<T>,
     pause: impl Fn(Duration) -> Duration,
 ) -> T {
     let started = Instant::now();
     loop {
-        let checking = Instant::now();
-        if let Some(seen) = check() {
-            return seen;
+        let check_started = Instant::now();
+        if let Some(value) = check() {
+            return value;
         }
-        assert!(started.elapsed() < timeout, "not within {timeout:?}: {what}");
-        std::thread::sleep(pause(checking.elapsed()));
+        assert!(started.elapsed() < timeout, "not within {timeout:?}: {description}");
+        std::thread::sleep(pause(check_started.elapsed()));
     }
 }
 
 /// Fails the test unless the call returns in time.
-pub async fn within<T>(timeout: Duration, what: &str, call: impl IntoFuture<Output = T>) -> T {
+pub async fn within<T>(
+    timeout: Duration,
+    description: &str,
+    call: impl IntoFuture<Output = T>,
+) -> T {
     match tokio::time::timeout(timeout, call.into_future()).await {
-        Ok(answer) => answer,
-        Err(_) => panic!("not within {timeout:?}: {what}"),
+        Ok(result) => result,
+        Err(_) => panic!("not within {timeout:?}: {description}"),
     }
 }

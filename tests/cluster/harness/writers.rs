@@ -1,6 +1,6 @@
 //! Writers that never overwrite, so that every object can be checked after a restore.
 
-use super::{Scene, content, eventually, names};
+use super::{Scene, eventually, names, seeded_bytes};
 use client::{Client, Source};
 use parking_lot::Mutex;
 use std::{
@@ -13,30 +13,30 @@ use std::{
 };
 use tokio::task::JoinHandle;
 
-const PATIENCE: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 
-/// Writers at work, each in a container of its own.
+/// Number of writers. Each has its own container.
 const WRITERS: u64 = 4;
 
-/// Bytes of the objects, in turn. The last is small enough for a pack.
+/// Object sizes, used in rotation. The last is small enough for a pack.
 const SIZES: [usize; 3] = [20_000, 150_000, 3_000];
 
 /// The time between two objects of a writer.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// An object, by its number.
+/// An object whose container, name and data follow from its number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Numbered(pub u64);
+pub struct NumberedObject(pub u64);
 
-impl Numbered {
+impl NumberedObject {
     /// The name of its container.
     pub fn container(self) -> String {
         format!("kept{}", self.0 % WRITERS)
     }
 
-    /// Its content.
+    /// Its data.
     pub fn bytes(self) -> Vec<u8> {
-        content(self.0, SIZES[self.0 as usize % SIZES.len()])
+        seeded_bytes(self.0, SIZES[self.0 as usize % SIZES.len()])
     }
 
     async fn put(self, client: &Client) -> Result<(), client::Error> {
@@ -47,19 +47,19 @@ impl Numbered {
 
     /// Stores objects, one after the other.
     pub fn store(scene: &Scene, client: &Client, numbers: Range<u64>) -> Vec<Self> {
-        numbers.map(Self).inspect(|it| scene.run(it.put(client)).unwrap()).collect()
+        numbers.map(Self).inspect(|object| scene.run(object.put(client)).unwrap()).collect()
     }
 
-    /// All that the store lists.
-    pub fn listed(scene: &Scene, client: &Client) -> Vec<Self> {
-        let of = |writer| {
+    /// All objects in the listings of the writers' containers.
+    pub fn list_all(scene: &Scene, client: &Client) -> Vec<Self> {
+        let list_container = |writer| {
             let (account, container, _) = names(&Self(writer).container(), "any");
             let page = scene.run(client.list_objects(&account, &container).limit(10_000)).unwrap();
             page.items
                 .into_iter()
-                .map(|it| Self(it.entry().unwrap().name.as_str().parse().unwrap()))
+                .map(|item| Self(item.entry().unwrap().name.as_str().parse().unwrap()))
         };
-        (0..WRITERS).flat_map(of).collect()
+        (0..WRITERS).flat_map(list_container).collect()
     }
 
     /// Reads objects, and compares every byte.
@@ -70,7 +70,7 @@ impl Numbered {
             let read =
                 async { client.get_object(&account, &container, &name).await?.bytes().await };
             match scene.run(read) {
-                Ok(read) => assert!(read == object.bytes(), "{object:?} is another"),
+                Ok(read) => assert!(read == object.bytes(), "{object:?} has the wrong data"),
                 Err(error) => panic!("{object:?} is lost: {error}"),
             }
         }
@@ -78,21 +78,21 @@ impl Numbered {
 }
 
 /// Writers that store one new object after the other.
-pub struct Writers {
-    acknowledged: Arc<Mutex<Vec<Numbered>>>,
+pub struct ObjectWriters {
+    acknowledged: Arc<Mutex<Vec<NumberedObject>>>,
     stop: Arc<AtomicBool>,
     tasks: Vec<JoinHandle<()>>,
 }
 
-impl Writers {
-    /// Sets them to work, with numbers from `first` on.
+impl ObjectWriters {
+    /// Starts the writers, with object numbers from `first` upwards.
     pub fn start(scene: &Scene, client: &Client, first: u64) -> Self {
-        let (acknowledged, stop) = (Arc::<Mutex<Vec<Numbered>>>::default(), Arc::default());
+        let (acknowledged, stop) = (Arc::<Mutex<Vec<NumberedObject>>>::default(), Arc::default());
         let tasks = (0..WRITERS).map(|writer| {
             let (client, acknowledged) = (client.clone(), acknowledged.clone());
             let stop: Arc<AtomicBool> = Arc::clone(&stop);
             scene.runtime().spawn(async move {
-                let objects = (first + writer..).step_by(WRITERS as usize).map(Numbered);
+                let objects = (first + writer..).step_by(WRITERS as usize).map(NumberedObject);
                 for object in objects.take_while(|_| !stop.load(Ordering::Relaxed)) {
                     if object.put(&client).await.is_ok() {
                         acknowledged.lock().push(object);
@@ -106,19 +106,21 @@ impl Writers {
     }
 
     /// The objects acknowledged by now.
-    pub fn done(&self) -> Vec<Numbered> {
+    pub fn acknowledged(&self) -> Vec<NumberedObject> {
         self.acknowledged.lock().clone()
     }
 
-    /// Waits until some more are.
+    /// Waits until several more objects are acknowledged.
     #[track_caller]
-    pub fn go_on(&self) {
-        let enough = self.done().len() + 6 * WRITERS as usize;
-        eventually("objects are stored", PATIENCE, || (self.done().len() >= enough).then_some(()));
+    pub fn wait_for_progress(&self) {
+        let target_count = self.acknowledged().len() + 6 * WRITERS as usize;
+        eventually("objects are stored", TIMEOUT, || {
+            (self.acknowledged().len() >= target_count).then_some(())
+        });
     }
 
     /// Lets every writer finish its object.
-    pub fn finish(self, scene: &Scene) -> Vec<Numbered> {
+    pub fn finish(self, scene: &Scene) -> Vec<NumberedObject> {
         self.stop.store(true, Ordering::Relaxed);
         for task in self.tasks {
             scene.run(task).unwrap();
@@ -126,9 +128,9 @@ impl Writers {
         self.acknowledged.lock().clone()
     }
 
-    /// Ends them in the middle of their objects.
-    pub fn abort(self) -> Vec<Numbered> {
+    /// Aborts the writers during their uploads.
+    pub fn abort(self) -> Vec<NumberedObject> {
         self.tasks.iter().for_each(JoinHandle::abort);
-        self.done()
+        self.acknowledged()
     }
 }

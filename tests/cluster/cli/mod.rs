@@ -1,0 +1,7 @@
+//! The command line: commands, their output, their errors and their exit codes.
+
+mod commands;
+mod directories;
+mod errors;
+mod json_output;
+mod user_input;
