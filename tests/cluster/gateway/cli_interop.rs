@@ -1,8 +1,7 @@
-//! Objects stored through one door are whole through every other: the command line reads those of
-//! Swift's clients, and they read those of the command line.
+//! The command line reads the objects of Swift clients correctly, and Swift clients read those of the command line.
 
-use super::{Front, Wire};
-use crate::harness::{Answer, Scene, Store, content};
+use super::{RawConnection, TestGateway};
+use crate::harness::{CliOutput, Scene, Store, seeded_bytes};
 use std::{
     fs::{self, File, Metadata, Permissions},
     os::unix::fs::{FileExt, MetadataExt, PermissionsExt},
@@ -10,11 +9,11 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-/// Runs a command in the account of the front's user.
+/// Runs a command in the account of the Swift user.
 #[track_caller]
-fn cli(front: &Front, line: &str) -> Answer {
+fn cli(gateway: &TestGateway, line: &str) -> CliOutput {
     let line: Vec<_> = line.split(' ').chain(["--account", "front"]).collect();
-    front.store.cli(&line)
+    gateway.store.cli(&line)
 }
 
 fn metadata(path: &Path) -> Metadata {
@@ -22,112 +21,115 @@ fn metadata(path: &Path) -> Metadata {
 }
 
 #[track_caller]
-fn date(path: &Path, time: SystemTime) {
+fn set_mtime(path: &Path, time: SystemTime) {
     File::options().write(true).open(path).unwrap().set_modified(time).unwrap();
 }
 
 #[test]
-fn directories_come_back_as_they_were() {
+fn directories_keep_mtimes_holes_and_empty_folders() {
     let scene = Scene::new();
-    let front = Front::start(&scene, &[]);
-    every_file_keeps_its_time(&scene, &front);
-    holes_stay_holes(&scene, &front);
-    markers_are_directories(&scene, &front);
+    let gateway = TestGateway::start(&scene, &[]);
+    every_file_keeps_its_mtime(&scene, &gateway);
+    sparse_files_stay_sparse(&scene, &gateway);
+    directory_markers_become_directories(&scene, &gateway);
 }
 
-fn every_file_keeps_its_time(scene: &Scene, front: &Front) {
-    let (tree, back) = (scene.path("tree"), scene.path("back"));
+fn every_file_keeps_its_mtime(scene: &Scene, gateway: &TestGateway) {
+    let (tree, download_dir) = (scene.path("tree"), scene.path("back"));
     fs::create_dir(&tree).unwrap();
     let (now, day) = (SystemTime::now(), Duration::from_secs(24 * 3600));
     let times =
         [("old", now - day), ("new", now), ("soon", now + day / 24), ("late", now + 9 * day)];
     for (name, time) in times {
         fs::write(tree.join(name), name).unwrap();
-        date(&tree.join(name), time);
+        set_mtime(&tree.join(name), time);
     }
-    let (up, down) = (
+    let (upload, download) = (
         format!("object put -r times {} --json", tree.display()),
-        format!("object save -r times {} --json", back.display()),
+        format!("object save -r times {} --json", download_dir.display()),
     );
-    cli(front, &up).ok();
-    cli(front, &down).ok();
+    cli(gateway, &upload).ok();
+    cli(gateway, &download).ok();
     for (name, time) in times {
-        assert_eq!(metadata(&back.join(name)).modified().unwrap(), time, "{name}");
+        assert_eq!(metadata(&download_dir.join(name)).modified().unwrap(), time, "{name}");
     }
-    for line in [&up, &down] {
-        assert_eq!(cli(front, line).json()["unchanged"], times.len(), "{line}");
+    for line in [&upload, &download] {
+        assert_eq!(cli(gateway, line).json()["unchanged"], times.len(), "{line}");
     }
-    // A time that is not behind the object's proves nothing: the file may have been written to since.
+    // An mtime that is not older than the object proves nothing: the file may have changed since the upload.
     fs::write(tree.join("soon"), "else").unwrap();
-    date(&tree.join("soon"), now + day / 24);
-    for line in [&up, &down] {
-        assert_eq!(cli(front, line).lines()[0]["object"], "soon", "{line}");
+    set_mtime(&tree.join("soon"), now + day / 24);
+    for line in [&upload, &download] {
+        assert_eq!(cli(gateway, line).lines()[0]["object"], "soon", "{line}");
     }
-    assert_eq!(fs::read(back.join("soon")).unwrap(), b"else");
+    assert_eq!(fs::read(download_dir.join("soon")).unwrap(), b"else");
 }
 
-fn holes_stay_holes(scene: &Scene, front: &Front) {
+fn sparse_files_stay_sparse(scene: &Scene, gateway: &TestGateway) {
     const SIZE: u64 = 20 << 20;
-    let (tree, back) = (scene.path("images"), scene.path("images-back"));
+    let (tree, download_dir) = (scene.path("images"), scene.path("images-back"));
     fs::create_dir(&tree).unwrap();
     let image = File::create_new(tree.join("image")).unwrap();
     image.write_all_at(b"in the middle", SIZE / 2 + 5).unwrap();
     image.set_len(SIZE).unwrap();
     let single = scene.path("single");
-    cli(front, &format!("object put -r images {}", tree.display())).ok();
-    cli(front, &format!("object save -r images {}", back.display())).ok();
-    cli(front, &format!("object get images image {}", single.display())).ok();
+    cli(gateway, &format!("object put -r images {}", tree.display())).ok();
+    cli(gateway, &format!("object save -r images {}", download_dir.display())).ok();
+    cli(gateway, &format!("object get images image {}", single.display())).ok();
     let bytes = fs::read(tree.join("image")).unwrap();
-    for path in [back.join("image"), single] {
+    for path in [download_dir.join("image"), single] {
         assert!(fs::read(&path).unwrap() == bytes, "{}", path.display());
         let on_disk = metadata(&path).blocks() * 512;
-        assert!(on_disk < SIZE / 10, "{} takes {on_disk} bytes", path.display());
+        assert!(on_disk < SIZE / 10, "{} occupies {on_disk} bytes", path.display());
     }
 }
 
-fn markers_are_directories(scene: &Scene, front: &Front) {
-    assert_eq!(front.ask("PUT", "marked", "", b"").status, 201);
+fn directory_markers_become_directories(scene: &Scene, gateway: &TestGateway) {
+    assert_eq!(gateway.send("PUT", "marked", "", b"").status, 201);
     let marker = "content-type: application/directory\r\n";
     for directory in ["photos", "photos/2026", "empty", "slash/"] {
-        assert_eq!(front.ask("PUT", &format!("marked/{directory}"), marker, b"").status, 201);
+        assert_eq!(gateway.send("PUT", &format!("marked/{directory}"), marker, b"").status, 201);
     }
-    front.put("marked/photos/2026/cat.jpg", b"cat");
-    let back = scene.path("marked");
-    let down = format!("object save -r marked {} --json", back.display());
-    assert_eq!(cli(front, &down).ok().lines().last().unwrap()["failed"], 0);
-    assert_eq!(fs::read(back.join("photos/2026/cat.jpg")).unwrap(), b"cat");
-    assert!(back.join("empty").is_dir() && back.join("slash").is_dir());
-    assert_eq!(cli(front, &down).json()["unchanged"], 5);
+    gateway.put("marked/photos/2026/cat.jpg", b"cat");
+    let download_dir = scene.path("marked");
+    let download = format!("object save -r marked {} --json", download_dir.display());
+    assert_eq!(cli(gateway, &download).ok().lines().last().unwrap()["failed"], 0);
+    assert_eq!(fs::read(download_dir.join("photos/2026/cat.jpg")).unwrap(), b"cat");
+    assert!(download_dir.join("empty").is_dir() && download_dir.join("slash").is_dir());
+    assert_eq!(cli(gateway, &download).json()["unchanged"], 5);
 
-    // An empty directory goes up as what such clients know.
-    let up = format!("object put -r marked-too {} --json", back.display());
-    assert_eq!(cli(front, &up).ok().lines().last().unwrap()["transferred"], 3);
-    assert_eq!(cli(front, &up).json()["unchanged"], 3);
-    let listed = front.ask("GET", "marked-too?format=json&delimiter=/", "", b"").body;
+    // An empty directory is uploaded as a directory marker, as Swift clients expect.
+    let upload = format!("object put -r marked-too {} --json", download_dir.display());
+    assert_eq!(cli(gateway, &upload).ok().lines().last().unwrap()["transferred"], 3);
+    assert_eq!(cli(gateway, &upload).json()["unchanged"], 3);
+    let listed = gateway.send("GET", "marked-too?format=json&delimiter=/", "", b"").body;
     let listed: serde_json::Value = serde_json::from_slice(&listed).unwrap();
-    let folded: Vec<_> = listed.as_array().unwrap().iter().map(|row| &row["subdir"]).collect();
-    assert_eq!(folded, ["empty/", "photos/", "slash/"]);
-    let head = front.ask("GET", "marked-too/empty/", "", b"");
+    let prefixes: Vec<_> = listed.as_array().unwrap().iter().map(|row| &row["subdir"]).collect();
+    assert_eq!(prefixes, ["empty/", "photos/", "slash/"]);
+    let head = gateway.send("GET", "marked-too/empty/", "", b"");
     assert_eq!(head.header("content-type"), Some("application/directory"));
-    let again = scene.path("marked-again");
-    cli(front, &format!("object save -r marked-too {}", again.display())).ok();
-    assert!(again.join("empty").is_dir() && again.join("photos/2026/cat.jpg").is_file());
+    let second_download_dir = scene.path("marked-again");
+    cli(gateway, &format!("object save -r marked-too {}", second_download_dir.display())).ok();
+    assert!(
+        second_download_dir.join("empty").is_dir()
+            && second_download_dir.join("photos/2026/cat.jpg").is_file()
+    );
 }
 
 #[test]
-fn contents_that_are_in_other_objects_are_read_whole() {
+fn command_line_follows_manifests_and_symlinks() {
     let scene = Scene::new();
-    let front = Front::start(&scene, &[]);
+    let gateway = TestGateway::start(&scene, &[]);
     for container in ["big", "parts"] {
-        assert_eq!(front.ask("PUT", container, "", b"").status, 201);
+        assert_eq!(gateway.send("PUT", container, "", b"").status, 201);
     }
     let put = |path: &str, headers: &str, body: &str| {
-        assert_eq!(front.ask("PUT", path, headers, body.as_bytes()).status, 201, "{path}");
+        assert_eq!(gateway.send("PUT", path, headers, body.as_bytes()).status, 201, "{path}");
     };
     put("parts/f/1", "", "one ");
     put("parts/f/2", "", "two");
     let manifest = r#"[{"path":"parts/f/1"},{"path":"parts/f/2"}]"#;
-    // As rclone and `swift upload` say when a file was changed.
+    // rclone and `swift upload` store a file's mtime in this header.
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap().as_secs();
     let mtime = format!("x-object-meta-mtime: {now}.25\r\n");
     put("big/dynamic", &format!("x-object-manifest: parts/f/\r\n{mtime}"), "");
@@ -136,71 +138,74 @@ fn contents_that_are_in_other_objects_are_read_whole() {
     put("big/link-static", "x-symlink-target: big/static\r\n", "");
     let names = ["dynamic", "link", "link-static", "static"];
 
-    let back = scene.path("back");
-    let down = format!("object save -r big {} --json", back.display());
-    cli(&front, &down).ok();
+    let download_dir = scene.path("back");
+    let download = format!("object save -r big {} --json", download_dir.display());
+    cli(&gateway, &download).ok();
     for name in names {
-        let swift = front.ask("GET", &format!("big/{name}"), "", b"").body;
+        let swift = gateway.send("GET", &format!("big/{name}"), "", b"").body;
         assert_eq!(swift, if name == "link" { &b"one "[..] } else { b"one two" });
-        assert_eq!(cli(&front, &format!("object get big {name} -")).ok().out, swift, "{name}");
-        assert_eq!(fs::read(back.join(name)).unwrap(), swift, "{name}");
-        let shown = cli(&front, &format!("object show big {name} --json")).json();
-        assert_eq!(shown["size"], swift.len(), "{shown}");
+        assert_eq!(cli(&gateway, &format!("object get big {name} -")).ok().stdout, swift, "{name}");
+        assert_eq!(fs::read(download_dir.join(name)).unwrap(), swift, "{name}");
+        let object_info = cli(&gateway, &format!("object show big {name} --json")).json();
+        assert_eq!(object_info["size"], swift.len(), "{object_info}");
     }
-    let part = cli(&front, "object get big dynamic - --range 5-6 --range 1-2").ok().out;
+    let part = cli(&gateway, "object get big dynamic - --range 5-6 --range 1-2").ok().stdout;
     assert_eq!(part, b"wone");
-    let listed = cli(&front, "object list big --json").lines();
+    let listed = cli(&gateway, "object list big --json").lines();
     assert_eq!((&listed[3]["name"], &listed[3]["size"]), (&"static".into(), &7.into()));
-    let raw = cli(&front, "object get big static - --manifest").ok().out;
+    let raw = cli(&gateway, "object get big static - --manifest").ok().stdout;
     assert!(
-        raw.starts_with(b"[{") && cli(&front, "object get big link - --manifest").out.is_empty()
+        raw.starts_with(b"[{")
+            && cli(&gateway, "object get big link - --manifest").stdout.is_empty()
     );
 
-    // Objects and files that are there already are not moved again, in either direction.
-    let up = format!("object put -r big {} --json", back.display());
-    for line in [&down, &up] {
-        assert_eq!(cli(&front, line).json()["unchanged"], 4, "{line}");
+    // Unchanged objects and files are not transferred again, in either direction.
+    let upload = format!("object put -r big {} --json", download_dir.display());
+    for line in [&download, &upload] {
+        assert_eq!(cli(&gateway, line).json()["unchanged"], 4, "{line}");
     }
-    its_bytes_stay(&front, &scene);
-    let taken = cli(&front, "container snapshot big big-then --json").json();
-    assert_eq!(taken["manifests"], 4);
+    append_and_truncate_are_rejected(&gateway, &scene);
+    let snapshot = cli(&gateway, "container snapshot big big-then --json").json();
+    assert_eq!(snapshot["manifests"], 4);
 
-    // A segment of the same size takes the place of another.
+    // Replace a segment with another of the same size.
     put("parts/f/2", "", "TWO");
-    assert_eq!(cli(&front, &down).ok().lines()[0]["object"], "dynamic");
-    assert_eq!(fs::read(back.join("dynamic")).unwrap(), b"one TWO");
-    // A static large object insists on the one that it names.
-    let anew = format!("object save -r big {}", scene.path("anew").display());
-    let why = ["the segment parts/f/2 of account front", "it was changed", "2 of 4 files"];
-    cli(&front, &anew).refused_with_notes(1, &why);
+    assert_eq!(cli(&gateway, &download).ok().lines()[0]["object"], "dynamic");
+    assert_eq!(fs::read(download_dir.join("dynamic")).unwrap(), b"one TWO");
+    // A static large object requires exactly the segment in its manifest.
+    let save_again = format!("object save -r big {}", scene.path("anew").display());
+    let expected =
+        ["the segment parts/f/2 of account front", "the object has changed", "2 of 4 files"];
+    cli(&gateway, &save_again).assert_error_with_notes(1, &expected);
 
     // If a user may not read the target of a link, the error names the target.
     let file = scene.file("secret", b"secret");
     let secret = ["object", "put", "vault", "secret", file.to_str().unwrap(), "--account", "other"];
-    front.store.cli(&secret).ok();
-    let to = "x-symlink-target: vault/secret\r\nx-symlink-target-account: AUTH_other\r\n";
-    put("big/beyond", to, "");
-    assert_eq!(cli(&front, "object get big beyond -").ok().out, b"secret");
-    let tester = as_tester(&front, &scene);
+    gateway.store.cli(&secret).ok();
+    let symlink_headers =
+        "x-symlink-target: vault/secret\r\nx-symlink-target-account: AUTH_other\r\n";
+    put("big/beyond", symlink_headers, "");
+    assert_eq!(cli(&gateway, "object get big beyond -").ok().stdout, b"secret");
+    let tester = as_tester(&gateway, &scene);
     let get = |name: &str| tester.cli(&["object", "get", "big", name, "-"]);
-    get("beyond").refused(4, &["vault/secret of account other"]);
-    assert_eq!(get("dynamic").ok().out, b"one TWO");
+    get("beyond").assert_error(4, &["vault/secret of account other"]);
+    assert_eq!(get("dynamic").ok().stdout, b"one TWO");
 }
 
-/// An append or a cut would change what stands for the content.
-fn its_bytes_stay(front: &Front, scene: &Scene) {
+/// Appending and truncating are rejected, because they would corrupt the manifest or the symlink.
+fn append_and_truncate_are_rejected(gateway: &TestGateway, scene: &Scene) {
     let more = scene.file("more", b"more");
     for (name, kind) in [("static", "static large object"), ("link", "symbolic link")] {
         let append = format!("object put big {name} {} --append", more.display());
         for line in [append, format!("object truncate big {name} 0")] {
-            cli(front, &line).refused(6, &[name, kind]);
+            cli(gateway, &line).assert_error(6, &[name, kind]);
         }
     }
 }
 
-/// The command line of the user that the front is asked by.
-fn as_tester(front: &Front, scene: &Scene) -> Store {
-    let operator = fs::read_to_string(&front.store.credentials).unwrap();
+/// The command line with the credentials of the Swift user.
+fn as_tester(gateway: &TestGateway, scene: &Scene) -> Store {
+    let operator = fs::read_to_string(&gateway.store.credentials).unwrap();
     let mut credentials: toml::Table = toml::from_str(&operator).unwrap();
     credentials.insert("user".into(), "front:tester".into());
     credentials.insert("key".into(), "testing".into());
@@ -210,38 +215,38 @@ fn as_tester(front: &Front, scene: &Scene) -> Store {
 }
 
 #[test]
-fn every_object_has_an_entity_tag() {
+fn every_object_has_an_etag() {
     let scene = Scene::new();
-    let front = Front::start(&scene, &[]);
-    let (half, whole) = (content(1, 3_000_000), content(1, 6_000_000));
-    let rest = scene.file("rest", &whole[half.len()..]);
-    let (half, whole) = (scene.file("half", &half), scene.file("whole", &whole));
+    let gateway = TestGateway::start(&scene, &[]);
+    let (half, full) = (seeded_bytes(1, 3_000_000), seeded_bytes(1, 6_000_000));
+    let rest = scene.file("rest", &full[half.len()..]);
+    let (half, full) = (scene.file("half", &half), scene.file("whole", &full));
     let put = |name: &str, file: &Path, more: &str| {
-        cli(&front, &format!("object put c {name} {} --json{more}", file.display())).json()
+        cli(&gateway, &format!("object put c {name} {} --json{more}", file.display())).json()
     };
-    let tag = |method: &str, name: &str| {
-        let request = front.request(method, &format!("c/{name}"), "", b"");
-        let mut wire = Wire::to(&front.address);
-        wire.send(request);
-        let (status, headers) = wire.reply_head().unwrap();
+    let etag_of = |method: &str, name: &str| {
+        let request = gateway.request(method, &format!("c/{name}"), "", b"");
+        let mut connection = RawConnection::connect(&gateway.address);
+        connection.send(request);
+        let (status, headers) = connection.read_response_head().unwrap();
         assert_eq!(status, 200);
-        headers.into_iter().find(|(name, _)| name == "etag").map(|(_, tag)| tag)
+        headers.into_iter().find(|(name, _)| name == "etag").map(|(_, etag)| etag)
     };
-    // By default the command line stores it.
-    let md5 = put("whole", &whole, "")["md5"].as_str().map(str::to_owned);
-    assert!(md5.is_some() && tag("HEAD", "whole") == md5);
-    // Where there is none, it is computed for the first who reads the content, and known from then on.
-    put("bare", &whole, " --no-md5");
+    // By default, the command line stores the MD5.
+    let md5 = put("whole", &full, "")["md5"].as_str().map(str::to_owned);
+    assert!(md5.is_some() && etag_of("HEAD", "whole") == md5);
+    // A missing MD5 is computed by the first GET, and then remembered.
+    put("bare", &full, " --no-md5");
     put("grown", &half, "");
     put("grown", &rest, " --append");
     for name in ["bare", "grown"] {
-        assert_eq!(tag("HEAD", name), None, "too long for a HEAD");
-        assert_eq!(tag("GET", name), md5);
-        assert_eq!(tag("HEAD", name), md5);
+        assert_eq!(etag_of("HEAD", name), None, "too large to hash for a HEAD");
+        assert_eq!(etag_of("GET", name), md5);
+        assert_eq!(etag_of("HEAD", name), md5);
     }
     let small = put("small", &scene.file("small", b"small"), "")["md5"].as_str().map(str::to_owned);
-    cli(&front, "object truncate c grown 0").ok();
-    assert_eq!(tag("HEAD", "grown").as_deref(), Some("d41d8cd98f00b204e9800998ecf8427e"));
+    cli(&gateway, "object truncate c grown 0").ok();
+    assert_eq!(etag_of("HEAD", "grown").as_deref(), Some("d41d8cd98f00b204e9800998ecf8427e"));
     put("grown", &scene.path("small"), " --append --no-md5");
-    assert_eq!(tag("HEAD", "grown"), small);
+    assert_eq!(etag_of("HEAD", "grown"), small);
 }

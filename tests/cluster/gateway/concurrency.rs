@@ -1,102 +1,105 @@
-//! Many clients at once, most of them slow.
+//! Many concurrent clients, most of them slow.
 
-use super::{Front, Wire};
-use crate::harness::{Scene, content};
+use super::{RawConnection, TestGateway};
+use crate::harness::{Scene, seeded_bytes};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::time::{Duration, Instant};
 
-/// Descriptors of this process: one for each client, and some.
+/// File descriptors that this process needs: one for each client, plus a margin.
 const DESCRIPTORS: u64 = 4096;
 
-const IDLE: usize = 1000;
-/// What a connection that waits may cost the server, in bytes.
+const IDLE_CONNECTIONS: usize = 1000;
+/// Maximum server memory for an idle connection, in bytes.
 const IDLE_BYTES: u64 = 48 * 1024;
 
 const UPLOADS: usize = 100;
-/// What an upload that waits in its second stripe may cost, the six chunks it writes included.
+/// Maximum server memory for an upload that is stalled in its second stripe, including its six chunks.
 const UPLOAD_BYTES: u64 = 2_500_000;
 
-/// How long those beside them wait at most, for anything.
-const SERVED: Duration = Duration::from_secs(15);
+/// Maximum latency of other requests while the slow clients are connected.
+const MAX_LATENCY: Duration = Duration::from_secs(15);
 
-fn allow_descriptors() {
+fn raise_descriptor_limit() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     if current.is_some_and(|current| current < DESCRIPTORS) {
         setrlimit(Resource::Nofile, Rlimit { current: Some(DESCRIPTORS), maximum }).unwrap();
     }
 }
 
-/// Small requests beside a crowd are answered, and soon.
+/// Asserts that small requests are served promptly.
 #[track_caller]
-fn others_are_served(front: &Front, name: &str) {
-    let bytes = content(7, 10_000);
+fn assert_others_are_served(gateway: &TestGateway, name: &str) {
+    let bytes = seeded_bytes(7, 10_000);
     for round in 0..4 {
         let started = Instant::now();
         let path = format!("c/{name}{round}");
-        front.put(&path, &bytes);
-        assert!(front.ask("GET", &path, "", b"").body == bytes);
-        assert!(started.elapsed() < SERVED, "{:?}", started.elapsed());
+        gateway.put(&path, &bytes);
+        assert!(gateway.send("GET", &path, "", b"").body == bytes);
+        assert!(started.elapsed() < MAX_LATENCY, "{:?}", started.elapsed());
     }
 }
 
-fn a_thousand_connections_that_wait_cost_little(front: &Front) {
-    let request = front.request("HEAD", "c", "", b"");
-    // What is allocated for the first is there for all.
-    others_are_served(front, "before");
-    let before = front.memory();
-    let mut idle: Vec<_> = (0..IDLE)
+fn idle_connections_use_little_memory(gateway: &TestGateway) {
+    let request = gateway.request("HEAD", "c", "", b"");
+    // Warm up, so that one-time allocations are not counted.
+    assert_others_are_served(gateway, "before");
+    let before = gateway.resident_bytes();
+    let mut idle: Vec<_> = (0..IDLE_CONNECTIONS)
         .map(|_| {
-            let mut wire = Wire::to(&front.address);
-            assert_eq!(wire.head(&request), 204);
-            wire
+            let mut connection = RawConnection::connect(&gateway.address);
+            assert_eq!(connection.send_for_status(&request), 204);
+            connection
         })
         .collect();
-    let grown = front.memory().saturating_sub(before);
-    eprintln!("{IDLE} idle connections cost {} KiB each", grown / 1024 / IDLE as u64);
-    assert!(grown <= IDLE as u64 * IDLE_BYTES, "{grown} bytes");
-    others_are_served(front, "beside");
-    // They are still connections.
-    for wire in &mut idle {
-        assert_eq!(wire.head(&request), 204);
+    let growth_bytes = gateway.resident_bytes().saturating_sub(before);
+    eprintln!(
+        "{IDLE_CONNECTIONS} idle connections cost {} KiB each",
+        growth_bytes / 1024 / IDLE_CONNECTIONS as u64
+    );
+    assert!(growth_bytes <= IDLE_CONNECTIONS as u64 * IDLE_BYTES, "{growth_bytes} bytes");
+    assert_others_are_served(gateway, "beside");
+    // The idle connections still work.
+    for connection in &mut idle {
+        assert_eq!(connection.send_for_status(&request), 204);
     }
 }
 
-fn a_hundred_uploads_that_wait_are_bounded(front: &Front) {
-    let bytes = content(3, 2_000_000);
-    front.put("c/warm", &bytes);
-    let before = front.memory();
+fn stalled_uploads_use_bounded_memory(gateway: &TestGateway) {
+    let bytes = seeded_bytes(3, 2_000_000);
+    gateway.put("c/warm", &bytes);
+    let before = gateway.resident_bytes();
     let length = format!("content-length: {}\r\n", bytes.len());
     let mut uploads: Vec<_> = (0..UPLOADS)
         .map(|number| {
-            let mut wire = Wire::to(&front.address);
-            wire.send(front.head("PUT", &format!("c/slow{number}"), &length));
-            wire.send(&bytes[..100_000]);
-            wire
+            let mut connection = RawConnection::connect(&gateway.address);
+            connection.send(gateway.request_head("PUT", &format!("c/slow{number}"), &length));
+            connection.send(&bytes[..100_000]);
+            connection
         })
         .collect();
-    // Each goes on, a little at a time.
+    // Each upload advances a little at a time.
     for piece in bytes[100_000..300_000].chunks(100_000) {
-        for wire in &mut uploads {
-            wire.send(piece);
+        for connection in &mut uploads {
+            connection.send(piece);
         }
-        others_are_served(front, "beside");
+        assert_others_are_served(gateway, "beside");
     }
-    let grown = front.memory().saturating_sub(before);
-    eprintln!("{UPLOADS} slow uploads cost {} KiB each", grown / 1024 / UPLOADS as u64);
-    assert!(grown <= UPLOADS as u64 * UPLOAD_BYTES, "{grown} bytes");
-    for wire in uploads.iter_mut().take(5) {
-        wire.send(&bytes[300_000..]);
-        assert_eq!(wire.reply().status, 201);
+    let growth_bytes = gateway.resident_bytes().saturating_sub(before);
+    eprintln!("{UPLOADS} slow uploads cost {} KiB each", growth_bytes / 1024 / UPLOADS as u64);
+    assert!(growth_bytes <= UPLOADS as u64 * UPLOAD_BYTES, "{growth_bytes} bytes");
+    for connection in uploads.iter_mut().take(5) {
+        connection.send(&bytes[300_000..]);
+        assert_eq!(connection.read_response().status, 201);
     }
-    assert!(front.ask("GET", "c/slow4", "", b"").body == bytes);
-    assert_eq!(front.look("c/slow5"), 404);
+    assert!(gateway.send("GET", "c/slow4", "", b"").body == bytes);
+    assert_eq!(gateway.head_status("c/slow5"), 404);
 }
 
 #[test]
-fn who_waits_costs_little_and_others_are_served() {
-    allow_descriptors();
+fn slow_clients_use_little_memory_and_do_not_block_others() {
+    raise_descriptor_limit();
     let scene = Scene::new();
-    let front = Front::start(&scene, &[]);
-    a_thousand_connections_that_wait_cost_little(&front);
-    a_hundred_uploads_that_wait_are_bounded(&front);
+    let gateway = TestGateway::start(&scene, &[]);
+    idle_connections_use_little_memory(&gateway);
+    stalled_uploads_use_bounded_memory(&gateway);
 }

@@ -1,157 +1,173 @@
-//! Clients and servers that go in the middle of things.
+//! Clients that disconnect during a request, and servers that stop or crash during one.
 
-use super::{Front, PATIENCE, Wire};
-use crate::harness::{Scene, content, eventually};
+use super::{RawConnection, TIMEOUT, TestGateway};
+use crate::harness::{Scene, eventually, seeded_bytes};
 use rustix::process::Signal;
 use std::sync::{
     Mutex,
     atomic::{AtomicUsize, Ordering},
 };
 
-fn a_client_that_goes_away_leaves_no_object_and_no_chunk(front: &Front) {
-    let bytes = content(1, 3_000_000);
-    front.put("c/whole", &bytes);
-    let chunks = front.chunks();
-    for (headers, begin) in
+fn aborted_upload_leaves_no_object_and_no_chunk(gateway: &TestGateway) {
+    let bytes = seeded_bytes(1, 3_000_000);
+    gateway.put("c/whole", &bytes);
+    let chunks = gateway.chunk_count();
+    for (headers, body_prefix) in
         [("content-length: 3000000\r\n", ""), ("transfer-encoding: chunked\r\n", "2dc6c0\r\n")]
     {
-        // In the middle of a stripe, of a metachunk, and before a byte came; politely, or not.
+        // Disconnect within a stripe, within a metachunk, or before the first byte, with and without a half-close.
         for (number, sent) in [2_000_000, 70_000, 1, 0].into_iter().enumerate() {
             let path = format!("c/gone{number}");
-            let mut wire = Wire::to(&front.address);
-            wire.send(front.head("PUT", &path, headers));
-            wire.send(begin);
-            wire.send(&bytes[..sent]);
+            let mut connection = RawConnection::connect(&gateway.address);
+            connection.send(gateway.request_head("PUT", &path, headers));
+            connection.send(body_prefix);
+            connection.send(&bytes[..sent]);
             if sent > 100_000 {
-                eventually("chunks are written", PATIENCE, || {
-                    (front.chunks() > chunks).then_some(())
+                eventually("chunks are written", TIMEOUT, || {
+                    (gateway.chunk_count() > chunks).then_some(())
                 });
             }
             if number % 2 == 0 {
-                wire.finish();
-                // Swift's status for a client that is gone, should it still listen.
-                assert!(wire.reply_or_end().is_none_or(|reply| reply.status == 499));
+                connection.shutdown_write();
+                // 499 is Swift's status for a disconnected client, which may still be reading.
+                assert!(
+                    connection.read_response_or_eof().is_none_or(|response| response.status == 499)
+                );
             }
-            drop(wire);
+            drop(connection);
         }
     }
-    eventually("what they left is gone", PATIENCE, || (front.chunks() == chunks).then_some(()));
-    let listed = front.ask("GET", "c", "", b"");
-    assert_eq!(String::from_utf8(listed.body).unwrap(), "whole\n");
-    // Nor does one that goes away from an answer leave anything to be waited for.
-    let mut wire = Wire::to(&front.address);
-    wire.send(front.request("GET", "c/whole", "", b""));
-    assert_eq!(wire.take(9), b"HTTP/1.1 ");
-    drop(wire);
-    front.still_serves();
+    eventually("the chunks of the aborted uploads are deleted", TIMEOUT, || {
+        (gateway.chunk_count() == chunks).then_some(())
+    });
+    let listing = gateway.send("GET", "c", "", b"");
+    assert_eq!(String::from_utf8(listing.body).unwrap(), "whole\n");
+    // A client that disconnects during a download blocks nothing either.
+    let mut connection = RawConnection::connect(&gateway.address);
+    connection.send(gateway.request("GET", "c/whole", "", b""));
+    assert_eq!(connection.read_body_bytes(9), b"HTTP/1.1 ");
+    drop(connection);
+    gateway.assert_still_works();
 }
 
-fn what_a_client_asked_for_is_done_without_it(front: &Front) {
-    let bytes = content(3, 20_000_000);
-    front.put("c/from", &bytes);
-    let mut wire = Wire::to(&front.address);
-    // Part of an object is copied byte by byte, not as a link.
+fn copy_completes_after_the_client_disconnects(gateway: &TestGateway) {
+    let bytes = seeded_bytes(3, 20_000_000);
+    gateway.put("c/from", &bytes);
+    let mut connection = RawConnection::connect(&gateway.address);
+    // A range is copied by reading and writing its data, not by sharing chunks.
     let headers = "x-copy-from: c/from\r\nrange: bytes=1-\r\n";
-    wire.send(front.request("PUT", "c/copy", headers, b""));
-    drop(wire);
-    eventually("it is copied", PATIENCE, || (front.look("c/copy") == 200).then_some(()));
-    assert!(front.ask("GET", "c/copy", "", b"").body == bytes[1..]);
+    connection.send(gateway.request("PUT", "c/copy", headers, b""));
+    drop(connection);
+    eventually("the copy exists", TIMEOUT, || (gateway.head_status("c/copy") == 200).then_some(()));
+    assert!(gateway.send("GET", "c/copy", "", b"").body == bytes[1..]);
 }
 
-fn what_is_under_way_is_finished_when_the_server_is_told_to_end(
+fn graceful_shutdown_finishes_requests_in_flight(
     scene: &Scene,
-    mut front: Front,
-) -> Front {
-    let bytes = content(2, 20_000_000);
-    front.put("c/large", &bytes);
-    let mut idle = Wire::to(&front.address);
-    assert_eq!(idle.head(front.request("HEAD", "c", "", b"")), 204);
-    let mut up = Wire::to(&front.address);
-    up.send(front.head("PUT", "c/up", &format!("content-length: {}\r\n", bytes.len())));
-    up.send(&bytes[..5_000_000]);
-    let mut down = Wire::to(&front.address);
-    down.send(front.request("GET", "c/large", "", b""));
-    assert_eq!(down.reply_head().unwrap().0, 200);
-    let mut got = down.take(1_000_000);
+    mut gateway: TestGateway,
+) -> TestGateway {
+    let bytes = seeded_bytes(2, 20_000_000);
+    gateway.put("c/large", &bytes);
+    let mut idle = RawConnection::connect(&gateway.address);
+    assert_eq!(idle.send_for_status(gateway.request("HEAD", "c", "", b"")), 204);
+    let mut upload = RawConnection::connect(&gateway.address);
+    upload.send(gateway.request_head(
+        "PUT",
+        "c/up",
+        &format!("content-length: {}\r\n", bytes.len()),
+    ));
+    upload.send(&bytes[..5_000_000]);
+    let mut download = RawConnection::connect(&gateway.address);
+    download.send(gateway.request("GET", "c/large", "", b""));
+    assert_eq!(download.read_response_head().unwrap().0, 200);
+    let mut received = download.read_body_bytes(1_000_000);
 
-    front.server.signal(Signal::TERM);
-    eventually("nobody new is let in", PATIENCE, || Wire::try_to(&front.address).err());
-    assert_eq!(idle.rest(), b"", "who asks nothing is sent away");
-    assert!(front.server.runs());
-    up.send(&bytes[5_000_000..]);
-    assert_eq!(up.reply().status, 201);
-    assert_eq!(up.rest(), b"");
-    got.extend(down.take(bytes.len() - got.len()));
-    assert!(got == bytes);
-    assert_eq!(down.rest(), b"");
-    assert_eq!(front.server.ended().code, Some(0));
+    gateway.server.signal(Signal::TERM);
+    eventually("new connections are refused", TIMEOUT, || {
+        RawConnection::try_connect(&gateway.address).err()
+    });
+    assert_eq!(idle.read_until_closed(), b"", "an idle connection is closed");
+    assert!(gateway.server.is_running());
+    upload.send(&bytes[5_000_000..]);
+    assert_eq!(upload.read_response().status, 201);
+    assert_eq!(upload.read_until_closed(), b"");
+    received.extend(download.read_body_bytes(bytes.len() - received.len()));
+    assert!(received == bytes);
+    assert_eq!(download.read_until_closed(), b"");
+    assert_eq!(gateway.server.exited().code, Some(0));
 
-    let front = Front::again(scene, &[]);
-    assert!(front.ask("GET", "c/up", "", b"").body == bytes);
-    front
+    let gateway = TestGateway::restart(scene, &[]);
+    assert!(gateway.send("GET", "c/up", "", b"").body == bytes);
+    gateway
 }
 
-fn what_was_acknowledged_outlives_a_crash_and_what_was_not_is_whole_or_absent(
-    scene: &Scene,
-    mut front: Front,
-) {
+fn uploads_are_atomic_and_durable_across_a_crash(scene: &Scene, mut gateway: TestGateway) {
     const WRITERS: usize = 6;
     let body = |writer: usize, number: usize| {
-        content((writer * 1000 + number) as u64, [3_000, 100_000, 2_000_000][number % 3])
+        seeded_bytes((writer * 1000 + number) as u64, [3_000, 100_000, 2_000_000][number % 3])
     };
-    let mut half: Vec<_> = (0..8)
+    let mut partial_uploads: Vec<_> = (0..8)
         .map(|number| {
-            let mut wire = Wire::to(&front.address);
-            wire.send(front.head("PUT", &format!("c/half{number}"), "content-length: 900000\r\n"));
-            wire.send(content(number, 800_000));
-            wire
+            let mut connection = RawConnection::connect(&gateway.address);
+            connection.send(gateway.request_head(
+                "PUT",
+                &format!("c/half{number}"),
+                "content-length: 900000\r\n",
+            ));
+            connection.send(seeded_bytes(number, 800_000));
+            connection
         })
         .collect();
-    let before = String::from_utf8(front.ask("GET", "c", "", b"").body).unwrap();
+    let before = String::from_utf8(gateway.send("GET", "c", "", b"").body).unwrap();
     let acknowledged = Mutex::new(Vec::new());
     let begun: Vec<_> = (0..WRITERS).map(|_| AtomicUsize::new(0)).collect();
-    let write = |front: &Front, writer: usize| {
-        let mut wire = Wire::to(&front.address);
+    let write = |gateway: &TestGateway, writer: usize| {
+        let mut connection = RawConnection::connect(&gateway.address);
         for number in 0.. {
             begun[writer].store(number, Ordering::SeqCst);
             let path = format!("c/w{writer}-{number}");
-            if wire.try_send(front.request("PUT", &path, "", &body(writer, number))).is_err() {
+            if connection
+                .try_send(gateway.request("PUT", &path, "", &body(writer, number)))
+                .is_err()
+            {
                 return;
             }
-            match wire.reply_or_end() {
-                Some(reply) if reply.status == 201 => {
+            match connection.read_response_or_eof() {
+                Some(response) if response.status == 201 => {
                     acknowledged.lock().unwrap().push((writer, number));
                 }
-                Some(reply) => assert!(reply.status == 499 || reply.status >= 503, "{reply:?}"),
+                Some(response) => {
+                    assert!(response.status == 499 || response.status >= 503, "{response:?}")
+                }
                 None => return,
             }
         }
     };
     std::thread::scope(|scope| {
         for writer in 0..WRITERS {
-            let (front, write) = (&front, &write);
-            scope.spawn(move || write(front, writer));
+            let (gateway, write) = (&gateway, &write);
+            scope.spawn(move || write(gateway, writer));
         }
-        eventually("many are acknowledged", PATIENCE, || {
+        eventually("many are acknowledged", TIMEOUT, || {
             (acknowledged.lock().unwrap().len() >= WRITERS * 4).then_some(())
         });
-        front.server.signal(Signal::KILL);
+        gateway.server.signal(Signal::KILL);
     });
-    for wire in &mut half {
-        assert!(wire.reply_or_end().is_none());
+    for connection in &mut partial_uploads {
+        assert!(connection.read_response_or_eof().is_none());
     }
-    front.server.ended();
+    gateway.server.exited();
 
-    let front = Front::again(scene, &[]);
+    let gateway = TestGateway::restart(scene, &[]);
     let acknowledged = acknowledged.into_inner().unwrap();
     for &(writer, number) in &acknowledged {
-        let got = front.ask("GET", &format!("c/w{writer}-{number}"), "", b"");
-        assert_eq!(got.status, 200, "{writer}-{number}");
-        assert!(got.body == body(writer, number), "{writer}-{number}");
+        let received = gateway.send("GET", &format!("c/w{writer}-{number}"), "", b"");
+        assert_eq!(received.status, 200, "{writer}-{number}");
+        assert!(received.body == body(writer, number), "{writer}-{number}");
     }
-    let listed = String::from_utf8(front.ask("GET", "c", "", b"").body).unwrap();
-    let mut found = 0;
-    for name in listed.lines() {
+    let listing = String::from_utf8(gateway.send("GET", "c", "", b"").body).unwrap();
+    let mut listed_count = 0;
+    for name in listing.lines() {
         let Some((writer, number)) = name.strip_prefix('w').and_then(|n| n.split_once('-')) else {
             assert!(before.lines().any(|known| known == name), "{name}");
             continue;
@@ -159,24 +175,25 @@ fn what_was_acknowledged_outlives_a_crash_and_what_was_not_is_whole_or_absent(
         let (writer, number) = (writer.parse::<usize>().unwrap(), number.parse().unwrap());
         let last = begun[writer].load(Ordering::SeqCst);
         assert!(acknowledged.contains(&(writer, number)) || number == last, "{name}");
-        assert!(front.ask("GET", &format!("c/{name}"), "", b"").body == body(writer, number));
-        found += 1;
+        assert!(gateway.send("GET", &format!("c/{name}"), "", b"").body == body(writer, number));
+        listed_count += 1;
     }
-    assert!((acknowledged.len()..=acknowledged.len() + WRITERS).contains(&found));
-    let begun = |volume: &std::path::PathBuf| volume.join("tmp").read_dir().unwrap().count();
-    // The packer may be writing.
-    eventually("no chunk is half written", PATIENCE, || {
-        front.volumes.iter().all(|volume| begun(volume) == 0).then_some(())
+    assert!((acknowledged.len()..=acknowledged.len() + WRITERS).contains(&listed_count));
+    let partial_chunks =
+        |volume: &std::path::PathBuf| volume.join("tmp").read_dir().unwrap().count();
+    // Wait, because the packer may be writing a chunk right now.
+    eventually("no chunk is half written", TIMEOUT, || {
+        gateway.volumes.iter().all(|volume| partial_chunks(volume) == 0).then_some(())
     });
-    front.still_serves();
+    gateway.assert_still_works();
 }
 
 #[test]
-fn who_goes_in_the_middle_leaves_nothing_and_takes_nothing_along() {
+fn disconnects_and_shutdowns_leave_no_garbage_and_lose_no_data() {
     let scene = Scene::new();
-    let front = Front::start(&scene, &[]);
-    a_client_that_goes_away_leaves_no_object_and_no_chunk(&front);
-    what_a_client_asked_for_is_done_without_it(&front);
-    let front = what_is_under_way_is_finished_when_the_server_is_told_to_end(&scene, front);
-    what_was_acknowledged_outlives_a_crash_and_what_was_not_is_whole_or_absent(&scene, front);
+    let gateway = TestGateway::start(&scene, &[]);
+    aborted_upload_leaves_no_object_and_no_chunk(&gateway);
+    copy_completes_after_the_client_disconnects(&gateway);
+    let gateway = graceful_shutdown_finishes_requests_in_flight(&scene, gateway);
+    uploads_are_atomic_and_durable_across_a_crash(&scene, gateway);
 }

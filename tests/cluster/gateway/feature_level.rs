@@ -1,6 +1,6 @@
-//! A gateway of a cluster that was not raised yet.
+//! A gateway in a cluster whose feature level is too low for it.
 
-use super::PATIENCE;
+use super::TIMEOUT;
 use crate::harness::{Scene, eventually, get};
 use client::Client;
 use std::process::Command;
@@ -9,7 +9,7 @@ use transport::Secret;
 const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released/9e4b56e.tar.xz");
 
 #[test]
-fn a_gateway_waits_until_its_cluster_is_raised() {
+fn gateway_waits_until_its_cluster_is_upgraded() {
     let scene = Scene::new();
     let mut tar = Command::new("tar");
     tar.args(["-xf", RELEASED, "store/meta", "store/secret"]).current_dir(scene.path(""));
@@ -20,14 +20,14 @@ fn a_gateway_waits_until_its_cluster_is_raised() {
     let mut node = scene.daemon("meta", &arguments.map(Into::into));
     let meta = node.ready()["address"].as_str().unwrap().to_owned();
 
-    // A gateway tells its ports only when it is ready.
+    // A gateway prints its ports only when it is ready, so they are chosen here.
     let [swift, cdn, admin] = [(); 3].map(|()| scene.free_address());
     let line =
         format!("gateway --listen {swift} --cdn-listen {cdn} --admin-listen {admin} --meta {meta}");
     let arguments: Vec<_> = line.split(' ').chain(["--secret", &secret]).map(Into::into).collect();
     let mut gateway = scene.daemon("gateway", &arguments);
     let advice = "cairn cluster upgrade";
-    eventually("the log names the command", PATIENCE, || {
+    eventually("the log recommends the upgrade", TIMEOUT, || {
         gateway.log().contains(advice).then_some(())
     });
     let pages = [
@@ -37,10 +37,10 @@ fn a_gateway_waits_until_its_cluster_is_raised() {
         (&admin, "/health/ready", 200),
     ];
     for (address, path, _) in pages {
-        let (status, said) = get(address, path);
-        assert!(status == 503 && said.contains(advice), "{path}: {status} {said}");
+        let (status, body) = get(address, path);
+        assert!(status == 503 && body.contains(advice), "{path}: {status} {body}");
     }
-    assert!(!gateway.has_said_ready());
+    assert!(!gateway.is_ready());
 
     let key = Secret::read(secret.as_ref()).unwrap().keys().daemon;
     let cluster = Client::builder().seed(meta).access_key(key).build().unwrap().cluster();

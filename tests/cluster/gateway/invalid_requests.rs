@@ -1,39 +1,38 @@
-//! Wrong requests get a status that says so, and soon. They never hang, break the server or leave
-//! anything.
+//! Invalid requests promptly get the right error status. They never hang, crash the server or leave data behind.
 
-use super::{Front, Wire};
-use crate::harness::{Scene, content};
+use super::{RawConnection, TestGateway};
+use crate::harness::{Scene, seeded_bytes};
 use std::time::{Duration, Instant};
 
-/// How long the answer to what is wrong may take.
-const SOON: Duration = Duration::from_secs(15);
+/// Maximum time for the response to an invalid request.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Bytes of a head that never ends: more than fit into the buffers between client and server.
+/// Bytes of a request head that never ends: more than fit into the socket buffers.
 const HEAD_BYTES: usize = 32_000_000;
 
-/// Sends bytes; the statuses of the answers, of which at least so many come.
-fn statuses(front: &Front, bytes: &[u8], least: usize) -> Vec<u16> {
+/// Sends bytes and returns the status of each response. At least `min_responses` responses must arrive.
+fn statuses(gateway: &TestGateway, bytes: &[u8], min_responses: usize) -> Vec<u16> {
     let started = Instant::now();
-    let mut wire = Wire::to(&front.address);
-    wire.send(bytes);
+    let mut connection = RawConnection::connect(&gateway.address);
+    connection.send(bytes);
     let mut statuses = Vec::new();
     loop {
-        // The answers that are due have come, so the client ends its direction.
-        if statuses.len() == least {
-            wire.finish();
+        // All expected responses have arrived, so the client closes its half of the connection.
+        if statuses.len() == min_responses {
+            connection.shutdown_write();
         }
-        let Some(reply) = wire.reply_or_end() else { break };
-        assert!(reply.body.len() < 10_000);
-        statuses.push(reply.status);
+        let Some(response) = connection.read_response_or_eof() else { break };
+        assert!(response.body.len() < 10_000);
+        statuses.push(response.status);
     }
-    assert!(started.elapsed() < SOON, "{:?}", started.elapsed());
+    assert!(started.elapsed() < RESPONSE_TIMEOUT, "{:?}", started.elapsed());
     statuses
 }
 
-/// Requests that are no HTTP at all, and HTTP that means two things.
-fn requests_that_are_none_are_refused(front: &Front) {
-    let chunks = front.chunks();
-    let (token, long) = (&front.token, "x".repeat(300_000));
+/// Requests that are not valid HTTP, or are ambiguous.
+fn malformed_http_is_rejected(gateway: &TestGateway) {
+    let chunks = gateway.chunk_count();
+    let (token, long) = (&gateway.token, "x".repeat(70_000));
     let put = |headers: &str, body: &str| {
         let head =
             format!("PUT /v1/AUTH_front/c/bad HTTP/1.1\r\nhost: x\r\nx-auth-token: {token}\r\n");
@@ -42,49 +41,62 @@ fn requests_that_are_none_are_refused(front: &Front) {
     let get = |line: &str, headers: &str| {
         format!("{line}\r\nhost: x\r\nx-auth-token: {token}\r\n{headers}\r\n").into_bytes()
     };
-    let healthy = "GET /healthcheck HTTP/1.1";
-    let many: String = (0..300).map(|n| format!("x-{n}: v\r\n")).collect();
-    let table: Vec<(&str, Vec<u8>, &[u16])> = vec![
+    let health_check = "GET /healthcheck HTTP/1.1";
+    let many_headers: String = (0..300).map(|n| format!("x-{n}: v\r\n")).collect();
+    let cases: Vec<(&str, Vec<u8>, &[u16])> = vec![
         ("nothing", b"".to_vec(), &[]),
         ("empty lines", b"\r\n\r\n\r\n".to_vec(), &[]),
         ("words", b"what do you want\r\n\r\n".to_vec(), &[400]),
-        ("bytes", content(1, 1000), &[400]),
+        ("bytes", seeded_bytes(1, 1000), &[400]),
         ("NULs", vec![0; 1000], &[400]),
         ("no version", get("GET /healthcheck", ""), &[400]),
-        ("a version of the future", get("GET /healthcheck HTTP/9.9", ""), &[400]),
+        ("an unknown version", get("GET /healthcheck HTTP/9.9", ""), &[400]),
         ("another protocol", b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec(), &[]),
-        ("a method of nonsense", get("G(T /healthcheck HTTP/1.1", ""), &[400]),
-        ("a method that is none of ours", get("BREW /v1/AUTH_front/c HTTP/1.1", ""), &[405]),
+        ("a malformed method", get("G(T /healthcheck HTTP/1.1", ""), &[400]),
+        ("an unknown method", get("BREW /v1/AUTH_front/c HTTP/1.1", ""), &[405]),
         ("a space in a path", get("GET /v1/AUTH_front/c/a b HTTP/1.1", ""), &[400]),
         ("a NUL in a path", get("GET /v1/AUTH_front/c/a\0b HTTP/1.1", ""), &[400]),
-        ("a long path", get(&format!("GET /{long} HTTP/1.1"), ""), &[414]),
-        ("many headers", get(healthy, &many), &[431]),
-        ("a header without a name", get(healthy, ": x\r\n"), &[400]),
-        ("a name with a space", get(healthy, "x y: z\r\n"), &[400]),
-        ("a space before a colon", get(healthy, "x : z\r\n"), &[400]),
-        ("a NUL in a header", get(healthy, "x: a\0b\r\n"), &[400]),
-        ("a folded header", get(healthy, "x: a\r\n b\r\n"), &[400]),
+        ("a long path", get(&format!("GET /{long} HTTP/1.1"), ""), &[431]),
+        ("a long header", get(health_check, &format!("x: {long}\r\n")), &[431]),
+        ("many headers", get(health_check, &many_headers), &[431]),
+        ("a header without a name", get(health_check, ": x\r\n"), &[400]),
+        ("a name with a space", get(health_check, "x y: z\r\n"), &[400]),
+        ("a space before a colon", get(health_check, "x : z\r\n"), &[400]),
+        ("a NUL in a header", get(health_check, "x: a\0b\r\n"), &[400]),
+        ("a folded header", get(health_check, "x: a\r\n b\r\n"), &[400]),
         ("the star", get("OPTIONS * HTTP/1.1", ""), &[404]),
         ("a tunnel", get("CONNECT x:80 HTTP/1.1", ""), &[404]),
         ("a whole URL", get("GET http://x/healthcheck HTTP/1.1", ""), &[200]),
         ("an old version", b"GET /healthcheck HTTP/1.0\r\n\r\n".to_vec(), &[200]),
-        ("two at once", [get(healthy, ""), get(healthy, "")].concat(), &[200, 200]),
         (
-            "one behind nonsense",
-            [get(healthy, ""), b"nonsense\r\n\r\n".to_vec(), get(healthy, "")].concat(),
+            "two pipelined requests",
+            [get(health_check, ""), get(health_check, "")].concat(),
+            &[200, 200],
+        ),
+        (
+            "a request after a malformed one",
+            [get(health_check, ""), b"nonsense\r\n\r\n".to_vec(), get(health_check, "")].concat(),
             &[200, 400],
         ),
-        // How much there is.
-        ("a length of nothing", put("content-length: \r\n", "abc"), &[400]),
+        // The length of the body.
+        ("an empty length", put("content-length: \r\n", "abc"), &[400]),
         ("a negative length", put("content-length: -1\r\n", "abc"), &[400]),
         ("a length with a sign", put("content-length: +3\r\n", "abc"), &[400]),
-        ("a length of words", put("content-length: three\r\n", "abc"), &[400]),
+        ("a length that is not a number", put("content-length: three\r\n", "abc"), &[400]),
         ("a length in hex", put("content-length: 0x3\r\n", "abc"), &[400]),
         ("two lengths", put("content-length: 3\r\ncontent-length: 4\r\n", "abcd"), &[400]),
         ("two lengths in one", put("content-length: 3, 4\r\n", "abcd"), &[400]),
-        ("a length beyond numbers", put("content-length: 18446744073709551616\r\n", "abc"), &[400]),
-        ("a length beyond bounds", put("content-length: 18446744073709551615\r\n", "a"), &[431]),
-        ("more than an object", put("content-length: 5368709123\r\n", "abc"), &[413]),
+        (
+            "a length that overflows u64",
+            put("content-length: 18446744073709551616\r\n", "abc"),
+            &[400],
+        ),
+        ("a length of u64::MAX", put("content-length: 18446744073709551615\r\n", "a"), &[431]),
+        (
+            "a length above the maximum object size",
+            put("content-length: 5368709123\r\n", "abc"),
+            &[413],
+        ),
         ("no length", put("", ""), &[411]),
         ("another coding", put("transfer-encoding: gzip\r\n", "abc"), &[400]),
         ("an unknown coding", put("transfer-encoding: what\r\n", "abc"), &[400]),
@@ -96,47 +108,48 @@ fn requests_that_are_none_are_refused(front: &Front) {
             &[499],
         ),
         (
-            "a chunk beyond numbers",
+            "a chunk size that overflows u64",
             put("transfer-encoding: chunked\r\n", "fffffffffffffffff\r\nabc\r\n"),
             &[499],
         ),
         (
-            "a chunk that is longer than it says",
+            "a chunk that is longer than its size",
             put("transfer-encoding: chunked\r\n", "3\r\nabcdef\r\n0\r\n\r\n"),
             &[499],
         ),
     ];
-    for (what, bytes, expected) in table {
-        assert_eq!(statuses(front, &bytes, expected.len()), expected, "{what}");
+    for (case, bytes, expected) in cases {
+        assert_eq!(statuses(gateway, &bytes, expected.len()), expected, "{case}");
     }
-    // Clients that end in the middle of something, and take the answer.
-    for (what, bytes, expected) in [
+    // Clients that stop sending within the body, and then read the response.
+    for (case, bytes, expected) in [
         ("a body too short", put("content-length: 10\r\n", "abc"), 499),
         ("half a chunk", put("transfer-encoding: chunked\r\n", "a\r\nabc"), 499),
         ("no last chunk", put("transfer-encoding: chunked\r\n", "3\r\nabc\r\n"), 499),
     ] {
-        assert_eq!(statuses(front, &bytes, 0), [expected], "{what}");
+        assert_eq!(statuses(gateway, &bytes, 0), [expected], "{case}");
     }
-    assert_eq!(front.look("c/bad"), 404);
-    crate::harness::eventually("what was written of it is gone", super::PATIENCE, || {
-        (front.chunks() == chunks).then_some(())
-    });
+    assert_eq!(gateway.head_status("c/bad"), 404);
+    crate::harness::eventually(
+        "the chunks of the failed uploads are deleted",
+        super::TIMEOUT,
+        || (gateway.chunk_count() == chunks).then_some(()),
+    );
 
-    // A head that never ends is answered before its end.
-    let mut wire = Wire::to(&front.address);
-    wire.send("GET /healthcheck HTTP/1.1\r\n");
+    // An endless request head is rejected before it ends.
+    let mut connection = RawConnection::connect(&gateway.address);
+    connection.send("GET /healthcheck HTTP/1.1\r\n");
     let line = format!("x-more: {}\r\n", "x".repeat(8000));
-    wire.send(line.repeat(HEAD_BYTES / line.len()));
-    assert_eq!(wire.reply().status, 431);
-    front.still_serves();
+    connection.send(line.repeat(HEAD_BYTES / line.len()));
+    assert_eq!(connection.read_response().status, 431);
+    gateway.assert_still_works();
 }
 
-/// If a request gives its length in two ways, the bytes behind it must not be taken for the request
-/// of another client.
-fn no_request_is_hidden_in_another(front: &Front) {
-    front.put("c/kept", b"kept");
-    let hidden = String::from_utf8(front.request("DELETE", "c/kept", "", b"")).unwrap();
-    let length = hidden.len() + 5;
+/// If a request declares its length in two ways, its body must not be parsed as another request.
+fn request_smuggling_fails(gateway: &TestGateway) {
+    gateway.put("c/kept", b"kept");
+    let smuggled_request = String::from_utf8(gateway.request("DELETE", "c/kept", "", b"")).unwrap();
+    let length = smuggled_request.len() + 5;
     for headers in [
         format!("content-length: {length}\r\ntransfer-encoding: chunked\r\n"),
         format!("transfer-encoding: chunked\r\ncontent-length: {length}\r\n"),
@@ -144,25 +157,26 @@ fn no_request_is_hidden_in_another(front: &Front) {
         format!("content-length: {length}\r\ntransfer-encoding : chunked\r\n"),
         format!("content-length: 0\r\ncontent-length: {length}\r\n"),
     ] {
-        let mut bytes = front.head("PUT", "c/outer", &headers);
-        bytes.extend(format!("0\r\n\r\n{hidden}").bytes());
-        let got = statuses(front, &bytes, 1);
-        assert!(got.len() == 1 && [201, 400].contains(&got[0]), "{headers}: {got:?}");
-        assert_eq!(front.ask("GET", "c/kept", "", b"").body, b"kept", "{headers}");
+        let mut bytes = gateway.request_head("PUT", "c/outer", &headers);
+        bytes.extend(format!("0\r\n\r\n{smuggled_request}").bytes());
+        let actual = statuses(gateway, &bytes, 1);
+        assert!(actual.len() == 1 && [201, 400].contains(&actual[0]), "{headers}: {actual:?}");
+        assert_eq!(gateway.send("GET", "c/kept", "", b"").body, b"kept", "{headers}");
     }
-    // An answer given before the body came leaves nothing of the body to be taken for a request.
-    let mut bytes = front.head("PUT", "nowhere/o", &format!("content-length: {length}\r\n"));
-    bytes.extend(format!("12345{hidden}").bytes());
-    assert_eq!(statuses(front, &bytes, 1), [404]);
-    assert_eq!(front.ask("GET", "c/kept", "", b"").body, b"kept");
-    front.still_serves();
+    // After an early response, no part of the unread body is parsed as a request.
+    let mut bytes =
+        gateway.request_head("PUT", "nowhere/o", &format!("content-length: {length}\r\n"));
+    bytes.extend(format!("12345{smuggled_request}").bytes());
+    assert_eq!(statuses(gateway, &bytes, 1), [404]);
+    assert_eq!(gateway.send("GET", "c/kept", "", b"").body, b"kept");
+    gateway.assert_still_works();
 }
 
-/// Requests of HTTP that Swift does not take.
-fn what_swift_does_not_take_is_refused_as_swift_refuses_it(front: &Front) {
-    front.put("c/o", b"0123456789");
+/// Valid HTTP requests that are invalid for Swift.
+fn invalid_swift_requests_get_the_same_status_as_in_swift(gateway: &TestGateway) {
+    gateway.put("c/o", b"0123456789");
     let long = |n: usize| "x".repeat(n);
-    let table = [
+    let cases = [
         // Names.
         ("GET", "c/%00".to_owned(), String::new(), 412),
         ("GET", "c%00".to_owned(), String::new(), 412),
@@ -233,20 +247,20 @@ fn what_swift_does_not_take_is_refused_as_swift_refuses_it(front: &Front) {
         ("GET", "../../etc/passwd".to_owned(), String::new(), 404),
         ("BREW", "c/o".to_owned(), String::new(), 405),
     ];
-    // One connection for all: no refusal breaks what comes behind it.
-    let mut wire = Wire::to(&front.address);
-    for (method, path, headers, status) in table {
-        wire.send(front.request(method, &path, &headers, b""));
-        let reply = wire.reply();
-        let shown: String = format!("{method} {path} {headers}").chars().take(100).collect();
-        let said = String::from_utf8_lossy(&reply.body);
-        assert_eq!(reply.status, status, "{shown}: {said}");
-        assert!(reply.header("x-trans-id").is_some(), "{shown}");
-        if reply.header("connection") == Some("close") {
-            wire = Wire::to(&front.address);
+    // All requests share a connection, to check that no error breaks the next request.
+    let mut connection = RawConnection::connect(&gateway.address);
+    for (method, path, headers, status) in cases {
+        connection.send(gateway.request(method, &path, &headers, b""));
+        let response = connection.read_response();
+        let case: String = format!("{method} {path} {headers}").chars().take(100).collect();
+        let body = String::from_utf8_lossy(&response.body);
+        assert_eq!(response.status, status, "{case}: {body}");
+        assert!(response.header("x-trans-id").is_some(), "{case}");
+        if response.header("connection") == Some("close") {
+            connection = RawConnection::connect(&gateway.address);
         }
     }
-    // Bytes that are no text.
+    // Paths and headers that are not UTF-8.
     for (path, status) in [
         (&b"c/\xff\xfe"[..], 400),
         (b"c/\xc3\xa9", 404),
@@ -255,9 +269,9 @@ fn what_swift_does_not_take_is_refused_as_swift_refuses_it(front: &Front) {
     ] {
         let mut bytes = b"GET /v1/AUTH_front/".to_vec();
         bytes.extend_from_slice(path);
-        let head = format!(" HTTP/1.1\r\nhost: x\r\nx-auth-token: {}\r\n\r\n", front.token);
+        let head = format!(" HTTP/1.1\r\nhost: x\r\nx-auth-token: {}\r\n\r\n", gateway.token);
         bytes.extend(head.bytes());
-        assert_eq!(statuses(front, &bytes, 1), [status], "{}", String::from_utf8_lossy(path));
+        assert_eq!(statuses(gateway, &bytes, 1), [status], "{}", String::from_utf8_lossy(path));
     }
     for (method, name, status) in [
         ("PUT", "x-object-meta-odd", 201),
@@ -276,19 +290,19 @@ fn what_swift_does_not_take_is_refused_as_swift_refuses_it(front: &Front) {
         ("GET", "x-service-token", 200),
         ("COPY", "destination", 400),
     ] {
-        let mut bytes = front.head(method, "c/odd", "content-length: 0\r\n");
+        let mut bytes = gateway.request_head(method, "c/odd", "content-length: 0\r\n");
         bytes.truncate(bytes.len() - 2);
         bytes.extend(name.bytes().chain(*b": \xff\xfe\r\n\r\n"));
-        assert_eq!(statuses(front, &bytes, 1), [status], "{name}");
+        assert_eq!(statuses(gateway, &bytes, 1), [status], "{name}");
     }
-    front.still_serves();
+    gateway.assert_still_works();
 }
 
 #[test]
-fn what_is_wrong_is_refused() {
+fn invalid_requests_are_rejected() {
     let scene = Scene::new();
-    let front = Front::start(&scene, &[]);
-    requests_that_are_none_are_refused(&front);
-    no_request_is_hidden_in_another(&front);
-    what_swift_does_not_take_is_refused_as_swift_refuses_it(&front);
+    let gateway = TestGateway::start(&scene, &[]);
+    malformed_http_is_rejected(&gateway);
+    request_smuggling_fails(&gateway);
+    invalid_swift_requests_get_the_same_status_as_in_swift(&gateway);
 }

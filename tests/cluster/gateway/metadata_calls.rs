@@ -1,69 +1,70 @@
 //! The metadata calls that one request makes.
 
-use super::Front;
+use super::TestGateway;
 use crate::harness::{Scene, get};
 use std::collections::BTreeMap;
 
-const ENDS: &str = "x-delete-at: 9000000000\r\n";
+const EXPIRY_HEADER: &str = "x-delete-at: 9000000000\r\n";
 
-impl Front {
+impl TestGateway {
     /// The counters of metadata calls, by their labels.
-    fn counters(&self) -> BTreeMap<String, usize> {
+    fn metadata_call_counters(&self) -> BTreeMap<String, usize> {
         let metrics = get(&self.admin, "/metrics").1;
         let lines = metrics
             .lines()
             .filter_map(|line| line.strip_prefix("cairn_metadata_calls_total{call=\""));
-        // The gateway asks for jobs by itself, at any time.
+        // The gateway polls for jobs in the background, at any time.
         let lines = lines.filter(|line| !line.starts_with("due_jobs"));
         let counters = lines.map(|line| line.rsplit_once(' ').unwrap());
         counters.map(|(labels, count)| (labels.to_owned(), count.parse().unwrap())).collect()
     }
 
-    /// The calls of a request, by name, while the gateway remembers its account and container.
+    /// Sends a request while the gateway has its account and container in the cache. Returns the names of the metadata
+    /// calls that the request made.
     #[track_caller]
-    fn calls(
+    fn metadata_calls(
         &self,
         (method, path, headers, body): (&str, &str, &str, &[u8]),
         status: u16,
     ) -> Vec<String> {
-        // The gateway looks both up for a HEAD, and remembers them for five seconds.
+        // These HEADs make the gateway look up the account and the container, and cache them for five seconds.
         let container = path.split(['/', '?']).next().unwrap();
-        assert_eq!([self.look(""), self.look(container)], [204; 2]);
-        let before = self.counters();
-        let answered = match method {
-            "HEAD" => self.look(path),
-            _ => self.ask(method, path, headers, body).status,
+        assert_eq!([self.head_status(""), self.head_status(container)], [204; 2]);
+        let before = self.metadata_call_counters();
+        let actual_status = match method {
+            "HEAD" => self.head_status(path),
+            _ => self.send(method, path, headers, body).status,
         };
-        assert_eq!(answered, status, "{method} {path}");
-        let made = self.counters().into_iter().flat_map(|(labels, count)| {
+        assert_eq!(actual_status, status, "{method} {path}");
+        let calls = self.metadata_call_counters().into_iter().flat_map(|(labels, count)| {
             let call = labels.split('"').next().unwrap().to_owned();
             vec![call; count - before.get(&labels).unwrap_or(&0)]
         });
-        made.collect()
+        calls.collect()
     }
 }
 
-/// With one command for a change, no other request and no end of the gateway can come in between.
+/// Each change is a single command, so neither another request nor a crash of the gateway can interrupt it.
 #[test]
 fn requests_make_the_same_calls_with_versions_as_without() {
     let scene = Scene::new();
-    let front = Front::start(&scene, &[]);
+    let gateway = TestGateway::start(&scene, &[]);
     for container in ["enabled", "paused"] {
-        front.enable(container, true);
-        front.put(&format!("{container}/o"), b"kept");
+        gateway.set_versioning(container, true);
+        gateway.put(&format!("{container}/o"), b"kept");
     }
-    front.enable("paused", false);
+    gateway.set_versioning("paused", false);
     for container in ["c", "enabled", "paused"] {
         let path = format!("{container}/o");
         let large = ("PUT", &*path, "", &[7; 20_000][..]);
-        assert_eq!(front.calls(large, 201), ["prepare", "store_object"]);
+        assert_eq!(gateway.metadata_calls(large, 201), ["prepare", "store_object"]);
         for (method, headers, status, expected) in [
             ("PUT", "", 201, &["store_small"][..]),
             ("DELETE", "", 204, &["remove_object"]),
             ("DELETE", "", 404, &["remove_object"]),
             ("PUT", "", 201, &["store_small"]),
-            ("POST", ENDS, 202, &["describe_object", "show_object"]),
-            ("PUT", ENDS, 201, &["store_small"]),
+            ("POST", EXPIRY_HEADER, 202, &["describe_object", "show_object"]),
+            ("PUT", EXPIRY_HEADER, 201, &["store_small"]),
             ("GET", "", 200, &["locate"]),
             ("HEAD", "", 200, &["show_object"]),
             ("DELETE", "x-if-delete-at: 9000000001\r\n", 412, &["remove_object"]),
@@ -71,23 +72,26 @@ fn requests_make_the_same_calls_with_versions_as_without() {
         ] {
             let body = if method == "PUT" { &b"content"[..] } else { b"" };
             assert_eq!(
-                front.calls((method, &path, headers, body), status),
+                gateway.metadata_calls((method, &path, headers, body), status),
                 expected,
                 "{method} {path} {headers}"
             );
         }
         let bulk = format!("{container}?bulk-delete");
         let names = format!("{path}\n{path}2\n{path}3");
-        assert_eq!(front.calls(("POST", &bulk, "", names.as_bytes()), 200), ["remove_objects"]);
+        assert_eq!(
+            gateway.metadata_calls(("POST", &bulk, "", names.as_bytes()), 200),
+            ["remove_objects"]
+        );
     }
     assert_eq!(
-        front.versions("paused"),
+        gateway.version_count("paused"),
         1,
-        "each null version went with its successor or its DELETE"
+        "each null version was removed by its successor or its DELETE"
     );
 
-    let older = front.put_version("enabled/o", "", b"older");
-    front.put("enabled/o", b"newer");
+    let older = gateway.put_version("enabled/o", "", b"older");
+    gateway.put("enabled/o", b"newer");
     for (method, path, status, expected) in [
         ("PUT", &*older, 201, "make_current"),
         ("GET", "enabled/o", 200, "locate"),
@@ -95,6 +99,10 @@ fn requests_make_the_same_calls_with_versions_as_without() {
         ("DELETE", &older, 204, "remove_object"),
         ("DELETE", "c", 204, "delete_empty_container"),
     ] {
-        assert_eq!(front.calls((method, path, "", b""), status), [expected], "{method} {path}");
+        assert_eq!(
+            gateway.metadata_calls((method, path, "", b""), status),
+            [expected],
+            "{method} {path}"
+        );
     }
 }

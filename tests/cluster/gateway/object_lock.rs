@@ -1,23 +1,23 @@
-//! Locked versions under every request of Swift that removes or changes something.
+//! No Swift request removes or changes a locked version.
 
-use super::Front;
+use super::TestGateway;
 use crate::harness::Scene;
 
-impl Front {
-    /// Sends a request whose answer must have a status and say some words.
+impl TestGateway {
+    /// Sends a request, and asserts that the response has this status and contains `words`.
     #[track_caller]
-    fn answers(
+    fn assert_response(
         &self,
         (method, path, headers, body): (&str, &str, &str, &str),
         status: u16,
         words: &str,
     ) {
-        let reply = self.ask(method, path, headers, body.as_bytes());
-        let said = String::from_utf8_lossy(&reply.body);
+        let response = self.send(method, path, headers, body.as_bytes());
+        let response_body = String::from_utf8_lossy(&response.body);
         assert!(
-            reply.status == status && said.contains(words),
-            "{method} {path}: {} {said}",
-            reply.status
+            response.status == status && response_body.contains(words),
+            "{method} {path}: {} {response_body}",
+            response.status
         );
     }
 }
@@ -25,55 +25,59 @@ impl Front {
 #[test]
 fn no_request_removes_or_changes_a_locked_version() {
     let scene = Scene::new();
-    let front = Front::start(&scene, &[]);
-    assert_eq!(front.ask("PUT", "v", "", b"").status, 201);
-    front.put("v/held", b"kept");
-    front.command("container set v --versioning unlimited --lock --retention-mode governance --retention-days 1").ok();
-    front.command("object lock v held --legal-hold").ok();
-    let retained = front.put_version("v/retained", "", b"kept");
+    let gateway = TestGateway::start(&scene, &[]);
+    assert_eq!(gateway.send("PUT", "v", "", b"").status, 201);
+    gateway.put("v/held", b"kept");
+    gateway.command("container set v --versioning unlimited --lock --retention-mode governance --retention-days 1").ok();
+    gateway.command("object lock v held --legal-hold").ok();
+    let retained = gateway.put_version("v/retained", "", b"kept");
 
     for (version, reason) in [("v/held?version-id=null", "legal hold"), (&retained, "governance")] {
         let object = version.split('?').next().unwrap();
-        front.answers(("DELETE", version, "", ""), 403, reason);
+        gateway.assert_response(("DELETE", version, "", ""), 403, reason);
         for change in ["x-object-meta-color: red\r\n", "content-type: a/b\r\n"] {
-            front.answers(("POST", object, change, ""), 403, reason);
+            gateway.assert_response(("POST", object, change, ""), 403, reason);
         }
-        front.holds(object, "kept");
+        gateway.assert_data(object, "kept");
     }
     for method in ["POST", "PUT"] {
-        front.answers((method, "v", "x-versions-enabled: false\r\n", ""), 409, "object lock");
-    }
-
-    // These requests cover the version, and it stays.
-    front.answers(("POST", "?bulk-delete", "", "v/retained\nv"), 200, "v, 409 Conflict");
-    assert_eq!(front.look("v/retained"), 404);
-    front.put("v/retained", b"newer");
-    front.answers(("DELETE", "v/retained", "", ""), 204, "");
-    front.answers(("DELETE", "v", "", ""), 409, "Delete all versions");
-    front.put(&retained, b"");
-    front.answers(("POST", "v", "x-history-location: c\r\n", ""), 204, "");
-    front.answers(("DELETE", "v/retained", "", ""), 204, "");
-    front.answers(("GET", &retained, "", ""), 200, "kept");
-
-    // A locked manifest keeps its segments, which have no lock.
-    front.put("c/segment", b"whole");
-    let large =
-        front.put_version("v/large?multipart-manifest=put", "", br#"[{"path": "c/segment"}]"#);
-    front.put("c/outer?multipart-manifest=put", br#"[{"path": "v/large"}]"#);
-    for path in ["v/large?".to_owned(), format!("{large}&")] {
-        front.answers(
-            ("DELETE", &format!("{path}multipart-manifest=delete"), "", ""),
-            403,
-            "locked",
+        gateway.assert_response(
+            (method, "v", "x-versions-enabled: false\r\n", ""),
+            409,
+            "object lock",
         );
     }
-    front.answers(
+
+    // These requests only hide the locked version; it still exists.
+    gateway.assert_response(("POST", "?bulk-delete", "", "v/retained\nv"), 200, "v, 409 Conflict");
+    assert_eq!(gateway.head_status("v/retained"), 404);
+    gateway.put("v/retained", b"newer");
+    gateway.assert_response(("DELETE", "v/retained", "", ""), 204, "");
+    gateway.assert_response(("DELETE", "v", "", ""), 409, "Delete all versions");
+    gateway.put(&retained, b"");
+    gateway.assert_response(("POST", "v", "x-history-location: c\r\n", ""), 204, "");
+    gateway.assert_response(("DELETE", "v/retained", "", ""), 204, "");
+    gateway.assert_response(("GET", &retained, "", ""), 200, "kept");
+
+    // A locked manifest keeps its segments, which have no lock.
+    gateway.put("c/segment", b"whole");
+    let large =
+        gateway.put_version("v/large?multipart-manifest=put", "", br#"[{"path": "c/segment"}]"#);
+    gateway.put("c/outer?multipart-manifest=put", br#"[{"path": "v/large"}]"#);
+    for path in ["v/large?".to_owned(), format!("{large}&")] {
+        gateway.assert_response(
+            ("DELETE", &format!("{path}multipart-manifest=delete"), "", ""),
+            403,
+            "protected by a retention",
+        );
+    }
+    gateway.assert_response(
         ("DELETE", "c/outer?multipart-manifest=delete", "", ""),
         200,
         "/v/large, 403 Forbidden",
     );
-    front.holds("v/large", "whole");
+    gateway.assert_data("v/large", "whole");
 
-    front.command("object unlock v held --legal-hold").ok();
-    front.answers(("DELETE", "v/held?version-id=null", "", ""), 204, "");
+    gateway.command("object unlock v held --legal-hold").ok();
+    gateway.assert_response(("DELETE", "v/held?version-id=null", "", ""), 204, "");
 }

@@ -1,4 +1,4 @@
-//! HTTP/1.1 byte by byte.
+//! A minimal HTTP/1.1 client that sends arbitrary bytes.
 
 use std::{
     io::{ErrorKind, Read, Write},
@@ -8,33 +8,33 @@ use std::{
 };
 use tokio_rustls::rustls::{self, ClientConnection, StreamOwned, pki_types::ServerName};
 
-/// How long the other side may take for the next bytes, or to take ours.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// Timeout of each read and write on the socket.
+const SOCKET_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Bytes of the head of an answer, at most.
-const HEAD_BYTES: usize = 64 * 1024;
+/// Maximum size of a response head.
+const MAX_HEAD_BYTES: usize = 64 * 1024;
 
-trait Stream: Read + Write + Send {}
-impl<T: Read + Write + Send> Stream for T {}
+trait ByteStream: Read + Write + Send {}
+impl<T: Read + Write + Send> ByteStream for T {}
 
 /// A connection to the gateway.
-pub struct Wire {
-    stream: Box<dyn Stream>,
+pub struct RawConnection {
+    stream: Box<dyn ByteStream>,
     tcp: TcpStream,
-    /// What came and was not looked at.
-    read: Vec<u8>,
+    /// Bytes that were received and not parsed yet.
+    received: Vec<u8>,
 }
 
-/// An answer.
+/// An HTTP response.
 #[derive(Debug)]
-pub struct Reply {
+pub struct RawResponse {
     pub status: u16,
     /// Names in lower case.
     pub headers: Vec<(String, String)>,
     pub body: Vec<u8>,
 }
 
-impl Reply {
+impl RawResponse {
     /// The value of a header.
     pub fn header(&self, name: &str) -> Option<&str> {
         self.headers.iter().find(|(n, _)| n == name).map(|(_, value)| value.as_str())
@@ -44,118 +44,126 @@ impl Reply {
 fn tcp(address: &str) -> std::io::Result<TcpStream> {
     let stream = TcpStream::connect(address)?;
     stream.set_nodelay(true)?;
-    stream.set_read_timeout(Some(PATIENCE))?;
-    stream.set_write_timeout(Some(PATIENCE))?;
+    stream.set_read_timeout(Some(SOCKET_TIMEOUT))?;
+    stream.set_write_timeout(Some(SOCKET_TIMEOUT))?;
     Ok(stream)
 }
 
-impl Wire {
+impl RawConnection {
     /// Connects.
     #[track_caller]
-    pub fn to(address: &str) -> Self {
-        Self::try_to(address).unwrap()
+    pub fn connect(address: &str) -> Self {
+        Self::try_connect(address).unwrap()
     }
 
-    /// Connects, if somebody listens.
-    pub fn try_to(address: &str) -> std::io::Result<Self> {
+    /// Connects, or returns the error.
+    pub fn try_connect(address: &str) -> std::io::Result<Self> {
         let tcp = tcp(address)?;
-        Ok(Self { stream: Box::new(tcp.try_clone()?), tcp, read: Vec::new() })
+        Ok(Self { stream: Box::new(tcp.try_clone()?), tcp, received: Vec::new() })
     }
 
-    /// Connects over TLS to who has a certificate of 127.0.0.1 that is trusted.
+    /// Connects over TLS. The server needs a trusted certificate for 127.0.0.1.
     #[track_caller]
-    pub fn secured(address: &str, config: Arc<rustls::ClientConfig>) -> Self {
+    pub fn connect_tls(address: &str, config: Arc<rustls::ClientConfig>) -> Self {
         let tcp = tcp(address).unwrap();
         let name = ServerName::try_from("127.0.0.1").unwrap();
         let session = ClientConnection::new(config, name).unwrap();
         let stream = StreamOwned::new(session, tcp.try_clone().unwrap());
-        Self { stream: Box::new(stream), tcp, read: Vec::new() }
+        Self { stream: Box::new(stream), tcp, received: Vec::new() }
     }
 
-    /// Sends bytes. Who is sent nonsense may hang up in the middle of it.
+    /// Sends bytes. Ignores a closed connection, because the server may close it on malformed input.
     #[track_caller]
     pub fn send(&mut self, bytes: impl AsRef<[u8]>) {
         if let Err(error) = self.try_send(bytes) {
-            let gone = [ErrorKind::BrokenPipe, ErrorKind::ConnectionReset];
-            assert!(gone.contains(&error.kind()), "{error}");
+            let closed_kinds = [ErrorKind::BrokenPipe, ErrorKind::ConnectionReset];
+            assert!(closed_kinds.contains(&error.kind()), "{error}");
         }
     }
 
-    /// Sends bytes.
+    /// Sends bytes, or returns the error.
     pub fn try_send(&mut self, bytes: impl AsRef<[u8]>) -> std::io::Result<()> {
         self.stream.write_all(bytes.as_ref())?;
         self.stream.flush()
     }
 
-    /// Says that no more will be sent.
-    pub fn finish(&self) {
-        // Who hung up already does not hear it.
+    /// Returns the bare socket, which needs one file descriptor instead of two.
+    pub fn into_socket(self) -> TcpStream {
+        self.tcp
+    }
+
+    /// Closes the sending half of the connection.
+    pub fn shutdown_write(&self) {
+        // This fails if the server has already closed the connection.
         let _ = self.tcp.shutdown(Shutdown::Write);
     }
 
-    /// More bytes that came; none once the other side closed, properly or not.
+    /// Receives more bytes. Returns `None` once the server has closed or reset the connection.
     #[track_caller]
-    fn more(&mut self) -> Option<()> {
+    fn receive_more(&mut self) -> Option<()> {
         let mut bytes = [0; 64 * 1024];
         match self.stream.read(&mut bytes) {
             Ok(0) => None,
             Ok(count) => {
-                self.read.extend_from_slice(&bytes[..count]);
+                self.received.extend_from_slice(&bytes[..count]);
                 Some(())
             }
             Err(error) => {
-                let late = [ErrorKind::WouldBlock, ErrorKind::TimedOut];
-                assert!(!late.contains(&error.kind()), "nothing came within {PATIENCE:?}");
+                let timeout_kinds = [ErrorKind::WouldBlock, ErrorKind::TimedOut];
+                assert!(
+                    !timeout_kinds.contains(&error.kind()),
+                    "nothing was received within {SOCKET_TIMEOUT:?}"
+                );
                 None
             }
         }
     }
 
-    /// The next answer.
+    /// Reads the next response.
     #[track_caller]
-    pub fn reply(&mut self) -> Reply {
-        self.reply_or_end().expect("the connection was closed without an answer")
+    pub fn read_response(&mut self) -> RawResponse {
+        self.read_response_or_eof().expect("the connection was closed without a response")
     }
 
-    /// The next answer, or that the connection was closed before all of it came.
+    /// Reads the next response. Returns `None` if the connection is closed before it is complete.
     #[track_caller]
-    pub fn reply_or_end(&mut self) -> Option<Reply> {
+    pub fn read_response_or_eof(&mut self) -> Option<RawResponse> {
         loop {
-            let (status, headers) = self.reply_head()?;
-            // To go on is no answer yet.
+            let (status, headers) = self.read_response_head()?;
+            // Skip `100 Continue`.
             if status >= 200 {
                 let body = self.body(status, &headers)?;
-                return Some(Reply { status, headers, body });
+                return Some(RawResponse { status, headers, body });
             }
         }
     }
 
-    /// Sends a request that asks for no body, and takes its status.
+    /// Sends a request whose response has no body, and returns the status.
     #[track_caller]
-    pub fn head(&mut self, request: impl AsRef<[u8]>) -> u16 {
+    pub fn send_for_status(&mut self, request: impl AsRef<[u8]>) -> u16 {
         self.send(request);
-        self.reply_head().expect("the connection was closed without an answer").0
+        self.read_response_head().expect("the connection was closed without a response").0
     }
 
-    /// The next answer, if it has begun to come.
-    pub fn reply_now(&mut self) -> Option<Reply> {
+    /// Reads the next response if its first byte has already arrived.
+    pub fn try_read_response(&mut self) -> Option<RawResponse> {
         self.tcp.set_nonblocking(true).unwrap();
-        let begun = self.tcp.peek(&mut [0]);
+        let peeked = self.tcp.peek(&mut [0]);
         self.tcp.set_nonblocking(false).unwrap();
-        begun.is_ok_and(|count| count > 0).then(|| self.reply())
+        peeked.is_ok_and(|count| count > 0).then(|| self.read_response())
     }
 
-    /// The status and the headers of the next answer, even if it is one to go on.
+    /// Reads the status and headers of the next response, which may be `100 Continue`.
     #[track_caller]
-    pub fn reply_head(&mut self) -> Option<(u16, Vec<(String, String)>)> {
+    pub fn read_response_head(&mut self) -> Option<(u16, Vec<(String, String)>)> {
         let end = loop {
-            if let Some(at) = self.read.windows(4).position(|bytes| bytes == b"\r\n\r\n") {
+            if let Some(at) = self.received.windows(4).position(|bytes| bytes == b"\r\n\r\n") {
                 break at + 4;
             }
-            assert!(self.read.len() <= HEAD_BYTES, "no end of a head");
-            self.more()?;
+            assert!(self.received.len() <= MAX_HEAD_BYTES, "the response head is too long");
+            self.receive_more()?;
         };
-        let head: Vec<u8> = self.read.drain(..end).collect();
+        let head: Vec<u8> = self.received.drain(..end).collect();
         let head = String::from_utf8_lossy(&head).into_owned();
         let mut lines = head.trim_end().lines();
         let status = lines.next().unwrap().split(' ').nth(1).unwrap().parse().unwrap();
@@ -171,32 +179,32 @@ impl Wire {
         if status == 204 || status == 304 {
             return Some(Vec::new());
         }
-        assert_eq!(header("transfer-encoding"), None, "lengths are known");
+        assert_eq!(header("transfer-encoding"), None, "responses have a Content-Length");
         let length: usize = header("content-length").map_or(0, |length| length.parse().unwrap());
-        while self.read.len() < length {
-            self.more()?;
+        while self.received.len() < length {
+            self.receive_more()?;
         }
         Some(self.split_off_front(length))
     }
 
-    /// Takes some bytes of an answer's body.
+    /// Reads `count` bytes of a response body.
     #[track_caller]
-    pub fn take(&mut self, count: usize) -> Vec<u8> {
-        while self.read.len() < count {
-            self.more().expect("the connection was closed in the middle of an answer");
+    pub fn read_body_bytes(&mut self, count: usize) -> Vec<u8> {
+        while self.received.len() < count {
+            self.receive_more().expect("the connection was closed within a response");
         }
         self.split_off_front(count)
     }
 
     fn split_off_front(&mut self, count: usize) -> Vec<u8> {
-        let rest = self.read.split_off(count);
-        std::mem::replace(&mut self.read, rest)
+        let rest = self.received.split_off(count);
+        std::mem::replace(&mut self.received, rest)
     }
 
-    /// All that comes until the other side closes.
+    /// Reads until the server closes the connection.
     #[track_caller]
-    pub fn rest(&mut self) -> Vec<u8> {
-        while self.more().is_some() {}
-        std::mem::take(&mut self.read)
+    pub fn read_until_closed(&mut self) -> Vec<u8> {
+        while self.receive_more().is_some() {}
+        std::mem::take(&mut self.received)
     }
 }

@@ -1,18 +1,18 @@
-//! What nobody knows is said to be unknown.
+//! A write whose outcome is unknown is reported as such.
 
-use super::{Front, Wire};
+use super::{RawConnection, TestGateway};
 use crate::harness::{Scene, eventually};
 use rustix::process::Signal;
 use std::time::Duration;
 
-/// The commit is given up, and then the question whether it was done.
-const ANSWERED: Duration = Duration::from_secs(90);
+/// Long enough for two timeouts in a row: the commit's, and that of the query for its outcome.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// The metadata stands still from before a write is committed until after everybody's patience.
+/// The metadata node hangs from before the commit until all of the gateway's timeouts have expired.
 #[test]
-fn a_write_that_may_have_been_done_is_neither_said_to_be_nor_not_to_be() {
+fn timed_out_commit_is_reported_as_unknown() {
     let scene = Scene::new();
-    let front = Front::start(&scene, &[]);
+    let gateway = TestGateway::start(&scene, &[]);
     let secret = scene.path("data").join("secret").display().to_string();
     let arguments: [&str; 9] = [
         "gateway",
@@ -21,31 +21,37 @@ fn a_write_that_may_have_been_done_is_neither_said_to_be_nor_not_to_be() {
         "--admin-listen",
         "127.0.0.1:0",
         "--meta",
-        &front.admin,
+        &gateway.admin,
         "--secret",
         &secret,
     ];
-    let mut gateway = scene.daemon("gateway", &arguments.map(Into::into));
-    let ready = gateway.ready();
+    let mut second_gateway = scene.daemon("gateway", &arguments.map(Into::into));
+    let ready = second_gateway.ready();
     let address = ready["swift"].as_str().unwrap().strip_prefix("http://").unwrap();
 
-    let mut wire = Wire::to(address);
+    let mut connection = RawConnection::connect(address);
     let headers = "transfer-encoding: chunked\r\nexpect: 100-continue\r\n";
-    wire.send(front.head("PUT", "c/o", headers));
-    assert_eq!(wire.reply_head().unwrap().0, 100);
-    front.server.freeze();
-    // Nothing is to be stored but the object itself: only its commit is left.
-    wire.send("0\r\n\r\n");
-    let reply = eventually("it is answered", ANSWERED, || wire.reply_now());
-    let said = String::from_utf8(reply.body).unwrap();
-    assert!(reply.status == 503 && said.contains("not known whether"), "{}: {said}", reply.status);
-    front.server.signal(Signal::CONT);
+    connection.send(gateway.request_head("PUT", "c/o", headers));
+    assert_eq!(connection.read_response_head().unwrap().0, 100);
+    gateway.server.freeze();
+    // The object is empty and has no chunks, so only its commit remains.
+    connection.send("0\r\n\r\n");
+    let response =
+        eventually("the gateway responds", RESPONSE_TIMEOUT, || connection.try_read_response());
+    let body = String::from_utf8(response.body).unwrap();
+    assert!(
+        response.status == 503 && body.contains("not known whether"),
+        "{}: {body}",
+        response.status
+    );
+    gateway.server.signal(Signal::CONT);
 
-    // What was on its way may come to be only now.
-    eventually("it is there or it is not", ANSWERED, || {
-        let (found, listed) = (front.look("c/o"), front.ask("GET", "c", "", b"").body);
-        assert!(found == 200 || found == 404, "{found}");
-        (listed == if found == 200 { b"o\n" } else { &b""[..] }).then_some(())
+    // The commit that was in flight may be applied only now.
+    eventually("HEAD and the listing agree", RESPONSE_TIMEOUT, || {
+        let (head_status, listing) =
+            (gateway.head_status("c/o"), gateway.send("GET", "c", "", b"").body);
+        assert!(head_status == 200 || head_status == 404, "{head_status}");
+        (listing == if head_status == 200 { b"o\n" } else { &b""[..] }).then_some(())
     });
-    front.still_serves();
+    gateway.assert_still_works();
 }
