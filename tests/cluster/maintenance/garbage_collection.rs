@@ -1,40 +1,40 @@
-//! Chunks without an owner go to the trash and then away; no other chunk does.
+//! Orphan chunks are moved to the trash and then deleted. Referenced chunks never are.
 
 use super::*;
-use crate::harness::{Drive, Format, Load};
+use crate::harness::{DriveFormat, PowerCutDrive, WriteLoad};
 use std::{io::Write, net::TcpStream, time::Instant};
 
-/// Links a chunk's file under old names that no metadata have.
-fn add_strays(file: &Path, count: u16) {
+/// Creates `count` orphan chunks: hard links to a chunk file, with old write IDs that no metadata references.
+fn add_orphans(file: &Path, count: u16) {
     let name: client::ChunkName = file.file_name().unwrap().to_str().unwrap().parse().unwrap();
     for number in 0..count {
-        let mut stray = client::ChunkName { write: client::WriteId::new(1, 0), ..name };
-        stray.blob.0[4..6].copy_from_slice(&number.to_be_bytes());
-        stray.blob.0[6] ^= 1;
-        std::fs::hard_link(file, file.with_file_name(stray.to_string())).unwrap();
+        let mut orphan = client::ChunkName { write: client::WriteId::new(1, 0), ..name };
+        orphan.blob.0[4..6].copy_from_slice(&number.to_be_bytes());
+        orphan.blob.0[6] ^= 1;
+        std::fs::hard_link(file, file.with_file_name(orphan.to_string())).unwrap();
     }
 }
 
 #[test]
-fn the_chunks_of_killed_writers_and_gateways_go_while_others_write() {
+fn orphans_of_killed_clients_and_gateways_are_collected_under_load() {
     let scene = Scene::new();
-    let cluster = cluster(&scene, "upload_limit = \"5s\"", 1, &[2, 2, 2, 2]);
+    let cluster = start_cluster(&scene, "upload_limit = \"5s\"", 1, &[2, 2, 2, 2]);
     let (store, volumes) = (&cluster.store, cluster.all_volumes());
-    let files = || volumes.iter().map(|it| chunk_files(it).len()).sum::<usize>();
+    let file_count = || volumes.iter().map(|volume| chunk_files(volume).len()).sum::<usize>();
     run(store, "policy set SMALL ec/algo=rs_vand,k=4,m=2 --chunk-blocks 2 --default").ok();
     put(&scene, store, "SMALL", 0..30);
-    let strand = |body: &mut dyn Write| {
-        let before = files();
-        body.write_all(&content(1, 8 << 20)).unwrap();
-        eventually("the upload has chunks", PATIENCE, || (files() >= before + 6).then_some(()));
+    let start_upload = |body: &mut dyn Write| {
+        let before = file_count();
+        body.write_all(&seeded_bytes(1, 8 << 20)).unwrap();
+        eventually("the upload has chunks", TIMEOUT, || (file_count() >= before + 6).then_some(()));
     };
     let mut writer = store.spawn(&["object", "put", "c", "half", "-"]);
-    strand(writer.stdin.as_mut().unwrap());
+    start_upload(writer.stdin.as_mut().unwrap());
     writer.kill().unwrap();
     writer.wait().unwrap();
 
     let (meta, secret) =
-        (cluster.address(Role::Meta(0)), scene.path("secret").display().to_string());
+        (cluster.address(DaemonId::Meta(0)), scene.path("secret").display().to_string());
     let [swift, admin] = &scene.free_addresses(2)[..] else { unreachable!() };
     let line = format!(
         "gateway --listen {swift} --admin-listen {admin} --cdn-listen none --meta {meta} --secret {secret}"
@@ -46,134 +46,155 @@ fn the_chunks_of_killed_writers_and_gateways_go_while_others_write() {
         "GET /auth/v1.0 HTTP/1.1\r\nhost: h\r\nconnection: close\r\nx-auth-user: default:u\r\nx-auth-key: {}\r\n\r\n",
         key.as_str().unwrap()
     );
-    let answer = String::from_utf8(crate::harness::request(swift, login.as_bytes())).unwrap();
-    let token = answer.lines().find(|it| it.to_lowercase().starts_with("x-auth-token")).unwrap();
+    let response = String::from_utf8(crate::harness::request(swift, login.as_bytes())).unwrap();
+    let token =
+        response.lines().find(|line| line.to_lowercase().starts_with("x-auth-token")).unwrap();
     let mut upload = TcpStream::connect(swift).unwrap();
     write!(upload, "PUT /v1/AUTH_default/c/x HTTP/1.1\r\nhost: h\r\n{token}\r\ncontent-length: 99000000\r\n\r\n").unwrap();
-    strand(&mut upload);
+    start_upload(&mut upload);
     gateway.kill();
 
-    // The fence passes, again and again, while objects are committed and a third of all are deleted.
-    let client = store.client(PATIENCE);
-    let (load, since) = (Load::start(&scene, &client, 2, "SMALL", 0), Instant::now());
+    // The GC watermark advances repeatedly, while objects are committed and a third of the old ones are deleted.
+    let client = store.client(TIMEOUT);
+    let (load, since) = (WriteLoad::start(&scene, &client, 2, "SMALL", 0), Instant::now());
     run(store, "worker set comparison --period 2s").ok();
     run(store, "object delete c 0 1 2 3 4 5 6 7 8 9").ok();
-    let trash = || volumes.iter().map(|it| trash_of(it)).sum::<usize>();
-    eventually("garbage is in the trash", PATIENCE, || (trash() > 0).then_some(()));
-    eventually("each writer has stored objects meanwhile", PATIENCE, || {
+    let trash = || volumes.iter().map(|volume| trash_count(volume)).sum::<usize>();
+    eventually("garbage is in the trash", TIMEOUT, || (trash() > 0).then_some(()));
+    eventually("each writer has stored objects meanwhile", TIMEOUT, || {
         (load.fewest_acknowledged(since) > 2).then_some(())
     });
     load.finish(&scene).check(&scene, &client);
-    settle(&scene, store, &volumes);
-    eventually("the trash is purged", PATIENCE, || (trash() == 0).then_some(()));
-    check(&scene, store, 10..30);
+    wait_until_settled(&scene, store, &volumes);
+    eventually("the trash is purged", TIMEOUT, || (trash() == 0).then_some(()));
+    check_objects(&scene, store, 10..30);
 }
 
 #[test]
-fn much_garbage_waits_for_the_operator_and_a_crash_costs_no_named_chunk() {
+fn excess_garbage_trips_the_circuit_breaker_and_no_live_chunk_is_lost() {
     let scene = Scene::new();
-    let mut cluster = cluster(&scene, "upload_limit = \"2s\"", 1, &[3]);
+    let mut cluster = start_cluster(&scene, "upload_limit = \"2s\"", 1, &[3]);
     put(&scene, &cluster.store, "THREECOPIES", 0..5);
     let volumes = cluster.all_volumes();
-    let (volume, id) = (&volumes[0], numbered(&volumes[0]));
-    cluster.kill(Role::Chunk(0));
+    let (volume, id) = (&volumes[0], read_volume_id(&volumes[0]));
+    cluster.kill(DaemonId::Chunk(0));
     let file = chunk_files(volume).remove(0);
-    add_strays(&file, 1500);
-    add_strays(&chunk_files(&volumes[2])[0], 10);
+    add_orphans(&file, 1500);
+    add_orphans(&chunk_files(&volumes[2])[0], 10);
     std::fs::remove_file(chunk_files(&volumes[1]).remove(0)).unwrap();
-    // The indexes are built anew while the first pass begins.
-    cluster.restart(&[Role::Chunk(0)]);
+    // The indexes are being rebuilt when the first pass begins.
+    cluster.restart(&[DaemonId::Chunk(0)]);
     let store = &cluster.store;
     run(store, "worker set comparison --period 1s").ok();
-    health_when(store, "the brake holds", |health| finds(health, "garbage_held"));
+    wait_for_health(store, "the circuit breaker trips", |health| {
+        has_finding(health, "garbage_held")
+    });
 
-    // Further passes neither take more nor purge.
-    let (files, trash) = (chunk_files(volume).len(), trash_of(volume));
+    // Further passes neither move more chunks to the trash nor purge it.
+    let (file_count, trash) = (chunk_files(volume).len(), trash_count(volume));
     for _ in 0..4 {
-        compare(store);
+        reconcile(store);
     }
-    assert!(files >= 505 && chunk_files(volume).len() == files && trash_of(volume) == trash);
-    assert_eq!(chunk_files(&volumes[2]).len() + trash_of(&volumes[2]), 15, "nor on another volume");
-    let listed = run(store, &format!("garbage list {id} --json")).lines();
     assert!(
-        listed.len() >= 500 && listed.iter().all(|it| it["bytes"].as_u64() > Some(30_000)),
-        "{listed:?}"
+        file_count >= 505
+            && chunk_files(volume).len() == file_count
+            && trash_count(volume) == trash
+    );
+    assert_eq!(
+        chunk_files(&volumes[2]).len() + trash_count(&volumes[2]),
+        15,
+        "another volume is not purged either"
+    );
+    let trash_entries = run(store, &format!("garbage list {id} --json")).lines();
+    assert!(
+        trash_entries.len() >= 500
+            && trash_entries.iter().all(|entry| entry["bytes"].as_u64() > Some(30_000)),
+        "{trash_entries:?}"
     );
     run(store, &format!("garbage allow {id}")).ok();
-    settle(&scene, store, &volumes);
-    health_when(store, "the brake is free", |health| !finds(health, "garbage_held"));
-    check(&scene, store, 0..5);
+    wait_until_settled(&scene, store, &volumes);
+    wait_for_health(store, "the circuit breaker is reset", |health| {
+        !has_finding(health, "garbage_held")
+    });
+    check_objects(&scene, store, 0..5);
 }
 
 #[test]
-fn a_named_chunk_in_the_trash_is_read_and_put_back_and_stops_purging() {
+fn referenced_chunk_in_the_trash_is_restored_and_stops_purging() {
     let scene = Scene::new();
     let mut cluster =
-        cluster(&scene, "upload_limit = \"2s\"\ndefault_policy = \"SINGLE\"", 1, &[1]);
+        start_cluster(&scene, "upload_limit = \"2s\"\ndefault_policy = \"SINGLE\"", 1, &[1]);
     put(&scene, &cluster.store, "SINGLE", 0..1);
     let volume = &cluster.all_volumes()[0];
     let file = chunk_files(volume).remove(0);
 
-    cluster.kill(Role::Chunk(0));
-    add_strays(&file, 1);
-    cluster.restart(&[Role::Chunk(0)]);
-    eventually("the stray is in the trash", PATIENCE, || {
-        compare(&cluster.store);
-        (trash_of(volume) == 1).then_some(())
+    cluster.kill(DaemonId::Chunk(0));
+    add_orphans(&file, 1);
+    cluster.restart(&[DaemonId::Chunk(0)]);
+    eventually("the orphan is in the trash", TIMEOUT, || {
+        reconcile(&cluster.store);
+        (trash_count(volume) == 1).then_some(())
     });
 
-    cluster.kill(Role::Chunk(0));
+    // Pause the scrub, or its check after the restart would find the chunk before reconciliation does.
+    run(&cluster.store, "worker set scrub --pause 1h").ok();
+    cluster.kill(DaemonId::Chunk(0));
     std::fs::rename(&file, volume.join("trash").join(file.file_name().unwrap())).unwrap();
-    cluster.restart(&[Role::Chunk(0)]);
+    cluster.restart(&[DaemonId::Chunk(0)]);
     let store = &cluster.store;
     store.wait_until_healthy();
-    check(&scene, store, 0..1);
+    check_objects(&scene, store, 0..1);
     run(store, "worker set comparison --period 1s").ok();
-    health_when(store, "the alarm", |health| finds(health, "named_in_trash"));
-    compare(store);
-    compare(store);
-    assert!(file.exists() && trash_of(volume) == 1);
-    run(store, &format!("garbage allow {}", numbered(volume))).ok();
-    eventually("the stray is purged", PATIENCE, || (trash_of(volume) == 0).then_some(()));
-    check(&scene, store, 0..1);
+    wait_for_health(store, "health reports the referenced chunk", |health| {
+        has_finding(health, "named_in_trash")
+    });
+    reconcile(store);
+    reconcile(store);
+    assert!(file.exists() && trash_count(volume) == 1);
+    run(store, &format!("garbage allow {}", read_volume_id(volume))).ok();
+    eventually("the orphan is purged", TIMEOUT, || (trash_count(volume) == 0).then_some(()));
+    check_objects(&scene, store, 0..1);
 }
 
 #[test]
-fn a_comparison_right_after_a_power_cut_takes_no_committed_chunk() {
+fn reconciliation_after_a_power_cut_keeps_committed_chunks() {
     let scene = Scene::heavy();
-    let Some(drive) = Drive::new(&scene, Format::Ext4) else { return };
+    let Some(drive) = PowerCutDrive::new(&scene, DriveFormat::Ext4) else { return };
     let config = format!(
         "{CONFIG}reserve = \"16MiB\"\nupload_limit = \"2s\"\ndefault_policy = \"SINGLE\"\n"
     );
-    let mut cluster = Cluster::start_in(&scene, drive.path(), &config, 1, &[1]);
+    let mut cluster = TestCluster::start_in(&scene, drive.path(), &config, 1, &[1]);
     run(&cluster.store, "worker set comparison --period 1s").ok();
     put(&scene, &cluster.store, "SINGLE", 0..20);
     cluster.kill_all_after(|| drive.cut());
     drive.restore().unwrap();
-    // A stray shows when the comparison has judged the volume.
+    // When this orphan disappears, reconciliation has processed the volume.
     let volumes = cluster.all_volumes();
     let committed = chunk_files(&volumes[0]);
-    add_strays(&committed[0], 1);
-    cluster.restart(&cluster.roles());
-    settle(&scene, &cluster.store, &volumes);
+    add_orphans(&committed[0], 1);
+    cluster.restart(&cluster.daemon_ids());
+    wait_until_settled(&scene, &cluster.store, &volumes);
     assert!(committed.len() == 20 && committed.iter().all(|file| file.exists()));
-    check(&scene, &cluster.store, 0..20);
+    check_objects(&scene, &cluster.store, 0..20);
 }
 
 #[test]
-fn a_volume_whose_index_is_half_built_is_left_out_of_the_comparison() {
+fn reconciliation_skips_a_volume_with_an_incomplete_index() {
     let scene = Scene::new();
-    let mut cluster = cluster(&scene, "default_policy = \"SINGLE\"", 1, &[1]);
+    let mut cluster = start_cluster(&scene, "default_policy = \"SINGLE\"", 1, &[1]);
     put(&scene, &cluster.store, "SINGLE", 0..20);
     let volume = &cluster.all_volumes()[0];
-    cluster.kill(Role::Chunk(0));
-    // The new index ends at a directory that cannot be listed.
+    // Pause the scrub, or the census would wait for its check after the restart, which cannot succeed.
+    run(&cluster.store, "worker set scrub --pause 1h").ok();
+    cluster.kill(DaemonId::Chunk(0));
+    // The index rebuild stops at a directory that cannot be listed.
     let directories = (0x80..=0xff).map(|number| volume.join(format!("chunks/{number:02x}")));
-    let blocked = { directories }.find(|it| std::fs::remove_dir(it).is_ok()).unwrap();
+    let blocked = { directories }.find(|path| std::fs::remove_dir(path).is_ok()).unwrap();
     std::fs::write(&blocked, "").unwrap();
-    cluster.restart(&[Role::Chunk(0)]);
+    cluster.restart(&[DaemonId::Chunk(0)]);
     cluster.store.wait_until_healthy();
-    run(&cluster.store, "worker run comparison --wait 50s").refused_with_notes(1, &["left out"]);
-    assert!(trash_of(volume) == 0 && cluster.store.status()["repairs_queued"] == 0);
-    check(&scene, &cluster.store, 0..20);
+    run(&cluster.store, "worker run comparison --wait 50s")
+        .assert_error_with_notes(1, &["skipped volume"]);
+    assert!(trash_count(volume) == 0 && cluster.store.status()["repairs_queued"] == 0);
+    check_objects(&scene, &cluster.store, 0..20);
 }

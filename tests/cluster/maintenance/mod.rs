@@ -1,16 +1,19 @@
-//! A cluster that keeps itself: health, garbage, scrub, disks that come and go, moves.
+//! Background maintenance: health, garbage collection, scrub, disk replacement, drains and rebalances.
+//!
+//! In commands, the worker `comparison` is reconciliation, and the health verdict `whole` means full redundancy.
 
 mod disks;
-mod garbage;
+mod drain_and_rebalance;
+mod garbage_collection;
 mod health;
-mod moves;
+mod interrupted_moves;
+mod loss_detection;
 mod packs;
-mod risk;
-mod steps;
+mod repair_priority;
 
 use crate::harness::{
-    Answer, Cluster, Role, Scene, Store, chunk_files, content, eventually, leader_of, names,
-    numbered,
+    CliOutput, DaemonId, Scene, Store, TestCluster, chunk_files, eventually, leader_of, names,
+    read_volume_id, seeded_bytes,
 };
 use client::VolumeId;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -22,9 +25,9 @@ use std::{
     time::Duration,
 };
 
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Short times, and no packs.
+/// Short delays, and no packs.
 const CONFIG: &str = r#"
 [metadata]
 partitions = 2
@@ -33,29 +36,34 @@ volume_silence = "3s"
 small_bytes = 0
 "#;
 
-/// A cluster with more settings for its metadata nodes.
-fn cluster<'a>(scene: &'a Scene, settings: &str, metas: usize, volumes: &[usize]) -> Cluster<'a> {
-    Cluster::start_in(scene, &scene.path(""), &format!("{CONFIG}{settings}\n"), metas, volumes)
+/// Starts a cluster, with additional settings for its metadata nodes.
+fn start_cluster<'a>(
+    scene: &'a Scene,
+    settings: &str,
+    metas: usize,
+    volumes: &[usize],
+) -> TestCluster<'a> {
+    TestCluster::start_in(scene, &scene.path(""), &format!("{CONFIG}{settings}\n"), metas, volumes)
 }
 
-/// Runs a command line, which is split at blanks.
+/// Runs a command, which is split at spaces.
 #[track_caller]
-fn run(store: &Store, line: &str) -> Answer {
+fn run(store: &Store, line: &str) -> CliOutput {
     store.cli(&line.split(' ').collect::<Vec<_>>())
 }
 
 #[track_caller]
-fn text(store: &Store, line: &str) -> String {
-    String::from_utf8(run(store, line).out).unwrap()
+fn stdout_of(store: &Store, line: &str) -> String {
+    String::from_utf8(run(store, line).stdout).unwrap()
 }
 
 fn bytes_of(number: u64) -> Vec<u8> {
-    content(number, 30_000 + number as usize)
+    seeded_bytes(number, 30_000 + number as usize)
 }
 
 /// Stores objects in the container `c`, each named by its number.
 fn put(scene: &Scene, store: &Store, policy: &str, numbers: Range<u64>) {
-    let client = &store.client(PATIENCE);
+    let client = &store.client(TIMEOUT);
     let put = |number: u64| async move {
         let (account, container, object) = names("c", &number.to_string());
         let put = client.put_object(&account, &container, &object, bytes_of(number));
@@ -64,8 +72,8 @@ fn put(scene: &Scene, store: &Store, policy: &str, numbers: Range<u64>) {
     scene.run(stream::iter(numbers).map(put).buffer_unordered(8).try_collect::<()>()).unwrap();
 }
 
-fn check(scene: &Scene, store: &Store, numbers: Range<u64>) {
-    let client = store.client(PATIENCE);
+fn check_objects(scene: &Scene, store: &Store, numbers: Range<u64>) {
+    let client = store.client(TIMEOUT);
     for number in numbers {
         let (account, container, object) = names("c", &number.to_string());
         let download = scene.run(client.get_object(&account, &container, &object)).unwrap();
@@ -73,66 +81,69 @@ fn check(scene: &Scene, store: &Store, numbers: Range<u64>) {
     }
 }
 
-/// Waits until a look at `cairn cluster health` shows something.
+/// Waits until the JSON of `cairn cluster health` satisfies `predicate`, and returns it.
 #[track_caller]
-fn health_when(store: &Store, what: &str, holds: impl Fn(&Value) -> bool) -> Value {
-    eventually(what, PATIENCE, || {
-        serde_json::from_slice(&run(store, "cluster health --json").out).ok().filter(&holds)
+fn wait_for_health(store: &Store, description: &str, predicate: impl Fn(&Value) -> bool) -> Value {
+    eventually(description, TIMEOUT, || {
+        serde_json::from_slice(&run(store, "cluster health --json").stdout).ok().filter(&predicate)
     })
 }
 
 #[track_caller]
-fn verdict(store: &Store, kind: &str) -> Value {
-    health_when(store, kind, |health| health["exact"] == true && health["verdict"]["kind"] == kind)
+fn wait_for_verdict(store: &Store, kind: &str) -> Value {
+    wait_for_health(store, kind, |health| {
+        health["exact"] == true && health["verdict"]["kind"] == kind
+    })
 }
 
-fn finds(health: &Value, kind: &str) -> bool {
+fn has_finding(health: &Value, kind: &str) -> bool {
     health["findings"].as_array().unwrap().iter().any(|finding| finding["kind"] == kind)
 }
 
-/// Waits until every object is whole, and the census names just the files of these volumes.
+/// Waits until every object has full redundancy, and the census counts exactly the chunk files on these volumes.
 #[track_caller]
-fn settle(scene: &Scene, store: &Store, volumes: &[PathBuf]) {
-    verdict(store, "whole");
-    let cluster = store.client(PATIENCE).cluster();
-    eventually("the census equals the disks", PATIENCE, || {
-        let survey = scene.run(cluster.count(PATIENCE)).ok()?;
-        let agrees =
-            |path: &PathBuf| survey.load(numbered(path)).chunks == chunk_files(path).len() as u64;
+fn wait_until_settled(scene: &Scene, store: &Store, volumes: &[PathBuf]) {
+    wait_for_verdict(store, "whole");
+    let cluster = store.client(TIMEOUT).cluster();
+    eventually("the census equals the disks", TIMEOUT, || {
+        let survey = scene.run(cluster.count(TIMEOUT)).ok()?;
+        let agrees = |path: &PathBuf| {
+            survey.load(read_volume_id(path)).chunks == chunk_files(path).len() as u64
+        };
         (survey.is_exact() && volumes.iter().all(agrees)).then_some(())
     });
 }
 
-/// Waits until a volume has a state, as `cairn volume list` words it.
+/// Waits until `cairn volume show` prints this state for the volume.
 #[track_caller]
 fn wait_for_state(store: &Store, id: VolumeId, state: &str) {
     let line = format!("state     {state}\n");
-    eventually(&line, PATIENCE, || {
-        text(store, &format!("volume show {id}")).contains(&line).then_some(())
+    eventually(&line, TIMEOUT, || {
+        stdout_of(store, &format!("volume show {id}")).contains(&line).then_some(())
     });
 }
 
 /// The metadata node that leads the partition of the container `c`.
-fn leader(scene: &Scene, cluster: &Cluster) -> Role {
-    let client = cluster.store.client(PATIENCE);
-    Role::Meta(
-        cluster.meta_at(&eventually("a leader", PATIENCE, || leader_of(scene, &client, "c"))),
+fn leader(scene: &Scene, cluster: &TestCluster) -> DaemonId {
+    let client = cluster.store.client(TIMEOUT);
+    DaemonId::Meta(
+        cluster.meta_at(&eventually("a leader", TIMEOUT, || leader_of(scene, &client, "c"))),
     )
 }
 
-/// Changes bytes of a chunk behind its server's back.
-fn rot(file: &Path) {
+/// Corrupts a chunk file without notifying its server.
+fn corrupt(file: &Path) {
     std::fs::File::options().write(true).open(file).unwrap().write_all_at(b"rot!", 5000).unwrap();
 }
 
-/// Waits for a comparison that leaves out no volume.
+/// Waits for a reconciliation that skips no volume.
 #[track_caller]
-fn compare(store: &Store) {
-    eventually("all volumes are compared", PATIENCE, || {
+fn reconcile(store: &Store) {
+    eventually("all volumes are reconciled", TIMEOUT, || {
         (run(store, "worker run comparison --wait 50s").code == Some(0)).then_some(())
     });
 }
 
-fn trash_of(volume: &Path) -> usize {
+fn trash_count(volume: &Path) -> usize {
     std::fs::read_dir(volume.join("trash")).map_or(0, Iterator::count)
 }

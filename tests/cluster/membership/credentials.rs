@@ -1,15 +1,15 @@
-//! TLS between machines, tokens, and a secret that changes.
+//! Cluster TLS, join tokens, and rotation of the cluster secret.
 
 use super::*;
 use crate::harness::{Store, get};
 
 #[test]
-fn machines_join_by_tokens_and_speak_nothing_but_tls() {
+fn machines_join_with_tokens_and_use_only_tls() {
     let scene = Scene::new();
     scene.file("cairn.toml", format!("[cluster]\ntls = 'required'\n{CONFIG}").as_bytes());
     let (store, addresses) =
         (Store { credentials: scene.path("credentials.toml") }, scene.free_addresses(2));
-    let mut operator = Operator::new(&scene, &store.credentials);
+    let mut operator = ManualRunner::new(&scene, &store.credentials);
     operator.new_machine("node1:7800", &addresses[0]);
     operator.run("cairn secret new /etc/cairn/secret").ok();
     let meta = "cairn meta --config /etc/cairn/cairn.toml --data /var/lib/cairn --listen node1:7800 --secret /etc/cairn/secret";
@@ -17,30 +17,30 @@ fn machines_join_by_tokens_and_speak_nothing_but_tls() {
     meta.ready();
     let create = "cairn user create root --role operator --secret-file /etc/cairn/secret --meta node1:7800 --out /etc/cairn/credentials.toml";
     let plain = operator.run(&format!("{create} --timeout 3s"));
-    assert!(plain.code != Some(0) && plain.error.contains("TLS"), "{plain:?}");
+    assert!(plain.code != Some(0) && plain.stderr.contains("TLS"), "{plain:?}");
     assert_eq!(get(&addresses[0], "/health/live").0, 200);
     operator.run(&format!("{create} --cluster-tls used")).ok();
 
     let join = |machine: &str| {
         let volumes =
-            ["a", "b", "c"].map(|it| format!("--volume /backups/{machine}-{it}")).join(" ");
+            ["a", "b", "c"].map(|disk| format!("--volume /backups/{machine}-{disk}")).join(" ");
         format!("cairn join TOKEN --data /backups/{machine} --listen {} {volumes}", addresses[1])
     };
-    operator.invite("cairn token --role chunk --lifetime 1s");
-    let (expiring, made) = (operator.words["TOKEN"].clone(), std::time::Instant::now());
-    operator.invite("cairn token --role chunk");
-    let good = operator.words["TOKEN"].clone();
-    let answers = std::thread::scope(|scope| {
+    operator.create_token("cairn token --role chunk --lifetime 1s");
+    let (expiring, created) = (operator.substitutions["TOKEN"].clone(), std::time::Instant::now());
+    operator.create_token("cairn token --role chunk");
+    let valid = operator.substitutions["TOKEN"].clone();
+    let outputs = std::thread::scope(|scope| {
         let run = |machine| {
             let arguments = operator.arguments(&join(machine));
-            scope.spawn(move || Answer::bare(&arguments))
+            scope.spawn(move || CliOutput::without_credentials(&arguments))
         };
-        ["one", "other"].map(run).map(|it| it.join().unwrap())
+        ["one", "other"].map(run).map(|thread| thread.join().unwrap())
     });
-    let winner = match answers.each_ref().map(|it| it.code == Some(0)) {
+    let winner = match outputs.each_ref().map(|output| output.code == Some(0)) {
         [true, false] => "one",
         [false, true] => "other",
-        _ => panic!("{answers:?}"),
+        _ => panic!("{outputs:?}"),
     };
     let mut chunk = scene.daemon(
         "chunk",
@@ -48,82 +48,82 @@ fn machines_join_by_tokens_and_speak_nothing_but_tls() {
     );
     chunk.ready();
     store.wait_until_healthy();
-    let client = store.client(PATIENCE);
-    Numbered::check(&scene, &client, &Numbered::store(&scene, &client, 0..6));
+    let client = store.client(TIMEOUT);
+    NumberedObject::check(&scene, &client, &NumberedObject::store(&scene, &client, 0..6));
     store.wait_until_packed();
 
-    // Neither kind of token serves as the other.
+    // A console token cannot be used as a join token, nor the reverse.
     let (cluster, root) = (client.cluster(), client::TokenKind::Console("root".parse().unwrap()));
     let [console, machine] = [root, client::TokenKind::Machine]
-        .map(|kind| scene.run(cluster.create_token(kind, PATIENCE)).unwrap());
-    assert!(scene.run(console.redeem(&addresses[..1], PATIENCE)).is_err());
+        .map(|kind| scene.run(cluster.create_token(kind, TIMEOUT)).unwrap());
+    assert!(scene.run(console.redeem(&addresses[..1], TIMEOUT)).is_err());
     assert!(scene.run(cluster.redeem_console_token(&machine.secret)).is_err());
-    assert!(scene.run(machine.redeem(&addresses[..1], PATIENCE)).is_ok());
+    assert!(scene.run(machine.redeem(&addresses[..1], TIMEOUT)).is_ok());
     assert_eq!(
         scene.run(cluster.redeem_console_token(&console.secret)).unwrap().to_string(),
         "root"
     );
     assert!(scene.run(cluster.redeem_console_token(&console.secret)).is_err());
 
-    // The key comes first in a token, then its secret.
-    let changed = |at: usize| {
+    // A token holds the cluster's public key and then the token's secret. Character 60 is in the secret.
+    let with_changed_character = |at: usize| {
         format!(
             "{}{}{}",
-            &good[..at],
-            if &good[at..=at] == "A" { 'B' } else { 'A' },
-            &good[at + 1..]
+            &valid[..at],
+            if &valid[at..=at] == "A" { 'B' } else { 'A' },
+            &valid[at + 1..]
         )
     };
-    eventually("the short token is over", PATIENCE, || {
-        (made.elapsed() > Duration::from_secs(2)).then_some(())
+    eventually("the short-lived token has expired", TIMEOUT, || {
+        (created.elapsed() > Duration::from_secs(2)).then_some(())
     });
-    for (token, says) in [
-        (&good[..], "cairn token"),
+    for (token, expected) in [
+        (&valid[..], "cairn token"),
         (&expiring, "cairn token"),
-        (&changed(60), "cairn token"),
-        (&good[..30], "whole line"),
+        (&with_changed_character(60), "cairn token"),
+        (&valid[..30], "whole line"),
     ] {
-        operator.means("TOKEN", token);
-        let answer = operator.run(&join("late"));
-        assert!(answer.code != Some(0) && answer.error.contains(says), "{answer:?}");
+        operator.substitute("TOKEN", token);
+        let output = operator.run(&join("late"));
+        assert!(output.code != Some(0) && output.stderr.contains(expected), "{output:?}");
         assert!(!scene.path("late/secret").exists());
     }
-    assert!(!meta.log().contains(&good[7..]));
+    assert!(!meta.log().contains(&valid[7..]));
 }
 
 #[test]
-fn the_secret_changes_in_three_steps_while_the_cluster_works() {
+fn secret_is_rotated_in_three_steps_without_downtime() {
     let scene = Scene::new();
-    let (mut cluster, operator) = cluster(&scene, 1, &[2, 2]);
-    let client = cluster.store.client(PATIENCE);
+    let (mut cluster, operator) = start_cluster(&scene, 1, &[2, 2]);
+    let client = cluster.store.client(TIMEOUT);
     let key = operator.run("cairn key create root --json").json();
     std::fs::copy(scene.path("secret"), scene.path("old")).unwrap();
     let (mut objects, next) = (Vec::new(), "cairn secret next /etc/cairn/secret");
     for step in 1..=3 {
         if step == 3 {
-            operator.run(next).refused_with_notes(6, &["wait a day"]);
+            operator.run(next).assert_error_with_notes(6, &["wait a day"]);
         }
         assert!(operator.text(&format!("{next} --now")).contains(&format!("step {step} of 3")));
-        for role in cluster.roles() {
-            operator.run(next).refused_with_notes(6, &[cluster.address(role), "restart"]);
-            cluster.stop(role);
-            cluster.restart(&[role]);
+        for daemon_id in cluster.daemon_ids() {
+            operator.run(next).assert_error_with_notes(6, &[cluster.address(daemon_id), "restart"]);
+            cluster.stop(daemon_id);
+            cluster.restart(&[daemon_id]);
             cluster.store.wait_until_healthy();
             let first = objects.len() as u64;
-            objects.extend(Numbered::store(&scene, &client, first..first + 3));
-            Numbered::check(&scene, &client, &objects[..2]);
+            objects.extend(NumberedObject::store(&scene, &client, first..first + 3));
+            NumberedObject::check(&scene, &client, &objects[..2]);
         }
     }
-    assert!(operator.text("cairn secret status /etc/cairn/secret").contains("begins a change"));
-    Numbered::check(&scene, &client, &objects);
-    let meta = cluster.address(Role::Meta(0));
+    assert!(operator.text("cairn secret status /etc/cairn/secret").contains("starts a rotation"));
+    NumberedObject::check(&scene, &client, &objects);
+    let meta = cluster.address(DaemonId::Meta(0));
     let old = operator.run(&format!("cairn user list --secret-file /etc/cairn/old --meta {meta}"));
     assert!(old.code != Some(0), "{old:?}");
-    let [stolen, now] =
+    let [old_secret, new_secret] =
         ["old", "secret"].map(|file| std::fs::read_to_string(scene.path(file)).unwrap());
     let public_key = |text: &str| transport::Secret::parse(text).unwrap().public_key();
-    assert_eq!(public_key(&stolen), public_key(&now));
-    assert_ne!(public_key(&stolen), public_key(now.split("identity").next().unwrap()));
-    // A new key is sealed by the master key, which the new secret opens.
+    assert_eq!(public_key(&old_secret), public_key(&new_secret));
+    assert_ne!(public_key(&old_secret), public_key(new_secret.split("identity").next().unwrap()));
+    // A new access key is encrypted with the master key, which the new secret must be able to decrypt.
     assert_ne!(operator.run("cairn key create root --json").json(), key);
 }

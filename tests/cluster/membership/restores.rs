@@ -1,18 +1,18 @@
-//! The metadata are lost, and come back from a backup.
+//! The metadata is lost, and is restored from a backup.
 
 use super::*;
-use crate::harness::{Store, Writers, caught_up};
+use crate::harness::{ObjectWriters, Store, caught_up};
 use std::time::Instant;
 
 const BACKUP: &str = "cairn backup /backups/cairn.backup";
 
-/// Waits until the comparison had the time to trash and purge every chunk that it takes for garbage.
-fn collect_garbage(operator: &Operator) {
+/// Waits until reconciliation has had time to purge every chunk that it considers garbage.
+fn collect_garbage(operator: &ManualRunner) {
     operator.run("cairn worker set comparison --period 1s").ok();
     let since = Instant::now();
-    eventually("passes have found all garbage old enough", PATIENCE, || {
-        let is_late = since.elapsed() > Duration::from_secs(12);
-        (operator.run("cairn worker run comparison --wait 50s").code == Some(0) && is_late)
+    eventually("all garbage is old enough to be purged", TIMEOUT, || {
+        let is_old_enough = since.elapsed() > Duration::from_secs(12);
+        (operator.run("cairn worker run comparison --wait 50s").code == Some(0) && is_old_enough)
             .then_some(())
     });
 }
@@ -20,44 +20,46 @@ fn collect_garbage(operator: &Operator) {
 #[test]
 fn all_nodes_are_destroyed_under_load_and_restored_after_a_full_drain() {
     let scene = Scene::new();
-    let (mut cluster, mut operator) = cluster(&scene, 3, &[3, 3]);
-    let client = cluster.store.client(PATIENCE);
-    operator.each("lock", &cluster.volumes(1));
-    let mut before = Numbered::store(&scene, &client, 0..12);
+    let (mut cluster, mut operator) = start_cluster(&scene, 3, &[3, 3]);
+    let client = cluster.store.client(TIMEOUT);
+    operator.volume_command("lock", &cluster.volumes(1));
+    let mut before = NumberedObject::store(&scene, &client, 0..12);
     cluster.store.wait_until_packed();
-    let writers = Writers::start(&scene, &client, 100);
-    writers.go_on();
-    before.extend(writers.done());
+    let writers = ObjectWriters::start(&scene, &client, 100);
+    writers.wait_for_progress();
+    before.extend(writers.acknowledged());
     operator.run(BACKUP).ok();
     operator.drain_all(&cluster);
-    writers.go_on();
-    destroy(&mut cluster, &[0, 1, 2].map(Role::Meta));
-    let all = writers.abort();
+    writers.wait_for_progress();
+    destroy(&mut cluster, &[0, 1, 2].map(DaemonId::Meta));
+    let all_acknowledged = writers.abort();
 
     // The first restored node is lost too.
-    let address = cluster.address(Role::Meta(0)).to_owned();
+    let address = cluster.address(DaemonId::Meta(0)).to_owned();
     let node = operator.restore(&mut cluster, &address);
-    assert!(operator.searched()["adopted"].as_u64() >= Some(24));
+    assert!(operator.wait_for_search()["adopted"].as_u64() >= Some(24));
     destroy(&mut cluster, &[node]);
     operator.restore(&mut cluster, &address);
-    let report = operator.searched();
+    let report = operator.wait_for_search();
     assert_eq!((&report["missing"], &report["unread_packs"]), (&0.into(), &0.into()), "{report}");
     assert_eq!(cluster.store.status()["problem_kinds"][0], "recovering");
 
-    let client = cluster.store.client(PATIENCE);
-    let named = Numbered::listed(&scene, &client);
-    assert!(before.iter().all(|it| named.contains(it)));
-    Numbered::check(&scene, &client, &named);
-    let later: Vec<_> =
-        all.into_iter().filter(|it| !named.contains(it) && it.bytes().len() > 16 << 10).collect();
-    operator.claim(&later[later.len() - 6..]);
+    let client = cluster.store.client(TIMEOUT);
+    let listed = NumberedObject::list_all(&scene, &client);
+    assert!(before.iter().all(|object| listed.contains(object)));
+    NumberedObject::check(&scene, &client, &listed);
+    let later: Vec<_> = all_acknowledged
+        .into_iter()
+        .filter(|object| !listed.contains(object) && object.bytes().len() > 16 << 10)
+        .collect();
+    operator.salvage_and_check(&later[later.len() - 6..]);
     operator.run("cairn recovery finish").ok();
 
     operator.join(&mut cluster, None);
     operator.join(&mut cluster, None);
     collect_garbage(&operator);
     operator.run("cairn member list --voters 3 --wait 10m").ok();
-    Numbered::check(&scene, &client, &named);
+    NumberedObject::check(&scene, &client, &listed);
     let lost = operator.run("cairn cluster health --lost --json").lines();
     assert!(lost.is_empty(), "{lost:?}");
     let account = operator.run("cairn account show default --json").json();
@@ -67,167 +69,174 @@ fn all_nodes_are_destroyed_under_load_and_restored_after_a_full_drain() {
 #[test]
 fn nothing_is_deleted_before_the_recovery_is_finished() {
     let scene = Scene::new();
-    let (mut cluster, mut operator) = cluster(&scene, 1, &[3, 1]);
-    let (client, away) = (cluster.store.client(PATIENCE), Role::Chunk(1));
-    let before = Numbered::store(&scene, &client, 0..12);
+    let (mut cluster, mut operator) = start_cluster(&scene, 1, &[3, 1]);
+    let (client, offline_server) = (cluster.store.client(TIMEOUT), DaemonId::Chunk(1));
+    let before = NumberedObject::store(&scene, &client, 0..12);
     operator.run("cairn worker set comparison --period 1s").ok();
     operator.run(BACKUP).ok();
-    let later = Numbered::store(&scene, &client, 12..24);
+    let later = NumberedObject::store(&scene, &client, 12..24);
     cluster.store.wait_until_packed();
-    let (address, volumes) = (cluster.address(Role::Meta(0)).to_owned(), cluster.volumes(0));
-    destroy(&mut cluster, &[Role::Meta(0)]);
-    cluster.kill(away);
-    let files: Vec<_> = volumes.iter().flat_map(|it| chunk_files(it)).collect();
+    let (address, volumes) = (cluster.address(DaemonId::Meta(0)).to_owned(), cluster.volumes(0));
+    destroy(&mut cluster, &[DaemonId::Meta(0)]);
+    cluster.kill(offline_server);
+    let files: Vec<_> = volumes.iter().flat_map(|volume| chunk_files(volume)).collect();
 
     operator.restore(&mut cluster, &address);
     let since = Instant::now();
-    eventually("the later chunks are as old as garbage", PATIENCE, || {
-        operator.run("cairn recovery finish").refused_with_notes(6, &[]);
+    eventually("the newer chunks are old enough to count as garbage", TIMEOUT, || {
+        operator.run("cairn recovery finish").assert_error_with_notes(6, &[]);
         (since.elapsed() > Duration::from_secs(15)).then_some(())
     });
     assert!(operator.text("cairn recovery show").contains("cairn volume rebuild"));
     assert!(files.iter().all(|file| file.exists()));
-    operator.means("VOLUME", numbered(&cluster.volumes(1)[0]));
+    operator.substitute("VOLUME", read_volume_id(&cluster.volumes(1)[0]));
     operator.run("cairn volume rebuild VOLUME --no-wait").ok();
-    operator.searched();
-    operator.claim(&later);
+    operator.wait_for_search();
+    operator.salvage_and_check(&later);
     operator.run("cairn recovery finish").ok();
-    eventually("unclaimed chunks go", PATIENCE, || {
+    eventually("unclaimed chunks are deleted", TIMEOUT, || {
         files.iter().any(|file| !file.exists()).then_some(())
     });
 
-    // The host that has slept through all of it follows.
-    cluster.restart(&[away]);
+    // The host that was down during the whole recovery joins the restored cluster.
+    cluster.restart(&[offline_server]);
     cluster.store.wait_until_healthy();
     operator.run("cairn volume unlock VOLUME").ok();
-    Numbered::check(&scene, &cluster.store.client(PATIENCE), &before);
+    NumberedObject::check(&scene, &cluster.store.client(TIMEOUT), &before);
 }
 
 #[test]
-fn a_restore_beside_a_living_cluster_takes_over_only_when_that_stops() {
+fn restored_cluster_takes_over_only_after_the_original_stops() {
     let scene = Scene::new();
-    let (mut cluster, mut operator) = cluster(&scene, 1, &[3]);
-    let (client, old) = (cluster.store.client(PATIENCE), Role::Meta(0));
-    let objects = Numbered::store(&scene, &client, 0..12);
+    let (mut cluster, mut operator) = start_cluster(&scene, 1, &[3]);
+    let (client, old) = (cluster.store.client(TIMEOUT), DaemonId::Meta(0));
+    let objects = NumberedObject::store(&scene, &client, 0..12);
     operator.run(BACKUP).ok();
     assert!(
         operator
             .text("cairn backup check /backups/cairn.backup")
-            .contains("4 containers and 12 versions")
+            .contains("4 buckets and 12 versions")
     );
     let mut bytes = std::fs::read(scene.path("cairn.backup")).unwrap();
     scene.file("short", &bytes[..bytes.len() - 1]);
     bytes[200] ^= 1;
     scene.file("flipped", &bytes);
-    for (file, says) in [
+    for (file, expected) in [
         ("short", "damaged"),
         ("flipped", "damaged"),
-        ("secret", "no file that `cairn backup` wrote"),
+        ("secret", "not a file written by `cairn backup`"),
     ] {
-        operator.run(&format!("cairn backup check /backups/{file}")).refused(1, &[says]);
+        operator.run(&format!("cairn backup check /backups/{file}")).assert_error(1, &[expected]);
     }
-    operator.run("cairn backup /backups/secret").refused(2, &["is no backup"]);
-    let (known, data) = (cluster.address(old).to_owned(), cluster.data(old));
-    let onto =
-        format!("cairn restore /backups/cairn.backup --data {} --address {known}", data.display());
-    operator.run(&onto).refused_with_notes(1, &["in use"]);
+    operator.run("cairn backup /backups/secret").assert_error(2, &["is not a backup"]);
+    let (old_address, data) = (cluster.address(old).to_owned(), cluster.data(old));
+    let restore_in_place = format!(
+        "cairn restore /backups/cairn.backup --data {} --address {old_address}",
+        data.display()
+    );
+    operator.run(&restore_in_place).assert_error_with_notes(1, &["in use"]);
 
-    let (load, address) = (Load::start(&scene, &client, 1, "THREECOPIES", 1), scene.free_address());
-    // A busy machine must not pass for a cluster that is gone.
+    let (load, address) =
+        (WriteLoad::start(&scene, &client, 1, "THREECOPIES", 1), scene.free_address());
+    // A longer `takeover_after`, so that a busy machine is not mistaken for a dead cluster.
     scene.file("cairn.toml", CONFIG.replace("\"5s\"", "\"12s\"").as_bytes());
     operator.restore(&mut cluster, &address);
     let credentials =
-        std::fs::read_to_string(&operator.credentials).unwrap().replace(&known, &address);
+        std::fs::read_to_string(&operator.credentials).unwrap().replace(&old_address, &address);
     operator.credentials = scene.path("restored.toml");
     std::fs::copy(&cluster.store.credentials, &operator.credentials).unwrap();
     std::fs::write(&operator.credentials, credentials).unwrap();
-    operator
-        .run("cairn recovery show --wait 16s")
-        .refused_with_notes(1, &[&format!("3 volumes still obey the cluster at {known}")]);
-    operator.run("cairn recovery finish").refused_with_notes(6, &[]);
-    let done = load.finish(&scene);
-    assert_eq!(done.counts().1, 0, "writes failed");
-    done.check(&scene, &client);
+    operator.run("cairn recovery show --wait 16s").assert_error_with_notes(
+        1,
+        &[&format!("the cluster at {old_address} still controls 3 volumes")],
+    );
+    operator.run("cairn recovery finish").assert_error_with_notes(6, &[]);
+    let history = load.finish(&scene);
+    assert_eq!(history.counts().1, 0, "writes failed");
+    history.check(&scene, &client);
 
     cluster.stop(old);
-    operator.searched();
-    let client = Store { credentials: operator.credentials.clone() }.client(PATIENCE);
-    let new = Numbered::store(&scene, &client, 12..24);
-    let ended = cluster.restart_or_end(old, |_| None).unwrap().log;
-    assert!(ended.contains(&address), "{ended}");
-    order_deletions_of_the_first_era(&scene, &cluster);
-    Numbered::check(&scene, &client, &[objects, new].concat());
+    operator.wait_for_search();
+    let client = Store { credentials: operator.credentials.clone() }.client(TIMEOUT);
+    let new = NumberedObject::store(&scene, &client, 12..24);
+    let exit_log = cluster.restart_or_exit(old, |_| None).unwrap().log;
+    assert!(exit_log.contains(&address), "{exit_log}");
+    assert_old_generation_cannot_delete(&scene, &cluster);
+    NumberedObject::check(&scene, &client, &[objects, new].concat());
 }
 
-/// As orders of the old node would that arrive late.
-fn order_deletions_of_the_first_era(scene: &Scene, cluster: &Cluster) {
+/// Simulates late delete requests from the old metadata node, which the volumes must reject.
+fn assert_old_generation_cannot_delete(scene: &Scene, cluster: &TestCluster) {
     let key = transport::Secret::read(&scene.path("secret")).unwrap().access_key();
     for volume in cluster.volumes(0) {
         let chunks = chunk_files(&volume)
             .iter()
-            .map(|it| it.file_name().unwrap().to_str().unwrap().into())
+            .map(|file| file.file_name().unwrap().to_str().unwrap().into())
             .collect();
-        let order = proto::v1::DeleteChunksRequest { volume: numbered(&volume).0, chunks, era: 0 };
-        let refusal = scene.run(async {
+        let request =
+            proto::v1::DeleteChunksRequest { volume: read_volume_id(&volume).0, chunks, era: 0 };
+        let result = scene.run(async {
             let connector = std::sync::Arc::new(transport::TcpConnector);
             let channel =
-                transport::channel(connector, cluster.address(Role::Chunk(0)), &key, PATIENCE)
+                transport::channel(connector, cluster.address(DaemonId::Chunk(0)), &key, TIMEOUT)
                     .unwrap();
-            proto::v1::volumes_client::VolumesClient::new(channel).delete_chunks(order).await
+            proto::v1::volumes_client::VolumesClient::new(channel).delete_chunks(request).await
         });
-        assert!(refusal.unwrap_err().message().contains("another era"));
+        assert!(result.unwrap_err().message().contains("another generation"));
     }
 }
 
 #[test]
-fn a_last_copy_that_the_backup_was_about_to_delete_stays() {
+fn last_copy_is_kept_although_the_backup_has_it_queued_for_deletion() {
     let scene = Scene::new();
-    let (mut cluster, mut operator) = cluster(&scene, 1, &[4]);
-    let (volumes, address) = (cluster.volumes(0), cluster.address(Role::Meta(0)).to_owned());
+    let (mut cluster, mut operator) = start_cluster(&scene, 1, &[4]);
+    let (volumes, address) = (cluster.volumes(0), cluster.address(DaemonId::Meta(0)).to_owned());
     let (bytes, put) =
-        (Numbered(1).bytes(), "cairn object put c o /backups/content --policy SINGLE");
+        (NumberedObject(1).bytes(), "cairn object put c o /backups/content --policy SINGLE");
     scene.file("content", &bytes);
     operator.run(put).ok();
-    let source = volumes.iter().find(|it| !chunk_files(it).is_empty()).unwrap();
+    let source = volumes.iter().find(|volume| !chunk_files(volume).is_empty()).unwrap();
     operator.run("cairn worker set deletions --pause 1h").ok();
-    operator.run(&format!("cairn volume drain {} --wait 50s", numbered(source))).ok();
+    operator.run(&format!("cairn volume drain {} --wait 50s", read_volume_id(source))).ok();
     operator.run(BACKUP).ok();
-    destroy(&mut cluster, &[Role::Meta(0)]);
-    let copies =
-        volumes.iter().filter(|it| *it != source).map(|it| crate::harness::empty_volume(it));
+    destroy(&mut cluster, &[DaemonId::Meta(0)]);
+    let copies = volumes
+        .iter()
+        .filter(|volume| *volume != source)
+        .map(|volume| crate::harness::empty_volume(volume));
     assert_eq!(copies.sum::<usize>(), 1);
-    // Its index is built anew.
-    cluster.kill(Role::Chunk(0));
+    // The restart after a crash rebuilds the chunk index.
+    cluster.kill(DaemonId::Chunk(0));
     operator.restore(&mut cluster, &address);
-    cluster.restart(&[Role::Chunk(0)]);
-    assert_eq!(operator.searched()["adopted"], 1);
+    cluster.restart(&[DaemonId::Chunk(0)]);
+    assert_eq!(operator.wait_for_search()["adopted"], 1);
     operator.run("cairn worker set moves --pause 1h").ok();
     operator.run("cairn recovery finish").ok();
     operator.run("cairn worker set deletions --resume").ok();
-    eventually("the queue is empty", PATIENCE, || {
+    eventually("the queue is empty", TIMEOUT, || {
         (cluster.store.status()["deletions_queued"] == 0).then_some(())
     });
-    assert!(operator.run("cairn object get c o -").ok().out == bytes);
+    assert!(operator.run("cairn object get c o -").ok().stdout == bytes);
 }
 
 #[test]
-fn the_survivor_of_three_nodes_has_everything() {
+fn offline_backup_of_the_only_surviving_node_has_every_object() {
     let scene = Scene::new();
-    let (mut cluster, mut operator) = cluster(&scene, 3, &[3]);
-    let (client, survivor) = (cluster.store.client(PATIENCE), Role::Meta(0));
-    let objects = Numbered::store(&scene, &client, 0..24);
+    let (mut cluster, mut operator) = start_cluster(&scene, 3, &[3]);
+    let (client, survivor) = (cluster.store.client(TIMEOUT), DaemonId::Meta(0));
+    let objects = NumberedObject::store(&scene, &client, 0..24);
     let address = cluster.address(survivor).to_owned();
-    eventually("the node has everything", PATIENCE, || caught_up(&scene, &client, &address));
-    destroy(&mut cluster, &[Role::Meta(1), Role::Meta(2)]);
+    eventually("the node has caught up", TIMEOUT, || caught_up(&scene, &client, &address));
+    destroy(&mut cluster, &[DaemonId::Meta(1), DaemonId::Meta(2)]);
 
-    operator.means("/var/lib/cairn/meta", cluster.data(survivor).display());
+    operator.substitute("/var/lib/cairn/meta", cluster.data(survivor).display());
     let offline = "cairn backup --offline /var/lib/cairn/meta --out /backups/cairn.backup";
-    operator.run(offline).refused(1, &["must be stopped"]);
+    operator.run(offline).assert_error(1, &["stop the nodes first"]);
     cluster.kill(survivor);
     operator.run(offline).ok();
     operator.restore(&mut cluster, &address);
-    operator.searched();
+    operator.wait_for_search();
     operator.run("cairn recovery finish").ok();
     cluster.store.wait_until_healthy();
-    Numbered::check(&scene, &cluster.store.client(PATIENCE), &objects);
+    NumberedObject::check(&scene, &cluster.store.client(TIMEOUT), &objects);
 }

@@ -1,8 +1,9 @@
-//! A metadata node whose data was lost, put back to an older copy, or damaged: it is refused and
-//! says so, the others go on, and no acknowledged write is lost.
+//! A metadata node whose data was lost, rolled back or corrupted fails to start and reports why. The other nodes
+//! continue, and no acknowledged write is lost.
 
 use crate::harness::{
-    Cluster, Done, Load, Refusal, Role, Scene, caught_up, copy, eventually, replace,
+    DaemonExit, DaemonId, Scene, TestCluster, WriteHistory, WriteLoad, caught_up, copy, eventually,
+    replace,
 };
 use client::Client;
 use rustix::process::Signal;
@@ -13,12 +14,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-const PATIENCE: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 
-/// How long a call of a writer is tried.
+/// How long a writer retries one call.
 const DEADLINE: Duration = Duration::from_secs(8);
 
-/// Snapshots after little, so that logs are cut while a test runs.
+/// Frequent snapshots, so that logs are truncated during a test.
 const CONFIG: &str = r#"
 [metadata]
 partitions = 4
@@ -28,57 +29,57 @@ reserve = "16MiB"
 snapshot_log = "16KiB"
 "#;
 
-/// The node that things happen to, and another.
-const NODE: Role = Role::Meta(1);
-const OTHER: Role = Role::Meta(2);
+/// The node that the tests damage, and a healthy one.
+const NODE: DaemonId = DaemonId::Meta(1);
+const OTHER: DaemonId = DaemonId::Meta(2);
 
-/// Writers at work.
+/// Number of concurrent writers.
 const WRITERS: usize = 4;
 
-/// A cluster of three metadata nodes and what was written to it.
-struct Trial<'a> {
+/// A cluster of three metadata nodes, and the history of its writes.
+struct ReplicaTest<'a> {
     scene: &'a Scene,
-    cluster: Cluster<'a>,
+    cluster: TestCluster<'a>,
     client: Client,
-    done: Vec<Done>,
+    histories: Vec<WriteHistory>,
 }
 
-impl<'a> Trial<'a> {
+impl<'a> ReplicaTest<'a> {
     fn new(scene: &'a Scene) -> Self {
-        Self::with(scene, CONFIG)
+        Self::with_config(scene, CONFIG)
     }
 
-    fn with(scene: &'a Scene, config: &str) -> Self {
-        let cluster = Cluster::start_in(scene, &scene.path(""), config, 3, &[3]);
+    fn with_config(scene: &'a Scene, config: &str) -> Self {
+        let cluster = TestCluster::start_in(scene, &scene.path(""), config, 3, &[3]);
         let client = cluster.store.client(DEADLINE);
-        Self { scene, cluster, client, done: Vec::new() }
+        Self { scene, cluster, client, histories: Vec::new() }
     }
 
-    fn start_writers(&self) -> Load {
-        let round = self.done.len() as u64 + 1;
-        Load::start(self.scene, &self.client, WRITERS, "THREECOPIES", round)
+    fn start_writers(&self) -> WriteLoad {
+        let round = self.histories.len() as u64 + 1;
+        WriteLoad::start(self.scene, &self.client, WRITERS, "THREECOPIES", round)
     }
 
-    /// Writes go on in every container from now on.
-    fn writes_go_on(&self, load: &Load) {
+    /// Waits until every container has acknowledged new writes.
+    fn wait_for_writes(&self, load: &WriteLoad) {
         let since = Instant::now();
-        eventually("writes are acknowledged", PATIENCE, || {
+        eventually("writes are acknowledged", TIMEOUT, || {
             (load.fewest_acknowledged(since) >= 4).then_some(())
         });
     }
 
-    fn finish(&mut self, load: Load) {
-        self.done.push(load.finish(self.scene));
+    fn finish(&mut self, load: WriteLoad) {
+        self.histories.push(load.finish(self.scene));
     }
 
-    /// Some writes, all of them done.
+    /// Writes some objects, and stops the writers.
     fn write(&mut self) {
         let load = self.start_writers();
-        self.writes_go_on(&load);
+        self.wait_for_writes(&load);
         self.finish(load);
     }
 
-    /// Copies the node's directory as it is at one moment.
+    /// Takes a point-in-time copy of the running node's directory.
     fn copy_running(&mut self, to: &Path) {
         let data = self.cluster.data(NODE);
         let daemon = self.cluster.daemon(NODE);
@@ -89,113 +90,111 @@ impl<'a> Trial<'a> {
 
     fn wait_for_node(&self) {
         let address = self.cluster.address(NODE);
-        eventually("the node catches up", PATIENCE, || {
-            caught_up(self.scene, &self.client, address)
-        });
+        eventually("the node catches up", TIMEOUT, || caught_up(self.scene, &self.client, address));
     }
 
-    /// The node, whose data is whole again, serves, and what it has is all that there is.
-    fn comes_back(&mut self) {
+    /// Restarts the node with intact data. Then checks all writes while the majority depends on it.
+    fn assert_node_recovers(&mut self) {
         self.cluster.restart(&[NODE]);
         self.wait_for_node();
         self.cluster.kill(OTHER);
-        let fresh = self.cluster.store.client(Duration::from_secs(30));
-        self.check_with(&fresh);
+        let fresh_client = self.cluster.store.client(Duration::from_secs(30));
+        self.check_with(&fresh_client);
         self.cluster.restart(&[OTHER]);
     }
 
-    /// Nothing that was acknowledged is lost.
+    /// Asserts that no acknowledged write is lost.
     fn check(&self) {
         self.check_with(&self.client);
     }
 
     fn check_with(&self, client: &Client) {
-        self.done.iter().for_each(|done| done.check(self.scene, client));
+        self.histories.iter().for_each(|history| history.check(self.scene, client));
     }
 }
 
 #[track_caller]
-fn assert_says(refusal: &Refusal, says: &[&str]) {
-    assert_eq!(refusal.code, Some(1), "{}", refusal.log);
-    for words in says {
-        assert!(refusal.log.contains(words), "{words:?} is not in {}", refusal.log);
+fn assert_exit_log(exit: &DaemonExit, expected: &[&str]) {
+    assert_eq!(exit.code, Some(1), "{}", exit.log);
+    for words in expected {
+        assert!(exit.log.contains(words), "{words:?} is not in {}", exit.log);
     }
-    assert!(!refusal.log.contains("panicked"), "{}", refusal.log);
+    assert!(!exit.log.contains("panicked"), "{}", exit.log);
 }
 
 /// The segments of a log, in order.
 fn segments(log: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let files = std::fs::read_dir(log).unwrap().map(|entry| entry.unwrap().path());
     let segments = files.filter(|path| path.extension().is_some_and(|name| name == "wal"));
-    // One that is empty by now may go meanwhile.
+    // A segment that is no longer needed may be deleted meanwhile.
     segments.filter_map(|path| Some((path.clone(), std::fs::read(path).ok()?))).collect()
 }
 
-fn flip(path: &Path, at: usize) {
+fn flip_bit(path: &Path, at: usize) {
     let mut bytes = std::fs::read(path).unwrap();
     bytes[at] ^= 0x10;
     std::fs::write(path, bytes).unwrap();
 }
 
 #[test]
-fn a_wiped_node_is_no_member_and_comes_back_with_its_data() {
+fn wiped_node_is_rejected_until_its_data_is_restored() {
     let scene = Scene::new();
-    let mut trial = Trial::new(&scene);
-    let load = trial.start_writers();
-    trial.writes_go_on(&load);
-    trial.cluster.kill(NODE);
-    let (data, aside) = (trial.cluster.data(NODE), scene.path("aside"));
+    let mut test = ReplicaTest::new(&scene);
+    let load = test.start_writers();
+    test.wait_for_writes(&load);
+    test.cluster.kill(NODE);
+    let (data, aside) = (test.cluster.data(NODE), scene.path("aside"));
     std::fs::rename(&data, &aside).unwrap();
 
     for _ in 0..2 {
-        let refusal = trial.cluster.refused(NODE);
-        assert_says(&refusal, &["that of a new node", "is no member", "put its data back"]);
-        trial.writes_go_on(&load);
+        let exit = test.cluster.expect_startup_failure(NODE);
+        assert_exit_log(&exit, &["belongs to a new node", "is not a member", "Restore its data"]);
+        test.wait_for_writes(&load);
     }
-    trial.finish(load);
-    trial.check();
+    test.finish(load);
+    test.check();
 
     replace(&data, &aside);
-    trial.comes_back();
+    test.assert_node_recovers();
 }
 
 #[test]
-fn a_node_put_back_to_an_older_copy_is_quarantined_and_comes_back_with_the_newest() {
+fn rolled_back_node_is_quarantined_until_its_latest_data_is_restored() {
     let scene = Scene::new();
-    let mut trial = Trial::new(&scene);
-    let load = trial.start_writers();
-    trial.writes_go_on(&load);
-    let data = trial.cluster.data(NODE);
+    let mut test = ReplicaTest::new(&scene);
+    let load = test.start_writers();
+    test.wait_for_writes(&load);
+    let data = test.cluster.data(NODE);
     let [old, later, newest] = ["old", "later", "newest"].map(|name| scene.path(name));
-    // In the middle of its first life, and of its second.
-    trial.copy_running(&old);
-    trial.cluster.kill(NODE);
-    trial.cluster.restart(&[NODE]);
-    trial.writes_go_on(&load);
-    trial.copy_running(&later);
-    // What it synced last it may not have said.
+    // Take one copy during the node's first run, and one during its second.
+    test.copy_running(&old);
+    test.cluster.kill(NODE);
+    test.cluster.restart(&[NODE]);
+    test.wait_for_writes(&load);
+    test.copy_running(&later);
+    // The node may not have reported its most recent syncs to the others.
     let entries = |data: &Path| {
         let frames = segments(&data.join("log")).into_values().flat_map(|bytes| frames(&bytes));
         frames.map(|frame| (frame.kind == ENTRY).then_some(frame.sequence)).max().flatten()
     };
     let before = entries(&later);
-    eventually("it acknowledges more", PATIENCE, || {
+    eventually("the node acknowledges more entries", TIMEOUT, || {
         (entries(&data) > before.map(|sequence| sequence + 100)).then_some(())
     });
-    trial.cluster.stop(NODE);
+    test.cluster.stop(NODE);
     copy(&data, &newest);
 
     const BOOT: [&str; 3] = [
         "is quarantined",
-        "its data directory knows nothing of it",
-        "while all of them stood still",
+        "its data directory does not contain that boot",
+        "while all nodes were stopped",
     ];
     const LOG: [&str; 3] =
-        ["is quarantined", "had synced its log up to sequence", "while all of them stood still"];
-    // It needs nobody to tell it that.
+        ["is quarantined", "had synced its log up to sequence", "while all nodes were stopped"];
+    // The node detects this case by itself: its log is older than its state.
     const OWN: [&str; 3] =
         ["its state has applied entry", "is an older copy", "remove `state` from it"];
-    for (copy, part, why) in
+    for (copy, part, expected) in
         [(&old, "", BOOT), (&later, "", LOG), (&later, "log", OWN), (&old, "node.json", BOOT)]
     {
         replace(&data, &newest);
@@ -203,24 +202,24 @@ fn a_node_put_back_to_an_older_copy_is_quarantined_and_comes_back_with_the_newes
             "node.json" => drop(std::fs::copy(copy.join(part), data.join(part)).unwrap()),
             _ => replace(&data.join(part), &copy.join(part)),
         }
-        assert_says(&trial.cluster.refused(NODE), &why);
+        assert_exit_log(&test.cluster.expect_startup_failure(NODE), &expected);
     }
-    trial.writes_go_on(&load);
-    // It knows for good, whoever else is there.
-    trial.cluster.kill(OTHER);
-    assert_says(&trial.cluster.refused(NODE), &BOOT);
-    trial.cluster.restart(&[OTHER]);
-    trial.writes_go_on(&load);
-    trial.finish(load);
-    trial.check();
+    test.wait_for_writes(&load);
+    // The quarantine is permanent, whichever other nodes are up.
+    test.cluster.kill(OTHER);
+    assert_exit_log(&test.cluster.expect_startup_failure(NODE), &BOOT);
+    test.cluster.restart(&[OTHER]);
+    test.wait_for_writes(&load);
+    test.finish(load);
+    test.check();
 
     replace(&data, &newest);
-    trial.comes_back();
+    test.assert_node_recovers();
 }
 
-/// Where a frame of the log is, by `wal/FORMAT.md`.
+/// A frame of the log and its position, as described in `wal/FORMAT.md`.
 #[derive(Debug, Clone)]
-struct Frame {
+struct LogFrame {
     kind: u8,
     sequence: u64,
     durable: u64,
@@ -229,14 +228,17 @@ struct Frame {
     payload: Range<usize>,
 }
 
+/// The length of a frame's header. `wal/FORMAT.md` gives the offsets of its fields.
+const FRAME_HEADER_BYTES: usize = 48;
+
 /// The frames of a segment.
-fn frames(bytes: &[u8]) -> Vec<Frame> {
+fn frames(bytes: &[u8]) -> Vec<LogFrame> {
     let u32_at = |at: usize| u32::from_le_bytes(bytes[at..at + 4].try_into().unwrap());
     let u64_at = |at: usize| u64::from_le_bytes(bytes[at..at + 8].try_into().unwrap());
-    let mut frames: Vec<Frame> = Vec::new();
+    let mut frames: Vec<LogFrame> = Vec::new();
     let mut at = 0;
-    while at + 48 <= bytes.len() {
-        let payload = at + 48..at + 48 + u32_at(at + 4) as usize;
+    while at + FRAME_HEADER_BYTES <= bytes.len() {
+        let payload = at + FRAME_HEADER_BYTES..at + FRAME_HEADER_BYTES + u32_at(at + 4) as usize;
         let sequence = u64_at(at + 16);
         let follows = frames.last().is_none_or(|last| last.sequence + 1 == sequence);
         if payload.end > bytes.len()
@@ -246,7 +248,7 @@ fn frames(bytes: &[u8]) -> Vec<Frame> {
             break;
         }
         let next = payload.end.next_multiple_of(8);
-        frames.push(Frame {
+        frames.push(LogFrame {
             kind: bytes[at + 44],
             sequence,
             durable: u64_at(at + 24),
@@ -259,9 +261,9 @@ fn frames(bytes: &[u8]) -> Vec<Frame> {
     frames
 }
 
-/// The frames that a later one of their segment proves to have been synced. Damage to the last batch
-/// of a node that was killed is harmless: its next start has written that batch again.
-fn proven(bytes: &[u8]) -> Vec<Frame> {
+/// The frames that a later frame of their segment proves to have been synced. The last batch of a killed node is left
+/// out: damage to it is harmless, because the node's next start has written that batch again.
+fn synced_frames(bytes: &[u8]) -> Vec<LogFrame> {
     let mut frames = frames(bytes);
     let durable = frames.last().map_or(0, |last| last.durable);
     frames.retain(|frame| frame.sequence <= durable);
@@ -270,6 +272,7 @@ fn proven(bytes: &[u8]) -> Vec<Frame> {
 
 /// Kinds of frames, as `wal/FORMAT.md` numbers them.
 const ENTRY: u8 = 4;
+const PURGE: u8 = 7;
 const FREE: u8 = 11;
 const KINDS: [(u8, &str); 11] = [
     (1, "begin"),
@@ -278,38 +281,40 @@ const KINDS: [(u8, &str); 11] = [
     (ENTRY, "entry"),
     (5, "moved"),
     (6, "truncate"),
-    (7, "purge"),
+    (PURGE, "purge"),
     (8, "put, as of a vote"),
     (9, "drop"),
     (10, "mark"),
     (FREE, "free"),
 ];
 
-/// What segments hold at any time, however much of the log was cut; others are there by chance.
-const ALWAYS: [u8; 5] = [1, 3, ENTRY, 7, 8];
+/// The frame kinds that the segments always contain, however much of the log was truncated. See [`KINDS`].
+const ALWAYS_PRESENT: [u8; 5] = [1, 3, ENTRY, PURGE, 8];
 
 #[test]
 fn a_flipped_bit_in_a_frame_of_any_kind_keeps_a_node_from_starting() {
     let scene = Scene::new();
-    let mut trial = Trial::new(&scene);
-    let load = trial.start_writers();
-    trial.writes_go_on(&load);
-    let log = trial.cluster.data(NODE).join("log");
-    eventually("the log is cut", PATIENCE, || {
-        let cut = |bytes: Vec<u8>| proven(&bytes).iter().any(|frame| frame.kind == 7);
-        segments(&log).into_values().any(cut).then_some(())
+    let mut test = ReplicaTest::new(&scene);
+    let load = test.start_writers();
+    test.wait_for_writes(&load);
+    let log = test.cluster.data(NODE).join("log");
+    eventually("the log is truncated", TIMEOUT, || {
+        let has_purge =
+            |bytes: Vec<u8>| synced_frames(&bytes).iter().any(|frame| frame.kind == PURGE);
+        segments(&log).into_values().any(has_purge).then_some(())
     });
-    trial.cluster.kill(NODE);
-    // A second life, so that there are two segments.
-    trial.cluster.restart(&[NODE]);
-    trial.writes_go_on(&load);
-    trial.cluster.kill(NODE);
+    test.cluster.kill(NODE);
+    // Restart the node, so that there are two segments.
+    test.cluster.restart(&[NODE]);
+    test.wait_for_writes(&load);
+    test.cluster.kill(NODE);
 
-    let written = segments(&log);
-    let all = written.iter().map(|(path, bytes)| (path, proven(bytes)));
-    let all: Vec<_> = all.flat_map(|(p, f)| f.into_iter().map(move |f| (p, f))).collect();
-    // One that was about to be removed when the node was killed is read by nobody.
-    let freed: Vec<String> = written
+    let segment_files = segments(&log);
+    let candidates = segment_files.iter().map(|(path, bytes)| (path, synced_frames(bytes)));
+    let candidates: Vec<_> =
+        candidates.flat_map(|(p, f)| f.into_iter().map(move |f| (p, f))).collect();
+    // A segment that was about to be deleted when the node was killed is never read.
+    let freed: Vec<String> = segment_files
         .values()
         .flat_map(|bytes| frames(bytes))
         .filter(|frame| frame.kind == FREE)
@@ -319,62 +324,64 @@ fn a_flipped_bit_in_a_frame_of_any_kind_keeps_a_node_from_starting() {
         let name = path.file_name().unwrap().to_str().unwrap();
         freed.iter().any(|id| name.starts_with(id))
     };
-    let all: Vec<_> = all.into_iter().filter(|(path, _)| !is_freed(path)).collect();
-    let mut seen = BTreeSet::new();
+    let candidates: Vec<_> = candidates.into_iter().filter(|(path, _)| !is_freed(path)).collect();
+    let mut tested_kinds = BTreeSet::new();
     for (kind, name) in KINDS {
-        // The newest is as good as any.
-        let newest = all.iter().rfind(|(_, f)| f.kind == kind);
+        // Any frame of this kind would do.
+        let newest = candidates.iter().rfind(|(_, f)| f.kind == kind);
         let Some((path, frame)) = newest else { continue };
-        seen.insert(kind);
+        tested_kinds.insert(kind);
         let at = match frame.payload.is_empty() {
             true => frame.at + 24,
             false => frame.payload.start + frame.payload.len() / 2,
         };
-        flip(path, at);
+        flip_bit(path, at);
         let before = segments(&log);
-        let refusal = trial.cluster.refused(NODE);
-        let place = format!("byte {}", frame.at);
+        let exit = test.cluster.expect_startup_failure(NODE);
+        let offset_text = format!("byte {}", frame.at);
         let file = path.file_name().unwrap().to_str().unwrap();
-        assert_says(&refusal, &["the log is damaged", file, &place]);
-        assert!(segments(&log) == before, "a damaged log is changed: {name}");
-        flip(path, at);
+        assert_exit_log(&exit, &["the log is damaged", file, &offset_text]);
+        assert!(segments(&log) == before, "the node modified its corrupt log: {name}");
+        flip_bit(path, at);
     }
-    assert!(ALWAYS.iter().all(|kind| seen.contains(kind)), "{seen:?}");
-    trial.writes_go_on(&load);
-    trial.finish(load);
-    trial.check();
-    trial.comes_back();
+    assert!(ALWAYS_PRESENT.iter().all(|kind| tested_kinds.contains(kind)), "{tested_kinds:?}");
+    test.wait_for_writes(&load);
+    test.finish(load);
+    test.check();
+    test.assert_node_recovers();
 }
 
 #[test]
-fn a_log_that_lost_its_end_is_not_taken_for_a_torn_one() {
+fn lost_log_tail_is_not_mistaken_for_a_torn_write() {
     let scene = Scene::new();
-    // A snapshot of the last entries would pass for one that another member sent.
-    let mut trial = Trial::with(&scene, &CONFIG.replace("snapshot_log = \"16KiB\"", ""));
+    // Turn frequent snapshots off: one that covers the lost entries would be mistaken for a snapshot that another
+    // member sent.
+    let mut test =
+        ReplicaTest::with_config(&scene, &CONFIG.replace("snapshot_log = \"16KiB\"", ""));
     for _ in 0..3 {
-        trial.write();
+        test.write();
     }
-    trial.wait_for_node();
-    trial.cluster.stop(NODE);
-    let (data, newest) = (trial.cluster.data(NODE), scene.path("newest"));
+    test.wait_for_node();
+    test.cluster.stop(NODE);
+    let (data, newest) = (test.cluster.data(NODE), scene.path("newest"));
     copy(&data, &newest);
     let (path, mut bytes) = segments(&data.join("log")).pop_last().unwrap();
-    // Its very last entries it may not have told of.
+    // Cut 60 entries, because the node may not have reported its very last ones to the others.
     let frames = frames(&bytes);
     let lost = frames.iter().rev().filter(|frame| frame.kind == ENTRY).nth(60).unwrap();
     bytes[lost.at..].fill(0);
     std::fs::write(&path, bytes).unwrap();
 
-    // Its own state is ahead of what is left; without that, others know.
-    let refusal = trial.cluster.refused(NODE);
-    assert_says(&refusal, &["its state has applied entry", "the end of the log is lost"]);
+    // The node's own state is ahead of the remaining log. Without that state, its peers detect the loss.
+    let exit = test.cluster.expect_startup_failure(NODE);
+    assert_exit_log(&exit, &["its state has applied entry", "the end of the log is lost"]);
     std::fs::remove_dir_all(data.join("state")).unwrap();
-    let refusal = trial.cluster.refused(NODE);
-    assert_says(&refusal, &["is quarantined", "the end of its log is lost"]);
-    trial.write();
-    trial.check();
+    let exit = test.cluster.expect_startup_failure(NODE);
+    assert_exit_log(&exit, &["is quarantined", "the end of its log is lost"]);
+    test.write();
+    test.check();
     replace(&data, &newest);
-    trial.comes_back();
+    test.assert_node_recovers();
 }
 
 /// Files below a directory.
@@ -385,57 +392,57 @@ fn files_below(dir: &Path) -> Vec<PathBuf> {
 }
 
 #[test]
-fn damaged_snapshots_are_passed_over_and_without_a_whole_one_a_node_is_refused() {
+fn corrupt_snapshots_are_skipped_and_startup_fails_if_none_is_valid() {
     let scene = Scene::new();
-    let mut trial = Trial::new(&scene);
-    let load = trial.start_writers();
-    let data = trial.cluster.data(NODE);
-    let kept = || {
-        let kept = |path: &PathBuf| path.extension().is_some_and(|name| name == "snapshot");
-        let mut all = BTreeMap::<PathBuf, Vec<PathBuf>>::new();
-        for path in files_below(&data.join("snapshots")).into_iter().filter(kept) {
-            all.entry(path.parent().unwrap().into()).or_default().push(path);
+    let mut test = ReplicaTest::new(&scene);
+    let load = test.start_writers();
+    let data = test.cluster.data(NODE);
+    let snapshots = || {
+        let is_snapshot = |path: &PathBuf| path.extension().is_some_and(|name| name == "snapshot");
+        let mut by_partition = BTreeMap::<PathBuf, Vec<PathBuf>>::new();
+        for path in files_below(&data.join("snapshots")).into_iter().filter(is_snapshot) {
+            by_partition.entry(path.parent().unwrap().into()).or_default().push(path);
         }
-        all
+        by_partition
     };
-    // Some partition has two, and its log is cut.
-    eventually("snapshots are taken", PATIENCE, || {
+    // Wait until a partition has two snapshots and the log is truncated.
+    eventually("snapshots are taken", TIMEOUT, || {
         let frames = segments(&data.join("log")).into_values().flat_map(|bytes| frames(&bytes));
-        let cut = frames.into_iter().any(|frame| frame.kind == 7);
-        (cut && kept().values().any(|of_one| of_one.len() == 2)).then_some(())
+        let has_purge = frames.into_iter().any(|frame| frame.kind == PURGE);
+        (has_purge && snapshots().values().any(|files| files.len() == 2)).then_some(())
     });
-    trial.cluster.kill(NODE);
-    let damage = |path: &Path| flip(path, std::fs::metadata(path).unwrap().len() as usize / 2);
+    test.cluster.kill(NODE);
+    let damage = |path: &Path| flip_bit(path, std::fs::metadata(path).unwrap().len() as usize / 2);
 
-    // The state is lost, and in place of the newest snapshot the one before it is taken.
+    // The state is lost and the newest snapshot is corrupt, so the node uses the previous snapshot.
     std::fs::remove_dir_all(data.join("state")).unwrap();
-    for of_one in kept().values().filter(|of_one| of_one.len() == 2) {
-        damage(of_one.iter().max().unwrap());
+    for partition_snapshots in snapshots().values().filter(|files| files.len() == 2) {
+        damage(partition_snapshots.iter().max().unwrap());
     }
-    trial.cluster.restart(&[NODE]);
-    assert!(trial.cluster.daemon(NODE).life().contains("a snapshot is damaged"));
-    trial.writes_go_on(&load);
-    trial.cluster.kill(NODE);
+    test.cluster.restart(&[NODE]);
+    assert!(test.cluster.daemon(NODE).log_since_start().contains("a snapshot is damaged"));
+    test.wait_for_writes(&load);
+    test.cluster.kill(NODE);
 
-    // None is whole.
+    // Now every snapshot is corrupt.
     std::fs::remove_dir_all(data.join("state")).unwrap();
-    kept().values().flatten().for_each(|path| damage(path));
-    let refusal = trial.cluster.refused(NODE);
-    assert_says(&refusal, &["no whole snapshot covers the gap"]);
-    trial.writes_go_on(&load);
-    trial.finish(load);
-    trial.check();
+    snapshots().values().flatten().for_each(|path| damage(path));
+    let exit = test.cluster.expect_startup_failure(NODE);
+    assert_exit_log(&exit, &["no intact snapshot covers the gap"]);
+    test.wait_for_writes(&load);
+    test.finish(load);
+    test.check();
 }
 
 #[test]
-fn a_flipped_bit_in_the_state_store_gives_no_wrong_answer_and_the_log_brings_it_back() {
+fn corrupt_state_store_returns_no_wrong_data_and_is_rebuilt_from_the_log() {
     let scene = Scene::new();
-    let mut trial = Trial::new(&scene);
-    trial.write();
-    trial.wait_for_node();
-    let state = trial.cluster.data(NODE).join("state");
-    trial.cluster.stop(NODE);
-    // What a file is for is in its name, apart from numbers; the largest of each kind.
+    let mut test = ReplicaTest::new(&scene);
+    test.write();
+    test.wait_for_node();
+    let state = test.cluster.data(NODE).join("state");
+    test.cluster.stop(NODE);
+    // Pick the largest file of each kind. A file's kind is its name without the digits.
     let mut kinds = BTreeMap::new();
     for path in files_below(&state) {
         let name = path.strip_prefix(&state).unwrap().display().to_string();
@@ -446,38 +453,38 @@ fn a_flipped_bit_in_the_state_store_gives_no_wrong_answer_and_the_log_brings_it_
     }
     kinds.retain(|_, (size, _)| *size > 0);
     assert!(kinds.len() >= 3, "{kinds:?}");
-    let whole = scene.path("whole");
-    copy(&state, &whole);
+    let intact_copy = scene.path("whole");
+    copy(&state, &intact_copy);
     for (kind, (size, path)) in kinds {
-        flip(&path, size as usize / 2);
-        let client = &trial.client;
-        let up = |address: &str| caught_up(&scene, client, address);
-        let ended = trial.cluster.restart_or_end(NODE, up);
-        match ended {
-            // It was not needed, or it was set aside: the node has all that there is.
+        flip_bit(&path, size as usize / 2);
+        let client = &test.client;
+        let has_caught_up = |address: &str| caught_up(&scene, client, address);
+        let outcome = test.cluster.restart_or_exit(NODE, has_caught_up);
+        match outcome {
+            // The file was not needed, or the corrupt store was moved aside: the node must have all data.
             None => {
-                let said = trial.cluster.daemon(NODE).life();
-                eprintln!("{kind}: serves, aside: {}", said.contains("is set aside"));
-                trial.cluster.kill(OTHER);
-                trial.check_with(&trial.cluster.store.client(Duration::from_secs(30)));
-                trial.cluster.restart(&[OTHER]);
-                trial.write();
-                trial.wait_for_node();
-                trial.cluster.kill(NODE);
+                let log = test.cluster.daemon(NODE).log_since_start();
+                eprintln!("{kind}: started, moved aside: {}", log.contains("moving it aside"));
+                test.cluster.kill(OTHER);
+                test.check_with(&test.cluster.store.client(Duration::from_secs(30)));
+                test.cluster.restart(&[OTHER]);
+                test.write();
+                test.wait_for_node();
+                test.cluster.kill(NODE);
             }
-            Some(refusal) => {
-                eprintln!("{kind}: {:?}", refusal.log.lines().last());
-                assert_says(&refusal, &[]);
-                // The way back that operators are told.
+            Some(exit) => {
+                eprintln!("{kind}: {:?}", exit.log.lines().last());
+                assert_exit_log(&exit, &[]);
+                // Apply the remedy that operators are given: remove `state`.
                 std::fs::remove_dir_all(&state).unwrap();
-                trial.cluster.restart(&[NODE]);
-                trial.wait_for_node();
-                trial.cluster.kill(NODE);
+                test.cluster.restart(&[NODE]);
+                test.wait_for_node();
+                test.cluster.kill(NODE);
             }
         }
-        replace(&state, &whole);
+        replace(&state, &intact_copy);
     }
-    trial.write();
-    trial.check();
-    trial.comes_back();
+    test.write();
+    test.check();
+    test.assert_node_recovers();
 }

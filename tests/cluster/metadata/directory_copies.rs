@@ -1,34 +1,33 @@
-//! Copies of the directories of metadata nodes, which are put back.
+//! Restoring metadata nodes from file-level copies of their directories.
 
-use crate::harness::{Cluster, Numbered, Role, Scene, Writers, copy, replace};
+use crate::harness::{DaemonId, NumberedObject, ObjectWriters, Scene, TestCluster, copy, replace};
 use rustix::process::Signal;
 use std::{
     path::{Path, PathBuf},
     time::Duration,
 };
 
-const PATIENCE: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 
-/// Copies the metadata while all nodes stand still, under steady writes; loses all of it later, and
-/// puts the copies back.
-fn put_back(nodes: usize) {
+/// Copies the metadata under load while all nodes are suspended. Later kills the nodes and restores the copies.
+fn restore_from_copies(nodes: usize) {
     let scene = Scene::new();
-    let mut cluster = Cluster::start(&scene, nodes, &[3]);
-    let client = cluster.store.client(PATIENCE);
-    let metas: Vec<_> = (0..nodes).map(Role::Meta).collect();
+    let mut cluster = TestCluster::start(&scene, nodes, &[3]);
+    let client = cluster.store.client(TIMEOUT);
+    let metas: Vec<_> = (0..nodes).map(DaemonId::Meta).collect();
     let copies: Vec<_> = (0..nodes).map(|n| scene.path(format!("copy{n}"))).collect();
-    let writers = Writers::start(&scene, &client, 0);
-    writers.go_on();
+    let writers = ObjectWriters::start(&scene, &client, 0);
+    writers.wait_for_progress();
 
     metas.iter().for_each(|&meta| cluster.daemon(meta).freeze());
-    let kept = writers.done();
+    let before_copy = writers.acknowledged();
     for (&meta, to) in metas.iter().zip(&copies) {
         copy(&cluster.data(meta), to);
     }
     metas.iter().for_each(|&meta| cluster.daemon(meta).signal(Signal::CONT));
-    // It is made anew of the log and the snapshots where it is left out.
+    // A missing `state` is rebuilt from the log and the snapshots.
     std::fs::remove_dir_all(copies[0].join("state")).unwrap();
-    writers.go_on();
+    writers.wait_for_progress();
     writers.finish(&scene);
 
     metas.iter().for_each(|&meta| cluster.kill(meta));
@@ -36,22 +35,22 @@ fn put_back(nodes: usize) {
         replace(&cluster.data(meta), copy);
     }
     cluster.restart(&metas);
-    let client = cluster.store.client(PATIENCE);
-    Numbered::check(&scene, &client, &kept);
-    let writers = Writers::start(&scene, &client, 1 << 20);
-    writers.go_on();
-    let new = writers.finish(&scene);
-    Numbered::check(&scene, &client, &new);
+    let client = cluster.store.client(TIMEOUT);
+    NumberedObject::check(&scene, &client, &before_copy);
+    let writers = ObjectWriters::start(&scene, &client, 1 << 20);
+    writers.wait_for_progress();
+    let new_objects = writers.finish(&scene);
+    NumberedObject::check(&scene, &client, &new_objects);
 }
 
 #[test]
-fn the_metadata_of_three_nodes_are_put_back_from_copies_of_one_moment() {
-    put_back(3);
+fn three_nodes_are_restored_from_simultaneous_copies() {
+    restore_from_copies(3);
 }
 
 #[test]
-fn the_metadata_of_one_node_are_put_back() {
-    put_back(1);
+fn one_node_is_restored_from_a_copy() {
+    restore_from_copies(1);
 }
 
 /// Copies parts of a data directory.
@@ -66,27 +65,27 @@ fn copy_parts(from: &Path, to: &Path, parts: &[&str]) {
 }
 
 #[test]
-fn a_copy_made_part_by_part_of_a_node_at_work_is_refused_and_says_what_helps() {
+fn inconsistent_copy_of_a_running_node_is_rejected_with_a_remedy() {
     let scene = Scene::new();
-    let mut cluster = Cluster::start(&scene, 1, &[3]);
-    let client = cluster.store.client(PATIENCE);
-    let node = Role::Meta(0);
+    let mut cluster = TestCluster::start(&scene, 1, &[3]);
+    let client = cluster.store.client(TIMEOUT);
+    let node = DaemonId::Meta(0);
     let (data, copied): (PathBuf, PathBuf) = (cluster.data(node), scene.path("copied"));
-    let writers = Writers::start(&scene, &client, 0);
-    writers.go_on();
+    let writers = ObjectWriters::start(&scene, &client, 0);
+    writers.wait_for_progress();
     cluster.daemon(node).freeze();
-    let kept = writers.done();
+    let before_copy = writers.acknowledged();
     copy_parts(&data, &copied, &["log"]);
     cluster.daemon(node).signal(Signal::CONT);
-    writers.go_on();
+    writers.wait_for_progress();
     writers.finish(&scene);
     cluster.stop(node);
     copy_parts(&data, &copied, &["node.json", "snapshots", "state"]);
 
     replace(&data, &copied);
-    let refusal = cluster.refused(node);
-    assert!(refusal.log.contains("remove `state` from it"), "{}", refusal.log);
+    let exit = cluster.expect_startup_failure(node);
+    assert!(exit.log.contains("remove `state` from it"), "{}", exit.log);
     std::fs::remove_dir_all(data.join("state")).unwrap();
     cluster.restart(&[node]);
-    Numbered::check(&scene, &cluster.store.client(PATIENCE), &kept);
+    NumberedObject::check(&scene, &cluster.store.client(TIMEOUT), &before_copy);
 }

@@ -1,20 +1,21 @@
-//! Metadata nodes that hang (SIGSTOP), or whose disk does: commands and writers go on within seconds.
+//! A metadata node hangs (SIGSTOP), or its disk does. Commands and writers must continue within seconds.
 
 use crate::harness::{
-    Cluster, Load, Mount, Role, Scene, content, eventually, get, leader_of, leaders,
+    DaemonId, Scene, TestCluster, TestMount, WriteLoad, eventually, get, leader_of, leaders,
+    seeded_bytes,
 };
 use rustix::process::Signal;
 use std::time::{Duration, Instant};
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How long a call of a writer is tried.
+/// How long a writer retries one call.
 const DEADLINE: Duration = Duration::from_secs(10);
 
-/// How long a command may take: a second for the node that hangs and an election, on a busy machine.
-const SECONDS: Duration = Duration::from_secs(20);
+/// How long a command may take: one second lost on the hung node, plus an election, on a busy machine.
+const MAX_COMMAND_TIME: Duration = Duration::from_secs(20);
 
-/// One partition beside the directory: a node is left that leads neither.
+/// One data partition and the cluster partition, so that at least one of the three nodes leads neither.
 const CONFIG: &str = r#"
 [metadata]
 partitions = 1
@@ -22,9 +23,9 @@ delete_grace = "1s"
 volume_silence = "3s"
 "#;
 
-/// Runs commands, each in a process that has yet to find out which node hangs.
+/// Runs commands, each in a new process that does not know yet which node hangs.
 #[track_caller]
-fn commands_go_on(cluster: &Cluster, file: &str, round: &str) {
+fn assert_commands_work(cluster: &TestCluster, file: &str, round: &str) {
     for n in 0..6 {
         let object = format!("{round}{n}");
         for command in [
@@ -33,70 +34,74 @@ fn commands_go_on(cluster: &Cluster, file: &str, round: &str) {
             &["container", "create", &object],
             &["volume", "list"],
         ] {
-            let begun = Instant::now();
+            let started = Instant::now();
             cluster.store.cli(command).ok();
-            assert!(begun.elapsed() < SECONDS, "{command:?} took {:?}", begun.elapsed());
+            assert!(
+                started.elapsed() < MAX_COMMAND_TIME,
+                "{command:?} took {:?}",
+                started.elapsed()
+            );
         }
     }
 }
 
 #[test]
-fn commands_go_on_while_a_metadata_node_hangs() {
+fn commands_work_while_a_metadata_node_hangs() {
     let scene = Scene::new();
-    let mut cluster = Cluster::start_in(&scene, &scene.path(""), CONFIG, 3, &[3]);
+    let mut cluster = TestCluster::start_in(&scene, &scene.path(""), CONFIG, 3, &[3]);
     let client = cluster.store.client(DEADLINE);
-    let file = scene.file("file", &content(1, 100_000));
-    let load = Load::start(&scene, &client, 2, "THREECOPIES", 1);
-    let writes_go_on = |since| {
-        eventually("writes are acknowledged", PATIENCE, || {
+    let file = scene.file("file", &seeded_bytes(1, 100_000));
+    let load = WriteLoad::start(&scene, &client, 2, "THREECOPIES", 1);
+    let wait_for_writes = |since| {
+        eventually("writes are acknowledged", TIMEOUT, || {
             (load.fewest_acknowledged(since) >= 5).then_some(())
         });
     };
-    writes_go_on(Instant::now());
-    let leading = leaders(&scene, &client);
-    let follows = |&node: &usize| !leading.contains(cluster.address(Role::Meta(node)));
+    wait_for_writes(Instant::now());
+    let leader_addresses = leaders(&scene, &client);
+    let follows = |&node: &usize| !leader_addresses.contains(cluster.address(DaemonId::Meta(node)));
     let follower = (0..3).find(follows).unwrap();
-    for hangs in ["follower", "leader"] {
-        let node = match hangs {
+    for hung_role in ["follower", "leader"] {
+        let node = match hung_role {
             "follower" => follower,
             _ => {
                 let leader = || leader_of(&scene, &client, "load0");
-                cluster.meta_at(&eventually("there is a leader", PATIENCE, leader))
+                cluster.meta_at(&eventually("there is a leader", TIMEOUT, leader))
             }
         };
-        cluster.daemon(Role::Meta(node)).freeze();
+        cluster.daemon(DaemonId::Meta(node)).freeze();
         let since = Instant::now();
-        commands_go_on(&cluster, file.to_str().unwrap(), hangs);
-        writes_go_on(since);
-        cluster.daemon(Role::Meta(node)).signal(Signal::CONT);
+        assert_commands_work(&cluster, file.to_str().unwrap(), hung_role);
+        wait_for_writes(since);
+        cluster.daemon(DaemonId::Meta(node)).signal(Signal::CONT);
         cluster.store.wait_until_healthy();
     }
-    let done = load.finish(&scene);
-    done.check(&scene, &client);
-    let (acknowledged, failed) = done.counts();
+    let history = load.finish(&scene);
+    history.check(&scene, &client);
+    let (acknowledged, failed) = history.counts();
     assert!(failed == 0, "{acknowledged} writes acknowledged, {failed} failed");
 }
 
 #[test]
-fn a_metadata_node_whose_disk_hangs_is_named_and_stops_leading() {
+fn metadata_node_with_a_hung_disk_is_reported_and_steps_down() {
     let scene = Scene::new();
     let mut disks = Vec::new();
     for node in 0..3 {
-        // The data directory of the node.
-        let Some(disk) = Mount::new(&scene, &format!("meta{node}"), 1024) else { return };
+        // This mount point becomes the node's data directory.
+        let Some(disk) = TestMount::new(&scene, &format!("meta{node}"), 1024) else { return };
         std::fs::remove_dir(disk.path().join("lost+found")).unwrap();
         disks.push(disk);
     }
-    let cluster = Cluster::start_in(&scene, &scene.path(""), CONFIG, 3, &[3]);
+    let cluster = TestCluster::start_in(&scene, &scene.path(""), CONFIG, 3, &[3]);
     let client = cluster.store.client(DEADLINE);
-    let file = scene.file("file", &content(1, 100_000));
+    let file = scene.file("file", &seeded_bytes(1, 100_000));
     let put = |object: &str| {
         let file = file.to_str().unwrap();
         cluster.store.cli(&["object", "put", "c", object, file, "--policy", "THREECOPIES"]).ok();
     };
     put("before");
     let leader = || leader_of(&scene, &client, "c");
-    let address = eventually("there is a leader", PATIENCE, leader);
+    let address = eventually("there is a leader", TIMEOUT, leader);
     let problem = || {
         let status = cluster.store.status();
         let kinds = status["problem_kinds"].as_array().unwrap().clone();
@@ -105,11 +110,11 @@ fn a_metadata_node_whose_disk_hangs_is_named_and_stops_leading() {
 
     let frozen = disks[cluster.meta_at(&address)].freeze();
     put("meanwhile");
-    let named = eventually("the status names the node", PATIENCE, problem);
-    assert!(named.contains(&address), "{named}");
-    let (code, why) = get(&address, "/health/ready");
-    assert!(code == 503 && why.contains("hangs"), "{code}: {why}");
-    commands_go_on(&cluster, file.to_str().unwrap(), "after");
+    let problems = eventually("the status reports the node", TIMEOUT, problem);
+    assert!(problems.contains(&address), "{problems}");
+    let (code, body) = get(&address, "/health/ready");
+    assert!(code == 503 && body.contains("hangs"), "{code}: {body}");
+    assert_commands_work(&cluster, file.to_str().unwrap(), "after");
 
     drop(frozen);
     cluster.store.wait_until_healthy();
