@@ -1,17 +1,16 @@
-//! The dashboards and alert rules in `deploy` name only metrics and labels that a server has.
+//! The dashboards and alert rules in `deploy` use only metrics and labels that a server exports.
 //!
-//! Expressions and `/metrics` are both reduced to *terms*: `name`, `name{label}` and
-//! `name{label=value}`.
+//! Expressions and `/metrics` are both reduced to *terms*: `name`, `name{label}` and `name{label=value}`.
 
 use crate::harness::{
-    Scene, Store, content, empty_volume, eventually, get, server_arguments, volumes_of,
+    Scene, Store, empty_volume, eventually, get, seeded_bytes, server_arguments, volumes_of,
 };
 use serde_json::Value;
 use std::{collections::BTreeSet, time::Duration};
 
 const DEPLOY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../deploy");
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Labels that Prometheus adds when it scrapes.
 const TARGET_LABELS: [&str; 2] = ["job", "instance"];
@@ -47,12 +46,13 @@ fn is_in_name(letter: char) -> bool {
 
 /// The terms of the sample or selector at the start of a text, its metric's name first.
 fn series_terms(text: &str) -> Vec<String> {
-    let (name, rest) = text.split_at(text.find(|it: char| !is_in_name(it)).unwrap_or(text.len()));
+    let (name, rest) =
+        text.split_at(text.find(|letter: char| !is_in_name(letter)).unwrap_or(text.len()));
     let matchers = rest.strip_prefix('{').map_or("", |rest| rest.split_once('}').unwrap().0);
     let mut terms = vec![name.to_owned()];
     let mut parts = matchers.split('"');
     while let (Some(matcher), Some(values)) = (parts.next(), parts.next()) {
-        let label = matcher.trim_matches(|it: char| !is_in_name(it));
+        let label = matcher.trim_matches(|letter: char| !is_in_name(letter));
         terms.push(format!("{name}{{{label}}}"));
         // Of a regular expression, only the alternatives that are plain words can be looked up.
         let is_plain = |value: &&str| !matcher.contains('~') || value.chars().all(is_in_name);
@@ -78,12 +78,12 @@ fn expression_terms(expression: &str) -> Vec<String> {
     terms
 }
 
-/// Causes the events without which a metric is absent.
+/// Causes the events that some metrics need before they are exported.
 fn exercise(scene: &Scene, ready: &Value) {
     let store = Store { credentials: ready["credentials"].as_str().unwrap().into() };
     store.wait_until_healthy();
-    // Too large for a pack, so it has a chunk on each volume at once.
-    let file = scene.file("file", &content(1, 300_000));
+    // Too large for a pack, so the upload writes a chunk to each volume.
+    let file = scene.file("file", &seeded_bytes(1, 300_000));
     store.cli(&["container", "create", "c"]).ok();
     store.cli(&["object", "put", "c", "o", file.to_str().unwrap()]).ok();
     store.cli(&["object", "get", "c", "o", "-"]).ok();
@@ -96,7 +96,7 @@ fn exercise(scene: &Scene, ready: &Value) {
     let volumes = volumes_of(ready);
     assert_eq!(empty_volume(&volumes[0]), 1);
     store.cli(&["object", "repair", "c", "o"]).ok();
-    // The command asks for a census, which gives the policy its gauges.
+    // The command starts a census, which creates the gauges of the policy.
     store.cli(&["cluster", "health"]).ok();
     std::fs::rename(&volumes[0], scene.path("unplugged")).unwrap();
 }
@@ -110,7 +110,7 @@ fn an_expression_needs_its_metrics_labels_and_plain_values() {
 }
 
 #[test]
-fn a_server_has_every_metric_and_label_that_dashboards_and_alerts_name() {
+fn server_exports_every_metric_that_dashboards_and_alerts_use() {
     let expressions = [dashboard_expressions(), alert_expressions()].concat();
     let mut missing: BTreeSet<String> =
         expressions.iter().flat_map(|expression| expression_terms(expression)).collect();
@@ -120,16 +120,26 @@ fn a_server_has_every_metric_and_label_that_dashboards_and_alerts_name() {
     let ready = server.ready();
     exercise(&scene, &ready);
 
-    let mut shown = 0;
-    eventually("/metrics has the terms that were last printed as missing", PATIENCE, || {
+    let mut printed_count = 0;
+    eventually("/metrics has the terms that were last printed as missing", TIMEOUT, || {
         let metrics = get(ready["address"].as_str().unwrap(), "/metrics").1;
         for term in metrics.lines().flat_map(series_terms) {
             missing.remove(&term);
         }
-        if missing.len() != shown {
-            shown = missing.len();
+        if missing.len() != printed_count {
+            printed_count = missing.len();
             eprintln!("missing: {missing:?}");
         }
         missing.is_empty().then_some(())
     });
+}
+
+/// The reported tolerance is a lower bound, which dips for a moment after any loss. Alerts must not fire on that dip.
+#[test]
+fn alerts_on_the_tolerance_have_a_delay() {
+    let text = std::fs::read_to_string(format!("{DEPLOY}/alerts.yml")).unwrap();
+    for name in ["CairnNoToleranceLeft", "CairnLessThanWhole"] {
+        let rule = text.split("- alert: ").find(|rule| rule.starts_with(name)).unwrap();
+        assert!(rule.contains(" for: "), "{rule}");
+    }
 }

@@ -1,31 +1,31 @@
 //! Disks that hang, and disks that are full.
 
 use crate::harness::{
-    Cluster, Mount, Role, Scene, Store, content, eventually, get, numbered, server_arguments,
-    server_arguments_with,
+    DaemonId, Scene, Store, TestCluster, TestMount, chunk_files, eventually, get, read_volume_id,
+    seeded_bytes, server_arguments, server_arguments_with, volumes_of,
 };
 use serde_json::Value;
 use std::time::Duration;
 
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The volume as `cairn volume list` has it.
-fn listed(store: &Store, volume: u32) -> Value {
-    let all = store.cli(&["volume", "list", "--json"]).lines();
-    all.into_iter().find(|v| v["id"] == volume).unwrap()
+/// The volume's entry in `cairn volume list`.
+fn volume_entry(store: &Store, volume: u32) -> Value {
+    let entries = store.cli(&["volume", "list", "--json"]).lines();
+    entries.into_iter().find(|v| v["id"] == volume).unwrap()
 }
 
 /// The volumes that an object's chunks are on.
-fn places(store: &Store, object: &str) -> Vec<u64> {
+fn chunk_volumes(store: &Store, object: &str) -> Vec<u64> {
     let located = store.cli(&["object", "locate", "stones", object, "--json"]).json();
     let chunks = located["chunks"].as_array().unwrap();
     chunks.iter().filter_map(|chunk| chunk["volume"].as_u64()).collect()
 }
 
 #[test]
-fn a_disk_that_hangs_is_named_and_gets_no_chunks_until_it_answers() {
+fn hung_disk_is_reported_and_gets_no_chunks_until_it_responds() {
     let scene = Scene::new();
-    let Some(mount) = Mount::new(&scene, "disk", 128) else { return };
+    let Some(mount) = TestMount::new(&scene, "disk", 128) else { return };
     let mut arguments = server_arguments(&scene, &scene.path("data"));
     let hanging = mount.path().join("volume");
     for path in (1..6).map(|n| scene.path(format!("v{n}"))).chain([hanging.clone()]) {
@@ -34,46 +34,46 @@ fn a_disk_that_hangs_is_named_and_gets_no_chunks_until_it_answers() {
     let mut server = scene.daemon("server", &arguments);
     let ready = server.ready();
     let store = Store { credentials: ready["credentials"].as_str().unwrap().into() };
-    let bytes = content(1, 300_000);
+    let bytes = seeded_bytes(1, 300_000);
     let file = scene.file("from", &bytes).display().to_string();
     let put = |object: &str| store.cli(&["object", "put", "stones", object, &file]).ok();
-    let volume = numbered(&hanging).0;
+    let volume = read_volume_id(&hanging).0;
     put("before");
-    assert!(places(&store, "before").contains(&volume.into()));
+    assert!(chunk_volumes(&store, "before").contains(&volume.into()));
 
     let frozen = mount.freeze();
     put("first");
-    let named = eventually("the volume is named", PATIENCE, || {
-        Some(listed(&store, volume)).filter(|v| v["trouble"].is_string())
+    let entry = eventually("the volume reports an error", TIMEOUT, || {
+        Some(volume_entry(&store, volume)).filter(|v| v["trouble"].is_string())
     });
-    assert!(named["trouble"].as_str().unwrap().contains("hangs"), "{named}");
-    assert_eq!(named["liveness"], "down", "{named}");
+    assert!(entry["trouble"].as_str().unwrap().contains("hangs"), "{entry}");
+    assert_eq!(entry["liveness"], "down", "{entry}");
     let problems = store.status()["problems"].to_string();
     assert!(problems.contains(&format!("volume {volume} ")), "{problems}");
     assert!(problems.contains("hangs"), "{problems}");
     put("second");
-    assert!(!places(&store, "second").contains(&volume.into()));
+    assert!(!chunk_volumes(&store, "second").contains(&volume.into()));
     let read = store.cli(&["object", "get", "stones", "before", "-"]).ok();
-    assert!(read.out == bytes);
+    assert!(read.stdout == bytes);
 
     drop(frozen);
-    eventually("the volume works again", PATIENCE, || {
-        let now = listed(&store, volume);
-        (now["liveness"] == "up" && now["trouble"].is_null()).then_some(())
+    eventually("the volume works again", TIMEOUT, || {
+        let current_entry = volume_entry(&store, volume);
+        (current_entry["liveness"] == "up" && current_entry["trouble"].is_null()).then_some(())
     });
     put("after");
-    assert!(places(&store, "after").contains(&volume.into()));
+    assert!(chunk_volumes(&store, "after").contains(&volume.into()));
     assert_eq!(server.stop().code(), Some(0));
 }
 
 #[test]
-fn bad_disks_are_named_and_the_others_of_their_server_work() {
+fn bad_disks_are_reported_and_the_server_uses_the_others() {
     let scene = Scene::new();
-    let mut cluster = Cluster::start(&scene, 1, &[3]);
+    let mut cluster = TestCluster::start(&scene, 1, &[3]);
     let volumes = cluster.volumes(0);
-    let numbers: Vec<u32> = volumes.iter().map(|volume| numbered(volume).0).collect();
-    cluster.kill(Role::Chunk(0));
-    // One is not mounted, and something lies below its mount point; one has a damaged byte.
+    let numbers: Vec<u32> = volumes.iter().map(|volume| read_volume_id(volume).0).collect();
+    cluster.kill(DaemonId::Chunk(0));
+    // One disk is not mounted, and its mount point is not empty. Another has a corrupt `volume.json`.
     std::fs::rename(&volumes[0], scene.path("away")).unwrap();
     std::fs::create_dir(&volumes[0]).unwrap();
     std::fs::write(volumes[0].join("note"), "").unwrap();
@@ -81,29 +81,32 @@ fn bad_disks_are_named_and_the_others_of_their_server_work() {
     let mut damaged = std::fs::read(&identity).unwrap();
     damaged[3] = b'X';
     std::fs::write(&identity, damaged).unwrap();
-    let address = cluster.address(Role::Chunk(0)).to_owned();
-    let at_its_address = |argument: &String| argument.replace("127.0.0.1:0", &address);
-    let arguments = cluster.arguments(Role::Chunk(0)).iter().map(at_its_address);
+    let address = cluster.address(DaemonId::Chunk(0)).to_owned();
+    let with_old_address = |argument: &String| argument.replace("127.0.0.1:0", &address);
+    let arguments = cluster.arguments(DaemonId::Chunk(0)).iter().map(with_old_address);
     let mut server = scene.daemon("again", &arguments.collect::<Vec<_>>());
     server.ready();
 
     let store = &cluster.store;
-    eventually("the volumes are named", PATIENCE, || {
-        let bad = |n: usize| listed(store, numbers[n])["trouble"] == "its server leaves it out";
-        (bad(0) && bad(1) && listed(store, numbers[2])["liveness"] == "up").then_some(())
+    eventually("both volumes report an error", TIMEOUT, || {
+        let has_error = |n: usize| {
+            volume_entry(store, numbers[n])["trouble"] == "its chunk server is running without it"
+        };
+        (has_error(0) && has_error(1) && volume_entry(store, numbers[2])["liveness"] == "up")
+            .then_some(())
     });
     let problems = store.status()["problems"].to_string();
-    for why in ["mount its disk", "volume.json is not valid"] {
-        assert!(problems.contains(why), "{problems}");
+    for reason in ["mount its disk", "volume.json is not valid"] {
+        assert!(problems.contains(reason), "{problems}");
         let (_, ready) = get(&address, "/health/ready");
-        assert!(ready.contains("warning: a volume is left out: "), "{ready}");
-        assert!(ready.contains(why), "{ready}");
+        assert!(ready.contains("warning: a volume is not served: "), "{ready}");
+        assert!(ready.contains(reason), "{ready}");
     }
-    let table = String::from_utf8(store.cli(&["volume", "list"]).ok().out).unwrap();
-    assert!(table.ends_with("its server leaves it out\n"), "{table}");
+    let table = String::from_utf8(store.cli(&["volume", "list"]).ok().stdout).unwrap();
+    assert!(table.ends_with("its chunk server is running without it\n"), "{table}");
 
-    // One volume is too few for EC42, which gateways should say, too.
-    let (meta, secret) = (cluster.address(Role::Meta(0)), scene.path("secret"));
+    // One volume is too few for EC42, which gateways must report too.
+    let (meta, secret) = (cluster.address(DaemonId::Meta(0)), scene.path("secret"));
     let arguments = format!(
         "gateway --listen 127.0.0.1:0 --admin-listen 127.0.0.1:0 --cdn-listen none --meta {meta}"
     );
@@ -116,52 +119,92 @@ fn bad_disks_are_named_and_the_others_of_their_server_work() {
     assert!(code == 200 && warns, "{code} {ready}");
 }
 
-/// Little room, and the usual fifteen minutes for readers of what is deleted.
-const FULL: &str = r#"
+/// A small reserve, and the default delay of 15 minutes before the chunks of deleted objects are removed.
+const SMALL_DISK_CONFIG: &str = r#"
 [metadata]
 partitions = 4
 reserve = "64MiB"
 "#;
 
 #[test]
-fn a_full_store_says_so_and_is_written_again_soon_after_deletes() {
+fn full_cluster_is_reported_and_accepts_writes_soon_after_deletes() {
     let scene = Scene::new();
-    let Some(mount) = Mount::new(&scene, "disk", 400) else { return };
-    let arguments = server_arguments_with(&scene, &mount.path().join("data"), FULL);
+    let Some(mount) = TestMount::new(&scene, "disk", 400) else { return };
+    let arguments = server_arguments_with(&scene, &mount.path().join("data"), SMALL_DISK_CONFIG);
     let mut server = scene.daemon("server", &arguments);
     let ready = server.ready();
     let store = Store { credentials: ready["credentials"].as_str().unwrap().into() };
-    let file = scene.file("from", &content(1, 10_000_000)).display().to_string();
+    let file = scene.file("from", &seeded_bytes(1, 10_000_000)).display().to_string();
     let put = |object: &str| store.cli(&["object", "put", "stones", object, &file]);
     let mut stored = Vec::new();
-    let refused = loop {
+    let rejected = loop {
         let object = stored.len().to_string();
-        let answer = put(&object);
-        if answer.code != Some(0) {
-            break answer;
+        let output = put(&object);
+        if output.code != Some(0) {
+            break output;
         }
         stored.push(object);
     };
-    assert!(stored.len() > 4, "{refused:?}");
-    // By the leader that places chunks, or by the volumes, whoever notices first.
-    let full = ["full", "kept in reserve"].into_iter().find(|words| refused.error.contains(words));
-    refused.refused_with_notes(1, &[full.unwrap_or("full")]);
-    // The refused upload may have left room for smaller ones.
-    let (smaller, mut number) = (scene.file("smaller", &content(2, 1_000_000)), 0);
-    eventually("the status says so", PATIENCE, || {
+    assert!(stored.len() > 4, "{rejected:?}");
+    // The error comes from the leader that places chunks or from the volumes, whichever notices first.
+    let full =
+        ["full", "kept in reserve"].into_iter().find(|words| rejected.stderr.contains(words));
+    rejected.assert_error_with_notes(1, &[full.unwrap_or("full")]);
+    // Smaller objects may still fit after the rejected upload.
+    let (smaller, mut number) = (scene.file("smaller", &seeded_bytes(2, 1_000_000)), 0);
+    eventually("the status reports the full cluster", TIMEOUT, || {
         number += 1;
         let name = format!("smaller-{number}");
         store.cli(&["object", "put", "stones", &name, &smaller.display().to_string()]);
         let problems = store.status()["problems"].to_string();
-        problems.contains("the store is full and takes only deletes").then_some(())
+        problems.contains("the store is full and accepts only deletes").then_some(())
     });
-    // It still serves, and says so.
+    // The server stays ready, with a warning.
     let (code, health) = get(ready["address"].as_str().unwrap(), "/health/ready");
-    assert!(code == 200 && health.contains("takes only deletes"), "{code} {health}");
+    assert!(code == 200 && health.contains("accepts only deletes"), "{code} {health}");
 
     let delete: Vec<_> = ["object", "delete", "stones"].into_iter().map(str::to_owned).collect();
-    let half = stored.iter().step_by(2).cloned();
-    store.cli(&delete.into_iter().chain(half).collect::<Vec<_>>()).ok();
-    eventually("there is room again", PATIENCE, || (put("again").code == Some(0)).then_some(()));
+    let every_second_object = stored.iter().step_by(2).cloned();
+    store.cli(&delete.into_iter().chain(every_second_object).collect::<Vec<_>>()).ok();
+    eventually("uploads succeed again", TIMEOUT, || (put("again").code == Some(0)).then_some(()));
+    assert_eq!(server.stop().code(), Some(0));
+}
+
+#[test]
+fn a_server_starts_reads_and_deletes_on_a_disk_without_inodes_or_bytes() {
+    let scene = Scene::new();
+    let Some(mount) = TestMount::tmpfs(&scene, "disk", "size=200m,nr_inodes=4000") else { return };
+    let (data, others) = (mount.path().join("data"), mount.path().join("others"));
+    let arguments = server_arguments_with(&scene, &data, SMALL_DISK_CONFIG);
+    let store = Store { credentials: data.join("credentials.toml") };
+    let bytes = seeded_bytes(1, 300_000);
+    let file = scene.file("from", &bytes).display().to_string();
+    let put = || store.cli(&["object", "put", "stones", "o", &file]);
+    let mut server = scene.daemon("server", &arguments);
+    let volume = volumes_of(&server.ready()).remove(0);
+    for (words, filler_bytes) in [("inodes", 0), ("its reserve is 64 MiB", 1 << 20)] {
+        eventually("an upload succeeds", TIMEOUT, || (put().code == Some(0)).then_some(()));
+        eventually("the ballast files exist", TIMEOUT, || {
+            data.join("meta/ballast/255").exists().then_some(())
+        });
+        server.stop();
+        std::fs::create_dir(&others).unwrap();
+        let filler = vec![1; filler_bytes];
+        (0..).find(|n| std::fs::write(others.join(n.to_string()), &filler).is_err());
+
+        server = scene.daemon(&format!("again-{filler_bytes}"), &arguments);
+        server.ready();
+        assert_eq!(put().code, Some(1), "{words}");
+        eventually(words, TIMEOUT, || {
+            let problems = store.status()["problems"].to_string();
+            (problems.contains(words) && problems.contains("only deletes")).then_some(())
+        });
+        assert!(store.cli(&["object", "get", "stones", "o", "-"]).ok().stdout == bytes);
+        store.cli(&["object", "delete", "stones", "o"]).ok();
+        eventually("the object's chunks are deleted", TIMEOUT, || {
+            chunk_files(&volume).is_empty().then_some(())
+        });
+        std::fs::remove_dir_all(&others).unwrap();
+    }
     assert_eq!(server.stop().code(), Some(0));
 }

@@ -1,41 +1,69 @@
-//! Feature levels: a store uses nothing new until all of it knows it.
+//! Feature levels: a cluster uses a new feature only when all its nodes support it.
 
-use crate::harness::{Cluster, Role, Scene, eventually};
+use crate::harness::{DaemonId, Scene, TestCluster, eventually};
 use rustix::process::Signal;
 use std::time::Duration;
 
 #[test]
-fn a_new_cluster_is_at_the_level_of_its_release_and_an_upgrade_needs_every_metadata_node() {
+fn new_cluster_is_at_the_latest_feature_level_and_upgrade_needs_every_node() {
     let scene = Scene::new();
-    let mut cluster = Cluster::start(&scene, 3, &[3]);
-    let levels = eventually("the new cluster is raised", Duration::from_secs(60), || {
-        let levels = cluster.store.status()["levels"].clone();
-        (!levels.is_null() && levels["current"] == levels["known"]).then_some(levels)
-    });
+    let mut cluster = TestCluster::start(&scene, 3, &[3]);
+    let levels = eventually(
+        "the new cluster reaches the latest feature level",
+        Duration::from_secs(60),
+        || {
+            let levels = cluster.store.status()["levels"].clone();
+            (!levels.is_null() && levels["current"] == levels["known"]).then_some(levels)
+        },
+    );
     let level = &levels["known"];
-    assert_eq!(level, 11);
+    assert_eq!(level, 12);
     let upgraded = cluster.store.cli(&["cluster", "upgrade", "--json"]).json();
     assert_eq!([&upgraded["from"], &upgraded["to"]], [level, level]);
 
-    let silent = Role::Meta(2);
-    let address = cluster.address(silent).to_owned();
+    let hung_node = DaemonId::Meta(2);
+    let address = cluster.address(hung_node).to_owned();
     let nodes = cluster.store.status()["nodes"].clone();
     let node = nodes.as_array().unwrap().iter().find(|node| node["address"] == *address).unwrap();
     let id = node["id"].as_str().unwrap().to_owned();
-    cluster.daemon(silent).signal(Signal::STOP);
-    let refused = eventually("another node leads", Duration::from_secs(60), || {
-        let answer = cluster.store.cli(&["cluster", "upgrade"]);
-        answer.error.contains(&id).then_some(answer)
+    cluster.daemon(hung_node).signal(Signal::STOP);
+    let rejected = eventually("another node leads", Duration::from_secs(60), || {
+        let output = cluster.store.cli(&["cluster", "upgrade"]);
+        output.stderr.contains(&id).then_some(output)
     });
-    refused.refused_with_notes(3, &["metadata node", &id, "lost for good"]);
+    rejected.assert_error_with_notes(3, &["metadata node", &id, "permanently lost"]);
     assert!(cluster.store.status()["levels"].is_null());
     eventually("the others have leaders", Duration::from_secs(60), || {
-        let answer = cluster.store.cli(&["cluster", "upgrade", "--without", &id]);
-        (answer.code == Some(0)).then_some(())
+        let output = cluster.store.cli(&["cluster", "upgrade", "--without", &id]);
+        (output.code == Some(0)).then_some(())
     });
     cluster
         .store
         .cli(&["cluster", "upgrade", "--without", "7"])
-        .refused_with_notes(5, &["no metadata node 7"]);
-    cluster.daemon(silent).signal(Signal::CONT);
+        .assert_error_with_notes(5, &["no metadata node 7"]);
+    cluster.daemon(hung_node).signal(Signal::CONT);
+}
+
+#[test]
+fn first_commands_wait_until_a_new_cluster_reaches_its_feature_level() {
+    let scene = Scene::new();
+    let path = |name: &str| scene.path(name).display().to_string();
+    let words = |line: String| line.split(' ').map(str::to_owned).collect::<Vec<_>>();
+    let (addresses, secret, file) = (scene.free_addresses(3), path("secret"), path("root.toml"));
+    crate::harness::CliOutput::without_credentials(&["secret", "new", &secret]).ok();
+    let start = |(number, address): (usize, &String)| {
+        let (name, peers) = (format!("meta{number}"), addresses.join(","));
+        let line = format!("meta --data {} --listen {address} --peers {peers}", path(&name));
+        scene.daemon(&name, &words(format!("{line} --secret {secret}")))
+    };
+    let _nodes: Vec<_> = addresses.iter().enumerate().map(start).collect();
+    let create = format!("user create root --role operator --secret-file {secret} --out {file}");
+    crate::harness::CliOutput::without_credentials(&words(format!(
+        "{create} --meta {} --timeout 1m",
+        addresses[0]
+    )))
+    .ok();
+    let credentials = client::Credentials::read(&file).unwrap();
+    assert!(credentials.s3_key().is_some());
+    assert_eq!(credentials.addresses().len(), 3);
 }

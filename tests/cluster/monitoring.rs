@@ -1,41 +1,41 @@
-//! What monitors and service managers see of daemons.
+//! Health checks, metrics and graceful shutdown, as monitoring systems and service managers use them.
 
-use crate::harness::{Cluster, Role, Scene, get};
+use crate::harness::{DaemonId, Scene, TestCluster, get};
 use std::time::Instant;
 
 #[test]
-fn daemons_tell_of_themselves_and_end_when_told() {
+fn daemons_serve_health_and_metrics_and_exit_on_sigterm() {
     let scene = Scene::new();
-    let mut cluster = Cluster::start(&scene, 3, &[2, 1]);
+    let mut cluster = TestCluster::start(&scene, 3, &[2, 1]);
     let bytes = scene.file("some", &[7; 20_000]);
-    let some = bytes.to_str().unwrap();
-    cluster.store.cli(&["object", "put", "c", "o", some, "--policy", "THREECOPIES"]).ok();
-    for role in cluster.roles() {
-        let address = cluster.address(role);
-        assert_eq!(get(address, "/health/live").0, 200, "{role:?}");
-        assert_eq!(get(address, "/health/ready").0, 200, "{role:?}");
+    let file_path = bytes.to_str().unwrap();
+    cluster.store.cli(&["object", "put", "c", "o", file_path, "--policy", "THREECOPIES"]).ok();
+    for daemon_id in cluster.daemon_ids() {
+        let address = cluster.address(daemon_id);
+        assert_eq!(get(address, "/health/live").0, 200, "{daemon_id:?}");
+        assert_eq!(get(address, "/health/ready").0, 200, "{daemon_id:?}");
         let (status, metrics) = get(address, "/metrics");
-        assert_eq!(status, 200, "{role:?}");
-        let expected = match role {
-            Role::Meta(_) => "cairn_wal_bytes_total",
-            Role::Chunk(_) => "cairn_chunk_puts_total",
+        assert_eq!(status, 200, "{daemon_id:?}");
+        let expected = match daemon_id {
+            DaemonId::Meta(_) => "cairn_wal_bytes_total",
+            DaemonId::Chunk(_) => "cairn_chunk_puts_total",
         };
         let sample = metrics.lines().find(|line| line.starts_with(expected)).unwrap_or_default();
         let value: f64 = sample.rsplit(' ').next().unwrap_or_default().parse().unwrap();
-        assert!(value > 0.0, "{role:?}: {metrics}");
-        // Chunks are not for everybody, and metadata nodes have none.
+        assert!(value > 0.0, "{daemon_id:?}: {metrics}");
+        // Chunks require a capability, and metadata nodes have no chunks.
         let chunk = format!("/v1/volumes/1/chunks/{}.0.0.{}", "0".repeat(32), "0".repeat(16));
         let (status, page) = get(address, &chunk);
-        let refused = if matches!(role, Role::Meta(_)) { 404 } else { 401 };
-        assert_eq!(status, refused, "{role:?}: {page}");
+        let expected_status = if matches!(daemon_id, DaemonId::Meta(_)) { 404 } else { 401 };
+        assert_eq!(status, expected_status, "{daemon_id:?}: {page}");
     }
 
-    // Chunk servers first: metadata nodes are what they say good-bye to.
-    for role in cluster.roles().into_iter().rev() {
-        let (started, daemon) = (Instant::now(), cluster.daemon(role));
-        assert_eq!(daemon.stop().code(), Some(0), "{role:?}");
-        assert!(started.elapsed().as_secs() < 22, "{role:?}: {:?}", started.elapsed());
+    // Chunk servers stop first, because they notify the metadata nodes when they shut down.
+    for daemon_id in cluster.daemon_ids().into_iter().rev() {
+        let (started, daemon) = (Instant::now(), cluster.daemon(daemon_id));
+        assert_eq!(daemon.stop().code(), Some(0), "{daemon_id:?}");
+        assert!(started.elapsed().as_secs() < 22, "{daemon_id:?}: {:?}", started.elapsed());
         let log = daemon.log();
-        assert!(!log.contains("panicked"), "{role:?}: {log}");
+        assert!(!log.contains("panicked"), "{daemon_id:?}: {log}");
     }
 }

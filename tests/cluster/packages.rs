@@ -1,6 +1,6 @@
 //! The Debian package and the archive, each unpacked and run.
 
-use crate::harness::{Answer, Scene, program, server_arguments};
+use crate::harness::{CliOutput, Scene, program, server_arguments};
 use std::{
     path::{Path, PathBuf},
     process::{Command, Stdio},
@@ -11,36 +11,39 @@ const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 /// Runs a program that must succeed.
 #[track_caller]
 fn run(command: &mut Command) -> String {
-    let done = command.output().unwrap();
-    let said = [done.stdout, done.stderr].map(|out| String::from_utf8_lossy(&out).into_owned());
-    assert!(done.status.success(), "{command:?}: {}", said.concat());
-    said.concat()
+    let output = command.output().unwrap();
+    let printed =
+        [output.stdout, output.stderr].map(|out| String::from_utf8_lossy(&out).into_owned());
+    assert!(output.status.success(), "{command:?}: {}", printed.concat());
+    printed.concat()
 }
 
-/// The only file of a directory whose name ends so.
+/// The only file in a directory whose name ends with `suffix`.
 #[track_caller]
-fn ending(directory: &Path, end: &str) -> PathBuf {
+fn file_with_suffix(directory: &Path, suffix: &str) -> PathBuf {
     let files = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
-    let mut found = files.filter(|path| path.to_string_lossy().ends_with(end));
-    found.next().unwrap_or_else(|| panic!("nothing in {} ends with {end}", directory.display()))
+    let mut matching = files.filter(|path| path.to_string_lossy().ends_with(suffix));
+    matching
+        .next()
+        .unwrap_or_else(|| panic!("nothing in {} ends with {suffix}", directory.display()))
 }
 
-/// Starts a server by an installed binary, and stores and fetches an object with it.
+/// Starts a server with an installed binary, and uploads and downloads an object.
 #[track_caller]
-fn works(scene: &Scene, name: &str, binary: &Path) {
+fn assert_binary_works(scene: &Scene, name: &str, binary: &Path) {
     let arguments = server_arguments(scene, &scene.path(name));
-    let mut server = scene.daemon_by(program(binary), name, &arguments);
+    let mut server = scene.daemon_with_command(program(binary), name, &arguments);
     let ready = server.ready();
     let cli = |arguments: &[&str]| {
         let mut command = program(binary);
         command.args(arguments).env("CAIRN_CREDENTIALS", ready["credentials"].as_str().unwrap());
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        Answer::finish(command.spawn().unwrap()).ok()
+        CliOutput::finish(command.spawn().unwrap()).ok()
     };
     cli(&["cluster", "status", "--wait", "60s"]);
     let file = scene.file("text", b"some text");
     cli(&["object", "put", "box", "text", file.to_str().unwrap()]);
-    assert_eq!(cli(&["object", "get", "box", "text", "-"]).out, b"some text");
+    assert_eq!(cli(&["object", "get", "box", "text", "-"]).stdout, b"some text");
     assert_eq!(server.stop().code(), Some(0));
 }
 
@@ -51,7 +54,7 @@ fn the_debian_package_and_the_archive_install_a_store_that_works() {
     let mut pack = Command::new(format!("{ROOT}/deploy/package"));
     run(pack.args(["--binary", env!("CARGO_BIN_EXE_cairn"), "--out"]).arg(&out));
 
-    // A machine of its own for dpkg, with nothing installed but this.
+    // An empty root directory for dpkg, with no other package installed.
     for directory in ["var/lib/dpkg/updates", "var/lib/dpkg/info", "etc"] {
         std::fs::create_dir_all(root.join(directory)).unwrap();
     }
@@ -61,7 +64,7 @@ fn the_debian_package_and_the_archive_install_a_store_that_works() {
     install.env("PATH", path).arg("--root").arg(&root).arg("--force-script-chrootless");
     run(install
         .args(["--force-depends", "--force-not-root", "--install"])
-        .arg(ending(&out, ".deb")));
+        .arg(file_with_suffix(&out, ".deb")));
     let status = std::fs::read_to_string(root.join("var/lib/dpkg/status")).unwrap();
     assert!(status.contains("Status: install ok installed"), "{status}");
     for file in [
@@ -69,6 +72,7 @@ fn the_debian_package_and_the_archive_install_a_store_that_works() {
         "usr/share/man/man1/cairn-object-put.1.gz",
         "usr/share/bash-completion/completions/cairn",
         "usr/share/doc/cairn/copyright",
+        "usr/share/doc/cairn/docs/operate/disks.md",
         "usr/share/doc/cairn/grafana/safety.json",
     ] {
         assert!(root.join(file).is_file(), "{file}");
@@ -79,21 +83,34 @@ fn the_debian_package_and_the_archive_install_a_store_that_works() {
         let start = format!("ExecStart=/usr/bin/cairn {role} --config /etc/cairn/cairn.toml");
         assert!(unit.contains(&start), "{unit}");
     }
-    works(&scene, "installed", &root.join("usr/bin/cairn"));
+    assert_binary_works(&scene, "installed", &root.join("usr/bin/cairn"));
 
     std::fs::create_dir(&unpacked).unwrap();
-    run(Command::new("tar").arg("-xzf").arg(ending(&out, ".tar.gz")).arg("-C").arg(&unpacked));
-    let binary = ending(&unpacked, "").join("bin/cairn");
-    works(&scene, "unpacked-store", &binary);
+    run(Command::new("tar")
+        .arg("-xzf")
+        .arg(file_with_suffix(&out, ".tar.gz"))
+        .arg("-C")
+        .arg(&unpacked));
+    let binary = file_with_suffix(&unpacked, "").join("bin/cairn");
+    assert!(
+        file_with_suffix(&unpacked, "").join("share/doc/cairn/docs/operate/disks.md").is_file()
+    );
+    assert_binary_works(&scene, "unpacked-store", &binary);
 
-    // The debug information is beside them, not in them.
-    let sections = run(Command::new("objdump").arg("-h").arg(&binary));
-    assert!(sections.contains(".gnu_debuglink") && !sections.contains(".debug_info"), "{sections}");
-    let sections = run(Command::new("objdump").arg("-h").arg(ending(&out, ".debug")));
-    assert!(sections.contains(".debug_info"), "{sections}");
+    // The debug information is in a separate file, not in the packages.
+    let sections = |file: &Path| run(Command::new("objdump").arg("-h").arg(file));
+    let packaged_sections = sections(&binary);
+    assert!(
+        packaged_sections.contains(".gnu_debuglink") && !packaged_sections.contains(".debug_info"),
+        "{packaged_sections}"
+    );
+    // A binary that was built for CI has no debug information at all.
+    let has_debug_info = sections(Path::new(env!("CARGO_BIN_EXE_cairn"))).contains(".debug_info");
+    let debug_file = sections(&file_with_suffix(&out, ".debug"));
+    assert_eq!(debug_file.contains(".debug_info"), has_debug_info, "{debug_file}");
 }
 
-/// systemd gives a service up that starts five times within ten seconds, unless told otherwise.
+/// By default, systemd stops restarting a service that starts five times within ten seconds.
 #[test]
 fn units_restart_slowly_enough_to_be_restarted_for_ever() {
     for role in ["server", "meta", "chunk", "gateway"] {

@@ -1,8 +1,8 @@
-//! The power goes while clients are at work, again and again.
+//! Repeated power cuts while clients are active.
 
 use crate::harness::{
-    Cluster, Daemon, Drive, Format, Mixed, Refusal, Scene, Store, eventually, names,
-    server_arguments_with,
+    Daemon, DaemonExit, DriveFormat, MixedWorkload, PowerCutDrive, Scene, Store, TestCluster,
+    eventually, names, server_arguments_with,
 };
 use client::{Client, LocatedChunk, TcpConnector};
 use proto::v1::{
@@ -17,30 +17,30 @@ use std::{
 };
 use transport::Secret;
 
-/// Cuts of the same drive.
+/// Number of power cuts in the main test.
 const CUTS: u64 = 10;
 
-/// Cuts where it is about another kind of place.
+/// Number of power cuts in the tests of other file systems and of a whole cluster.
 const FEW_CUTS: u64 = 3;
 
-/// Clients at work.
+/// Number of concurrent clients.
 const CLIENTS: usize = 8;
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How long a client that works tries a call, and one that checks: longer than elections take.
-const WORKING: Duration = Duration::from_secs(3);
-const CHECKING: Duration = Duration::from_secs(30);
+/// How long a call is retried by the workload, and by the check. The check's deadline must outlast an election.
+const WORKLOAD_DEADLINE: Duration = Duration::from_secs(3);
+const CHECK_DEADLINE: Duration = Duration::from_secs(30);
 
-/// How long clients have to hear of what became of their calls.
-const LAST_WORDS: Duration = Duration::from_millis(100);
+/// How long clients may wait for their last responses after a cut.
+const CLIENT_STOP_DELAY: Duration = Duration::from_millis(100);
 
-/// How long after the start the power may go. The state stores are synced, snapshots taken and
-/// the log cut in the first second or two.
-const LIFE: std::ops::Range<u64> = 300..4_000;
+/// Milliseconds from the start to the cut. The first second or two include a sync of the state stores, snapshots and a
+/// truncation of the log.
+const UPTIME_MILLIS: std::ops::Range<u64> = 300..4_000;
 
-/// Little room, and snapshots after little, so that logs are cut in the few seconds of a life.
-/// Packs are written and merged all the time.
+/// A small reserve, and frequent snapshots, so that logs are truncated in the few seconds between cuts. Packs are
+/// written and merged continuously.
 const CONFIG: &str = r#"
 [metadata]
 partitions = 4
@@ -52,97 +52,101 @@ pack_after = "300ms"
 pack_grace = 0
 "#;
 
-/// What clients did to a store that loses power, and what is known to be whole in it.
+/// The workload across all power cuts, and the chunks that have been verified so far.
 #[derive(Default)]
-struct Past {
-    mixed: Mixed,
+struct PowerCutHistory {
+    workload: MixedWorkload,
     verified: BTreeSet<String>,
-    /// Whether a content was found in a pack.
+    /// Whether any object was found in a pack.
     packed: bool,
 }
 
-impl Past {
-    /// Lets clients work, until `cut` has cut the power and given it back.
-    fn live<T>(&self, scene: &Scene, store: &Store, round: u64, cut: impl FnOnce() -> T) -> T {
+impl PowerCutHistory {
+    /// Runs the workload until `cut` has cut and restored the power.
+    fn run_round<T>(&self, scene: &Scene, store: &Store, round: u64, cut: impl FnOnce() -> T) -> T {
         let since = Instant::now();
-        let client = store.client(WORKING);
-        let puts = self.mixed.counts.puts();
-        let clients = self.mixed.start(scene, &client, CLIENTS, round);
-        let life = Duration::from_millis(rand::rng().random_range(LIFE));
-        eventually("the clients get somewhere", PATIENCE, || {
-            let counts = &self.mixed.counts;
-            let lively = counts.puts() >= puts + 10 && counts.fewest() >= round as usize;
-            (since.elapsed() >= life && lively).then_some(())
+        let client = store.client(WORKLOAD_DEADLINE);
+        let puts = self.workload.counts.puts();
+        let clients = self.workload.start(scene, &client, CLIENTS, round);
+        let uptime = Duration::from_millis(rand::rng().random_range(UPTIME_MILLIS));
+        eventually("the clients make progress", TIMEOUT, || {
+            let counts = &self.workload.counts;
+            let has_progress = counts.puts() >= puts + 10 && counts.fewest() >= round as usize;
+            (since.elapsed() >= uptime && has_progress).then_some(())
         });
         let cut = cut();
-        clients.end(scene, LAST_WORDS);
+        clients.stop(scene, CLIENT_STOP_DELAY);
         cut
     }
 
-    /// What is wrong with a store whose daemons share the secret in a file.
+    /// Returns a message for each wrong object and each damaged chunk. `secret` is the cluster's secret file.
     fn check(&mut self, scene: &Scene, store: &Store, secret: &Path) -> Vec<String> {
-        let client = store.client(CHECKING);
-        let mut wrong = scene.run(self.mixed.check(&client));
-        wrong.extend(scene.run(self.check_chunks(&client, secret)));
-        wrong
+        let client = store.client(CHECK_DEADLINE);
+        let mut failures = scene.run(self.workload.check(&client));
+        failures.extend(scene.run(self.check_chunks(&client, secret)));
+        failures
     }
 
-    /// Every chunk that metadata names is whole on its disk: a content that can be read because
-    /// the others make up for a lost one has lost it all the same.
+    /// Verifies every referenced chunk on its disk. A successful read is not enough, because redundancy would hide a
+    /// lost chunk.
     async fn check_chunks(&mut self, client: &Client, secret: &Path) -> Vec<String> {
         let key = Secret::read(secret).unwrap().access_key();
-        let mut wrong = Vec::new();
-        for (container, object) in self.mixed.places() {
+        let mut failures = Vec::new();
+        for (container, object) in self.workload.object_paths() {
             let (account, container, object) = names(&container, &object);
-            let place = || client.place_of_object(&account, &container, &object);
-            let placed = match place().await {
-                Ok(placed) => placed,
+            let locate = || client.place_of_object(&account, &container, &object);
+            let location = match locate().await {
+                Ok(location) => location,
                 Err(error) => {
-                    wrong.push(format!("{container}/{object} cannot be located: {error}"));
+                    failures.push(format!("{container}/{object} cannot be located: {error}"));
                     continue;
                 }
             };
-            self.packed |= matches!(placed.small, Some(model::SmallPlace::Packed { .. }));
-            for LocatedChunk { name, volume, .. } in placed.located.chunks {
+            self.packed |= matches!(location.small, Some(model::SmallPlace::Packed { .. }));
+            for LocatedChunk { name, volume, .. } in location.located.chunks {
                 let Some(volume) = volume else { continue };
                 if !self.verified.insert(name.to_string()) {
                     continue;
                 }
-                let channel =
-                    transport::channel(Arc::new(TcpConnector), &volume.address, &key, CHECKING);
+                let channel = transport::channel(
+                    Arc::new(TcpConnector),
+                    &volume.address,
+                    &key,
+                    CHECK_DEADLINE,
+                );
                 let request = VerifyChunkRequest { volume: volume.id.0, chunk: name.to_string() };
-                let answer = VolumesClient::new(channel.unwrap()).verify_chunk(request).await;
-                let answer = answer.unwrap().into_inner();
+                let response = VolumesClient::new(channel.unwrap()).verify_chunk(request).await;
+                let response = response.unwrap().into_inner();
                 // A pack may have been merged into another meanwhile.
-                if answer.verdict() != Verdict::Whole
-                    && place().await.unwrap().small == placed.small
+                if response.verdict() != Verdict::Whole
+                    && locate().await.unwrap().small == location.small
                 {
-                    let why = (answer.verdict(), &answer.reason);
-                    wrong.push(format!("{container}/{object}: chunk {name} is {why:?}"));
+                    let reason = (response.verdict(), &response.reason);
+                    failures.push(format!("{container}/{object}: chunk {name} is {reason:?}"));
                 }
             }
         }
-        wrong
+        failures
     }
 
-    /// The cuts fell into the middle of things, and all kinds of things were done.
-    fn assert_lively(&self, cuts: u64) {
-        let counts = &self.mixed.counts;
-        assert!(counts.fewest() >= cuts as usize && counts.open() > 0, "{counts:?}");
+    /// Asserts that the cuts interrupted requests, and that every kind of operation ran.
+    fn assert_coverage(&self, cuts: u64) {
+        let counts = &self.workload.counts;
+        assert!(counts.fewest() >= cuts as usize && counts.uncertain() > 0, "{counts:?}");
         assert!(self.packed || cuts < CUTS, "no pack was written");
         eprintln!("{cuts} cuts: {counts:?}, {} chunks verified", self.verified.len());
     }
 }
 
 /// `cairn server` on a drive.
-struct Powered<'a> {
+struct ServerOnDrive<'a> {
     scene: &'a Scene,
-    drive: &'a Drive,
+    drive: &'a PowerCutDrive,
     arguments: Vec<String>,
 }
 
-impl<'a> Powered<'a> {
-    fn new(scene: &'a Scene, drive: &'a Drive) -> Self {
+impl<'a> ServerOnDrive<'a> {
+    fn new(scene: &'a Scene, drive: &'a PowerCutDrive) -> Self {
         let arguments = server_arguments_with(scene, &drive.path().join("data"), CONFIG);
         Self { scene, drive, arguments }
     }
@@ -151,9 +155,9 @@ impl<'a> Powered<'a> {
         self.drive.path().join("data/secret")
     }
 
-    fn start(&self) -> Result<(Daemon, Store), Refusal> {
+    fn start(&self) -> Result<(Daemon, Store), DaemonExit> {
         let mut server = self.scene.daemon("server", &self.arguments);
-        let ready = server.ready_or_refused()?;
+        let ready = server.try_ready()?;
         Ok((server, Store { credentials: ready["credentials"].as_str().unwrap().into() }))
     }
 
@@ -165,66 +169,67 @@ impl<'a> Powered<'a> {
     }
 }
 
-fn outlives_cuts(format: Format, cuts: u64) {
+fn survive_cuts(format: DriveFormat, cuts: u64) {
     let scene = Scene::heavy();
-    let Some(drive) = Drive::new(&scene, format) else { return };
-    let (powered, mut past) = (Powered::new(&scene, &drive), Past::default());
-    let (mut server, mut store) = powered.start().unwrap();
+    let Some(drive) = PowerCutDrive::new(&scene, format) else { return };
+    let (launcher, mut history) = (ServerOnDrive::new(&scene, &drive), PowerCutHistory::default());
+    let (mut server, mut store) = launcher.start().unwrap();
     for cut in 1..=cuts {
-        past.live(&scene, &store, cut, || powered.cut(server)).unwrap();
-        (server, store) = powered.start().unwrap_or_else(|why| panic!("after cut {cut}: {why:?}"));
-        let wrong = past.check(&scene, &store, &powered.secret());
-        assert!(wrong.is_empty(), "after cut {cut}: {wrong:#?}");
+        history.run_round(&scene, &store, cut, || launcher.cut(server)).unwrap();
+        (server, store) =
+            launcher.start().unwrap_or_else(|reason| panic!("after cut {cut}: {reason:?}"));
+        let failures = history.check(&scene, &store, &launcher.secret());
+        assert!(failures.is_empty(), "after cut {cut}: {failures:#?}");
         assert!(!server.log().contains("panicked"), "after cut {cut}");
     }
-    // Some fell before and some behind a snapshot.
+    // Some cuts came before a snapshot, and some after one.
     assert!(server.log().contains("taking a snapshot"));
-    past.assert_lively(cuts);
+    history.assert_coverage(cuts);
 }
 
 #[test]
-fn a_store_outlives_ten_power_cuts() {
-    outlives_cuts(Format::Ext4, CUTS);
+fn server_survives_ten_power_cuts() {
+    survive_cuts(DriveFormat::Ext4, CUTS);
 }
 
 #[test]
-fn a_store_on_xfs_outlives_power_cuts() {
-    outlives_cuts(Format::Xfs, FEW_CUTS);
+fn server_on_xfs_survives_power_cuts() {
+    survive_cuts(DriveFormat::Xfs, FEW_CUTS);
 }
 
-/// The power of the whole cluster goes at once.
+/// All daemons lose power at the same time.
 #[test]
-fn a_cluster_outlives_power_cuts() {
+fn cluster_survives_power_cuts() {
     let scene = Scene::heavy();
-    let Some(drive) = Drive::new(&scene, Format::Ext4) else { return };
-    let mut past = Past::default();
-    let mut cluster = Cluster::start_in(&scene, drive.path(), CONFIG, 3, &[2, 2, 2]);
+    let Some(drive) = PowerCutDrive::new(&scene, DriveFormat::Ext4) else { return };
+    let mut history = PowerCutHistory::default();
+    let mut cluster = TestCluster::start_in(&scene, drive.path(), CONFIG, 3, &[2, 2, 2]);
     for cut in 1..=FEW_CUTS {
         let store = Store { credentials: cluster.store.credentials.clone() };
         let cut_power = || {
             cluster.kill_all_after(|| drive.cut());
             drive.restore()
         };
-        past.live(&scene, &store, cut, cut_power).unwrap();
-        cluster.restart(&cluster.roles());
-        let wrong = past.check(&scene, &store, &scene.path("secret"));
-        assert!(wrong.is_empty(), "after cut {cut}: {wrong:#?}");
+        history.run_round(&scene, &store, cut, cut_power).unwrap();
+        cluster.restart(&cluster.daemon_ids());
+        let failures = history.check(&scene, &store, &scene.path("secret"));
+        assert!(failures.is_empty(), "after cut {cut}: {failures:#?}");
     }
-    past.assert_lively(FEW_CUTS);
+    history.assert_coverage(FEW_CUTS);
 }
 
-/// What is not synced is lost by these cuts, and its loss is seen: without that, the tests above
-/// would say nothing.
+/// Checks the method itself: these cuts lose unsynced data, and the check detects that. Otherwise the tests above would
+/// prove nothing.
 #[test]
-fn a_drive_that_does_not_flush_is_found_out() {
+fn drive_that_does_not_flush_is_detected() {
     let scene = Scene::heavy();
-    let Some(drive) = Drive::new(&scene, Format::Ext4WithoutFlush) else { return };
-    let (powered, mut past) = (Powered::new(&scene, &drive), Past::default());
-    let (server, store) = powered.start().unwrap();
-    let restored = past.live(&scene, &store, 1, || powered.cut(server));
-    let wrong = restored.map(|()| match powered.start() {
-        Ok((_server, store)) => past.check(&scene, &store, &powered.secret()),
-        Err(refusal) => vec![format!("{refusal:?}")],
+    let Some(drive) = PowerCutDrive::new(&scene, DriveFormat::Ext4WithoutFlush) else { return };
+    let (launcher, mut history) = (ServerOnDrive::new(&scene, &drive), PowerCutHistory::default());
+    let (server, store) = launcher.start().unwrap();
+    let restored = history.run_round(&scene, &store, 1, || launcher.cut(server));
+    let failures = restored.map(|()| match launcher.start() {
+        Ok((_server, store)) => history.check(&scene, &store, &launcher.secret()),
+        Err(exit) => vec![format!("{exit:?}")],
     });
-    assert_ne!(wrong, Ok(Vec::new()));
+    assert_ne!(failures, Ok(Vec::new()));
 }

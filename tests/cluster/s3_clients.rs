@@ -1,6 +1,6 @@
 //! The README's commands for `aws`, rclone and restic. `tests/clients` has the thorough suites.
 
-use crate::harness::{Answer, Scene, Shell, content, empty_volume, volumes_of};
+use crate::harness::{CliOutput, Scene, TestShell, empty_volume, seeded_bytes, volumes_of};
 use std::process::{Command, Stdio};
 
 /// Runs programs in a scene, with nothing in their environment but the given variables.
@@ -10,7 +10,7 @@ struct Programs<'a> {
 }
 
 impl Programs<'_> {
-    /// Runs a command line, which is split at blanks and must succeed.
+    /// Runs a command, which is split at whitespace and must succeed.
     #[track_caller]
     fn run(&self, line: &str) {
         let mut words = line.split_whitespace();
@@ -22,7 +22,7 @@ impl Programs<'_> {
         let child = command.spawn().unwrap_or_else(|error| {
             panic!("cannot start `{line}`: {error}; tests/run installs the program")
         });
-        let Answer { code, out, error } = Answer::finish(child);
+        let CliOutput { code, stdout: out, stderr: error } = CliOutput::finish(child);
         assert_eq!(code, Some(0), "{line}\n{}{error}", String::from_utf8_lossy(&out));
     }
 }
@@ -30,7 +30,7 @@ impl Programs<'_> {
 #[test]
 fn aws_rclone_and_restic_get_their_files_back_after_the_loss_of_two_volumes() {
     let scene = Scene::new();
-    let (mut server, shell) = Shell::start_with(&scene, &["--pack-after", "1s"]);
+    let (mut server, shell) = TestShell::start_with(&scene, &["--pack-after", "1s"]);
     let (ready, key) = (server.ready(), shell.json("key create operator"));
     let user = shell.json("user create default:me --role admin");
     let text = |value: &serde_json::Value| value.as_str().unwrap().to_owned();
@@ -48,7 +48,7 @@ fn aws_rclone_and_restic_get_their_files_back_after_the_loss_of_two_volumes() {
     // An empty file, one for a pack, one with chunks, and one that `aws` sends as a multipart upload.
     std::fs::create_dir_all(scene.path("pictures/2024")).unwrap();
     for (seed, size) in (0..).zip([0, 3_000, 300_000, 9 << 20]) {
-        scene.file(&format!("pictures/2024/cairn {seed}+ä.jpg"), &content(seed, size));
+        scene.file(&format!("pictures/2024/cairn {seed}+ä.jpg"), &seeded_bytes(seed, size));
     }
 
     programs.run(&format!("aws --endpoint-url {s3} s3 mb s3://by-aws"));

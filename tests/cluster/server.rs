@@ -1,12 +1,13 @@
-//! The whole store in one process.
+//! `cairn server`: all roles in one process.
 
 use crate::harness::{
-    Scene, Store, chunk_files, content, empty_volume, numbered, server_arguments, volumes_of,
+    Scene, Store, chunk_files, empty_volume, read_volume_id, seeded_bytes, server_arguments,
+    volumes_of,
 };
 use std::{collections::BTreeSet, time::Duration};
 
 #[test]
-fn a_store_keeps_its_objects_over_a_restart_and_the_loss_of_two_volumes() {
+fn server_keeps_its_objects_over_a_restart_and_the_loss_of_two_volumes() {
     let scene = Scene::new();
     let data = scene.path("data");
     let arguments = server_arguments(&scene, &data);
@@ -16,7 +17,7 @@ fn a_store_keeps_its_objects_over_a_restart_and_the_loss_of_two_volumes() {
     assert_eq!(ready["default_policy"], "EC42");
     let store = Store { credentials: ready["credentials"].as_str().unwrap().into() };
 
-    let bytes = content(1, 5_000_003);
+    let bytes = seeded_bytes(1, 5_000_003);
     let (from, to) = (scene.file("from", &bytes), scene.path("to"));
     let (from, to) = (from.to_str().unwrap(), to.to_str().unwrap());
     let stored = store.cli(&["object", "put", "stones", "a/b", from, "--json"]).json();
@@ -27,12 +28,12 @@ fn a_store_keeps_its_objects_over_a_restart_and_the_loss_of_two_volumes() {
     assert!(std::fs::read(to).unwrap() == bytes);
 
     assert_eq!(server.stop().code(), Some(0));
-    // Somebody else has its port now.
+    // Occupy the server's old port.
     let _port = std::net::TcpListener::bind(ready["address"].as_str().unwrap()).unwrap();
     let mut server = scene.daemon("server", &arguments);
-    let (first, ready) = (ready, server.ready());
+    let (first_ready, ready) = (ready, server.ready());
     assert_eq!(ready["created"], false);
-    assert_ne!(ready["address"], first["address"]);
+    assert_ne!(ready["address"], first_ready["address"]);
     store.wait_until_healthy();
     std::fs::remove_file(to).unwrap();
     store.cli(&["object", "get", "stones", "a/b", to]).ok();
@@ -43,13 +44,13 @@ fn a_store_keeps_its_objects_over_a_restart_and_the_loss_of_two_volumes() {
     let volumes = volumes_of(&ready);
     assert_eq!(volumes.len(), 6);
     assert!(volumes.iter().all(|v| chunk_files(v).len() == 1), "one chunk on each");
-    let lost: BTreeSet<_> = volumes[..2].iter().map(|v| numbered(v).0).collect();
+    let lost: BTreeSet<_> = volumes[..2].iter().map(|v| read_volume_id(v).0).collect();
     assert_eq!(volumes[..2].iter().map(|v| empty_volume(v)).sum::<usize>(), 2);
     std::fs::remove_file(to).unwrap();
     store.cli(&["object", "get", "stones", "a/b", to]).ok();
     assert!(std::fs::read(to).unwrap() == bytes);
     let out = store.cli(&["object", "get", "stones", "a/b", "-", "--range", "65530-300000"]).ok();
-    assert!(out.out == bytes[65530..=300_000]);
+    assert!(out.stdout == bytes[65530..=300_000]);
 
     let located = store.cli(&["object", "locate", "stones", "a/b", "--check", "--json"]).json();
     let chunks = located["chunks"].as_array().unwrap();
@@ -62,13 +63,13 @@ fn a_store_keeps_its_objects_over_a_restart_and_the_loss_of_two_volumes() {
     assert_eq!(server.stop().code(), Some(0));
 }
 
-/// The console's first page warns by these records that all volumes are on one disk.
+/// The console's first page needs these records to warn that all volumes are on one disk.
 #[test]
-fn a_new_store_knows_the_disks_of_its_volumes_when_it_is_ready() {
+fn new_server_has_recorded_the_disks_of_its_volumes_when_it_is_ready() {
     let scene = Scene::new();
     let mut server = scene.daemon("server", &server_arguments(&scene, &scene.path("data")));
     let store = Store { credentials: server.ready()["credentials"].as_str().unwrap().into() };
     let volumes = scene.run(store.client(Duration::from_secs(30)).cluster().volumes()).unwrap();
-    assert_eq!(volumes.iter().filter(|it| it.standing.drive.is_some()).count(), 6);
+    assert_eq!(volumes.iter().filter(|volume| volume.standing.drive.is_some()).count(), 6);
     assert_eq!(server.log().matches("the volume is registered").count(), 6, "{}", server.log());
 }

@@ -1,16 +1,16 @@
-//! Objects that go by themselves.
+//! Objects that expire.
 
-use crate::harness::{Cluster, Role, Scene, eventually, names};
+use crate::harness::{DaemonId, Scene, TestCluster, eventually, names};
 use client::{Client, Error, ObjectEntry, Versioning};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn now() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs()
 }
 
-/// All versions of a container, as its listing has them.
+/// The name of each version in a container, and whether it is a delete marker.
 async fn versions(client: &Client, container: &str) -> Vec<(String, bool)> {
     let (account, container, _) = names(container, "o");
     let page = client.list_objects(&account, &container).versions(true).await.unwrap();
@@ -22,11 +22,11 @@ async fn versions(client: &Client, container: &str) -> Vec<(String, bool)> {
 }
 
 #[test]
-fn objects_go_when_their_time_has_come_whoever_leads() {
+fn objects_expire_on_time_across_a_leader_change() {
     let scene = Scene::new();
-    let mut cluster = Cluster::start(&scene, 3, &[2]);
-    let client = cluster.store.client(PATIENCE);
-    let (account, kept, _) = names("kept", "o");
+    let mut cluster = TestCluster::start(&scene, 3, &[2]);
+    let client = cluster.store.client(TIMEOUT);
+    let (account, versioned, _) = names("kept", "o");
     let name = |object: &str| names("c", object).2;
     let container = names("c", "o").1;
     let policy = || "SINGLE".parse().unwrap();
@@ -44,12 +44,12 @@ fn objects_go_when_their_time_has_come_whoever_leads() {
     put("brought forward", Some(now() + 100_000));
     put("kept", None);
     let show = |object: &str| {
-        let shown = client.show_object(&account, &container, &name(object));
-        scene.run(shown).map(|object| (object.entry.delete_at, object.entry.mime_type))
+        let lookup = client.show_object(&account, &container, &name(object));
+        scene.run(lookup).map(|object| (object.entry.delete_at, object.entry.mime_type))
     };
     assert_eq!(show("soon").unwrap().0, Some(soon));
     assert_eq!(show("put off").unwrap(), (None, "text/plain".to_owned()));
-    // A link goes when it says, and not when its source does.
+    // A link has its own expiry, independent of its source.
     for (link, delete_at) in [("link", None), ("short link", Some(soon))] {
         let link = client.link_object(&account, &container, &name("soon")).to(
             &account,
@@ -59,37 +59,43 @@ fn objects_go_when_their_time_has_come_whoever_leads() {
         scene.run(link.delete_at(delete_at).mime_type("text/html")).unwrap();
     }
     assert_eq!(show("link").unwrap(), (None, "text/html".to_owned()));
-    // Where versions are kept, the older ones do not show through.
-    let unlimited = client.create_container(&account, &kept).versioning(Versioning::Unlimited);
+    // With versioning, expiry does not expose older versions.
+    let unlimited = client.create_container(&account, &versioned).versioning(Versioning::Unlimited);
     scene.run(unlimited).unwrap();
     for delete_at in [None, Some(soon)] {
-        let put = client.put_object(&account, &kept, &name("o"), "bytes").policy(policy());
+        let put = client.put_object(&account, &versioned, &name("o"), "bytes").policy(policy());
         scene.run(delete_at.into_iter().fold(put, |put, at| put.delete_at(at))).unwrap();
     }
-    // What is frozen stays until it is thawed.
+    // Objects in a frozen container do not expire until it is thawed.
     let frozen = names("frozen", "o").1;
     let put = client.put_object(&account, &frozen, &name("o"), "bytes").policy(policy());
     scene.run(put.delete_at(soon)).unwrap();
     scene.run(client.freeze_container(&account, &frozen)).unwrap();
 
-    cluster.kill(Role::Meta(0));
+    cluster.kill(DaemonId::Meta(0));
     scene.run(update("brought forward").delete_at(Some(now()))).unwrap();
-    let left = |container| scene.run(versions(&client, container));
-    let stays = ["kept", "late", "link", "never", "put off"].map(|name| (name.to_owned(), false));
-    eventually("what is due is gone", PATIENCE, || (left("c") == stays).then_some(()));
-    eventually("the newest version is gone", PATIENCE, || {
-        (left("kept") == [("o".to_owned(), true), ("o".to_owned(), false)]).then_some(())
+    let remaining = |container| scene.run(versions(&client, container));
+    let unexpired =
+        ["kept", "late", "link", "never", "put off"].map(|name| (name.to_owned(), false));
+    eventually("the expired objects are deleted", TIMEOUT, || {
+        (remaining("c") == unexpired).then_some(())
+    });
+    eventually("the newest version is gone", TIMEOUT, || {
+        (remaining("kept") == [("o".to_owned(), true), ("o".to_owned(), false)]).then_some(())
     });
     for container in ["c", "kept"] {
-        let gone = ["soon", "o"][usize::from(container == "kept")];
+        let expired_name = ["soon", "o"][usize::from(container == "kept")];
         let container = names(container, "o").1;
-        let got = scene
-            .run(async { client.get_object(&account, &container, &name(gone)).await.map(drop) });
-        assert!(matches!(got, Err(Error::NoSuchObject(_))), "{got:?}");
+        let result = scene.run(async {
+            client.get_object(&account, &container, &name(expired_name)).await.map(drop)
+        });
+        assert!(matches!(result, Err(Error::NoSuchObject(_))), "{result:?}");
     }
-    let shown = scene.run(client.show_container(&account, &container)).unwrap();
-    assert_eq!((shown.objects, shown.bytes), (5, 25));
-    assert_eq!(left("frozen"), [("o".to_owned(), false)]);
+    let container_info = scene.run(client.show_container(&account, &container)).unwrap();
+    assert_eq!((container_info.objects, container_info.bytes), (5, 25));
+    assert_eq!(remaining("frozen"), [("o".to_owned(), false)]);
     scene.run(client.thaw_container(&account, &frozen)).unwrap();
-    eventually("what was frozen is gone", PATIENCE, || left("frozen").is_empty().then_some(()));
+    eventually("the object expires after the thaw", TIMEOUT, || {
+        remaining("frozen").is_empty().then_some(())
+    });
 }

@@ -1,8 +1,8 @@
-//! An object whose chunk table is longer than any message or command.
+//! An object whose chunk map is too large for a single message or command.
 
 use crate::harness::volumes_of;
 use crate::harness::{
-    Scene, Store, chunk_files, content, eventually, names, server_arguments_with,
+    Scene, Store, chunk_files, eventually, names, seeded_bytes, server_arguments_with,
 };
 use client::Source;
 use disk::{Disk, OsDisk};
@@ -14,7 +14,7 @@ const METACHUNKS: usize = 10_000;
 const METACHUNK: usize = 64 * 1024;
 /// The last metachunk is not full.
 const SIZE: usize = METACHUNKS * METACHUNK - 1000;
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 const CONFIG: &str = r#"
 [metadata]
@@ -27,35 +27,35 @@ method = "plain/nb_copy=1"
 chunk_blocks = 1
 "#;
 
-/// Where the store is. Each of the object's chunks waits for three syncs, which are not what this
-/// is about: in memory, if there is a file system with room for the object.
-fn place() -> TempDir {
+/// A directory for the server's data, in memory if the object fits there. Each chunk needs three syncs, which are slow
+/// and not the subject of this test.
+fn data_directory() -> TempDir {
     let memory = Path::new("/dev/shm");
-    let roomy = OsDisk.space(memory).is_ok_and(|space| space.free > 4 * SIZE as u64);
-    if roomy { tempfile::tempdir_in(memory).unwrap() } else { tempfile::tempdir().unwrap() }
+    let fits = OsDisk.space(memory).is_ok_and(|space| space.free > 4 * SIZE as u64);
+    if fits { tempfile::tempdir_in(memory).unwrap() } else { tempfile::tempdir().unwrap() }
 }
 
 #[test]
-fn an_object_of_ten_thousand_metachunks_is_like_any_other() {
+fn object_with_ten_thousand_metachunks_is_read_truncated_and_deleted() {
     let scene = Scene::new();
-    let place = place();
-    let data = place.path().join("data");
+    let temp_dir = data_directory();
+    let data = temp_dir.path().join("data");
     let mut server = scene.daemon("server", &server_arguments_with(&scene, &data, CONFIG));
     let ready = server.ready();
     let store = Store { credentials: ready["credentials"].as_str().unwrap().into() };
     let volumes = volumes_of(&ready);
     let chunks = || volumes.iter().map(|v| chunk_files(v).len()).sum::<usize>();
-    let client = store.client(PATIENCE);
+    let client = store.client(TIMEOUT);
     let (account, container, object) = names("long", "tables");
 
-    // What is at a place tells the place: every metachunk begins with its number.
-    let noise = content(1, METACHUNK);
+    // Every metachunk begins with its number, so data from the wrong offset is detected.
+    let noise = seeded_bytes(1, METACHUNK);
     let expected = |first: usize, bytes: usize| -> Vec<u8> {
-        let all = (first..first + bytes).map(|at| match at % METACHUNK {
+        let expected_bytes = (first..first + bytes).map(|at| match at % METACHUNK {
             within @ 0..8 => ((at / METACHUNK) as u64).to_le_bytes()[within],
             within => noise[within],
         });
-        all.collect()
+        expected_bytes.collect()
     };
     let pieces = (0..METACHUNKS).map({
         let noise = noise.clone();
@@ -72,8 +72,8 @@ fn an_object_of_ten_thousand_metachunks_is_like_any_other() {
     assert_eq!(stored.total, SIZE as u64);
     assert_eq!(chunks(), METACHUNKS);
 
-    let shown = scene.run(client.show_object(&account, &container, &object)).unwrap();
-    assert_eq!(shown.entry.size, SIZE as u64);
+    let object_info = scene.run(client.show_object(&account, &container, &object)).unwrap();
+    assert_eq!(object_info.entry.size, SIZE as u64);
     let located = scene.run(client.locate_object(&account, &container, &object)).unwrap();
     assert_eq!(located.chunks.len(), METACHUNKS);
     let read = |first: usize, bytes: usize| {
@@ -85,14 +85,19 @@ fn an_object_of_ten_thousand_metachunks_is_like_any_other() {
         assert!(read(first, 70_000) == expected(first, 70_000), "from {first}");
     }
 
-    // Within a metachunk of a late page.
-    let cut = (METACHUNKS - 300) * METACHUNK + 17;
-    scene.run(client.truncate_object(&account, &container, &object, cut as u64)).unwrap();
-    assert!(read(cut - 70_000, 70_000) == expected(cut - 70_000, 70_000), "before the cut");
-    let left = cut.div_ceil(METACHUNK);
-    eventually("the chunks behind the cut go", PATIENCE, || (chunks() == left).then_some(()));
+    // Truncate within a metachunk on one of the last pages of the chunk map.
+    let new_size = (METACHUNKS - 300) * METACHUNK + 17;
+    scene.run(client.truncate_object(&account, &container, &object, new_size as u64)).unwrap();
+    assert!(
+        read(new_size - 70_000, 70_000) == expected(new_size - 70_000, 70_000),
+        "before the cut"
+    );
+    let remaining_chunks = new_size.div_ceil(METACHUNK);
+    eventually("the truncated chunks are deleted", TIMEOUT, || {
+        (chunks() == remaining_chunks).then_some(())
+    });
 
     scene.run(client.delete_object(&account, &container, &object)).unwrap();
-    eventually("the object's chunks go", PATIENCE, || (chunks() == 0).then_some(()));
+    eventually("the object's chunks are deleted", TIMEOUT, || (chunks() == 0).then_some(()));
     assert_eq!(server.stop().code(), Some(0));
 }
