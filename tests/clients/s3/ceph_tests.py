@@ -6,7 +6,7 @@
   tests/clients/s3-tests lifecycle        those of lifecycle passes, with days of some seconds
 
 Every test must pass, except those in s3/known-SELECTION.txt, and those must not. CAIRN_BIN names the binary, or cargo
-builds it. S3_TESTS names a clone of ceph/s3-tests, or the commit is fetched. Several runs can go on at once.
+builds it. S3_TESTS names a clone of ceph/s3-tests, or the commit is fetched. Concurrent runs are safe.
 """
 
 import argparse
@@ -20,7 +20,7 @@ import time
 from pathlib import Path
 
 import known
-from daemon import troubles
+from daemon import log_errors
 from harness import Store
 from wire import REGION
 
@@ -66,7 +66,7 @@ def source():
 
 
 def configure(store):
-    """Creates the users; the path of the tests' configuration."""
+    """Creates the users, and returns the path of the tests' configuration."""
     settings = configparser.RawConfigParser({"host": "127.0.0.1", "port": store.port, "ssl_verify": False,
                                              "is_secure": bool(store.certificate)})
     settings["fixtures"] = {"bucket prefix": "t-{random}-"}
@@ -75,6 +75,8 @@ def configure(store):
         settings[section] = {"display_name": account, "user_id": account, "email": f"{account}@example.com",
                              "access_key": user.access_key, "secret_key": user.secret_key, "tenant": "",
                              "api_name": REGION, "lc_debug_interval": DAY_SECONDS}
+    # Two tests name this account in a policy, and a principal must exist.
+    store.user("s3tenant1:admin")
     path = os.path.join(store.directory, "s3-tests.conf")
     with open(path, "w") as file:
         settings.write(file)
@@ -82,7 +84,7 @@ def configure(store):
 
 
 def run(store, selection, only):
-    """Runs the tests; their outcomes."""
+    """Runs the tests, and returns their outcomes."""
     environment = dict(os.environ, S3TEST_CONF=configure(store), S3_USE_SIGV4="1", CAIRN_FUNCTIONAL=store.directory)
     # Some tests of forms verify the server's certificate in spite of `ssl_verify`.
     environment["CAIRN_TEST_AUTHORITY"] = store.certificate or ""
@@ -114,10 +116,12 @@ def main():
     if arguments.outcomes:
         known.write_outcomes(outcomes, arguments.outcomes)
     if arguments.log:
-        arguments.log.write_text(store.said)
-    print(troubles(store.said), *store.faults(), sep="\n")
+        arguments.log.write_text(store.final_log)
+    # Each test ends with a call of IAM, which gets 501.
+    log = "\n".join(line for line in store.final_log.splitlines() if " path=/ status=501 " not in line)
+    print(log_errors(log), *store.faults(), sep="\n")
     listed = Path(__file__).parent / f"known-{selection}.txt"
-    as_known = known.judge("s3-tests", outcomes, listed, not arguments.only, time.monotonic() - began)
+    as_known = known.compare("s3-tests", outcomes, listed, not arguments.only, time.monotonic() - began)
     sys.exit(0 if as_known and not store.faults() else 1)
 
 

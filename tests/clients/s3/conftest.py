@@ -7,7 +7,7 @@ Users, `s3` and `bucket` belong to `store`, which is the shared server without T
 import contextlib
 
 import pytest
-from daemon import troubles
+from daemon import log_errors
 from harness import Store
 from loopback import pytest_configure  # noqa: F401
 
@@ -80,7 +80,7 @@ def s3(main):
 
 @pytest.fixture
 def bucket(main):
-    """The name of a new bucket of `main`. It goes with the server."""
+    """The name of a new bucket of `main`. It is deleted with the server's data."""
     return main.bucket()
 
 
@@ -88,5 +88,5 @@ def bucket(main):
 def pytest_runtest_makereport(item):
     report = yield
     if report.failed and (store := getattr(item, "funcargs", {}).get("store")):
-        report.sections.append(("the server's warnings", troubles(store.log()[-20_000:].partition("\n")[2])))
+        report.sections.append(("the server's warnings", log_errors(store.log()[-20_000:].partition("\n")[2])))
     return report

@@ -2,9 +2,7 @@
 
 import contextlib
 import functools
-import os
 import pathlib
-import shutil
 import subprocess
 from urllib.parse import urlsplit
 
@@ -15,10 +13,10 @@ import swiftclient
 from basics import content, eventually, md5, unique  # noqa: F401
 from botocore.config import Config
 from botocore.exceptions import ClientError
-from daemon import Daemon, binary
+from daemon import Daemon, binary, in_memory
 from wire import REGION, Request
 
-# Hosts directly below these name buckets.
+# The domains of virtual-hosted buckets and websites.
 DOMAIN, WEBSITE_DOMAIN = "s3.test", "website.test"
 
 MIB = 1024 * 1024
@@ -48,7 +46,7 @@ class Store(Daemon):
         return urlsplit(self.url).port
 
     def user(self, name="main:admin", role="admin"):
-        """The user `account:name` with an access key, created when it is first asked for."""
+        """Returns the user `account:name` with an access key, and creates it on first use."""
         if name not in self.users:
             password = self.json("user", "create", name, "--role", role)["key"]
             self.users[name] = User(self, name, password).with_new_key()
@@ -78,7 +76,7 @@ class User:
         return User(self.store, self.name, self.password, key["access_key"], key["secret_key"])
 
     def client(self, virtual=False, **config):
-        """A new client of boto3, which repeats no request. `config` is for botocore's Config."""
+        """A new client of boto3, without retries. `config` is for botocore's Config."""
         url, usual = self.store.url, {"retries": {"total_max_attempts": 1}}
         if virtual:
             url, usual["s3"] = url.replace("127.0.0.1", DOMAIN), {"addressing_style": "virtual"}
@@ -98,7 +96,7 @@ class User:
                                       cacert=self.store.certificate)
 
     def bucket(self, **more):
-        """Creates a bucket; its name."""
+        """Creates a bucket, and returns its name."""
         name = unique("bucket")
         self.s3.create_bucket(Bucket=name, **more)
         return name
@@ -120,7 +118,7 @@ class User:
 
 
 @contextlib.contextmanager
-def refused(status, code=None):
+def raises_s3_error(status, code=None):
     """Expects boto3 to raise this error. Afterwards the dictionary holds boto3's response."""
     response = {}
     with pytest.raises(ClientError) as caught:
@@ -130,14 +128,8 @@ def refused(status, code=None):
     assert got == (status, code or got[1]), (got, response["Error"])
 
 
-def in_memory():
-    """A directory in memory, if there is one with room. On some disks the removal of a store takes ten seconds."""
-    path = "/dev/shm"
-    return path if os.access(path, os.W_OK) and shutil.disk_usage(path).free > 8192 * MIB else None
-
-
 def make_certificates(directory):
-    """Makes an authority and a server's certificate from it; the path of the authority's."""
+    """Creates a CA and a server certificate signed by it. Returns the path of the CA's certificate."""
     def make(name, *more):
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
                         "-subj", f"/CN={name}", "-keyout", f"{name}.key", "-out", f"{name}.pem", *more],

@@ -8,7 +8,7 @@ import zlib
 
 from harness import MIB
 
-# The least that a part needs, and a bit more, so that the next one begins within a block of the cipher.
+# Slightly more than the minimum part size, so that the next part starts inside a cipher block.
 LARGE = random.Random(1).randbytes(5 * MIB + 7)
 
 BY_CLUSTER = {"ServerSideEncryption": "AES256"}
@@ -23,7 +23,7 @@ def crc32(data):
 
 
 def etag(*parts):
-    """The entity tag of an object that is made of these parts."""
+    """The ETag of a multipart object with these parts."""
     return f'"{hashlib.md5(b"".join(hashlib.md5(part).digest() for part in parts)).hexdigest()}-{len(parts)}"'
 
 

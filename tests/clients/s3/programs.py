@@ -1,4 +1,4 @@
-"""Runs clients that are programs, with nothing in their environment but a key and a certificate."""
+"""Runs command-line clients, with only an access key and a certificate in their environment."""
 
 import os
 import subprocess
@@ -34,7 +34,7 @@ def program(user, home, *command, trust="SSL_CERT_FILE", **variables):
 
 
 def write_tree(root, large_mib):
-    """Writes some small files and a large one; their contents by name."""
+    """Writes some small files and a large one, and returns their data by name."""
     files = {f"d{number % 3}/file {number}": content(number, number * 30_000) for number in range(7)}
     files |= {ODD_NAME: b"odd", "large": content("large", large_mib * MIB)}
     for name, data in files.items():
@@ -47,5 +47,5 @@ def same_trees(one, other):
     return subprocess.run(["diff", "--brief", "--recursive", one, other]).returncode == 0
 
 
-def in_parts(user, bucket, key):
+def is_multipart(user, bucket, key):
     return "-" in user.s3.head_object(Bucket=bucket, Key=key)["ETag"]

@@ -1,4 +1,4 @@
-"""Each way to an object asks for the right rights. The rules themselves have a table of tests in the crate s3."""
+"""Every route to an object checks the right permissions. The rules themselves are tested in the crate s3."""
 
 import datetime
 import json
@@ -6,11 +6,11 @@ import time
 
 import pytest
 from conftest import over_both
-from harness import MIB, refused
+from harness import MIB, raises_s3_error
 
 
 def denied():
-    return refused(403, "AccessDenied")
+    return raises_s3_error(403, "AccessDenied")
 
 
 def statement(effect, action, resource, **condition):
@@ -25,7 +25,7 @@ def put_policy(s3, bucket, *statements):
     s3.put_bucket_policy(Bucket=bucket, Policy=policy(*[one | {"Principal": "*"} for one in statements]))
 
 
-def test_strangers_can_do_nothing_and_learn_no_names(main, other, anonymous, bucket):
+def test_outsiders_are_denied_and_cannot_probe_names(main, other, anonymous, bucket):
     main.s3.put_object(Bucket=bucket, Key="there")
     upload = main.s3.create_multipart_upload(Bucket=bucket, Key="there")["UploadId"]
     requests = [("DELETE", ""), ("GET", ""), ("GET", "?versions"), ("GET", "?uploads"), ("GET", "?location")]
@@ -40,7 +40,7 @@ def test_strangers_can_do_nothing_and_learn_no_names(main, other, anonymous, buc
         assert [it for it in requests if user.send(it[0], f"/{bucket}{it[1]}").status != 403] == []
 
 
-def test_roles_reach_as_far_as_elsewhere(main, writer, reader):
+def test_roles_limit_s3_requests(main, writer, reader):
     place = {"Bucket": main.bucket(ObjectLockEnabledForBucket=True), "Key": "k"}
     writer.s3.put_object(**place, Body=b"x", ACL="private", Tagging="a=b")
     writer.s3.put_object_legal_hold(**place, LegalHold={"Status": "ON"})
@@ -75,7 +75,7 @@ def test_the_policy_of_a_key_narrows_every_operation(main, bucket):
 
 
 @over_both
-def test_a_policy_knows_address_and_transport(store, s3, anonymous, bucket):
+def test_a_policy_can_test_source_address_and_tls(store, s3, anonymous, bucket):
     secure = {"aws:SecureTransport": bool(store.certificate)}
     for network, status in [("127.0.0.0/8", 200), ("192.0.2.0/24", 403)]:
         source = {"aws:SourceIp": network}
@@ -93,8 +93,8 @@ def test_conditions_see_the_values_in_bodies(main, s3):
         statement("Deny", "PutObjectTagging", objects, StringNotEquals={"s3:RequestObjectTag/a": "good"}),
         statement("Deny", "PutObjectRetention", objects, StringNotEquals={"s3:object-lock-mode": "GOVERNANCE"}),
     )
-    answer = s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": "k", "VersionId": version}]})
-    assert [error["Code"] for error in answer["Errors"]] == ["AccessDenied"]
+    response = s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": "k", "VersionId": version}]})
+    assert [error["Code"] for error in response["Errors"]] == ["AccessDenied"]
     s3.put_object_tagging(**place, Tagging={"TagSet": [{"Key": "a", "Value": "good"}]})
     with denied():
         s3.put_object_tagging(**place, Tagging={"TagSet": [{"Key": "a", "Value": "bad"}]})
@@ -106,6 +106,11 @@ def test_conditions_see_the_values_in_bodies(main, s3):
     with denied():
         s3.put_object_retention(**place, Retention={"Mode": "COMPLIANCE", "RetainUntilDate": until})
     s3.put_object_retention(**place, Retention={"Mode": "GOVERNANCE", "RetainUntilDate": until})
+    guard = statement("Deny", "BypassGovernanceRetention", objects, StringEquals={"s3:VersionId": version})
+    put_policy(s3, bucket, guard)
+    deletion = {"Objects": [{"Key": "k", "VersionId": version}]}
+    response = s3.delete_objects(Bucket=bucket, Delete=deletion, BypassGovernanceRetention=True)
+    assert [error["Code"] for error in response["Errors"]] == ["AccessDenied"]
 
 
 def test_parts_need_not_repeat_the_headers_that_a_policy_demands(main, other, bucket):
@@ -154,7 +159,7 @@ def test_links_and_manifests_of_swift_reveal_no_other_objects(main, other, bucke
     assert other.read(bucket, "front") == b"hidden"
 
 
-def test_links_and_manifests_do_not_tell_which_names_exist(main, other, bucket):
+def test_symlinks_and_manifests_do_not_reveal_which_names_exist(main, other, bucket):
     own = other.bucket()
     link = {"x-symlink-target": f"{bucket}/absent", "x-symlink-target-account": "AUTH_main"}
     other.swift.put_object(own, "link", b"", headers=link)
@@ -174,7 +179,7 @@ def test_a_locked_version_can_be_made_private(main, s3, anonymous):
 
 @pytest.mark.parametrize("header, good, bad", [("x-amz-server-side-encryption", "AES256", [None, ""]),
                                                ("if-none-match", "*", [None, "", '"tag"'])])
-def test_a_header_that_a_policy_demands_must_have_its_effect(s3, bucket, writer, header, good, bad):
+def test_a_header_that_a_policy_requires_cannot_be_empty_or_ineffective(s3, bucket, writer, header, good, bad):
     statement = {"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": f"arn:aws:s3:::{bucket}/*",
                  "Condition": {"Null": {f"s3:{header}": "true"}}}
     s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": [statement]}))
@@ -182,15 +187,15 @@ def test_a_header_that_a_policy_demands_must_have_its_effect(s3, bucket, writer,
         assert writer.send("PUT", f"/{bucket}/k", "x", {header: value}).status == (200 if value == good else 403)
 
 
-def test_the_refusal_of_an_access_list_names_one_that_works(main):
+def test_the_error_for_a_disabled_acl_suggests_one_that_works(main):
     bucket = main.bucket(ObjectOwnership="BucketOwnerEnforced")
-    with refused(400, "AccessControlListNotSupported") as response:
+    with raises_s3_error(400, "AccessControlListNotSupported") as response:
         main.s3.put_object(Bucket=bucket, Key="k", ACL="private")
     assert "--s3-acl bucket-owner-full-control" in response["Error"]["Message"]
     main.s3.put_object(Bucket=bucket, Key="k", ACL="bucket-owner-full-control")
 
 
-def test_bulk_deletions_by_a_policy_wait_for_their_turn(start):
+def test_bulk_deletes_allowed_by_a_policy_are_rate_limited(start):
     owner = start("--object-rate", "2").user()
     bucket = owner.bucket()
     allowed = {"Effect": "Allow", "Action": "s3:DeleteObject", "Resource": f"arn:aws:s3:::{bucket}/*"}
@@ -199,3 +204,29 @@ def test_bulk_deletions_by_a_policy_wait_for_their_turn(start):
     for _ in range(4):
         assert s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": "k"}]})["Deleted"]
     assert time.monotonic() - began >= 1.5
+
+
+def test_a_policy_can_demand_conditional_deletions(main, other, bucket):
+    tag = [main.s3.put_object(Bucket=bucket, Key=key, Body=b"x")["ETag"] for key in "abcd"][0]
+    put_policy(main.s3, bucket, statement("Allow", "DeleteObject", f"{bucket}/*", Null={"s3:if-match": "false"}),
+               statement("Allow", "PutObject", f"{bucket}/*"), statement("Allow", "GetObject", f"{bucket}/a"))
+    objects = [{"Key": "a", "ETag": tag}, {"Key": "b"}, {"Key": "c", "ETag": tag}, {"Key": "d", "ETag": "*"}]
+    response = other.s3.delete_objects(Bucket=bucket, Delete={"Objects": objects})
+    assert [(it["Key"], it["Code"]) for it in response["Errors"]] == [("b", "AccessDenied"), ("c", "AccessDenied")]
+    # Without the right to read, neither request may test a guess of the ETag.
+    with denied():
+        other.s3.delete_object(Bucket=bucket, Key="c", IfMatch=tag)
+    with denied():
+        other.s3.put_object(Bucket=bucket, Key="c", IfNoneMatch=tag)
+    assert main.keys(bucket) == ["b", "c"]
+
+
+def test_a_policy_names_only_principals_that_exist(s3, writer, bucket):
+    def deny(principal):
+        denial = statement("Deny", "GetObject", f"{bucket}/*") | {"Principal": {"AWS": principal}}
+        s3.put_bucket_policy(Bucket=bucket, Policy=policy(denial))
+
+    for principal in ["main:writer", "arn:aws:iam::main:user/wirter", "arn:aws:iam::mian:root"]:
+        with raises_s3_error(400, "MalformedPolicy"):
+            deny(principal)
+    deny(["arn:aws:iam::main:user/writer", "main"])

@@ -1,4 +1,4 @@
-"""Framing, lengths and checksums of bodies. A body that is refused changes nothing."""
+"""Framing, lengths and checksums of bodies. A body that is rejected changes nothing."""
 
 import base64
 import contextlib
@@ -10,14 +10,14 @@ import pytest
 import xxhash
 from conftest import over_both
 from harness import MIB, content, md5
-from wire import Answer, sha256
+from wire import Response, sha256
 
 SIGNED = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
 SIGNED_TRAILER, UNSIGNED_TRAILER = f"{SIGNED}-TRAILER", "STREAMING-UNSIGNED-PAYLOAD-TRAILER"
 CRC32 = "x-amz-checksum-crc32"
 ANNOUNCED = {"x-amz-trailer": CRC32}
 
-# Too large to be kept with the metadata: its bytes reach the volumes before they are verified.
+# Too large to be stored inline: its bytes reach the volumes before they are verified.
 DATA = content("bodies", 200_000)
 
 
@@ -137,7 +137,7 @@ def test_a_body_that_ends_early(main, unchanged, headers, sent):
     with request.open() as connection:
         connection.sendall(sent)
         connection.shutdown(socket.SHUT_WR)
-        assert Answer(connection).error == (400, "IncompleteBody")
+        assert Response(connection).error == (400, "IncompleteBody")
 
 
 def test_every_checksum_is_verified_and_kept(main, bucket):
@@ -161,7 +161,7 @@ def test_a_bulk_deletion_needs_any_one_checksum(main, bucket):
         ({}, (400, "InvalidRequest")),
         ({CRC32: crc32(b"other")}, (400, "BadDigest")),
         ({"content-md5": b64(bytes(16))}, (400, "BadDigest")),
-        ({CRC32: crc32(body), "content-length": 3 << 20}, (400, "MaxMessageLengthExceeded")),
+        ({CRC32: crc32(body), "content-length": 9 << 20}, (400, "MaxMessageLengthExceeded")),
     ]:
         assert main.send("POST", f"/{bucket}?delete", body, headers).error == error, headers
 
@@ -175,10 +175,10 @@ def test_a_setting_is_decoded_and_verified_too(main, s3, bucket):
     assert s3.get_bucket_tagging(Bucket=bucket)["TagSet"] == [{"Key": "a", "Value": "1"}]
 
 
-def test_slow_documents_of_outsiders_do_not_hold_up_the_owner(main, anonymous, bucket):
+def test_slow_anonymous_xml_bodies_do_not_block_the_owner(main, anonymous, bucket):
     headers = {"content-length": 2 * MIB, "content-md5": "A" * 22 + "=="}
     with contextlib.ExitStack() as stack:
-        # Together they announce more than the 256 MiB for documents.
+        # Together they announce more than the gateway's 256 MiB budget for XML bodies.
         for _ in range(130):
             request = anonymous.request("POST", f"/{bucket}?delete", "", headers)
             stack.enter_context(request.open()).sendall(b" " * 66000)

@@ -4,24 +4,30 @@ import json
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from harness import refused, unique
+from harness import raises_s3_error, unique
 
 TAGS = [{"Key": "a", "Value": "<é>"}]
+
+
+@pytest.fixture(scope="module")
+def strict(start):
+    """The admin at a server whose operator has restricted new buckets."""
+    return start("--private-buckets", "--s3-region", "here").user()
 
 
 def names(user, **more):
     return [bucket["Name"] for bucket in user.s3.list_buckets(**more)["Buckets"]]
 
 
-def test_a_name_has_one_account_until_the_bucket_is_deleted(s3, other, bucket):
+def test_a_bucket_name_is_reserved_until_the_bucket_is_deleted(s3, other, bucket):
     s3.create_bucket(Bucket=bucket)
-    with refused(409, "BucketAlreadyExists"):
+    with raises_s3_error(409, "BucketAlreadyExists"):
         other.s3.create_bucket(Bucket=bucket)
     assert bucket not in names(other)
     s3.put_bucket_acl(Bucket=bucket, ACL="public-read")
     s3.delete_bucket(Bucket=bucket)
     other.s3.create_bucket(Bucket=bucket)
-    with refused(403) as response:
+    with raises_s3_error(403) as response:
         s3.head_bucket(Bucket=bucket)
     assert response["ResponseMetadata"]["HTTPHeaders"]["x-amz-bucket-region"] == "us-east-1"
 
@@ -38,11 +44,11 @@ def test_a_new_bucket_inherits_nothing_from_its_name(main, anonymous):
     assert anonymous.keys(bucket) == []
     main.s3.delete_bucket(Bucket=bucket)
     main.s3.create_bucket(Bucket=bucket)
-    with refused(403, "AccessDenied"):
+    with raises_s3_error(403, "AccessDenied"):
         anonymous.keys(bucket)
 
 
-def test_a_stranger_s_claim_takes_no_uploads_from_a_container(main, other):
+def test_another_accounts_bucket_does_not_capture_uploads_to_a_container(main, other):
     name = unique("mine")
     main.swift.put_container(name)
     other.s3.create_bucket(Bucket=name, ACL="public-read-write")
@@ -50,10 +56,10 @@ def test_a_stranger_s_claim_takes_no_uploads_from_a_container(main, other):
     assert (main.keys(name), other.keys(name)) == (["k"], [])
 
 
-def test_a_container_gets_its_name_when_it_is_shared(main, anonymous):
+def test_a_container_claims_its_bucket_name_when_it_is_shared(main, anonymous):
     name = unique("shared")
     main.swift.put_container(name, {"x-container-read": ".r:*,.rlistings"})
-    with refused(404, "NoSuchBucket"):
+    with raises_s3_error(404, "NoSuchBucket"):
         anonymous.keys(name)
     main.s3.put_bucket_acl(Bucket=name, ACL="public-read")
     assert anonymous.keys(name) == []
@@ -64,6 +70,12 @@ def test_operators_have_the_account_default_and_reach_all_buckets(store, main, b
     assert operator.s3.get_bucket_acl(Bucket=operator.bucket())["Owner"]["ID"] == "default"
     operator.s3.put_object(Bucket=bucket, Key="k", Body=b"x")
     assert main.read(bucket, "k") == b"x"
+
+
+def test_a_host_below_localhost_names_a_bucket(main, bucket):
+    assert main.send("PUT", "/photos/a", headers={"host": f"{bucket}.localhost:9000"}).status == 200
+    assert main.keys(bucket) == ["photos/a"]
+    assert "--s3-domain store.localhost" in main.send("GET", "/", headers={"host": "store.localhost"}).text("Message")
 
 
 def test_buckets_are_listed_in_pages(main, anonymous):
@@ -77,10 +89,10 @@ def test_buckets_are_listed_in_pages(main, anonymous):
     assert main.send("GET", "/?max-buckets=0").error == (400, "InvalidArgument")
 
 
-def test_a_delete_marker_keeps_a_bucket(s3, bucket):
+def test_a_delete_marker_blocks_bucket_deletion(s3, bucket):
     s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
     s3.delete_object(Bucket=bucket, Key="k")
-    with refused(409, "BucketNotEmpty"):
+    with raises_s3_error(409, "BucketNotEmpty"):
         s3.delete_bucket(Bucket=bucket)
 
 
@@ -89,11 +101,10 @@ def test_a_delete_marker_keeps_a_bucket(s3, bucket):
     ({"GrantRead": "id=nobody"}, "InvalidArgument"),
     ({"GrantRead": "id=main", "ACL": "private"}, "InvalidRequest"),
     ({"ACL": "public-read", "ObjectOwnership": "BucketOwnerEnforced"}, "InvalidBucketAclWithObjectOwnership"),
-    ({"CreateBucketConfiguration": {"LocationConstraint": "eu-west-1"}}, "InvalidLocationConstraint"),
 ])
-def test_a_refused_creation_leaves_the_name_free(s3, other, more, code):
+def test_a_rejected_creation_leaves_the_name_free(s3, other, more, code):
     name = unique("refused")
-    with refused(400, code):
+    with raises_s3_error(400, code):
         s3.create_bucket(Bucket=name, **more)
     other.s3.create_bucket(Bucket=name)
 
@@ -101,11 +112,24 @@ def test_a_refused_creation_leaves_the_name_free(s3, other, more, code):
 def test_a_creation_ignores_no_setting(main):
     bucket = main.bucket(CreateBucketConfiguration={"Tags": TAGS})
     assert main.s3.get_bucket_tagging(Bucket=bucket)["TagSet"] == TAGS
-    with refused(409, "BucketAlreadyOwnedByYou"):
+    with raises_s3_error(409, "BucketAlreadyOwnedByYou"):
         main.s3.create_bucket(Bucket=bucket, ObjectLockEnabledForBucket=True)
+    with raises_s3_error(409, "BucketAlreadyOwnedByYou"):
+        main.s3.create_bucket(Bucket=bucket, ACL="public-read")
 
 
-def test_settings_that_were_never_set_read_as_at_aws(main, s3, bucket):
+def test_any_region_is_accepted_unless_one_is_configured(main, strict):
+    main.bucket(CreateBucketConfiguration={"LocationConstraint": "eu-west-1"})
+    strict.bucket(CreateBucketConfiguration={"LocationConstraint": "here"})
+    with raises_s3_error(400, "InvalidLocationConstraint"):
+        strict.bucket(CreateBucketConfiguration={"LocationConstraint": "eu-west-1"})
+
+
+def test_tags_are_confirmed_with_the_status_that_minio_js_demands(s3, bucket):
+    assert s3.put_bucket_tagging(Bucket=bucket, Tagging={"TagSet": TAGS})["ResponseMetadata"]["HTTPStatusCode"] == 200
+
+
+def test_unset_settings_read_as_on_aws(main, s3, bucket):
     for setting, code in {
         "policy": "NoSuchBucketPolicy", "cors": "NoSuchCORSConfiguration", "website": "NoSuchWebsiteConfiguration",
         "lifecycle": "NoSuchLifecycleConfiguration", "tagging": "NoSuchTagSet", "metrics&id=a": "NoSuchConfiguration",
@@ -121,14 +145,14 @@ def test_settings_that_were_never_set_read_as_at_aws(main, s3, bucket):
     assert s3.list_bucket_inventory_configurations(Bucket=bucket)["IsTruncated"] is False
 
 
-def test_settings_are_obeyed_or_refused(main, s3, bucket):
+def test_unsupported_and_malformed_settings_are_rejected(main, s3, bucket):
     for setting in ["accelerate", "logging", "replication", "analytics&id=a", "inventory&id=a", "abac"]:
         assert main.send("PUT", f"/{bucket}?{setting}", b"<a/>").error == (501, "NotImplemented")
-    with refused(501):
+    with raises_s3_error(501):
         s3.put_bucket_request_payment(Bucket=bucket, RequestPaymentConfiguration={"Payer": "Requester"})
-    with refused(501):
+    with raises_s3_error(501):
         s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled", "MFADelete": "Enabled"})
-    with refused(501):
+    with raises_s3_error(501):
         rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms"}}
         s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration={"Rules": [rule]})
     for setting in ["acl", "policy", "versioning", "tagging", "encryption", "publicAccessBlock", "ownershipControls"]:
@@ -136,14 +160,14 @@ def test_settings_are_obeyed_or_refused(main, s3, bucket):
             assert main.send("PUT", f"/{bucket}?{setting}", body).status == 400, (setting, body)
 
 
-def test_private_buckets_have_the_defaults_of_aws(start):
-    user = start("--private-buckets").user()
+def test_private_buckets_have_the_defaults_of_aws(strict):
+    user = strict
     bucket = user.bucket(ACL="private")
     assert all(user.s3.get_public_access_block(Bucket=bucket)["PublicAccessBlockConfiguration"].values())
     user.s3.put_object(Bucket=bucket, Key="k", ACL="bucket-owner-full-control")
-    with refused(400, "AccessControlListNotSupported"):
+    with raises_s3_error(400, "AccessControlListNotSupported"):
         user.s3.put_object(Bucket=bucket, Key="k", ACL="public-read")
-    with refused(400, "InvalidBucketAclWithBlockPublicAccessError"):
+    with raises_s3_error(400, "InvalidBucketAclWithBlockPublicAccessError"):
         user.bucket(ACL="public-read", ObjectOwnership="ObjectWriter")
 
 
@@ -158,7 +182,7 @@ def test_a_container_whose_name_is_taken_cannot_be_shared(main, s3, other):
     website = {"IndexDocument": {"Suffix": "index.html"}}
     for share in (lambda: allow("*"), lambda: allow("other"), lambda: s3.put_bucket_acl(Bucket=name, ACL="public-read"),
                   lambda: s3.put_bucket_website(Bucket=name, WebsiteConfiguration=website)):
-        with refused(409, "InvalidBucketState"):
+        with raises_s3_error(409, "InvalidBucketState"):
             share()
     allow("main")
     s3.put_bucket_acl(Bucket=name, ACL="private")

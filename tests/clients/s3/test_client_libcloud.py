@@ -60,7 +60,7 @@ def test_a_backup_from_a_pipe(driver, tmp_path):
     assert stored.delete() and container.delete()
 
 
-def test_downloads_at_once_with_gevent(store, tmp_path):
+def test_concurrent_downloads_with_gevent(store, tmp_path):
     user = store.user("libcloud:admin")
     python = program(user, tmp_path, sys.executable)
     script = os.path.join(os.path.dirname(__file__), "..", "gevent_downloads.py")

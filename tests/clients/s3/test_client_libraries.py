@@ -17,7 +17,7 @@ from minio.deleteobjects import DeleteObject
 from minio.versioningconfig import VersioningConfig
 from obstore.exceptions import AlreadyExistsError, PreconditionError
 from obstore.store import S3Store
-from programs import ODD_NAME, in_parts
+from programs import ODD_NAME, is_multipart
 
 pytestmark = over_both
 
@@ -44,7 +44,7 @@ def test_boto3_transfers(resource):
     bucket.delete()
 
 
-def test_boto3_links_and_forms(store, resource, bucket):
+def test_boto3_presigned_urls_and_forms(store, resource, bucket):
     client, names = resource.meta.client, {"Bucket": bucket, "Key": ODD_NAME}
     assert store.fetch("PUT", client.generate_presigned_url("put_object", names), b"linked").status == 200
     link = client.generate_presigned_url("get_object", names)
@@ -89,7 +89,7 @@ def objects(store, main, bucket):
 def test_obstore(store, main, bucket, objects):
     data = content(3, 6 * MIB)
     objects.put("table/large", data)
-    assert in_parts(main, bucket, "table/large")
+    assert is_multipart(main, bucket, "table/large")
     assert objects.get_range("table/large", start=5 * MIB - 2, length=4).to_bytes() == data[5 * MIB - 2:][:4]
     assert [one["e_tag"] for one in objects.list().collect()] == [objects.head("table/large")["e_tag"]]
     objects.rename("table/large", "moved/a b+c")

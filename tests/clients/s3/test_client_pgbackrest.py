@@ -51,7 +51,7 @@ def home(store, main, bucket):
 
 @contextlib.contextmanager
 def database(run, home):
-    """Runs PostgreSQL on a socket in `home`; a function that runs a statement."""
+    """Runs PostgreSQL on a socket in `home`, and yields a function that runs a statement."""
     options = f"-k {home} -h '' -F -c archive_mode=on -c archive_command='pgbackrest archive-push %p'"
     run("pg_ctl", "start", "--log", "log", "--options", options)
     try:

@@ -10,7 +10,7 @@ import shutil
 import pytest
 from conftest import over_both
 from harness import unique
-from programs import INSTALLED, ODD_NAME, PATH, in_parts, program, same_trees, write_tree
+from programs import INSTALLED, ODD_NAME, PATH, is_multipart, program, same_trees, write_tree
 
 pytestmark = over_both
 
@@ -22,7 +22,7 @@ def test_aws(store, main, tmp_path):
     aws("sync", "tree", f"s3://{bucket}/one")
     aws("mv", "--recursive", f"s3://{bucket}/one", f"s3://{bucket}/two")
     assert main.keys(bucket) == sorted(f"two/{name}" for name in files)
-    assert in_parts(main, bucket, "two/large")
+    assert is_multipart(main, bucket, "two/large")
     aws("sync", f"s3://{bucket}/two", "back")
     assert same_trees(tmp_path / "tree", tmp_path / "back")
     assert store.fetch("GET", aws("presign", f"s3://{bucket}/two/{ODD_NAME}").strip()).body == b"odd"
@@ -30,18 +30,18 @@ def test_aws(store, main, tmp_path):
     assert main.send("HEAD", f"/{bucket}").status == 404
 
 
-def test_an_answer_in_place_of_continue_closes_the_connection(main, bucket):
-    """Otherwise `aws` takes the status of an empty file's upload for that of its next upload, and hangs."""
-    answer = main.send("PUT", f"/{bucket}/empty", headers={"expect": "100-continue"})
-    assert (answer.status, answer.headers["connection"]) == (200, "close")
+def test_a_final_response_instead_of_continue_closes_the_connection(main, bucket):
+    """Otherwise `aws` mistakes the status of an empty upload for that of its next upload, and hangs."""
+    response = main.send("PUT", f"/{bucket}/empty", headers={"expect": "100-continue"})
+    assert (response.status, response.headers["connection"]) == (200, "close")
 
 
 def test_rclone(store, main, tmp_path):
     rclone = program(main, tmp_path, "rclone", "--s3-provider", "Other", "--s3-env-auth", "--s3-endpoint", store.url)
     bucket, files = unique("rclone"), write_tree(tmp_path / "tree", 6)
     rclone("sync", "--s3-upload-cutoff", "5Mi", "tree", f":s3:{bucket}/one")
-    assert in_parts(main, bucket, "one/large")
-    # A new time alone is sent as a copy of the object onto itself.
+    assert is_multipart(main, bucket, "one/large")
+    # rclone updates only the modification time by copying the object onto itself.
     os.utime(tmp_path / "tree" / ODD_NAME, (1_000_000_000, 1_000_000_000))
     (tmp_path / "tree/d1/file 1").unlink()
     rclone("sync", "tree", f":s3:{bucket}/one")
@@ -75,7 +75,7 @@ def test_s5cmd(store, main, tmp_path):
     bucket, files = unique("s5cmd"), write_tree(tmp_path / "tree", 6)
     s5cmd("mb", f"s3://{bucket}")
     s5cmd("cp", "--part-size", "5", "tree/", f"s3://{bucket}/one/")
-    assert in_parts(main, bucket, "one/large")
+    assert is_multipart(main, bucket, "one/large")
     assert s5cmd("sync", "--size-only", "tree/", f"s3://{bucket}/one/") == ""
     s5cmd("cp", f"s3://{bucket}/one/large", f"s3://{bucket}/copy")
     assert main.read(bucket, "copy") == files["large"]
@@ -94,7 +94,7 @@ def test_s3cmd(store, main, anonymous, tmp_path):
     write_tree(tmp_path / "tree", 16)
     s3cmd("mb", f"s3://{bucket}")
     s3cmd("sync", "tree/", f"s3://{bucket}/")
-    assert in_parts(main, bucket, "large")
+    assert is_multipart(main, bucket, "large")
     assert s3cmd("sync", "tree/", f"s3://{bucket}/") == ""
     s3cmd("sync", f"s3://{bucket}/", "back/")
     assert same_trees(tmp_path / "tree", tmp_path / "back")

@@ -1,4 +1,4 @@
-"""`cairn key`, the listeners of S3, the welcome and the first operator's access key."""
+"""`cairn key`, the S3 listeners, the welcome message and the first operator's access key."""
 
 import contextlib
 import json
@@ -26,24 +26,24 @@ def test_keys_are_changed_and_deleted(store, bucket):
     disabled, narrowed, freed = deleted.with_new_key(), deleted.with_new_key(), deleted.with_new_key(policy=READ_ONLY)
     store.cairn("key", "set", freed.access_key, "--disable")
 
-    def answers(*statuses):
+    def expect_statuses(*statuses):
         users = (deleted, disabled, narrowed, freed)
         assert tuple(user.send("PUT", f"/{bucket}/key").status for user in users) == statuses
 
-    answers(200, 200, 200, 403)
+    expect_statuses(200, 200, 200, 403)
     assert store.json("key", "delete", deleted.access_key) == {"access_key": deleted.access_key, "deleted": True}
     store.cairn("key", "set", disabled.access_key, "--disable")
     store.cairn("key", "set", narrowed.access_key, "--policy", "-", input=READ_ONLY.encode())
     store.cairn("key", "set", freed.access_key, "--enable", "--no-policy")
     assert {key["access_key"]: (key["enabled"], key["policy"]) for key in store.rows("key", "list", "main:keys")} == {
         disabled.access_key: (False, None), narrowed.access_key: (True, READ_ONLY), freed.access_key: (True, None)}
-    eventually(lambda: answers(403, 403, 403, 200))
+    eventually(lambda: expect_statuses(403, 403, 403, 200))
     assert narrowed.keys(bucket) == ["key"]
-    told = (store.cairn("key", "list") + store.cairn("key", "list", "--json")).decode() + store.log()
-    assert freed.access_key in told and freed.secret_key not in told
+    output = (store.cairn("key", "list") + store.cairn("key", "list", "--json")).decode() + store.log()
+    assert freed.access_key in output and freed.secret_key not in output
 
 
-def test_a_pair_from_another_store(store, main, other, bucket):
+def test_a_key_pair_can_be_imported(store, main, other, bucket):
     brought = main.with_new_key("--access-key", "brought", "--secret-key", "-old/secret+key")
     assert (brought.access_key, brought.secret_key) == ("brought", "-old/secret+key")
     for user in (main, other):
@@ -87,7 +87,7 @@ def test_the_first_operator_of_a_cluster_gets_a_key(store, main, tmp_path):
 def test_an_older_file_gets_a_key_and_a_deleted_key_stays_deleted():
     with Store() as store:
         file = Path(store.ready["credentials"])
-        # The first release refuses any other field.
+        # Release 0.1 rejects any other field.
         assert set(tomllib.loads(file.read_text())) == {"address", "user", "key"}
         store.stop()
         file.write_text(file.read_text().partition("#")[0])
@@ -113,15 +113,15 @@ def running(store, *arguments):
             process.communicate()
 
 
-def test_the_commands_of_the_welcome_work(store, main, tmp_path):
+def test_the_commands_of_the_welcome_message_work(store, main, tmp_path):
     ports = [f"--{name}listen=127.0.0.1:0" for name in ("", "swift-", "s3-")]
     with running(store, "server", "--data", tmp_path / "my data", "--log=warn", *ports) as server:
         welcome = ""
         while "boto3" not in welcome and (line := server.stdout.readline()):
             welcome += line
         assert saved(store, tmp_path / "my data/credentials.toml").secret_key not in welcome
-        said = program(main, tmp_path, "sh", "-ec")(welcome.split("credentials.toml:\n")[1])
-    assert ["films" in line for line in said.splitlines()] == [True] * 3
+        output = program(main, tmp_path, "sh", "-ec")(welcome.split("credentials.toml:\n")[1])
+    assert ["films" in line for line in output.splitlines()] == [True] * 3
 
 
 def gateway(store, *options):
@@ -139,7 +139,7 @@ def test_a_gateway_for_s3_alone(store, s3, bucket):
 
 
 def test_a_policy_and_a_deleted_key_reach_a_second_gateway(store, main, s3, bucket):
-    def answers(*statuses):
+    def expect_statuses(*statuses):
         assert tuple(store.fetch("GET", url).status for url in (link, link.partition("?")[0])) == statuses
 
     user = main.with_new_key()
@@ -148,14 +148,14 @@ def test_a_policy_and_a_deleted_key_reach_a_second_gateway(store, main, s3, buck
     link = user.s3.generate_presigned_url("get_object", {"Bucket": bucket, "Key": "key"})
     with gateway(store, "--listen=none", "--s3-listen=127.0.0.1:0") as process:
         link = link.replace(store.url, json.loads(process.stdout.readline())["s3"])
-        answers(200, 403)
+        expect_statuses(200, 403)
         s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": [public]}))
         store.cairn("key", "delete", user.access_key)
-        eventually(lambda: answers(403, 200), 15)
+        eventually(lambda: expect_statuses(403, 200), 15)
 
 
-def test_a_taken_port_stops_the_start_only_if_it_was_named(store):
-    # An address of the loopback on which no other test listens.
+def test_a_busy_port_is_fatal_only_if_it_was_configured(store):
+    # A loopback address on which no other test listens.
     host = "127.0.90.1"
     with contextlib.ExitStack() as stack:
         with gateway(store, f"--listen={host}:0", "--s3-listen=none") as process:
@@ -168,6 +168,6 @@ def test_a_taken_port_stops_the_start_only_if_it_was_named(store):
         assert json.loads(first.stdout.readline())["s3"] == f"http://{host}:9000"
         second = stack.enter_context(gateway(store, f"--listen={host}:0"))
         assert {"swift", "s3"} & set(json.loads(second.stdout.readline())) == {"swift"}
-        assert "S3 is not served" in second.stderr.readline()
+        assert "starting without the S3 API" in second.stderr.readline()
         third = stack.enter_context(gateway(store, f"--listen={host}:0", f"--s3-listen={host}:9000"))
         assert third.wait() == 1 and "--s3-listen" in third.stderr.read()

@@ -1,4 +1,4 @@
-"""The console over plain HTTP: its rights, its guard and its transfers. `tests/console/run` has a real browser."""
+"""The console over plain HTTP: permissions, CSRF protection and transfers. `tests/console/run` uses a browser."""
 
 import io
 import os
@@ -12,7 +12,7 @@ from basics import unique
 from daemon import Daemon, binary
 
 PART = 64 << 20
-OWN = {"Sec-Fetch-Site": "same-origin"}
+SAME_ORIGIN = {"Sec-Fetch-Site": "same-origin"}
 
 
 @pytest.fixture(scope="module")
@@ -24,13 +24,13 @@ def server():
     assert not daemon.faults()
 
 
-class Visitor(requests.Session):
+class ConsoleSession(requests.Session):
     """A user who is logged in, in a container of account `a`."""
 
     def __init__(self, server, user, container):
         super().__init__()
         self.url, self.params = server.ready["console"], {"account": "a", "container": container}
-        self.headers.update(OWN)
+        self.headers.update(SAME_ORIGIN)
         if user:
             self.post("login", {"user": user, "key": "a key"})
         else:
@@ -41,8 +41,8 @@ class Visitor(requests.Session):
         return super().request(method, f"{self.url}/{page}", **more | {"allow_redirects": False, "timeout": 120})
 
     def upload(self, step, body=None, **fields):
-        answer = self.post(f"upload-{step}", body, params=fields, headers={"Accept": "application/json"})
-        return answer.json()
+        response = self.post(f"upload-{step}", body, params=fields, headers={"Accept": "application/json"})
+        return response.json()
 
 
 @pytest.fixture
@@ -56,21 +56,21 @@ READS = ["files", "folder", "object?name=o", "download?name=o", "settings"]
 WRITES = ["files", "upload-begin?name=n&size=1", "upload-whole?name=n&size=0", "delete?chosen=oo&sure",
           "delete?whole&sure", "settings?do=quota&quota=1", "object?name=o&version=1&do=tags",
           "object?name=o&version=1&do=remove", "object?name=o&version=1&do=current"]
-MANAGES = ["settings?do=public", "settings?do=expire&days=1", "settings?do=policy"]
-LOOKS = ["health", "volumes", "volume?volume=1", "rebuild?volume=1", "work", "cluster", "user?user=operator"]
-ORDERS = ["volume?volume=1&do=lock", "rebalance", "host?host=h&do=pause", "work?worker=scrub&do=run",
+ADMIN_WRITES = ["settings?do=public", "settings?do=expire&days=1", "settings?do=policy"]
+CLUSTER_READS = ["health", "volumes", "volume?volume=1", "rebuild?volume=1", "work", "cluster", "user?user=operator"]
+CLUSTER_WRITES = ["volume?volume=1&do=lock", "rebalance", "host?host=h&do=pause", "work?worker=scrub&do=run",
           "policy?name=EC42", "user?user=operator&do=key", "user?user=new&role=operator&do=create",
           "key?user=operator&do=create"]
 
 
 @pytest.mark.parametrize("user, gets, posts", [
-    ("b:admin", READS + LOOKS, WRITES + MANAGES + ORDERS + ["tar?chosen=f", "share?name=o&host=http://h&seconds=9"]),
-    ("a:reader", LOOKS, WRITES + MANAGES + ORDERS),
-    ("a:writer", LOOKS, MANAGES + ORDERS),
-    ("a:admin", LOOKS, ORDERS),
+    ("b:admin", READS + CLUSTER_READS, WRITES + ADMIN_WRITES + CLUSTER_WRITES + ["tar?chosen=f", "share?name=o&host=http://h&seconds=9"]),
+    ("a:reader", CLUSTER_READS, WRITES + ADMIN_WRITES + CLUSTER_WRITES),
+    ("a:writer", CLUSTER_READS, ADMIN_WRITES + CLUSTER_WRITES),
+    ("a:admin", CLUSTER_READS, CLUSTER_WRITES),
 ])
 def test_a_user_has_the_rights_of_the_command_line(server, container, user, gets, posts):
-    visitor = Visitor(server, user, container)
+    visitor = ConsoleSession(server, user, container)
     statuses = {page: visitor.get(page).status_code for page in gets}
     statuses |= {f"POST {page}": visitor.post(page).status_code for page in posts}
     assert statuses == dict.fromkeys(statuses, 403)
@@ -78,15 +78,15 @@ def test_a_user_has_the_rights_of_the_command_line(server, container, user, gets
 
 
 def test_an_operator_opens_every_page_and_a_stranger_none(server, container):
-    operator = Visitor(server, None, container)
-    for page in READS + LOOKS + ["access", "share?name=o"]:
+    operator = ConsoleSession(server, None, container)
+    for page in READS + CLUSTER_READS + ["access", "share?name=o"]:
         assert operator.get(page).status_code == 200, page
         stranger = requests.get(f"{operator.url}/{page}", allow_redirects=False, timeout=120)
         assert stranger.headers["location"] == "login" and "default-src" in stranger.headers["content-security-policy"]
     assert operator.post("files", headers={"Sec-Fetch-Site": "same-site"}).status_code == 403
 
 
-def test_a_token_of_swift_is_no_cookie(server):
+def test_a_swift_token_is_not_a_valid_session_cookie(server):
     login = {"X-Auth-User": "a:admin", "X-Auth-Key": "a key"}
     token = requests.get(server.ready["swift"] + "/auth/v1.0", headers=login, timeout=120).headers["X-Auth-Token"]
     cookies = {"cairn-1": re.search("[0-9a-f]{64,}", token)[0]}
@@ -94,7 +94,7 @@ def test_a_token_of_swift_is_no_cookie(server):
 
 
 def test_a_download_resumes_only_the_same_version(server, container):
-    reader = Visitor(server, "a:reader", container)
+    reader = ConsoleSession(server, "a:reader", container)
     rest = {"Range": "bytes=7-", "If-Range": reader.get("download?name=o").headers["etag"]}
     part = reader.get("download?name=o", headers=rest)
     assert (part.status_code, part.content, part.headers["content-range"]) == (206, b"789", "bytes 7-9/10")
@@ -103,9 +103,9 @@ def test_a_download_resumes_only_the_same_version(server, container):
     assert reader.get("download?name=o", headers={"Range": "bytes=99-"}).status_code == 416
 
 
-def test_a_tar_is_whole_or_breaks(server, container):
+def test_a_tar_download_is_complete_or_aborted(server, container):
     server.cairn("object", "put", "-a", "a", container, "../up", "-", input=bytes(600_000))
-    reader = Visitor(server, "a:reader", container)
+    reader = ConsoleSession(server, "a:reader", container)
     with tarfile.open(fileobj=io.BytesIO(reader.post("tar?chosen=f").content)) as tar:
         assert [(it.name, it.size) for it in tar] == [("up", 600_000), ("o", 10)]
     with pytest.raises(requests.RequestException):
@@ -118,7 +118,7 @@ def test_parts_are_encrypted_resumed_and_read_by_s3(server, container):
                       aws_access_key_id=key["access_key"], aws_secret_access_key=key["secret_key"])
     rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}
     s3.put_bucket_encryption(Bucket=container, ServerSideEncryptionConfiguration={"Rules": [rule]})
-    writer, content = Visitor(server, "a:writer", container), os.urandom(PART + 5)
+    writer, content = ConsoleSession(server, "a:writer", container), os.urandom(PART + 5)
     file = {"name": "large", "size": len(content), "modified": 7}
     upload = {"name": "large", "upload": writer.upload("begin", **file)["upload"]}
     assert "error" in writer.upload("part", b"1234", part=2, **upload)
@@ -133,60 +133,61 @@ def test_parts_are_encrypted_resumed_and_read_by_s3(server, container):
         assert writer.upload("whole", b"abc", name=name, size=3) == outcome
     assert s3.head_object(Bucket=container, Key="small")["ServerSideEncryption"] == "AES256"
     for user in ("a:reader", "b:admin"):
-        assert Visitor(server, user, container).post("upload-whole?name=n&size=0").status_code == 403
+        assert ConsoleSession(server, user, container).post("upload-whole?name=n&size=0").status_code == 403
     got = s3.get_object(Bucket=container, Key="large", Range=f"bytes={PART - 5}-")
     assert (got["ServerSideEncryption"], got["Metadata"], got["Body"].read()) == ("AES256", {}, content[-10:])
     assert writer.get("download?name=large", headers={"Range": "bytes=-10"}).content == content[-10:]
 
 
-def test_a_link_ends_with_the_key_and_a_planted_session_is_refused(server, container):
+def test_a_stale_login_link_and_a_planted_session_are_rejected(server, container):
     server.cairn("user", "create", "a:late", "--role", "reader")
     link = server.json("console", "--user", "a:late")["link"]
     server.cairn("user", "set", "a:late", "--role", "admin")
-    answer = requests.post(server.ready["console"] + "/enter", {"link": link}, headers=OWN, timeout=120)
-    assert "older than the user" in answer.text and not answer.cookies
-    victim, planted = Visitor(server, "a:admin", container), Visitor(server, "b:admin", container)
+    response = requests.post(server.ready["console"] + "/enter", {"link": link}, headers=SAME_ORIGIN, timeout=120)
+    assert "older than the user" in response.text and not response.cookies
+    victim, planted = ConsoleSession(server, "a:admin", container), ConsoleSession(server, "b:admin", container)
     victim.cookies.set("cairn-planted", planted.cookies.values()[0])
     assert "two sessions" in victim.get("files").text
 
 
 def test_a_container_with_an_open_upload_is_not_empty(server, container):
-    admin = Visitor(server, "a:admin", container)
+    admin = ConsoleSession(server, "a:admin", container)
     assert admin.post("delete?chosen=oo&sure").status_code == 303
     upload = admin.upload("begin", name="large", size=PART + 1, modified=1)["upload"]
     assert admin.upload("part", b"x", name="large", upload=upload, part=2) == {}
-    assert "open uploads of 1 B" in admin.post("delete?whole").text
+    assert "incomplete uploads of 1 B" in admin.post("delete?whole").text
     assert admin.post("delete?whole&sure").status_code == 400
     assert admin.post("delete?whole&sure", {"typed": container}).status_code == 303
 
 
 def test_a_shortcut_replaces_no_policy(server, container):
-    admin = Visitor(server, "a:admin", container)
+    admin = ConsoleSession(server, "a:admin", container)
     assert [admin.post("settings?do=public").status_code for _ in range(2)] == [303, 409]
 
 
 def test_a_reader_sees_chunks_and_a_reseller_no_backups(server, container):
     server.cairn("object", "put", "-a", "a", container, "large", "-", input=bytes(100_000))
-    assert "survives the loss of any 2 volumes" in Visitor(server, "a:reader", container).get("object?name=large").text
+    reader = ConsoleSession(server, "a:reader", container)
+    assert "survives the loss of any 2 volumes" in reader.get("object?name=large").text
     server.cairn("user", "create", "seller", "--role", "reseller", "--key", "a key")
-    reseller = Visitor(server, "seller", container)
+    reseller = ConsoleSession(server, "seller", container)
     assert reseller.get("folder").status_code == 200
     assert reseller.get("folder", params={"account": ".cairn", "container": "backups"}).status_code == 403
 
 
-def test_a_container_that_a_lock_keeps_shows_no_deleted_object_again(server):
+def test_a_failed_delete_of_a_locked_bucket_restores_no_deleted_object(server):
     server.cairn("container", "create", "-a", "a", "deeds", "--lock", "--retention-mode", "governance",
                  "--retention-days", "1")
     server.cairn("object", "put", "-a", "a", "deeds", "o", "-", input=b"kept")
-    writer = Visitor(server, "a:writer", "deeds")
+    writer = ConsoleSession(server, "a:writer", "deeds")
     assert writer.post("delete?chosen=oo&sure").status_code == 303
     assert "Still there: 1 object" in writer.post("delete?whole&sure&typed=deeds").text
     assert writer.get("download?name=o").status_code == 404
 
 
-def test_a_container_goes_with_its_versions_and_markers(server):
+def test_deleting_a_bucket_deletes_its_versions_and_markers(server):
     server.cairn("container", "create", "-a", "a", "drafts", "--versioning", "unlimited")
-    writer = Visitor(server, "a:writer", "drafts")
+    writer = ConsoleSession(server, "a:writer", "drafts")
     for name in "aab":
         assert writer.upload("whole", b"x", name=name, size=1, taken="replace") == {}
     assert writer.post("delete?chosen=oa&sure").status_code == 303

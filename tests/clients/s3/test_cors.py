@@ -1,7 +1,7 @@
-"""Pages of other origins."""
+"""Cross-origin requests."""
 
 import pytest
-from harness import refused
+from harness import raises_s3_error
 
 APP = "https://app.pages.test"
 RULES = [
@@ -22,12 +22,12 @@ def preflight(store, url, origin=APP, method="PUT", headers=None):
                                                 "Access-Control-Request-Headers": headers})
 
 
-def granted(answer):
+def granted(response):
     start = "access-control-"
-    return {name.removeprefix(start): text for name, text in answer.headers.items() if name.startswith(start)}
+    return {name.removeprefix(start): text for name, text in response.headers.items() if name.startswith(start)}
 
 
-def test_a_page_uploads_by_a_link_and_reads_the_etag(store, link):
+def test_a_page_uploads_to_a_presigned_url_and_reads_the_etag(store, link):
     asked = preflight(store, link, headers="content-type,X-Amz-Meta-A")
     assert (asked.status, granted(asked)) == (200, {
         "allow-origin": APP, "allow-credentials": "true", "allow-methods": "PUT, POST",
@@ -36,27 +36,27 @@ def test_a_page_uploads_by_a_link_and_reads_the_etag(store, link):
     assert (stored.status, granted(stored)["expose-headers"]) == (200, "ETag")
 
 
-def test_a_page_can_read_a_refusal(store, link):
-    answer = store.fetch("GET", link, headers={"Origin": APP})
-    assert answer.error == (403, "SignatureDoesNotMatch")
-    assert granted(answer) == {"allow-origin": "*", "allow-methods": "GET"}
+def test_a_page_can_read_an_error_response(store, link):
+    response = store.fetch("GET", link, headers={"Origin": APP})
+    assert response.error == (403, "SignatureDoesNotMatch")
+    assert granted(response) == {"allow-origin": "*", "allow-methods": "GET"}
 
 
-def test_a_preflight_needs_one_rule_for_all_that_it_names(store, link):
+def test_a_preflight_must_match_one_rule_entirely(store, link):
     for other in {"origin": APP + ".other.test"}, {"method": "DELETE"}, {"headers": "content-type, range"}:
-        answer = preflight(store, link, **other)
-        assert (answer.error, granted(answer)) == ((403, "AccessForbidden"), {}), other
+        response = preflight(store, link, **other)
+        assert (response.error, granted(response)) == ((403, "AccessForbidden"), {}), other
     assert preflight(store, link, origin=None).status == preflight(store, link, method=None).status == 400
 
 
-def test_caches_keep_answers_without_an_origin_apart(store, link):
-    answer = store.fetch("PUT", link, b"x")
-    assert "Origin" in answer.headers["vary"] and not granted(answer)
+def test_responses_without_an_origin_still_vary_on_origin(store, link):
+    response = store.fetch("PUT", link, b"x")
+    assert "Origin" in response.headers["vary"] and not granted(response)
 
 
 def test_rules_are_read_back_and_deleted(store, s3, bucket, link):
     assert s3.get_bucket_cors(Bucket=bucket)["CORSRules"] == RULES
     s3.delete_bucket_cors(Bucket=bucket)
     assert preflight(store, link).status == 403
-    with refused(404, "NoSuchCORSConfiguration"):
+    with raises_s3_error(404, "NoSuchCORSConfiguration"):
         s3.get_bucket_cors(Bucket=bucket)

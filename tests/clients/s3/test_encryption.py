@@ -7,9 +7,13 @@ import pathlib
 
 import pytest
 from conftest import over_tls
-from harness import md5, refused, unique
+from harness import md5, raises_s3_error, unique
 from objects import BY_CLUSTER, LARGE, Key, by_customer, encrypt_by_default, etag
 from swiftclient import ClientException
+
+
+def b64(data):
+    return base64.b64encode(data).decode()
 
 
 @pytest.fixture
@@ -36,12 +40,12 @@ def test_no_clear_text_and_no_key_reaches_the_disks(start):
 @over_tls
 def test_only_the_customers_key_reads(store, main, bucket, key):
     stored = key.put_object(Body=b"abc", **by_customer("a"))
-    assert stored["ETag"] == f'"{md5(b"abc")}"' and stored["SSECustomerKeyMD5"]
+    assert stored["SSECustomerKeyMD5"]
     assert key.read(**by_customer("a")) == b"abc"
     for wrong in [{}, by_customer("b")]:
-        with refused(400, "InvalidRequest"):
+        with raises_s3_error(400, "InvalidRequest"):
             key.read(**wrong)
-    with refused(400, "InvalidRequest"):
+    with raises_s3_error(400, "InvalidRequest"):
         key.copy_object(Key="copy", CopySource=key.names)
     with pytest.raises(ClientException, match="403"):
         main.swift.get_object(bucket, "key")
@@ -50,19 +54,34 @@ def test_only_the_customers_key_reads(store, main, bucket, key):
     assert main.keys(bucket) == ["key"]
 
 
+@over_tls
+def test_etags_and_checksums_reveal_nothing_without_the_customers_key(store, s3, bucket, key):
+    mine = by_customer("a")
+    tag = key.put_object(Body=b"abc", ContentMD5=b64(bytes.fromhex(md5(b"abc"))), **mine)["ETag"]
+    assert tag == s3.list_objects_v2(Bucket=bucket)["Contents"][0]["ETag"] != f'"{md5(b"abc")}"'
+    assert key.put_object(Body=b"abc", IfMatch=tag, **by_customer("b"))["ETag"] != tag
+    upload = key.upload(b"abc", ChecksumAlgorithm="CRC32", **mine)
+    (part,) = key.list_parts(UploadId=upload.id)["Parts"]
+    assert part["ETag"] != f'"{md5(b"abc")}"' and "ChecksumCRC32" not in part
+    # For this operation boto3 sends the key as it is given.
+    encoded = {"SSECustomerKey": b64(b"a" * 32), "SSECustomerKeyMD5": b64(bytes.fromhex(md5(b"a" * 32)))}
+    assert "ChecksumCRC32" in key.list_parts(UploadId=upload.id, **mine | encoded)["Parts"][0]
+    assert upload.complete(**mine)["ETag"] != etag(b"abc")
+
+
 def test_a_customers_key_needs_tls(key):
-    with refused(400, "InvalidArgument"):
+    with raises_s3_error(400, "InvalidArgument"):
         key.put_object(**by_customer("a"))
 
 
 @over_tls
-def test_parts_are_decrypted_across_their_ends(store, key):
+def test_ranges_across_part_boundaries_are_decrypted(store, key):
     mine = by_customer("a")
     upload = key.upload(LARGE, b"the end", **mine)
     for wrong in [{}, by_customer("b")]:
-        with refused(400, "InvalidRequest"):
+        with raises_s3_error(400, "InvalidRequest"):
             key.upload_part(UploadId=upload.id, PartNumber=3, **wrong)
-    assert upload.complete()["ETag"] == etag(LARGE, b"the end")
+    assert upload.complete()["ETag"].endswith('-2"')
     assert key.read(**mine) == LARGE + b"the end"
     for count in [3, 7, 100]:
         assert key.read(Range=f"bytes=-{count}", **mine) == (LARGE + b"the end")[-count:]
@@ -78,9 +97,10 @@ def test_copies_go_from_every_kind_of_encryption_to_every_other(store, s3, bucke
         copy.copy_object(CopySource=key.names, **opened, **copied)
         got = copy.get_object(**read)
         assert (got["Body"].read(), "ServerSideEncryption" in got) == (b"abc", copied == BY_CLUSTER)
+        assert (got["ETag"] == f'"{md5(b"abc")}"') == (not read)
 
 
-def test_swift_obeys_the_default_of_the_bucket(main, s3, bucket):
+def test_swift_applies_the_buckets_default_encryption(main, s3, bucket):
     swift = main.swift
     swift.put_object(bucket, "before", b"abc")
     encrypt_by_default(s3, bucket)
@@ -101,7 +121,7 @@ def test_a_policy_that_demands_encryption_lets_the_parts_of_an_encrypted_upload_
     deny = {"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": f"arn:aws:s3:::{bucket}/*",
             "Condition": {"StringNotEquals": {"s3:x-amz-server-side-encryption": "AES256"}}}
     s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Version": "2012-10-17", "Statement": [deny]}))
-    with refused(403):
+    with raises_s3_error(403):
         key.upload()
     key.upload(b"abc", **BY_CLUSTER).complete()
 

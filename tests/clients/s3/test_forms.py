@@ -29,17 +29,18 @@ def test_a_form_stores_its_file(store, main, s3, bucket, version, virtual):
               "tagging": "<Tagging><TagSet><Tag><Key>a b</Key><Value>c+=</Value></Tag></TagSet></Tagging>"}
     form = form_with(main.client(virtual=virtual, signature_version=version), bucket, "up/${filename}", fields)
     data = content("form", 300_000) + b"\r\n--boun"
-    answer = post(store, form, data, end=part("submit", "Upload") + END)
-    assert (answer.status, answer.text("Key"), answer.text("ETag")) == (201, "up/é 1.png", f'"{md5(data)}"'), answer
-    got = store.fetch("GET", answer.headers["location"])
+    response = post(store, form, data, end=part("submit", "Upload") + END)
+    assert response.status == 201, response
+    assert (response.text("Key"), response.text("ETag")) == ("up/é 1.png", f'"{md5(data)}"')
+    got = store.fetch("GET", response.headers["location"])
     assert (got.body, got.headers["content-type"], got.headers["x-amz-meta-a"]) == (data, "image/png", "1")
     assert s3.get_object_tagging(Bucket=bucket, Key="up/é 1.png")["TagSet"] == [{"Key": "a b", "Value": "c+="}]
 
 
 def test_a_form_redirects(store, s3, bucket):
-    answer = post(store, form_with(s3, bucket, "k", {"success_action_redirect": "https://page.test/?a=1#top"}), b"")
+    response = post(store, form_with(s3, bucket, "k", {"success_action_redirect": "https://page.test/?a=1#top"}), b"")
     location = f"https://page.test/?a=1&bucket={bucket}&key=k&etag=%22{md5(b'')}%22#top"
-    assert (answer.status, answer.headers["location"]) == (303, location)
+    assert (response.status, response.headers["location"]) == (303, location)
 
 
 def test_a_bad_form_stores_nothing(store, main, s3, bucket):

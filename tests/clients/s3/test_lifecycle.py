@@ -1,13 +1,13 @@
 """Lifecycle rules, applied by real passes in days of half a second.
 
-A pass goes through the keys in order. So an object has survived once a younger one with a later key is gone.
+A pass visits the keys in order. So an object has survived a pass once a newer object with a later key is gone.
 """
 
 from datetime import UTC, datetime, timedelta
 from email.utils import format_datetime
 
 import pytest
-from harness import eventually, refused
+from harness import eventually, raises_s3_error
 
 EXPIRE = {"Expiration": {"Days": 1}}
 NONCURRENT = {"NoncurrentVersionExpiration": {"NoncurrentDays": 1}}
@@ -38,7 +38,7 @@ class Bucket:
     def delete(self, *keys):
         self.s3.delete_objects(Bucket=self.name, Delete={"Objects": [{"Key": key} for key in keys], "Quiet": True})
 
-    def comes_to(self, versions, markers=()):
+    def wait_for(self, versions, markers=()):
         def check():
             page = self.s3.list_object_versions(Bucket=self.name, MaxKeys=20)
             assert [(one["Key"], one["VersionId"]) for one in page.get("Versions", [])] == versions
@@ -58,9 +58,9 @@ def test_only_objects_that_an_enabled_rule_matches_expire(ruled):
     ruled.put("logs/z", Body="xx", Tagging="k=v&more=1")
     narrow = {"And": {"Prefix": "logs/", "Tags": [{"Key": "k", "Value": "v"}], "ObjectSizeGreaterThan": 1}}
     ruled.rules(EXPIRE | {"Filter": narrow}, PAST | {"Status": "Disabled"}, {"Expiration": {"Days": 10_000}})
-    ruled.comes_to(kept)
+    ruled.wait_for(kept)
     ruled.put("logs/zz", Body="for a later pass", Tagging="k=v")
-    ruled.comes_to(kept)
+    ruled.wait_for(kept)
 
 
 @pytest.mark.parametrize("status", ["Enabled", "Suspended"])
@@ -69,9 +69,9 @@ def test_an_expired_version_stays_below_a_marker(ruled, status):
     version = ruled.put("k")
     ruled.versioning(status)
     ruled.rules(PAST)
-    ruled.comes_to([version], ["k"])
+    ruled.wait_for([version], ["k"])
     ruled.rules(NONCURRENT | MARKERS)
-    ruled.comes_to([])
+    ruled.wait_for([])
 
 
 def test_the_newest_noncurrent_versions_stay(ruled):
@@ -81,7 +81,7 @@ def test_the_newest_noncurrent_versions_stay(ruled):
     ruled.put("z")
     witnesses = [ruled.put("z") for _ in range(3)]
     ruled.rules({"NoncurrentVersionExpiration": {"NoncurrentDays": 1, "NewerNoncurrentVersions": 2}})
-    ruled.comes_to(versions[:0:-1] + witnesses[::-1])
+    ruled.wait_for(versions[:0:-1] + witnesses[::-1])
 
 
 def test_a_marker_at_the_end_of_a_page_still_covers_its_version(ruled):
@@ -90,7 +90,7 @@ def test_a_marker_at_the_end_of_a_page_still_covers_its_version(ruled):
     ruled.delete(*map(str, range(999)), "k")
     ruled.delete("z")
     ruled.rules(MARKERS)
-    ruled.comes_to([version], ["k"])
+    ruled.wait_for([version], ["k"])
 
 
 def test_locked_versions_stay_until_they_are_released(s3, bucket, ruled):
@@ -101,9 +101,9 @@ def test_locked_versions_stay_until_they_are_released(s3, bucket, ruled):
     held = ruled.put("held", ObjectLockLegalHoldStatus="ON")
     ruled.put("z")
     ruled.rules(PAST | NONCURRENT)
-    ruled.comes_to([*retained, held], [*modes, "held"])
+    ruled.wait_for([*retained, held], [*modes, "held"])
     s3.put_object_legal_hold(Bucket=bucket, Key="held", VersionId=held[1], LegalHold={"Status": "OFF"})
-    ruled.comes_to(retained, modes)
+    ruled.wait_for(retained, modes)
 
 
 def test_old_uploads_are_aborted(s3, bucket, ruled):
@@ -118,7 +118,7 @@ def test_old_uploads_are_aborted(s3, bucket, ruled):
     eventually(check, 90)
 
 
-def test_answers_tell_the_dates_in_real_days(s3, bucket, ruled):
+def test_responses_report_expiry_dates_in_real_days(s3, bucket, ruled):
     def end(start):
         return start.astimezone(UTC).replace(hour=0, minute=0, second=0) + timedelta(days=1001)
 
@@ -131,18 +131,30 @@ def test_answers_tell_the_dates_in_real_days(s3, bucket, ruled):
     assert (upload["AbortDate"], upload["AbortRuleId"]) == (end(listed["Initiated"]), "r0")
 
 
-def test_a_transition_is_refused_with_all_rules_beside_it(s3, bucket, ruled):
-    with refused(501, "NotImplemented") as response:
+def test_only_the_default_minimum_transition_size_is_accepted(s3, bucket, ruled):
+    def put(size):
+        rules = {"Rules": [{"Status": "Disabled", "Filter": {}} | EXPIRE]}
+        return s3.put_bucket_lifecycle_configuration(
+            Bucket=bucket, LifecycleConfiguration=rules, TransitionDefaultMinimumObjectSize=size)
+
+    for response in put("all_storage_classes_128K"), s3.get_bucket_lifecycle_configuration(Bucket=bucket):
+        assert response["TransitionDefaultMinimumObjectSize"] == "all_storage_classes_128K"
+    with raises_s3_error(501, "NotImplemented"):
+        put("varies_by_storage_class")
+
+
+def test_a_transition_rejects_the_whole_configuration(s3, bucket, ruled):
+    with raises_s3_error(501, "NotImplemented") as response:
         ruled.rules(EXPIRE, {"Transitions": [{"Days": 1, "StorageClass": "GLACIER"}]})
     assert "transitions" in response["Error"]["Message"]
-    with refused(404, "NoSuchLifecycleConfiguration"):
+    with raises_s3_error(404, "NoSuchLifecycleConfiguration"):
         s3.get_bucket_lifecycle_configuration(Bucket=bucket)
 
 
-def test_nothing_expires_past_an_archive_of_swift(store, main, ruled):
+def test_nothing_expires_in_a_container_with_a_swift_archive(store, main, ruled):
     ruled.rules(PAST)
     main.swift.post_container(ruled.name, {"x-history-location": main.bucket()})
-    with refused(409, "InvalidBucketState"):
+    with raises_s3_error(409, "InvalidBucketState"):
         ruled.rules(EXPIRE)
     kept = ruled.put("k")
 
@@ -150,11 +162,11 @@ def test_nothing_expires_past_an_archive_of_swift(store, main, ruled):
         assert store.json("container", "show", ruled.name, "--account", "main")["jobs"]["lifecycle"]["failed"]
 
     eventually(has_failed, 90)
-    ruled.comes_to([kept])
+    ruled.wait_for([kept])
 
 
 def test_a_dynamic_large_object_matches_no_size(main, ruled):
     main.swift.put_object(ruled.name, "large", b"", headers={"x-object-manifest": "segments/large"})
     ruled.put("small")
     ruled.rules(PAST | {"Filter": {"ObjectSizeLessThan": 10}})
-    ruled.comes_to([("large", "null")])
+    ruled.wait_for([("large", "null")])

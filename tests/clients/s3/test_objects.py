@@ -1,11 +1,11 @@
-"""Storing, reading and copying objects, with conditions and repeated calls."""
+"""Storing, reading and copying objects, with conditions and retries."""
 
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from harness import eventually, md5, refused
+from harness import eventually, md5, raises_s3_error
 from objects import Key, crc32, set_versioning
-from wire import Answer
+from wire import Response
 
 METADATA = {"ContentType": "text/x", "CacheControl": "no-cache", "ContentDisposition": "inline",
             "ContentLanguage": "de", "ContentEncoding": "br", "Metadata": {"color": "red", "empty": ""}}
@@ -35,6 +35,7 @@ def test_an_object_keeps_its_metadata_and_has_an_md5(key):
     ({"x-amz-object-lock-mode": "GOVERNANCE"}, (400, "InvalidArgument")),
     ({"x-amz-server-side-encryption": "aws:kms"}, (501, "NotImplemented")),
     ({"x-amz-copy-source": "only-a-bucket"}, (400, "InvalidArgument")),
+    ({"x-amz-copy-source": "arn:aws:s3:us-east-1:1:accesspoint/a/object/k"}, (501, "NotImplemented")),
     ({"if-match": "*"}, (404, "NoSuchKey")),
 ])
 def test_bad_headers_store_nothing(main, bucket, headers, error):
@@ -49,22 +50,22 @@ def test_ranges(main, bucket, key):
         got = main.send("GET", f"/{bucket}/key", headers={"range": f"bytes={asked}", "x-amz-checksum-mode": "ENABLED"})
         assert (got.status, got.body, "x-amz-checksum-crc32" in got.headers) == (status, body, status == 200)
     assert key.head_object(Range="bytes=2-3")["ContentLength"] == 2
-    with refused(416, "InvalidRange"):
+    with raises_s3_error(416, "InvalidRange"):
         key.read(Range="bytes=10-")
-    with refused(400, "InvalidRequest"):
+    with raises_s3_error(400, "InvalidRequest"):
         key.read(Range="bytes=0-1", PartNumber=1)
-    with refused(400, "InvalidArgument"):
+    with raises_s3_error(400, "InvalidArgument"):
         key.read(ResponseContentType="a\r\nb: c")
 
 
-def test_entity_tags_win_over_dates(key):
+def test_etag_conditions_override_date_conditions(key):
     tag = key.put_object(Body=b"a")["ETag"]
     modified = key.head_object()["LastModified"]
     assert key.read(IfMatch=tag, IfUnmodifiedSince="2001-01-01") == b"a"
     assert key.read(IfNoneMatch="other", IfModifiedSince=modified) == b"a"
-    with refused(304):
+    with raises_s3_error(304):
         key.read(IfModifiedSince=modified)
-    with refused(412):
+    with raises_s3_error(412):
         key.read(IfUnmodifiedSince="2001-01-01")
 
 
@@ -80,21 +81,21 @@ def test_one_of_many_creations_wins(main, bucket, key, versions):
     assert int(key.read()) == statuses.index(200)
 
 
-def test_a_small_upload_to_a_frozen_bucket_is_refused_before_the_body(store, main, bucket):
+def test_a_small_upload_to_a_frozen_bucket_is_rejected_before_the_body(store, main, bucket):
     store.cairn("container", "set", bucket, "--frozen", "--account", "main")
 
-    def is_refused():
+    def is_rejected():
         with main.request("PUT", f"/{bucket}/key", b"x", {"expect": "100-continue"}).open() as socket:
             assert socket.recv(12) == b"HTTP/1.1 409"
 
-    # The gateway may remember the bucket as it was.
-    eventually(is_refused)
+    # The gateway may still have the bucket's old settings in its cache.
+    eventually(is_rejected)
 
 
-def test_a_condition_is_refused_before_the_body(main, bucket, key):
+def test_a_failed_precondition_is_reported_before_the_body(main, bucket, key):
     key.put_object()
     with main.request("PUT", f"/{bucket}/key", b"x", {"if-none-match": "*", "expect": "100-continue"}).open() as socket:
-        assert Answer(socket).error == (412, "PreconditionFailed")
+        assert Response(socket).error == (412, "PreconditionFailed")
 
 
 @pytest.mark.parametrize(("method", "headers"), [
@@ -102,17 +103,20 @@ def test_a_condition_is_refused_before_the_body(main, bucket, key):
     ("PUT", {"if-none-match": "*", "x-amz-server-side-encryption": "AES256"}),
     ("PUT", {"if-none-match": "*", "x-amz-copy-source": "{}/source"}),
     ("DELETE", {}),
+    ("DELETE", {"if-match": "*"}),
 ])
-def test_a_repeated_call_gets_the_first_answer(main, s3, bucket, key, method, headers):
+def test_a_retry_gets_the_first_response(main, s3, bucket, key, method, headers):
     def send(call, attempt):
         sent = {name: value.format(bucket) for name, value in headers.items()}
         sent |= {"amz-sdk-invocation-id": call, "amz-sdk-request": f"attempt={attempt}; max=5"}
         body = b"abc" if method == "PUT" and "x-amz-copy-source" not in sent else b""
-        answer = main.send(method, f"/{bucket}/key", body, sent)
-        return answer.status, answer.headers["x-amz-version-id"]
+        response = main.send(method, f"/{bucket}/key", body, sent)
+        return response.status, response.headers["x-amz-version-id"]
 
     set_versioning(s3, bucket)
     s3.put_object(Bucket=bucket, Key="source", Body=b"abc")
+    if "if-match" in headers:
+        key.put_object()
     first = send("one", 1)
     assert first[1] and send("one", 2) == first != send("another", 2)
     assert method == "DELETE" or key.read() == b"abc"
@@ -125,7 +129,7 @@ def test_a_copy_keeps_or_replaces_metadata_and_tags(s3, bucket, key):
     source.delete_object()
     head = key.head_object()
     assert METADATA.items() <= head.items() and head["TagCount"] == 1 and "WebsiteRedirectLocation" not in head
-    with refused(400, "InvalidRequest"):
+    with raises_s3_error(400, "InvalidRequest"):
         key.copy_object(CopySource=key.names)
     key.copy_object(CopySource=key.names, MetadataDirective="REPLACE", Metadata={"a": "b"}, TaggingDirective="REPLACE")
     assert (key.head_object()["Metadata"], key.get_object_tagging()["TagSet"]) == ({"a": "b"}, [])
@@ -138,6 +142,15 @@ def test_a_storage_class_is_a_policy(key):
     assert key.head_object()["StorageClass"] == "SINGLE"
     key.copy_object(CopySource=key.names, StorageClass="STANDARD")
     assert "StorageClass" not in key.head_object() and key.read() == b"abc"
+
+
+def test_an_instant_class_of_aws_without_a_policy_is_standard(s3, bucket, key):
+    key.put_object(StorageClass="STANDARD_IA")
+    Key(s3, bucket, "parts").upload(b"abc", StorageClass="REDUCED_REDUNDANCY").complete()
+    assert [entry["StorageClass"] for entry in s3.list_objects_v2(Bucket=bucket)["Contents"]] == ["STANDARD"] * 2
+    with raises_s3_error(400, "InvalidStorageClass") as response:
+        key.put_object(StorageClass="DEEP_ARCHIVE")
+    assert "cairn policy set" in response["Error"]["Message"]
 
 
 def test_each_key_of_a_deletion_has_its_own_outcome(main, s3, bucket):
@@ -158,6 +171,46 @@ def test_each_key_of_a_deletion_has_its_own_outcome(main, s3, bucket):
     ("PUT", "", {"x-amz-decoded-content-length": 3, "x-amz-content-sha256": "UNSIGNED-PAYLOAD"}, 400),
     ("POST", "?uploads", {"if-none-match": "*"}, 501),
 ])
-def test_a_write_is_refused_rather_than_obeyed_in_part(main, bucket, method, query, headers, status):
+def test_a_write_with_unsupported_options_is_rejected(main, bucket, method, query, headers, status):
     assert main.send(method, f"/{bucket}/key{query}", "3\r\nabc\r\n0\r\n\r\n", headers).status == status
     assert main.keys(bucket) == []
+
+
+def test_the_access_log_records_a_complete_download(store, main, bucket):
+    main.s3.put_object(Bucket=bucket, Key="\x9b", Body=bytes(100_000))
+    assert len(main.send("GET", f"/{bucket}/\x9b").body) == 100_000
+
+    def is_logged():
+        lines = [line for line in store.log().splitlines() if f"method=GET path=/{bucket}/%C2%9B " in line]
+        assert ["whole=true" in line for line in lines] == [True]
+
+    eventually(is_logged)
+
+
+def test_a_412_names_its_condition(key):
+    key.put_object(Body=b"abc")
+    upload = key.upload(b"x")
+    for header, attempt in [
+        ("If-None-Match", lambda: key.put_object(IfNoneMatch="*", IfMatch="*")),
+        ("If-None-Match", lambda: upload.complete(IfNoneMatch="*")),
+        ("If-Match", lambda: key.delete_object(IfMatch="other")),
+        ("If-Unmodified-Since", lambda: key.read(IfUnmodifiedSince="2001-01-01", IfNoneMatch="other")),
+        ("x-amz-copy-source-If-Match", lambda: key.copy_object(Key="b", CopySource=key.names, CopySourceIfMatch="x")),
+    ]:
+        with raises_s3_error(412, "PreconditionFailed") as response:
+            attempt()
+        assert response["Error"]["Condition"] == header
+
+
+def test_responses_stay_valid_xml_for_keys_with_control_characters(main, s3, bucket):
+    key = Key(s3, bucket, "a\x01\ufffe")
+    upload = key.upload(b"abc")
+    assert key.list_parts(UploadId=upload.id)["Key"] == upload.complete()["Key"] == "a\ufffd\ufffd"
+    assert s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": "a\x01\ufffe"}]})["Deleted"]
+    assert main.keys(bucket) == []
+    assert main.send("GET", f"/{bucket}/%EF%BF%BE").error == (404, "NoSuchKey")
+
+
+def test_a_bulk_delete_accepts_long_keys_that_need_escapes(s3, bucket):
+    objects = [{"Key": f"{number:04}" + "&" * 1020} for number in range(420)]
+    assert "Errors" not in s3.delete_objects(Bucket=bucket, Delete={"Objects": objects, "Quiet": True})

@@ -3,7 +3,7 @@
 import pathlib
 import shutil
 
-from harness import User, eventually, refused
+from harness import User, eventually, raises_s3_error
 
 
 def restarted(user, secret):
@@ -33,19 +33,19 @@ def test_a_new_secret_loses_nothing_while_the_old_file_exists(start, tmp_path):
     assert store.json("secret", "change", "--done") == {"secrets": 1}
     assert user.read(bucket, "sealed") == b"one"
 
-    # The file is replaced first: only S3 waits for the command.
+    # The file is replaced before the command runs: only S3 is unavailable meanwhile.
     user = restarted(user, third)
     assert user.swift.get_object(bucket, "plain")[1] == b"two"
-    with refused(503):
+    with raises_s3_error(503):
         user.read(bucket, "plain")
     store.cairn("secret", "change", second, third)
     assert user.read(bucket, "sealed") == b"one"
 
-    # No file that opens the master key is left.
+    # No remaining secret file can decrypt the master key.
     user = restarted(user, first)
     assert b"--lose-keys" in store.cairn("secret", "reset", first, code=2)
     store.cairn("secret", "reset", first, "--lose-keys")
-    with refused(403, "InvalidAccessKeyId"):
+    with raises_s3_error(403, "InvalidAccessKeyId"):
         user.read(bucket, "plain")
     assert user.with_new_key().read(bucket, "plain") == b"two"
 
@@ -61,6 +61,6 @@ def test_the_command_line_shows_lifecycle_passes(store, s3, bucket):
         assert store.json(*show)["jobs"]["lifecycle"]["ended"]
 
     eventually(has_ended)
-    assert b"1 done, 0 failed" in store.cairn(*show)
+    assert b"1 action applied, 0 failed" in store.cairn(*show)
     assert store.json("cluster", "status")["jobs"]["lifecycle"]["done"] >= 1
     assert b"\nlifecycle   last pass" in store.cairn("cluster", "status")

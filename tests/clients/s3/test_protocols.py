@@ -46,7 +46,7 @@ def test_objects_of_swift_and_of_the_command_line(main, bucket, key, cairn):
     check(b"cairn")
 
 
-def test_an_object_of_parts_is_a_plain_one_without_an_md5(main, bucket, key, cairn):
+def test_swift_sees_a_multipart_object_as_a_plain_one_without_an_md5(main, bucket, key, cairn):
     tag, whole = key.upload(LARGE, b"end", ContentType="a/b").complete()["ETag"], LARGE + b"end"
     headers, body = main.swift.get_object(bucket, "key")
     assert body == cairn("get", "-") == whole and "etag" not in headers
@@ -59,7 +59,7 @@ def test_an_object_of_parts_is_a_plain_one_without_an_md5(main, bucket, key, cai
 
 
 @pytest.mark.parametrize("kind", ["static", "dynamic", "link"])
-def test_s3_reads_and_copies_the_content_that_swift_names(main, bucket, key, kind):
+def test_s3_reads_and_copies_swift_large_objects_and_symlinks(main, bucket, key, kind):
     main.swift.put_object(bucket, "s/1", b"abc")
     Key(main.s3, bucket, "s/2").upload(b"def").complete()
     manifest = json.dumps([{"path": f"/{bucket}/s/{number}"} for number in "12"])
@@ -108,7 +108,7 @@ def test_s3_keeps_the_archive_of_swift(main, bucket, key):
     assert main.keys(bucket) == []
 
 
-def test_the_command_line_gives_no_cipher_text(key, cairn):
+def test_the_command_line_does_not_return_ciphertext(key, cairn):
     key.put_object(Body=b"abc", **BY_CLUSTER)
     assert b"encrypted" in cairn("get", "-", code=2)
 

@@ -1,4 +1,4 @@
-"""Signatures in headers and links."""
+"""Signatures in headers and presigned URLs."""
 
 import datetime
 from urllib.parse import quote
@@ -7,7 +7,7 @@ import pytest
 from botocore.auth import S3SigV4Auth, S3SigV4QueryAuth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
-from harness import User, refused
+from harness import User, raises_s3_error
 from wire import REGION
 
 ODD_KEY = "a*b%41+c=d &é~(x)//../y"
@@ -26,13 +26,19 @@ def signed_by_botocore(signer, user, method, target):
     return request
 
 
-def test_wrong_credentials_are_told_apart(store, main):
+def test_each_kind_of_bad_credentials_has_its_own_error(store, main):
     def error(access_key, secret_key):
         return User(store, access_key=access_key, secret_key=secret_key).send("GET", "/").error
 
     assert error("nobody", main.secret_key) == (403, "InvalidAccessKeyId")
     assert error(main.access_key, "another secret") == (403, "SignatureDoesNotMatch")
     assert main.send("GET", "/", headers={"x-amz-security-token": "t"}).error == (400, "InvalidToken")
+
+
+def test_a_head_error_has_the_headers_that_minio_clients_read(store, main):
+    response = User(store, access_key=main.access_key, secret_key="another secret").send("HEAD", "/probe/")
+    assert response.headers["x-minio-error-code"] == "SignatureDoesNotMatch"
+    assert "secret key" in response.headers["x-minio-error-desc"]
 
 
 @pytest.mark.parametrize("old, new, error", [
@@ -51,27 +57,27 @@ def test_forms_of_the_header(main, old, new, error):
 
 
 @pytest.mark.parametrize("direction", [-1, 1])
-def test_a_clock_that_is_off(main, bucket, direction):
+def test_clock_skew(main, bucket, direction):
     def put(minutes):
         at = datetime.datetime.now(datetime.UTC) + direction * datetime.timedelta(minutes=minutes)
         return main.send("PUT", f"/{bucket}/{minutes}", "abc", at=at)
 
-    answer = put(20)
-    assert answer.error == (403, "RequestTimeTooSkewed")
+    response = put(20)
+    assert response.error == (403, "RequestTimeTooSkewed")
     # SDKs correct their clocks by these.
-    assert answer.text("ServerTime") and answer.headers["date"]
+    assert response.text("ServerTime") and response.headers["date"]
     assert put(10).status == 200
     assert main.keys(bucket) == ["10"]
 
 
-def test_an_unsigned_header_is_refused(store, main, s3, bucket):
+def test_an_unsigned_header_is_rejected(store, main, s3, bucket):
     s3.put_object(Bucket=bucket, Key="private", Body=b"abc")
     added = {"x-amz-copy-source": f"{bucket}/private"}
     request = main.request("PUT", f"/{bucket}/k")
     request.headers |= added
     new, old = (link(main, version, "put_object", bucket) for version in ("s3v4", "s3"))
-    for answer in request.send(), store.fetch("PUT", new, headers=added):
-        assert (answer.error, answer.text("HeadersNotSigned")) == ((403, "AccessDenied"), "x-amz-copy-source")
+    for response in request.send(), store.fetch("PUT", new, headers=added):
+        assert (response.error, response.text("HeadersNotSigned")) == ((403, "AccessDenied"), "x-amz-copy-source")
     assert store.fetch("PUT", old, headers=added).status == 403
     for url in new, old:
         assert store.fetch("PUT", f"{url}&x-amz-copy-source={bucket}/private").status == 403
@@ -95,7 +101,7 @@ def test_a_url_is_signed_as_sent_or_in_normal_form(store, main, bucket):
 
 @both_versions
 @pytest.mark.parametrize("virtual", [False, True])
-def test_links_write_read_and_list_odd_keys(store, main, bucket, version, virtual):
+def test_presigned_urls_write_read_and_list_odd_keys(store, main, bucket, version, virtual):
     client = main.client(virtual=virtual, signature_version=version)
 
     def url(operation, **more):
@@ -105,16 +111,16 @@ def test_links_write_read_and_list_odd_keys(store, main, bucket, version, virtua
     put = url("put_object", Key=ODD_KEY, ContentType="text/plain", Metadata={"a": "b c"})
     assert store.fetch("PUT", put, "abc", headers).status == 200
     name = 'attachment; filename="a & b+.txt"'
-    answer = store.fetch("GET", url("get_object", Key=ODD_KEY, ResponseContentDisposition=name))
-    assert answer.body == main.read(bucket, ODD_KEY) == b"abc"
-    assert (answer.headers["content-disposition"], answer.headers["x-amz-meta-a"]) == (name, "b c")
+    response = store.fetch("GET", url("get_object", Key=ODD_KEY, ResponseContentDisposition=name))
+    assert response.body == main.read(bucket, ODD_KEY) == b"abc"
+    assert (response.headers["content-disposition"], response.headers["x-amz-meta-a"]) == (name, "b c")
     assert store.fetch("GET", url("list_objects_v2")).text("KeyCount") == "1"
     upload = store.fetch("POST", url("create_multipart_upload", Key="k")).text("UploadId")
     assert store.fetch("PUT", url("upload_part", Key="k", UploadId=upload, PartNumber=1), "abc").status == 200
 
 
 @both_versions
-def test_a_link_serves_one_operation_and_stays_out_of_the_log(store, main, s3, bucket, version):
+def test_a_presigned_url_allows_one_operation_and_is_not_logged(store, main, s3, bucket, version):
     s3.put_object(Bucket=bucket, Key="k", Body=b"abc")
     url = link(main, version, "get_object", bucket)
     for method, more in ("DELETE", ""), ("GET", "&acl"), ("GET", "&attributes"), ("GET", "&retention"):
@@ -124,13 +130,13 @@ def test_a_link_serves_one_operation_and_stays_out_of_the_log(store, main, s3, b
 
 
 @both_versions
-def test_an_expired_link_tells_both_times(store, main, bucket, version):
-    answer = store.fetch("GET", link(main, version, "get_object", bucket, seconds=0))
-    assert answer.error == (403, "AccessDenied")
-    assert answer.text("Expires") <= answer.text("ServerTime")
+def test_an_expired_url_reports_its_expiry_and_the_server_time(store, main, bucket, version):
+    response = store.fetch("GET", link(main, version, "get_object", bucket, seconds=0))
+    assert response.error == (403, "AccessDenied")
+    assert response.text("Expires") <= response.text("ServerTime")
 
 
-def test_parameters_of_a_link_count_as_headers(store, main, s3, bucket):
+def test_parameters_of_a_presigned_url_count_as_headers(store, main, s3, bucket):
     def url(crc):
         query = f"x-amz-checksum-crc32={quote(crc)}&x-amz-sdk-checksum-algorithm=CRC32&x-amz-meta-a=1"
         return signed_by_botocore(S3SigV4QueryAuth, main, "PUT", f"/{bucket}/k?{query}").url
@@ -138,8 +144,16 @@ def test_parameters_of_a_link_count_as_headers(store, main, s3, bucket):
     of_abc, of_nothing = url("NSRBwg=="), url("AAAAAA==")
     assert store.fetch("PUT", of_abc, "abd").error == (400, "BadDigest")
     assert store.fetch("PUT", of_abc, "abc", {"x-amz-meta-a": "2"}).error == (403, "AccessDenied")
-    with refused(404):
+    with raises_s3_error(404):
         s3.head_object(Bucket=bucket, Key="k")
     assert store.fetch("PUT", of_abc, "abc", {"x-amz-meta-a": "1"}).headers["x-amz-checksum-crc32"] == "NSRBwg=="
     assert store.fetch("PUT", of_nothing, "any bytes").status == 200
     assert s3.head_object(Bucket=bucket, Key="k")["Metadata"] == {"a": "1"}
+
+
+def test_only_a_request_without_a_body_may_leave_out_its_hash(main, bucket):
+    headers = {"x-amz-content-sha256": None, "content-length": None}
+    request = main.request("GET", f"/{bucket}", headers=headers)
+    assert request.send().status == 200
+    request.headers["content-length"], request.body = 1, b"x"
+    assert request.send().error == (400, "InvalidRequest")

@@ -1,12 +1,12 @@
-"""Uploads made of parts."""
+"""Multipart uploads."""
 
 import base64
 import hashlib
 
 import pytest
-from harness import md5, refused
+from harness import md5, raises_s3_error
 from objects import LARGE, Key, crc32, etag, set_versioning
-from wire import Answer
+from wire import Response
 
 
 @pytest.fixture
@@ -40,41 +40,41 @@ def test_a_wrong_completion_leaves_the_upload_open(main, bucket, key):
     for parts, code in [([], "MalformedXML"), ([two | {"PartNumber": 3}], "InvalidPart"), ([replaced], "InvalidPart"),
                         ([one, one], "InvalidPartOrder"), ([two, one], "InvalidPartOrder"),
                         ([one, two], "EntityTooSmall")]:
-        with refused(400, code):
+        with raises_s3_error(400, code):
             upload.complete(parts)
-    with refused(400, "InvalidRequest"):
+    with raises_s3_error(400, "InvalidRequest"):
         upload.complete([one], MpuObjectSize=1)
     for number in [0, 10_001]:
-        with refused(400, "InvalidArgument"):
+        with raises_s3_error(400, "InvalidArgument"):
             upload.send(number, b"")
-    with refused(404, "NoSuchUpload"):
+    with raises_s3_error(404, "NoSuchUpload"):
         key.list_parts(Key="another", UploadId=upload.id)
     assert main.keys(bucket) == []
     upload.complete([one])
     assert key.read() == b"again"
 
 
-def test_a_repeated_completion_gets_the_first_answer(s3, bucket, key):
+def test_a_retried_completion_gets_the_first_response(s3, bucket, key):
     set_versioning(s3, bucket)
     upload = key.upload(b"a", b"b")
     first, second = (upload.complete(upload.parts[:1], IfNoneMatch="*") | {"ResponseMetadata": 0} for _ in range(2))
     assert first == second
     for late in [upload.complete, lambda: upload.send(1, b""), lambda: key.list_parts(UploadId=upload.id),
                  lambda: key.abort_multipart_upload(UploadId=upload.id)]:
-        with refused(404, "NoSuchUpload"):
+        with raises_s3_error(404, "NoSuchUpload"):
             late()
     assert key.read() == b"a"
 
 
-def test_a_part_is_refused_if_its_upload_is_aborted_meanwhile(main, bucket, key):
+def test_a_part_is_rejected_if_its_upload_is_aborted_meanwhile(main, bucket, key):
     upload = key.upload(b"a")
     target = f"/{bucket}/key?uploadId={upload.id}&partNumber=2"
     with main.request("PUT", target, b"b", {"expect": "100-continue"}).open() as socket:
         assert b" 100 " in socket.recv(100)
         key.abort_multipart_upload(UploadId=upload.id)
         socket.sendall(b"b")
-        assert Answer(socket).error == (404, "NoSuchUpload")
-    with refused(404, "NoSuchUpload"):
+        assert Response(socket).error == (404, "NoSuchUpload")
+    with raises_s3_error(404, "NoSuchUpload"):
         upload.complete()
 
 
@@ -87,16 +87,16 @@ def test_the_server_computes_the_checksum_that_the_upload_chose(key):
 
 def test_crcs_of_sent_and_copied_parts_combine(key):
     for algorithm, kind in [("CRC64NVME", "COMPOSITE"), ("SHA256", "FULL_OBJECT")]:
-        with refused(400, "InvalidRequest"):
+        with raises_s3_error(400, "InvalidRequest"):
             key.upload(ChecksumAlgorithm=algorithm, ChecksumType=kind)
     key.put_object(Body=b"01234")
     upload = key.upload(LARGE, ChecksumAlgorithm="CRC32", ChecksumType="FULL_OBJECT")
     copied = key.upload_part_copy(UploadId=upload.id, PartNumber=2, CopySource=key.names, CopySourceRange="bytes=1-3")
     assert copied["CopyPartResult"]["ChecksumCRC32"] == crc32(b"123")
     upload.parts.append({"PartNumber": 2, "ETag": copied["CopyPartResult"]["ETag"]})
-    with refused(400, "InvalidPart"):
+    with raises_s3_error(400, "InvalidPart"):
         upload.complete([upload.parts[0] | {"ChecksumCRC32": crc32(b"")}])
-    with refused(400, "BadDigest"):
+    with raises_s3_error(400, "BadDigest"):
         upload.complete(ChecksumCRC32=crc32(b""))
     upload.complete(ChecksumCRC32=crc32(LARGE + b"123"))
     assert key.read() == LARGE + b"123"

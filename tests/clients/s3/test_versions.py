@@ -1,13 +1,13 @@
 """Versions, delete markers and locks."""
 
 import pytest
-from harness import refused
+from harness import raises_s3_error
 from objects import Key, set_versioning
 
 RETAINED = {"ObjectLockMode": "GOVERNANCE", "ObjectLockRetainUntilDate": "2100-01-01"}
 
 
-def test_a_delete_marker_tells_itself(main, s3, bucket):
+def test_responses_identify_a_delete_marker(main, s3, bucket):
     set_versioning(s3, bucket)
     key = Key(s3, bucket)
     key.put_object(Body=b"a")
@@ -15,11 +15,24 @@ def test_a_delete_marker_tells_itself(main, s3, bucket):
     current, by_id = (main.send("GET", f"/{bucket}/key{query}") for query in ["", f"?versionId={marker}"])
     assert (current.error, current.headers["x-amz-delete-marker"]) == ((404, "NoSuchKey"), "true")
     assert by_id.error == (405, "MethodNotAllowed") and by_id.headers["last-modified"]
-    with refused(400, "InvalidRequest"):
+    with raises_s3_error(400, "InvalidRequest"):
         key.copy_object(CopySource=key.names | {"VersionId": marker})
     assert key.delete_object(VersionId=marker)["DeleteMarker"] and key.read() == b"a"
-    with refused(404, "NoSuchVersion"):
+    with raises_s3_error(404, "NoSuchVersion"):
         key.read(VersionId=marker)
+
+
+def test_a_delete_marker_does_not_match_a_star(s3, bucket):
+    set_versioning(s3, bucket)
+    key = Key(s3, bucket)
+    key.delete_object(IfMatch="*")
+    key.put_object()
+    assert key.delete_object(IfMatch="*")["DeleteMarker"]
+    with raises_s3_error(412, "PreconditionFailed"):
+        key.delete_object(IfMatch="*")
+    errors = s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": "key", "ETag": "*"}]})["Errors"]
+    assert errors[0]["Code"] == "PreconditionFailed"
+    assert len(s3.list_object_versions(Bucket=bucket)["DeleteMarkers"]) == 1
 
 
 def test_a_suspended_bucket_has_one_null_marker(s3, bucket):
@@ -39,9 +52,9 @@ def test_a_lock_holds_on_every_path_and_allows_new_versions(main, writer, write)
     key.put_object(Body=b"a")
     version = write(key)["VersionId"]
     key.put_object(Body=b"b")
-    with refused(403, "AccessDenied"):
+    with raises_s3_error(403, "AccessDenied"):
         key.delete_object(VersionId=version)
-    with refused(403, "AccessDenied"):
+    with raises_s3_error(403, "AccessDenied"):
         key.put_object_retention(VersionId=version, Retention={})
     deletion = {"Bucket": bucket, "Delete": {"Objects": [{"Key": "key", "VersionId": version}]}}
     for user, bypass in [(main, False), (writer, True)]:
@@ -51,10 +64,10 @@ def test_a_lock_holds_on_every_path_and_allows_new_versions(main, writer, write)
     assert "Errors" not in main.s3.delete_objects(BypassGovernanceRetention=True, **deletion)
 
 
-def test_versioning_is_not_promised_while_only_the_newest_are_kept(store, s3, bucket):
+def test_versioning_cannot_be_enabled_while_only_the_newest_versions_are_kept(store, s3, bucket):
     change = "container", "set", bucket, "--account", "main"
     store.cairn(*change, "--keep-newest", 2)
-    with refused(409, "InvalidBucketState"):
+    with raises_s3_error(409, "InvalidBucketState"):
         set_versioning(s3, bucket)
     store.cairn(*change, "--versioning", "unlimited")
     set_versioning(s3, bucket)
@@ -67,11 +80,34 @@ def test_a_retention_can_last_until_the_year_9999(main, s3):
 
 
 @pytest.mark.parametrize("header", ["x-object-manifest", "x-symlink-target"])
-def test_an_object_with_its_content_in_others_is_not_locked(main, s3, header):
+def test_manifests_and_symlinks_cannot_be_locked(main, s3, header):
     key = {"Bucket": main.bucket(ObjectLockEnabledForBucket=True), "Key": "k"}
     main.swift.put_object(*key.values(), b"", headers={header: key["Bucket"] + "/content"})
-    with refused(501):
+    with raises_s3_error(501):
         s3.put_object_retention(**key, Retention={"Mode": "GOVERNANCE", "RetainUntilDate": "2100-01-01"})
-    with refused(501):
+    with raises_s3_error(501):
         s3.put_object_legal_hold(**key, LegalHold={"Status": "ON"})
     s3.put_object_legal_hold(**key, LegalHold={"Status": "OFF"})
+
+
+def test_retention_dates_are_rounded_up(main, s3):
+    key = Key(s3, main.bucket(ObjectLockEnabledForBucket=True))
+    headers = {"x-amz-object-lock-mode": "GOVERNANCE",
+               "x-amz-object-lock-retain-until-date": "2100-01-01T00:00:05.900Z"}
+    assert main.send("PUT", f"/{key.names['Bucket']}/key", headers=headers).status == 200
+    assert key.head_object()["ObjectLockRetainUntilDate"].second == 6
+    key.put_object_retention(Retention={"Mode": "GOVERNANCE", "RetainUntilDate": "2100-01-01T00:00:07.001Z"})
+    assert key.get_object_retention()["Retention"]["RetainUntilDate"].second == 8
+
+
+def test_unsupported_locks_are_rejected(main, s3):
+    bucket = main.bucket(ObjectLockEnabledForBucket=True)
+    hold = {"x-amz-object-lock-event-hold": "ON", "x-amz-object-lock-event-hold-duration-years": "7"}
+    assert main.send("PUT", f"/{bucket}/key", headers=hold).error == (501, "NotImplemented")
+    assert main.send("POST", f"/{bucket}/key?uploads", headers=hold).error == (501, "NotImplemented")
+    s3.put_object(Bucket=bucket, Key="key")
+    with raises_s3_error(501, "NotImplemented"):
+        Key(s3, bucket).put_object_retention(Retention={"Mode": "GOVERNANCE", "EventHold": "ON"})
+    upload = Key(s3, bucket, "parts").upload(b"a")
+    late = main.send("POST", f"/{bucket}/parts?uploadId={upload.id}", headers={"x-amz-object-lock-legal-hold": "ON"})
+    assert "CreateMultipartUpload" in late.text("Message")

@@ -19,10 +19,10 @@ def publish(s3, bucket):
 
 @pytest.fixture
 def visit(store, bucket):
-    """The status of an answer, and its location or else its text."""
+    """Returns a response's status, and its location or else its body."""
     def visit(*arguments, **more):
-        answer = store.website(bucket, *arguments, **more)
-        return answer.status, answer.headers["location"] or answer.body.decode()
+        response = store.website(bucket, *arguments, **more)
+        return response.status, response.headers["location"] or response.body.decode()
     return visit
 
 
@@ -73,11 +73,12 @@ def test_cors_rules_hold_for_the_website(store, s3, bucket, publish):
     rule = {"AllowedOrigins": ["*"], "AllowedMethods": ["GET"]}
     s3.put_bucket_cors(Bucket=bucket, CORSConfiguration={"CORSRules": [rule]})
     for method in "OPTIONS", "GET":
-        answer = store.website(bucket, "/", method, {"origin": "http://a.test", "access-control-request-method": "GET"})
-        assert (answer.status, answer.headers["access-control-allow-origin"]) == (200, "*")
+        headers = {"origin": "http://a.test", "access-control-request-method": "GET"}
+        response = store.website(bucket, "/", method, headers)
+        assert (response.status, response.headers["access-control-allow-origin"]) == (200, "*")
 
 
-def test_bad_visits_are_refused(publish, visit):
+def test_bad_requests_are_rejected(publish, visit):
     assert "NoSuchWebsiteConfiguration" in visit()[1]
     publish(INDEX)
     for host in "unknown.test", "", "a/b":

@@ -1,4 +1,4 @@
-"""Requests byte by byte, for cases that no SDK sends. Signatures are of version 4, in the header."""
+"""Raw HTTP requests, for cases that no SDK sends. They are signed with SigV4 in the header."""
 
 import datetime
 import hashlib
@@ -17,8 +17,8 @@ def sha256(data: bytes) -> str:
     return hashlib.sha256(data).hexdigest()
 
 
-class Answer:
-    """The next final answer on a connection: `status`, `headers` (names in any case) and `body`."""
+class Response:
+    """The next final response on a connection: `status`, `headers` (names in any case) and `body`."""
 
     def __init__(self, connection: socket.socket, method: str = "GET") -> None:
         with http.client.HTTPResponse(connection, method=method) as response:
@@ -38,11 +38,11 @@ class Answer:
         return self.status, self.text("Code") if b"<Error" in self.body else None
 
     def __repr__(self) -> str:
-        return f"Answer({self.status}, {self.body[:600]!r})"
+        return f"Response({self.status}, {self.body[:600]!r})"
 
 
 class Request:
-    """A request whose `target`, `headers` (names in small letters) and `body` can be changed after it was signed.
+    """A request whose `target`, `headers` (names in lower case) and `body` can be changed after it was signed.
 
     The target is sent as it is given. A header with the value None is left out.
     """
@@ -56,7 +56,7 @@ class Request:
         self.headers |= {name.lower(): value for name, value in (headers or {}).items()}
 
     def sign(self, access_key: str, secret_key: str, at: datetime.datetime | None = None, region: str = REGION) -> Self:
-        """Signs every header that it has now. `x-amz-content-sha256` is that of the body unless it is there."""
+        """Signs all current headers. `x-amz-content-sha256` defaults to the hash of the body."""
         self.time = (at or datetime.datetime.now(datetime.UTC)).strftime("%Y%m%dT%H%M%SZ")
         self.scope = f"{self.time[:8]}/{region}/s3/aws4_request"
         self.key = f"AWS4{secret_key}".encode()
@@ -89,7 +89,7 @@ class Request:
         return self._signed("-TRAILER", self.signature, sha256(lines))
 
     def open(self) -> socket.socket:
-        """Sends the head alone; the socket. `Answer(socket)` reads the answer."""
+        """Sends only the request head, and returns the socket. `Response(socket)` reads the response."""
         connection = socket.create_connection((self.url.hostname, self.url.port or 80), timeout=120)
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if self.url.scheme == "https":
@@ -100,11 +100,11 @@ class Request:
         connection.sendall(f"{self.method} {self.target} HTTP/1.1\r\n{''.join(lines)}\r\n".encode())
         return connection
 
-    def send(self) -> Answer:
+    def send(self) -> Response:
         with self.open() as connection:
             try:
                 connection.sendall(self.body)
             except (ConnectionError, ssl.SSLEOFError):
-                # The server refused before it had read the body.
+                # The server rejected the request before it read the body.
                 pass
-            return Answer(connection, self.method)
+            return Response(connection, self.method)

@@ -34,7 +34,7 @@ async function streams() {
 }
 
 async function links() {
-  // The SDK signs the checksum of an empty body into an upload link.
+  // The SDK signs the checksum of an empty body into a presigned upload URL.
   const up = await getSignedUrl(client, new PutObjectCommand({ Bucket, Key }));
   assert.equal((await fetch(up, { method: "PUT", body: "linked" })).status, 200);
   const down = await getSignedUrl(client, new GetObjectCommand({ Bucket, Key }));
