@@ -1,7 +1,7 @@
-//! What clients asked for, when, and what they were told: the ground truth of the checkers.
+//! The history of client operations, with their times and results: the ground truth of the checkers.
 
 use crate::{
-    contents::{Content, Contents, Sight},
+    contents::{ContentId, ContentStore, Observation},
     invariant::Invariant,
     observer::Observer,
 };
@@ -10,41 +10,40 @@ use model::Version;
 use parking_lot::{Mutex, MutexGuard};
 use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
-/// What is done to one object.
+/// An operation on one object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Action {
-    /// It gets a content: from a client, or as a link.
-    Put(Content),
-    /// It gets a content that goes by itself, at a second of the log's time.
-    PutUntil(Content, u64),
-    /// What was put until then goes. Nobody asks for that: it is begun with the put, and has no
-    /// answer.
-    Expire(Content, u64),
-    /// A content is added to it; it gets that, if it does not exist.
-    Append(Content),
-    /// It is cut to so many bytes.
+    /// Stores data, by upload or as a link.
+    Put(ContentId),
+    /// Stores data that expires at a given second of log time.
+    PutUntil(ContentId, u64),
+    /// The expiry of a `PutUntil`. No client requests it: in the history it starts with the put, and never returns.
+    Expire(ContentId, u64),
+    /// Appends data, creating the object if necessary.
+    Append(ContentId),
+    /// Truncates the object to this size.
     Truncate(u64),
-    /// Its content is dropped, and the rest kept.
+    /// Discards the object's data, and keeps its metadata.
     Drain,
-    /// It is deleted; this says whether that is noted where there is nothing, too.
+    /// Deletes the object. The flag requests a delete marker even if the object does not exist.
     Delete(bool),
-    /// One of its versions is removed.
+    /// Removes one version.
     Remove(Version),
-    /// All but so many of its newest versions are removed.
+    /// Removes all but this number of newest versions.
     Purge(u32),
-    /// It is looked at: read, shown, or listed.
-    Look,
-    /// One of its versions is looked at.
-    LookAt(Version),
+    /// Observes the object by GET, HEAD or a listing.
+    Read,
+    /// Observes one version.
+    ReadVersion(Version),
 }
 
 impl Action {
-    /// Whether it only looks.
-    pub fn looks(self) -> bool {
-        matches!(self, Self::Look | Self::LookAt(_))
+    /// Whether the action changes nothing.
+    pub fn is_read(self) -> bool {
+        matches!(self, Self::Read | Self::ReadVersion(_))
     }
 
-    /// Its name.
+    /// The action's name in summaries.
     pub fn name(self) -> &'static str {
         match self {
             Self::Put(_) => "put",
@@ -56,56 +55,56 @@ impl Action {
             Self::Delete(_) => "delete",
             Self::Remove(_) => "remove",
             Self::Purge(_) => "purge",
-            Self::Look => "look",
-            Self::LookAt(_) => "look at version",
+            Self::Read => "read",
+            Self::ReadVersion(_) => "read version",
         }
     }
 }
 
-/// What came of it.
+/// The result of an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
-    /// It was done.
+    /// The operation succeeded.
     Done,
-    /// It certainly was not done; nothing is known of the object.
-    Refused,
-    /// It may or may not have been done, or may yet be.
+    /// The operation definitely had no effect, and reveals nothing about the object.
+    Rejected,
+    /// The operation may have taken effect, or may still do so.
     Unknown,
-    /// The object has this content.
-    Found(Content),
-    /// The object has a content that looks like this.
-    Seen(Sight),
-    /// The object exists, and was not to be overwritten.
+    /// The object has this data.
+    Found(ContentId),
+    /// The object's data matches this observation.
+    Observed(Observation),
+    /// The object exists, and must not be overwritten.
     Exists,
-    /// The object has fewer bytes than it was to be cut to.
-    Short,
-    /// The object's content was dropped.
+    /// The object is shorter than the size to truncate it to.
+    TooShort,
+    /// The object's data was discarded.
     Drained,
     /// There is no such object, or no such version.
     Missing,
 }
 
-/// Something a client did to an object. The times are places in the order of all events.
+/// A client's operation on an object. `invoked` and `returned` are positions in the global order of events.
 #[derive(Debug, Clone)]
 pub struct Operation {
-    /// Who did it.
+    /// The client's name.
     pub client: String,
     /// The object, `container/name`.
     pub object: String,
-    /// What.
+    /// The request.
     pub action: Action,
-    /// When it was asked for.
+    /// When the operation started.
     pub invoked: u64,
-    /// When it was answered, if it was; [`u64::MAX`] otherwise.
+    /// When the operation returned, or [`u64::MAX`] if its outcome is unknown.
     pub returned: u64,
-    /// What came of it.
+    /// The result.
     pub outcome: Outcome,
-    /// The version that it made or changed, if the client was told.
+    /// The version that the operation created or changed, if the response included it.
     pub version: Option<Version>,
-    /// Microseconds of the simulation when it was asked for and answered.
+    /// The simulated times of the request and the response, in microseconds.
     pub at: (u64, u64),
-    /// Whether it belongs to the last look at everything, when faults had stopped.
-    pub last: bool,
+    /// Whether the operation is part of the final read of all objects, after faults have stopped.
+    pub is_final_read: bool,
 }
 
 impl Operation {
@@ -131,11 +130,11 @@ impl std::fmt::Display for Operation {
     }
 }
 
-/// An operation under way.
+/// Identifies an operation in progress.
 #[derive(Debug, Clone, Copy)]
 pub struct Ticket(usize);
 
-/// The history. Cheap to clone; clones are the same history.
+/// The operations of all clients. Cheap to clone; clones share the same history.
 #[derive(Clone)]
 pub struct History {
     observer: Observer,
@@ -146,29 +145,34 @@ pub struct History {
 struct State {
     clock: u64,
     operations: Vec<Operation>,
-    contents: Contents,
-    versions: Vec<(String, Version, Content)>,
-    /// What objects held when their last writer was answered.
+    contents: ContentStore,
+    versions: Vec<(String, Version, ContentId)>,
+    /// Each object's size according to the last acknowledged write.
     sizes: BTreeMap<String, u64>,
-    last: bool,
+    in_final_read: bool,
 }
 
 impl History {
-    /// An empty history that is also told to an observer.
+    /// Creates an empty history that also reports each operation to an observer.
     pub fn new(observer: Observer) -> Self {
         Self { observer, state: Arc::default() }
+    }
+
+    /// The observer that this history reports to.
+    pub fn observer(&self) -> &Observer {
+        &self.observer
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock()
     }
 
-    /// What follows is the last look at everything.
-    pub fn last_look(&self) {
-        self.state().last = true;
+    /// Marks all later operations as part of the final read.
+    pub fn begin_final_read(&self) {
+        self.state().in_final_read = true;
     }
 
-    /// A client begins to do something.
+    /// Records the start of an operation.
     pub fn invoke(&self, client: &str, object: &str, action: Action) -> Ticket {
         self.observer.note(format_args!("{client} {action:?} {object} ..."));
         let state = &mut *self.state();
@@ -182,23 +186,23 @@ impl History {
             outcome: Outcome::Unknown,
             version: None,
             at: (self.observer.now(), 0),
-            last: state.last,
+            is_final_read: state.in_final_read,
         });
         Ticket(state.operations.len() - 1)
     }
 
-    /// It was answered.
-    pub fn complete(&self, ticket: Ticket, outcome: Outcome, why: &dyn std::fmt::Display) {
-        self.complete_at(ticket, outcome, None, why);
+    /// Records the result of an operation.
+    pub fn complete(&self, ticket: Ticket, outcome: Outcome, reason: &dyn std::fmt::Display) {
+        self.complete_at(ticket, outcome, None, reason);
     }
 
-    /// It was answered, with a version.
+    /// Records the result of an operation, with the version that it created or changed.
     pub fn complete_at(
         &self,
         ticket: Ticket,
         outcome: Outcome,
         version: Option<Version>,
-        why: &dyn std::fmt::Display,
+        reason: &dyn std::fmt::Display,
     ) {
         let state = &mut *self.state();
         state.clock += 1;
@@ -209,83 +213,85 @@ impl History {
         if outcome != Outcome::Unknown {
             operation.returned = state.clock;
         }
-        self.observer.note(format_args!("{operation} {why}"));
+        self.observer.note(format_args!("{operation} {reason}"));
     }
 
-    /// A content that is about to be put.
-    pub fn know(&self, bytes: Bytes) -> Content {
-        self.state().contents.know(bytes)
+    /// Registers data that is about to be stored.
+    pub fn register(&self, bytes: Bytes) -> ContentId {
+        self.state().contents.register(bytes)
     }
 
-    /// Every content that was put.
-    pub fn contents(&self) -> Contents {
+    /// All data that clients have stored.
+    pub fn contents(&self) -> ContentStore {
         self.state().contents.clone()
     }
 
-    /// A version of an object was acknowledged.
-    pub fn stored(&self, object: &str, version: Version, content: Content) {
+    /// Records an acknowledged version of an object.
+    pub fn record_version(&self, object: &str, version: Version, content: ContentId) {
         self.state().versions.push((object.to_owned(), version, content));
     }
 
-    /// The acknowledged versions of the objects of a container, and what they were then.
-    pub fn versions(&self, container: &str) -> Vec<(String, Version, Content)> {
-        let here = |object: &str| object.split('/').next() == Some(container);
+    /// The acknowledged versions in a container, with their data at that time.
+    pub fn versions(&self, container: &str) -> Vec<(String, Version, ContentId)> {
+        let in_container = |object: &str| object.split('/').next() == Some(container);
         let versions = self.state().versions.clone();
-        versions.into_iter().filter(|(object, ..)| here(object)).collect()
+        versions.into_iter().filter(|(object, ..)| in_container(object)).collect()
     }
 
-    /// An object is said to have so many bytes.
-    pub fn sized(&self, object: &str, bytes: u64) {
+    /// Records the reported size of an object.
+    pub fn record_size(&self, object: &str, bytes: u64) {
         self.state().sizes.insert(object.to_owned(), bytes);
     }
 
-    /// How many bytes an object was last said to have.
+    /// The last reported size of an object.
     pub fn size(&self, object: &str) -> u64 {
         self.state().sizes.get(object).copied().unwrap_or(0)
     }
 
-    /// A client was given bytes of an object: those of a range of a content.
-    pub fn given(&self, object: &str, content: Content, range: Range<u64>, bytes: &[u8]) {
-        let known = self.state().contents.get(content).cloned();
-        if let Some(what) = crate::invariant::whole::check(object, known.as_ref(), &range, bytes) {
-            self.observer.violated(Invariant::Whole, what);
+    /// Checks that the bytes a client received are the given range of `content`.
+    pub fn check_read(&self, object: &str, content: ContentId, range: Range<u64>, bytes: &[u8]) {
+        let expected = self.state().contents.get(content).cloned();
+        if let Some(message) =
+            crate::invariant::read_integrity::check(object, expected.as_ref(), &range, bytes)
+        {
+            self.observer.report_violation(Invariant::ReadIntegrity, message);
         }
     }
 
-    /// Every operation, by object, in the order in which they began.
+    /// All operations, grouped by object, in the order in which they started.
     pub fn by_object(&self) -> BTreeMap<String, Vec<Operation>> {
         let mut objects: BTreeMap<String, Vec<Operation>> = BTreeMap::new();
-        let all = &self.state().operations;
-        for operation in all {
+        let operations = &self.state().operations;
+        for operation in operations {
             let mut operation = operation.clone();
             if let Action::Expire(_, second) = operation.action {
-                // Versions are times of the log: nothing was due when one before that was asked for.
+                // Versions are log times, so an expiry cannot precede a request that got an earlier version.
                 let before = |o: &&Operation| {
                     o.container() == operation.container()
                         && o.version.is_some_and(|version| version.0 < second * 1_000_000)
                 };
-                let asked = all.iter().filter(before).map(|o| o.invoked);
-                operation.invoked = asked.fold(operation.invoked, u64::max);
+                let invocations = operations.iter().filter(before).map(|o| o.invoked);
+                operation.invoked = invocations.fold(operation.invoked, u64::max);
             }
             objects.entry(operation.object.clone()).or_default().push(operation);
         }
         objects
     }
 
-    /// How many operations ended how, and how many of each kind had an answer.
+    /// Counts operations by outcome, and those with a definite result by action.
     pub fn counts(&self) -> (BTreeMap<&'static str, u64>, BTreeMap<&'static str, u64>) {
-        let (mut outcomes, mut answered) = (BTreeMap::new(), BTreeMap::new());
+        let (mut outcomes, mut completed) = (BTreeMap::new(), BTreeMap::new());
         for operation in &self.state().operations {
             let outcome = match operation.outcome {
-                Outcome::Refused => "refused",
+                Outcome::Rejected => "rejected",
                 Outcome::Unknown => "unknown",
                 _ => {
-                    *answered.entry(operation.action.name()).or_default() += 1;
+                    *completed.entry(operation.action.name()).or_default() += 1;
                     "definite"
                 }
             };
             *outcomes.entry(outcome).or_default() += 1;
         }
-        (outcomes, answered)
+        (outcomes, completed)
     }
 }

@@ -1,71 +1,74 @@
-//! The invariants of the design, a file for each: what is checked, and how.
+//! The invariants of the design, with one checker per file.
 //!
-//! Ten of them are checked while the simulation runs, from what disks and state stores show;
-//! the others at its end, from what clients were told and what they then find.
+//! Eleven are checked during the run, from the disks and state stores. The others are checked at the end, from the
+//! clients' history and a final read. A checker returns a description of the violation, or `None`.
 
-pub mod answers;
-pub mod applied;
-pub mod census;
-pub mod claimed;
-pub mod collected;
-pub mod converges;
+pub mod bucket_owner;
+pub mod convergence;
 pub mod counters;
-pub mod deleted;
-pub mod delivered;
-pub mod indexed;
-pub mod locked;
-pub mod named;
-pub mod null;
-pub mod numbered;
-pub mod parts;
-pub mod placed;
+pub mod durable_commit;
+pub mod event_delivery;
+pub mod expiry_index;
+pub mod gc_safety;
+pub mod health_tolerance;
+pub mod linearizable;
+pub mod no_resurrection;
+pub mod null_version;
+pub mod numbered_versions;
+pub mod object_lock;
+pub mod orphan_parts;
+pub mod pack_usage;
+pub mod read_integrity;
 pub mod readable;
+pub mod redundancy;
 pub mod replicas;
-pub mod tidy;
-pub mod used;
-pub mod whole;
+pub mod responses;
+pub mod self_healing;
+pub mod small_data;
 
 use std::fmt;
 
 /// The invariants, by their numbers in the design.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Invariant {
-    /// 1: an acknowledged version is readable, byte-exact.
+    /// 1: an acknowledged version is readable, byte for byte.
     Readable = 1,
-    /// 2: a deleted version never comes back; an overwritten one never shows through.
-    Deleted = 2,
-    /// 3: committed metadata never names a chunk that was not durable when it was committed.
-    Named = 3,
-    /// 4: no chunk is removed that committed metadata names.
-    Collected = 4,
+    /// 2: a deleted or overwritten version never reappears.
+    NoResurrection = 2,
+    /// 3: committed metadata never references a chunk that was not durable at the commit.
+    DurableCommit = 3,
+    /// 4: no chunk that committed metadata references is removed.
+    GcSafety = 4,
     /// 5: replicas with the same applied index have the same state.
     Replicas = 5,
-    /// 6: a reader never sees wrong bytes, a short body, or half of a commit.
-    Whole = 6,
-    /// 7: a command is applied at most once, and an acknowledged one is never forgotten.
-    Applied = 7,
-    /// 8: once faults stop, everything becomes whole and quiet.
-    Converges = 8,
-    /// 9: gateways and the store answer by the rules of versions, expiry and locks.
-    Answers = 9,
-    /// 10: an object has at most one null revision.
+    /// 6: a reader never sees wrong bytes, a truncated body, or a partial commit.
+    ReadIntegrity = 6,
+    /// 7: a command is applied at most once, and an acknowledged command is never lost.
+    Linearizable = 7,
+    /// 8: once faults stop, the cluster regains full redundancy and becomes idle.
+    Convergence = 8,
+    /// 9: all responses follow the rules of versioning, expiry and object lock.
+    Responses = 9,
+    /// 10: an object has at most one null version or null delete marker.
     Null = 10,
     /// 11: no locked version is removed or changed.
     Locked = 11,
-    /// 12: a PUT or DELETE without a version removes no version with a number.
-    Numbered = 12,
-    /// 13: the expiry index and the counters of containers fit the heads.
-    Indexed = 13,
-    /// 14: each stored part or pack is named or deleted.
-    Parts = 14,
-    /// 15: a bucket name has one account.
-    Claimed = 15,
-    /// 16: each event is delivered or counted.
-    Delivered = 16,
-    /// 17: every head's small content can be read, at every moment.
-    Placed = 17,
-    /// 18: the use of packs and the counters of waiting contents fit the heads.
-    Used = 18,
+    /// 12: a PUT or DELETE without a version id removes no numbered version.
+    NumberedVersions = 12,
+    /// 13: the expiry index and the containers' counters match the version records.
+    ExpiryIndex = 13,
+    /// 14: each stored part or pack is referenced or deleted.
+    OrphanParts = 14,
+    /// 15: a bucket name belongs to one account.
+    BucketOwner = 15,
+    /// 16: each event is delivered or counted as dropped.
+    EventDelivery = 16,
+    /// 17: the data of every small object is readable at all times.
+    SmallData = 17,
+    /// 18: pack usage and the counters of inline data match the version records.
+    PackUsage = 18,
+    /// 19: once a loss has been observed, the reported fault tolerance never exceeds the actual one.
+    HealthTolerance = 19,
 }
 
 impl fmt::Display for Invariant {
@@ -74,19 +77,19 @@ impl fmt::Display for Invariant {
     }
 }
 
-/// Something that must not be.
+/// A violation of an invariant.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
-    /// What should hold.
+    /// The violated invariant.
     pub invariant: Invariant,
-    /// When it was seen, in microseconds of the simulation.
+    /// When the violation was detected, in simulated microseconds.
     pub at_micros: u64,
-    /// What was seen.
-    pub what: String,
+    /// A description of the violation.
+    pub message: String,
 }
 
 impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} at {:.3} s: {}", self.invariant, self.at_micros as f64 / 1e6, self.what)
+        write!(f, "{} at {:.3} s: {}", self.invariant, self.at_micros as f64 / 1e6, self.message)
     }
 }

@@ -1,19 +1,23 @@
-//! What watches a simulation from outside: everything that happens passes here, goes into a
-//! hash that two runs of a seed must agree on, and is looked at by the checkers that need no
-//! client's word.
+//! Watches a simulation from outside. Every event passes through here, and is added to a hash on which two runs of a
+//! seed must agree. The checkers that do not need the clients' history run here too.
 
+mod health;
 mod small;
 
 use crate::{
     cluster::LONG_TICK,
-    disk::Platter,
-    heads::Watch,
-    invariant::{Invariant, Violation, collected::Collected, named::Named, replicas::Replicas},
+    disk::DiskDevice,
+    invariant::{
+        Invariant, Violation, convergence::DIRECTORY, durable_commit::DurableCommit,
+        gc_safety::GcSafety, health_tolerance::LossTracker, replicas::Replicas,
+    },
     machine::EPOCH_SECONDS,
-    small::trail::Trail,
+    small::tracker::SmallObjectTracker,
+    version_records::RecordWatcher,
     versions::ledger::Ledger,
 };
-use chunk::files::Paths;
+use chunk::files::VolumePaths;
+use kvstore::Read;
 use model::{ChunkName, VolumeId};
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use std::{
@@ -22,18 +26,17 @@ use std::{
     path::{Path, PathBuf},
     sync::Arc,
 };
-use store::Read;
 
-/// Lines of the story that a violation is told with.
-const STORY_LINES: usize = 400;
+/// The number of recent events that the trace keeps.
+const TRACE_LINES: usize = 400;
 
-/// Bytes that a chunk of a simulation has at most.
+/// The maximum size of a simulated chunk.
 const MAX_CHUNK_BYTES: u64 = 1 << 20;
 
-/// The longest that an answer may take and still tell the cluster's time.
-const TOLD_LATE_MICROS: u64 = 2_000_000;
+/// The maximum latency of a response from which a server still adopts the cluster's time.
+const MAX_TIME_LAG_MICROS: u64 = 2_000_000;
 
-/// Watches. Cheap to clone; clones watch together.
+/// Records events and checks invariants. Cheap to clone; clones share their state.
 #[derive(Clone, Default)]
 pub struct Observer(Arc<Mutex<State>>);
 
@@ -42,25 +45,26 @@ struct State {
     now_micros: u64,
     events: u64,
     hash: Hash,
-    /// The last lines, or all of them as they come, if somebody wants to read.
-    told: Option<VecDeque<String>>,
-    aloud: bool,
-    volumes: Vec<VolumeSite>,
+    /// The most recent events, if tracing is enabled.
+    trace_buffer: Option<VecDeque<String>>,
+    print_events: bool,
+    volumes: Vec<VolumeLocation>,
     replicas: Replicas,
     partitions: BTreeMap<String, BTreeSet<(VolumeId, ChunkName)>>,
-    /// Chunks that a part or a pack has named, and that were not removed since.
-    of_parts: BTreeSet<(VolumeId, ChunkName)>,
+    /// Chunks that have belonged to a part or a pack, and have not been removed.
+    part_chunks: BTreeSet<(VolumeId, ChunkName)>,
     ledger: Ledger,
-    heads: Watch,
-    trail: Trail,
+    records: RecordWatcher,
+    tracker: SmallObjectTracker,
+    losses: LossTracker,
     leader: String,
     totals: BTreeMap<String, u64>,
-    /// The most microseconds that a server's clock has been behind and ahead.
+    /// The furthest that any server's clock has been behind and ahead, in microseconds.
     skew: (u64, u64),
     violations: Vec<Violation>,
-    /// Whether the metadata were put back: their records then name chunks that have moved.
+    /// Whether the metadata was restored from a backup. Its records may then reference chunks that have moved.
     restored: bool,
-    /// The only checker that counts, so that it can be seen to fire.
+    /// If set, only this invariant is reported, so that a test can see its checker fire.
     only: Option<Invariant>,
 }
 
@@ -74,147 +78,161 @@ impl Write for Hash {
     }
 }
 
-/// Where a volume is.
-struct VolumeSite {
+/// The location of a volume.
+struct VolumeLocation {
     disk: String,
-    platter: Platter,
+    device: DiskDevice,
     root: PathBuf,
     id: Option<VolumeId>,
     lost: bool,
+    /// Since when the volume's server has been off, in scenarios that track it.
+    off_since: Option<u64>,
 }
 
 impl Observer {
-    /// Tells the story: the last lines with a violation, or all of it at once (`aloud`).
-    pub fn tell(&self, aloud: bool) {
+    /// Enables tracing: keeps the most recent events, and with `print_events` also prints each event.
+    pub fn trace(&self, print_events: bool) {
         let state = &mut *self.0.lock();
-        state.told = Some(VecDeque::new());
-        state.aloud = aloud;
+        state.trace_buffer = Some(VecDeque::new());
+        state.print_events = print_events;
     }
 
-    /// Lets all checkers but one look away.
-    pub fn heed_only(&self, invariant: Invariant) {
+    /// Ignores violations of all other invariants.
+    pub fn check_only(&self, invariant: Invariant) {
         self.0.lock().only = Some(invariant);
     }
 
-    /// The metadata go back to a backup. The checkers that follow records from entry to entry end here.
-    pub fn restore(&self) {
-        self.note(format_args!("the metadata are restored"));
+    /// Records a restore from backup. This disables the checkers that track records across log entries.
+    pub fn record_restore(&self) {
+        self.note(format_args!("the metadata is restored"));
         let state = &mut *self.0.lock();
         state.restored = true;
         state.partitions.clear();
     }
 
-    /// The requests about versions and locks. The observer is locked while they are held.
+    /// The record of all requests about versions and locks. The observer is locked while the guard is held.
     pub fn ledger(&self) -> MappedMutexGuard<'_, Ledger> {
         MutexGuard::map(self.0.lock(), |state| &mut state.ledger)
     }
 
-    /// A server's clock was set so many microseconds ahead. That counts for the rest of the
-    /// simulation: the wrong time lives on in log time and in the time that servers tell each other.
+    /// Records that a server's clock was set `micros` ahead. The skew counts for the rest of the run, because the wrong
+    /// time persists in the log time and in the time that servers exchange.
     pub fn clock_jumped(&self, micros: i64) {
         let (behind, ahead) = &mut self.0.lock().skew;
         let skew = if micros < 0 { behind } else { ahead };
         *skew = micros.unsigned_abs().max(*skew);
     }
 
-    /// The earliest and the latest second since 1970 that a server's clock may have shown since a
-    /// time of the simulation.
+    /// The earliest and latest Unix second that any server's clock may have shown since the given simulated time.
     pub fn clocks_since(&self, micros: u64) -> (u64, u64) {
         let State { now_micros, skew: (behind, ahead), .. } = *self.0.lock();
-        // A server whose clock is far off goes by a time that it was told, which comes late.
-        let late = if behind.max(ahead) > 0 { TOLD_LATE_MICROS } else { 0 };
+        // A server whose clock is far off uses the time from a response instead, which is slightly stale.
+        let lag = if behind.max(ahead) > 0 { MAX_TIME_LAG_MICROS } else { 0 };
         let epoch = EPOCH_SECONDS * 1_000_000;
         let latest = epoch + now_micros + LONG_TICK.as_micros() as u64 + ahead;
-        ((epoch + micros - behind - late) / 1_000_000, latest / 1_000_000)
+        ((epoch + micros - behind - lag) / 1_000_000, latest / 1_000_000)
     }
 
-    /// The time, in microseconds of the simulation.
+    /// Sets the simulated time, in microseconds.
     pub fn set_now(&self, micros: u64) {
         self.0.lock().now_micros = micros;
     }
 
-    /// The time, in microseconds of the simulation, as of the last step.
+    /// The simulated time as of the last step, in microseconds.
     pub fn now(&self) -> u64 {
         self.0.lock().now_micros
     }
 
-    /// Something happened.
-    pub fn note(&self, what: fmt::Arguments<'_>) {
+    /// Records an event.
+    pub fn note(&self, message: fmt::Arguments<'_>) {
         let state = &mut *self.0.lock();
         let now = state.now_micros;
         state.events += 1;
-        // A hasher takes everything.
-        let _ = writeln!(state.hash, "{now} {what}");
-        let Some(told) = &mut state.told else { return };
-        let line = format!("{:>10.3} {what}", now as f64 / 1e6);
-        if state.aloud {
+        // Writing to a hasher cannot fail.
+        let _ = writeln!(state.hash, "{now} {message}");
+        let Some(trace_buffer) = &mut state.trace_buffer else { return };
+        let line = format!("{:>10.3} {message}", now as f64 / 1e6);
+        if state.print_events {
             eprintln!("{line}");
         }
-        told.push_back(line);
-        if told.len() > STORY_LINES {
-            told.pop_front();
+        trace_buffer.push_back(line);
+        if trace_buffer.len() > TRACE_LINES {
+            trace_buffer.pop_front();
         }
     }
 
-    /// Something is not as it must be.
-    pub fn violated(&self, invariant: Invariant, what: String) {
-        self.note(format_args!("VIOLATED {invariant}: {what}"));
-        self.0.lock().violate(invariant, what);
+    /// Records a violation.
+    pub fn report_violation(&self, invariant: Invariant, message: String) {
+        self.note(format_args!("VIOLATED {invariant}: {message}"));
+        self.0.lock().violate(invariant, message);
     }
 
-    /// What was violated.
+    /// The violations so far.
     pub fn violations(&self) -> Vec<Violation> {
         self.0.lock().violations.clone()
     }
 
-    /// The hash over all that happened, and how much it was.
+    /// The hash of all events, and their number.
     pub fn summary(&self) -> (String, u64) {
         let state = self.0.lock();
         (state.hash.0.finalize().to_hex().to_string(), state.events)
     }
 
-    /// The last lines of the story.
-    pub fn story(&self) -> Vec<String> {
-        self.0.lock().told.iter().flatten().cloned().collect()
+    /// The most recent events of the trace.
+    pub fn recent_events(&self) -> Vec<String> {
+        self.0.lock().trace_buffer.iter().flatten().cloned().collect()
     }
 
-    /// Makes a volume's place known.
-    pub fn add_volume(&self, disk: &str, platter: Platter, root: PathBuf) {
+    /// Registers the location of a volume.
+    pub fn add_volume(&self, disk: &str, device: DiskDevice, root: PathBuf) {
         let disk = disk.to_owned();
-        self.0.lock().volumes.push(VolumeSite { disk, platter, root, id: None, lost: false });
+        self.0.lock().volumes.push(VolumeLocation {
+            disk,
+            device,
+            root,
+            id: None,
+            lost: false,
+            off_since: None,
+        });
     }
 
-    /// A volume is about to be lost, by no fault of who wrote to it. Its number, if it has one.
+    /// The id of the volume in a directory, if it has one.
+    pub fn volume_at(&self, disk: &str, root: &Path) -> Option<VolumeId> {
+        self.0.lock().volumes.iter_mut().find(|v| v.disk == disk && v.root == root)?.id()
+    }
+
+    /// Marks a volume as about to be lost, which excuses writes to it. Returns its id, if it has one.
     pub fn lose_volume(&self, disk: &str, root: &Path) -> Option<VolumeId> {
         let state = &mut *self.0.lock();
-        let site = state.volumes.iter_mut().find(|v| v.disk == disk && v.root == root)?;
-        site.lost = true;
-        site.id()
+        let location = state.volumes.iter_mut().find(|v| v.disk == disk && v.root == root)?;
+        location.lost = true;
+        location.id()
     }
 
-    /// The numbers of the volumes that were lost.
+    /// The ids of the lost volumes.
     pub fn lost_volumes(&self) -> Vec<VolumeId> {
         let mut state = self.0.lock();
-        state.volumes.iter_mut().filter(|v| v.lost).filter_map(VolumeSite::id).collect()
+        state.volumes.iter_mut().filter(|v| v.lost).filter_map(VolumeLocation::id).collect()
     }
 
-    /// A file is removed: no chunk that metadata names may be.
+    /// Handles the removal of a file, which must not be a referenced chunk.
     pub fn file_removed(&self, disk: &str, path: &Path) {
         let Some((root, chunk)) = chunk_at(path) else { return };
         let state = &mut *self.0.lock();
-        let site = state.volumes.iter_mut().find(|v| v.disk == disk && v.root == root);
-        let Some(volume) = site.and_then(VolumeSite::id) else { return };
-        state.trail.doubt(Some(chunk.blob));
-        state.of_parts.remove(&(volume, chunk));
-        let named = state.partitions.values().any(|named| named.contains(&(volume, chunk)));
-        if let Some(what) = Collected::check(volume, &chunk, named) {
-            state.violate(Invariant::Collected, what);
+        let location = state.volumes.iter_mut().find(|v| v.disk == disk && v.root == root);
+        let Some(volume) = location.and_then(VolumeLocation::id) else { return };
+        state.tracker.mark_changed(Some(chunk.blob));
+        state.part_chunks.remove(&(volume, chunk));
+        let referenced =
+            state.partitions.values().any(|referenced| referenced.contains(&(volume, chunk)));
+        if let Some(message) = GcSafety::check(volume, &chunk, referenced) {
+            state.violate(Invariant::GcSafety, message);
         }
     }
 
-    /// A replica has written a batch; `applied` says up to where it has applied its log, if the
-    /// batch says so, and `keys` which records of containers and versions changed.
-    pub fn applied(
+    /// Checks the state after a replica has written a batch. `applied` is its last applied log entry, and `keys` are
+    /// the changed records of containers and versions.
+    pub fn on_applied(
         &self,
         node: &str,
         partition: &str,
@@ -228,111 +246,133 @@ impl Observer {
         };
         self.note(format_args!("{node} {partition} applied {applied:02x?} {hash}"));
         let state = &mut *self.0.lock();
-        let first = match state.replicas.applied(node, partition, applied, hash) {
-            Ok(first) => first,
-            Err(what) => return state.violate(Invariant::Replicas, what),
+        let is_first = match state.replicas.record_applied(node, partition, applied, hash) {
+            Ok(is_first) => is_first,
+            Err(message) => return state.violate(Invariant::Replicas, message),
         };
-        if state.restored && first {
-            let named = state::read::named_chunks(view).unwrap_or_default();
-            state.partitions.insert(partition.to_owned(), named.into_iter().collect());
+        if state.restored && is_first {
+            let referenced = state::read::referenced_chunks(view).unwrap_or_default();
+            state.partitions.insert(partition.to_owned(), referenced.into_iter().collect());
         }
-        if !first || keys.is_empty() || state.restored {
+        if is_first && !state.restored && partition != DIRECTORY {
+            state.follow_losses(view, !keys.is_empty());
+        }
+        if !is_first || keys.is_empty() || state.restored {
             return;
         }
         state.follow_small(node, keys, view);
-        let faults = state.heads.check(view, keys, &state.ledger);
-        let named = match faults.and_then(|faults| Ok((faults, state::read::named_chunks(view)?))) {
-            Ok((faults, named)) => {
-                faults.into_iter().for_each(|(invariant, what)| state.violate(invariant, what));
-                named.into_iter().collect()
-            }
-            Err(error) => {
-                let what = format!("{node} {partition}: its records cannot be read: {error}");
-                return state.violate(Invariant::Replicas, what);
-            }
-        };
+        let faults = state.records.check(view, keys, &state.ledger);
+        let referenced =
+            match faults.and_then(|faults| Ok((faults, state::read::referenced_chunks(view)?))) {
+                Ok((faults, referenced)) => {
+                    faults
+                        .into_iter()
+                        .for_each(|(invariant, message)| state.violate(invariant, message));
+                    referenced.into_iter().collect()
+                }
+                Err(error) => {
+                    let message = format!("{node} {partition}: cannot read the records: {error}");
+                    return state.violate(Invariant::Replicas, message);
+                }
+            };
         let before = state.partitions.entry(partition.to_owned()).or_default();
-        let before = std::mem::replace(before, named);
+        let before = std::mem::replace(before, referenced);
         let new: Vec<_> = state.partitions[partition].difference(&before).copied().collect();
         for (volume, chunk) in new {
             let owner = state::read::blob_owner(view, &chunk.blob).ok().flatten();
             let owner = owner.filter(|owner| owner.part.is_some() || owner.is_pack());
-            state.of_parts.extend(owner.map(|_| (volume, chunk)));
-            let site = state.volumes.iter_mut().find_map(|v| (v.id() == Some(volume)).then_some(v));
-            let durable = site.is_some_and(|site| {
-                // It may have been there when it was acknowledged.
-                if site.lost {
+            state.part_chunks.extend(owner.map(|_| (volume, chunk)));
+            let location =
+                state.volumes.iter_mut().find_map(|v| (v.id() == Some(volume)).then_some(v));
+            let durable = location.is_some_and(|location| {
+                // The chunk may have been durable when it was acknowledged.
+                if location.lost {
                     return true;
                 }
-                let path = Paths::new(&site.root, Paths::DIGITS).chunk(&chunk);
-                site.platter.is_durable(&path)
+                let path = VolumePaths::new(&location.root, VolumePaths::DIGITS).chunk(&chunk);
+                location.device.is_durable(&path)
             });
-            if let Some(what) = Named::check(partition, volume, &chunk, durable) {
-                state.violate(Invariant::Named, what);
+            if let Some(message) = DurableCommit::check(partition, volume, &chunk, durable) {
+                state.violate(Invariant::DurableCommit, message);
             }
         }
     }
 
-    /// The bytes of a chunk, as they are on its volume.
+    /// Reads a chunk directly from its volume's disk.
     pub fn read_chunk(&self, volume: VolumeId, chunk: &ChunkName) -> Result<Vec<u8>, String> {
-        let place = self.whereabouts(volume, chunk).ok_or("its volume is not known")?;
+        let place = self.locate_chunk(volume, chunk).ok_or("the volume is unknown")?;
         ::disk::read_file(&place.0.inspect(), &place.1, MAX_CHUNK_BYTES).map_err(|e| e.to_string())
     }
 
-    /// The chunks that committed versions name, with their volumes.
-    pub fn named(&self) -> Vec<(VolumeId, ChunkName)> {
+    /// The chunks that committed metadata references, with their volumes.
+    pub fn referenced_chunks(&self) -> Vec<(VolumeId, ChunkName)> {
         self.0.lock().partitions.values().flatten().copied().collect()
     }
 
-    /// The chunks that a part or a pack has named, and that were not removed since.
+    /// The chunks that have belonged to a part or a pack, and have not been removed.
     pub fn chunks_of_parts(&self) -> BTreeSet<(VolumeId, ChunkName)> {
-        self.0.lock().of_parts.clone()
+        self.0.lock().part_chunks.clone()
     }
 
-    /// The chunks on the disks that are not lost, those in the trash too.
+    /// The chunk files on all volumes that are not lost, including those in the trash.
     pub fn files(&self) -> Vec<(VolumeId, ChunkName)> {
-        let site =
-            |site: &mut VolumeSite| Some((site.id()?, site.platter.clone(), site.root.clone()));
-        let sites: Vec<_> =
-            self.0.lock().volumes.iter_mut().filter(|it| !it.lost).filter_map(site).collect();
-        let chunks = |(id, platter, root): (VolumeId, Platter, PathBuf)| {
-            platter.files(&root).into_iter().filter_map(move |file| Some((id, chunk_at(&file)?.1)))
+        let location = |location: &mut VolumeLocation| {
+            Some((location.id()?, location.device.clone(), location.root.clone()))
         };
-        sites.into_iter().flat_map(chunks).collect()
+        let locations: Vec<_> = self
+            .0
+            .lock()
+            .volumes
+            .iter_mut()
+            .filter(|volume| !volume.lost)
+            .filter_map(location)
+            .collect();
+        let chunks = |(id, device, root): (VolumeId, DiskDevice, PathBuf)| {
+            device.files(&root).into_iter().filter_map(move |file| Some((id, chunk_at(&file)?.1)))
+        };
+        locations.into_iter().flat_map(chunks).collect()
     }
 
-    /// The disk and the file of a chunk.
-    pub fn whereabouts(&self, volume: VolumeId, chunk: &ChunkName) -> Option<(Platter, PathBuf)> {
+    /// The disk and the path of a chunk.
+    pub fn locate_chunk(
+        &self,
+        volume: VolumeId,
+        chunk: &ChunkName,
+    ) -> Option<(DiskDevice, PathBuf)> {
         let state = &mut *self.0.lock();
-        let site = state.volumes.iter_mut().find_map(|v| (v.id() == Some(volume)).then_some(v))?;
-        Some((site.platter.clone(), Paths::new(&site.root, Paths::DIGITS).chunk(chunk)))
+        let location =
+            state.volumes.iter_mut().find_map(|v| (v.id() == Some(volume)).then_some(v))?;
+        Some((
+            location.device.clone(),
+            VolumePaths::new(&location.root, VolumePaths::DIGITS).chunk(chunk),
+        ))
     }
 }
 
 impl State {
-    fn violate(&mut self, invariant: Invariant, what: String) {
+    fn violate(&mut self, invariant: Invariant, message: String) {
         if self.only.is_none_or(|only| only == invariant) {
-            self.violations.push(Violation { invariant, at_micros: self.now_micros, what });
+            self.violations.push(Violation { invariant, at_micros: self.now_micros, message });
         }
     }
 }
 
-impl VolumeSite {
-    /// The volume's number, once it has one.
+impl VolumeLocation {
+    /// The volume's id, once it has one.
     fn id(&mut self) -> Option<VolumeId> {
         if self.id.is_none() {
-            let file = Paths::new(&self.root, Paths::DIGITS).identity();
-            let identity = chunk::identity::Identity::read(&self.platter.inspect(), &file);
+            let file = VolumePaths::new(&self.root, VolumePaths::DIGITS).identity();
+            let identity = chunk::identity::VolumeIdentity::read(&self.device.inspect(), &file);
             self.id = identity.ok().flatten().and_then(|identity| identity.id);
         }
         self.id
     }
 }
 
-/// The volume's directory and the chunk of a file that is one.
+/// If `path` is a chunk file, returns the volume's directory and the chunk's name.
 fn chunk_at(path: &Path) -> Option<(PathBuf, ChunkName)> {
     let chunk = path.file_name()?.to_str()?.parse().ok()?;
-    let is_shelf = |dir: &&Path| dir.ends_with("chunks") || dir.ends_with("trash");
-    let root = path.ancestors().find(is_shelf)?.parent()?;
+    let is_chunk_dir = |dir: &&Path| dir.ends_with("chunks") || dir.ends_with("trash");
+    let root = path.ancestors().find(is_chunk_dir)?.parent()?;
     Some((root.to_owned(), chunk))
 }

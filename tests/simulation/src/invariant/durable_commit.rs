@@ -1,16 +1,15 @@
-//! 3. Committed metadata never names a chunk that was not durable when it was committed.
+//! 3. Committed metadata never references a chunk that was not durable at the commit.
 //!
-//! When the first replica applies a command, every chunk that the partition newly names must be
-//! on the disk of its volume: content and name such that a loss of power at this very moment
-//! would leave them.
+//! When the first replica applies a command, every newly referenced chunk must be on its volume's disk. Both its data
+//! and its directory entry must survive a power cut at that moment.
 
 use model::{ChunkName, VolumeId};
 
 /// The checker.
-pub struct Named;
+pub struct DurableCommit;
 
-impl Named {
-    /// What is wrong with a chunk being named from now on, if anything.
+impl DurableCommit {
+    /// Checks a chunk that has just become referenced.
     pub fn check(
         partition: &str,
         volume: VolumeId,
@@ -18,7 +17,10 @@ impl Named {
         durable: bool,
     ) -> Option<String> {
         (!durable).then(|| {
-            format!("{partition} names chunk {chunk} on volume {volume}, where it is not durable")
+            format!(
+                "{partition} references chunk {chunk} on volume {volume}, where it is not \
+             durable"
+            )
         })
     }
 }

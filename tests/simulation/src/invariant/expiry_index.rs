@@ -1,43 +1,50 @@
-//! 13. The expiry index and a container's counters fit its heads.
+//! 13. The expiry index and a container's counters match its version records.
 //!
-//! Checked after every log entry that changes a container. A head has one entry in the index, at the
-//! time when its version expires. The entry of the newest revision is earlier if the current version
-//! ceases to be current before that.
+//! Checked after every log entry that changes a container. A version record has one entry in the index, at the time
+//! when the version expires. The entry of an object's newest revision (version or delete marker) is earlier if the
+//! current version stops being current before that.
 
-use crate::heads::Heads;
+use crate::version_records::ContainerRecords;
 use model::{ContainerId, ObjectName, Version};
 
-/// An entry of the expiry index, with its time in seconds since 1970.
-pub type Due = (u64, ContainerId, ObjectName, Version);
+/// An entry of the expiry index, with its time in Unix seconds.
+pub type ExpiryIndexEntry = (u64, ContainerId, ObjectName, Version);
 
-/// The fault in a container's counters or in its part of the index, if there is one.
-pub fn check(heads: &Heads, index: &[Due]) -> Option<String> {
-    counters(heads).or_else(|| expiry(heads, index))
+/// Checks a container's counters and its entries in the index.
+pub fn check(records: &ContainerRecords, index: &[ExpiryIndexEntry]) -> Option<String> {
+    check_counters(records).or_else(|| check_index(records, index))
 }
 
-/// The fault in a container's counters, if there is one.
-pub fn counters(Heads { container, revisions, .. }: &Heads) -> Option<String> {
-    let says = [container.objects, container.bytes, container.live_objects, container.live_bytes];
+/// Checks a container's counters.
+pub fn check_counters(
+    ContainerRecords { container, revisions, .. }: &ContainerRecords,
+) -> Option<String> {
+    let counted =
+        [container.objects, container.bytes, container.live_objects, container.live_bytes];
     let versions = revisions.iter().filter(|revision| !revision.marker);
-    let holds = versions.fold([0; 4], |[objects, bytes, live_objects, live_bytes], it| {
-        let live = u64::from(it.latest);
-        [objects + 1, bytes + it.size, live_objects + live, live_bytes + live * it.size]
+    let actual = versions.fold([0; 4], |[objects, bytes, live_objects, live_bytes], version| {
+        let live = u64::from(version.latest);
+        [objects + 1, bytes + version.size, live_objects + live, live_bytes + live * version.size]
     });
-    (says != holds).then(|| format!("the container counts {says:?} and holds {holds:?}"))
+    (counted != actual)
+        .then(|| format!("the container counts {counted:?}, but contains {actual:?}"))
 }
 
-fn expiry(heads: &Heads, index: &[Due]) -> Option<String> {
-    let mut due = Vec::new();
-    for revisions in heads.objects() {
+fn check_index(records: &ContainerRecords, index: &[ExpiryIndexEntry]) -> Option<String> {
+    let mut expected = Vec::new();
+    for revisions in records.objects() {
         let mut until = revisions.iter().find_map(|revision| revision.current_until);
         for revision in revisions {
             let at = until.take().into_iter().chain(revision.expires()).min();
-            due.extend(at.map(|at| (at, &revision.name, revision.version)));
+            expected.extend(at.map(|at| (at, &revision.name, revision.version)));
         }
     }
-    let here = index.iter().filter(|(_, container, ..)| *container == heads.container.id);
-    let mut indexed: Vec<_> = here.map(|(at, _, name, version)| (*at, name, *version)).collect();
-    due.sort();
+    let in_container = index.iter().filter(|(_, container, ..)| *container == records.container.id);
+    let mut indexed: Vec<_> =
+        in_container.map(|(at, _, name, version)| (*at, name, *version)).collect();
+    expected.sort();
     indexed.sort();
-    (due != indexed).then(|| format!("the expiry index has {indexed:?}, the heads need {due:?}"))
+    (expected != indexed).then(|| {
+        format!("the expiry index has {indexed:?}, but the version records require {expected:?}")
+    })
 }

@@ -1,17 +1,17 @@
-//! 4. No chunk is removed that committed metadata names.
+//! 4. No chunk that committed metadata references is removed.
 //!
-//! Whenever a chunk's file is removed or goes to the trash, by whomever, no partition may name it in the newest
-//! state that any of its replicas has reached. (A chunk that goes and is committed later is for
-//! invariant 3.)
+//! Whenever a chunk's file is removed or moved to the trash, no partition may reference the chunk in the newest state
+//! of any replica. Invariant 3 covers a chunk that is removed first and committed later.
 
 use model::{ChunkName, VolumeId};
 
 /// The checker.
-pub struct Collected;
+pub struct GcSafety;
 
-impl Collected {
-    /// What is wrong with a chunk being removed, if anything.
-    pub fn check(volume: VolumeId, chunk: &ChunkName, named: bool) -> Option<String> {
-        named.then(|| format!("volume {volume} removed chunk {chunk}, which a version names"))
+impl GcSafety {
+    /// Checks the removal of a chunk.
+    pub fn check(volume: VolumeId, chunk: &ChunkName, referenced: bool) -> Option<String> {
+        referenced
+            .then(|| format!("volume {volume} removed chunk {chunk}, which a version references"))
     }
 }

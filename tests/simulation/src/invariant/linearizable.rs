@@ -1,14 +1,14 @@
-//! 7. A command is applied at most once, and an acknowledged one is never forgotten.
+//! 7. A command is applied at most once, and an acknowledged command is never lost.
 //!
-//! The history of each object must be one that [a single cell](crate::naive) could have: there is an
-//! [order] of the operations in which each finds the object as the one before left it. Refused
-//! operations are not in it.
+//! Each object's history must be linearizable against [the sequential model](crate::object_model): there is an
+//! [order](crate::linearizability) of the operations in which each sees the state that the previous one left. Rejected
+//! operations are ignored.
 
 use crate::{
-    contents::Contents,
+    contents::ContentStore,
     history::{Operation, Outcome},
-    naive::Object,
-    order::{self, Timed},
+    linearizability::{self, Timed},
+    object_model::ObjectModel,
 };
 
 impl Timed for Operation {
@@ -17,15 +17,15 @@ impl Timed for Operation {
     }
 }
 
-/// The fault in an object's history, if there is one.
-pub fn check(operations: &[Operation], contents: &mut Contents) -> Option<String> {
-    let counts = |o: &&Operation| match o.outcome {
-        Outcome::Refused => false,
-        Outcome::Unknown => !o.action.looks(),
+/// Checks the history of one object.
+pub fn check(operations: &[Operation], contents: &mut ContentStore) -> Option<String> {
+    let is_relevant = |o: &&Operation| match o.outcome {
+        Outcome::Rejected => false,
+        Outcome::Unknown => !o.action.is_read(),
         _ => true,
     };
-    let relevant = operations.iter().filter(counts).collect();
-    order::unexplained(relevant, &Object::default(), |object, operation, _| {
+    let relevant = operations.iter().filter(is_relevant).collect();
+    linearizability::find_violation(relevant, &ObjectModel::default(), |object, operation, _| {
         Vec::from_iter(object.after(operation, contents))
     })
 }

@@ -1,13 +1,15 @@
-//! 12. A PUT or DELETE without a version removes no version with a number.
+//! 12. A PUT or DELETE without a version id removes no numbered version.
 //!
-//! Checked across every log entry that changes a container. Such a version keeps its number until it
-//! expires, a request names it, a purge or flush runs, or its container keeps only the newest.
+//! Checked across every log entry that changes a container. A numbered version keeps its id until it expires, a request
+//! deletes it by id, a purge or flush runs, or its container keeps only the newest versions.
 
-use crate::{heads::Step, versions::request::Request};
+use crate::{version_records::RevisionChange, versions::request::Request};
 use model::{VersionId, Versioning, Which};
 
-/// The fault in a revision's step, if there is one.
-pub fn check(Step { before, after, versioning, open, now }: &Step<'_>) -> Option<String> {
+/// Checks one version or delete marker across a log entry.
+pub fn check(
+    RevisionChange { before, after, versioning, in_flight, now }: &RevisionChange<'_>,
+) -> Option<String> {
     let Some(VersionId::Number(number)) = before.id else { return None };
     let name = &before.name;
     if let Some(after) = after {
@@ -15,11 +17,11 @@ pub fn check(Step { before, after, versioning, open, now }: &Step<'_>) -> Option
     }
     // One log entry can release a lock and let the version expire.
     let expired = !before.marker && before.delete_at.is_some_and(|at| at <= *now);
-    let asked = open.iter().any(|request| match request {
+    let requested = in_flight.iter().any(|request| match request {
         Request::Delete(which, _) => *which == Which::Number(number),
         Request::Purge(_) | Request::Flush | Request::Configure(Versioning::Newest(_)) => true,
         _ => false,
     });
-    let explained = expired || asked || matches!(versioning, Versioning::Newest(_));
-    (!explained).then(|| format!("revision {number} of {name} was removed by one of {open:?}"))
+    let explained = expired || requested || matches!(versioning, Versioning::Newest(_));
+    (!explained).then(|| format!("revision {number} of {name} was removed by one of {in_flight:?}"))
 }

@@ -1,21 +1,22 @@
-//! 14. Each stored part or pack is named or deleted.
+//! 14. Each stored part or pack is referenced or deleted.
 //!
-//! When all is quiet, each chunk that a part or a pack has ever named belongs to a version, an open
-//! upload or a pack, or was removed from its disk. Invariants 3 and 4 see to it that none is removed
-//! too early.
+//! When the cluster is idle, each chunk that ever belonged to a part or a pack still belongs to a version, an open
+//! multipart upload or a pack, or has been removed from its disk. Invariants 3 and 4 ensure that none is removed too
+//! early.
 
 use crate::{
-    invariant::converges::{partitions, removed_volumes},
+    invariant::convergence::{partitions, removed_volumes},
     machine::Machine,
     observer::Observer,
 };
+use kvstore::{Read, Store};
 use model::{ChunkName, MAX_PARTS};
 use state::{Failure, read};
-use store::{Read, Store};
 
-/// A chunk that was left behind, if there is one.
+/// Describes an orphan chunk, if there is one.
 pub fn check(machines: &[Machine], observer: &Observer) -> Option<String> {
-    let views: Vec<_> = partitions(machines).values().map(|it| it[0].1.snapshot()).collect();
+    let views: Vec<_> =
+        partitions(machines).values().map(|replicas| replicas[0].1.snapshot()).collect();
     // A removed volume keeps its files until an operator wipes it.
     let mut lost = removed_volumes(machines);
     lost.extend(observer.lost_volumes());
@@ -24,18 +25,19 @@ pub fn check(machines: &[Machine], observer: &Observer) -> Option<String> {
             && !views.iter().any(|view| matches!(is_in_use(&**view, chunk), Ok(true)))
             && observer.read_chunk(*volume, chunk).is_ok()
     })?;
-    Some(format!("volume {volume} keeps chunk {chunk} of a part or a pack that is gone"))
+    Some(format!("volume {volume} keeps chunk {chunk} of a deleted part or pack"))
 }
 
 fn is_in_use(view: &dyn Read, chunk: &ChunkName) -> Result<bool, Failure> {
     if read::find_pack(view, &chunk.blob)?.is_some() {
         return Ok(true);
     }
-    let Some(read::Owner { container, object, part: Some(part), .. }) =
+    let Some(read::BlobOwner { container, object, part: Some(part), .. }) =
         read::blob_owner(view, &chunk.blob)?
     else {
         return Ok(false);
     };
     let listed = read::list_parts(view, &container, &object, &part.upload, 0, MAX_PARTS)?.parts;
-    Ok(listed.iter().any(|it| it.blob == chunk.blob) && read::find_chunk(view, chunk)?.is_some())
+    Ok(listed.iter().any(|entry| entry.blob == chunk.blob)
+        && read::find_chunk(view, chunk)?.is_some())
 }

@@ -1,12 +1,12 @@
-//! 18. The use of each pack, and the counters of waiting contents, are exactly those of the heads.
+//! 18. Each pack's usage, and the counters of inline data, exactly match the version records.
 //!
-//! Checked after every log entry that changes a head or a pack, by counting all heads. No pack is
-//! empty, and no bytes wait without a head.
+//! Checked by a full recount after every log entry that changes a version record or a pack. No pack is empty, and no
+//! inline data exists without a version record.
 
+use kvstore::Read;
 use state::read;
-use store::Read;
 
-/// The faults in the records about small contents, if there are any.
+/// Describes all inconsistencies in the records of small objects, if any.
 pub fn check(view: &dyn Read) -> Option<String> {
     let faults = read::audit_small(view).unwrap_or_else(|error| vec![error.to_string()]);
     (!faults.is_empty()).then(|| faults.join("; "))

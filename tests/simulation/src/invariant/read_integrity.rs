@@ -1,32 +1,33 @@
-//! 6. A reader never sees wrong bytes, a short body, or half of a commit.
+//! 6. A reader never sees wrong bytes, a truncated body, or a partial commit.
 //!
-//! Whatever a read gives must be exactly the range asked for of a content that some client has
-//! put: not a byte more or less, nor a mixture. (That it is the content of the right moment is
-//! for invariants 2 and 7.)
+//! A read must return exactly the requested range of data that some client has stored, never more, less or a mixture.
+//! Invariants 2 and 7 check that it is the data of the right version.
 
 use bytes::Bytes;
 use std::ops::Range;
 
-/// What is wrong with bytes that a client was given, if anything.
+/// Checks the bytes that a client received.
 pub fn check(
     object: &str,
     content: Option<&Bytes>,
     range: &Range<u64>,
-    given: &[u8],
+    received: &[u8],
 ) -> Option<String> {
     let Some(content) = content else {
-        return Some(format!("{object} was said to be a content that nobody put"));
+        return Some(format!("{object} has the hash of data that no client stored"));
     };
-    let Some(wanted) = content.get(range.start as usize..range.end as usize) else {
+    let Some(expected) = content.get(range.start as usize..range.end as usize) else {
         let bytes = content.len();
-        return Some(format!("{object}: bytes {range:?} were given, but it has {bytes}"));
+        return Some(format!(
+            "{object}: received range {range:?}, but the object has {bytes} bytes"
+        ));
     };
-    if wanted == given {
+    if expected == received {
         return None;
     }
-    let at = wanted.iter().zip(given).position(|(a, b)| a != b);
+    let at = expected.iter().zip(received).position(|(a, b)| a != b);
     Some(format!(
-        "{object}: {} bytes were given for {range:?}, the first difference at {at:?}",
-        given.len()
+        "{object}: received {} bytes for range {range:?}; the first difference is at {at:?}",
+        received.len()
     ))
 }

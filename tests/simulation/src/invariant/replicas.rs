@@ -1,23 +1,22 @@
 //! 5. Replicas of a partition with the same applied index have the same state hash.
 //!
-//! Every batch that says how far its replica has applied the log carries the hash that the state
-//! keeps of itself: whoever says the same of the log must say the same of the state. The hash
-//! itself is compared with one computed from all records at the end.
+//! Every batch that records a replica's applied index also carries its incremental state hash. Equal indexes must have
+//! equal hashes. At the end, the hash is also compared with one computed from all records.
 
 use std::collections::BTreeMap;
 
-/// The checker: who said what.
+/// The checker. It remembers the first node and hash for each partition and applied index.
 #[derive(Default)]
 pub struct Replicas {
-    said: BTreeMap<(String, Vec<u8>), (String, String)>,
+    first_hashes: BTreeMap<(String, Vec<u8>), (String, String)>,
 }
 
 impl Replicas {
-    /// A replica has applied its log up to somewhere and has a hash. True if it is the first.
+    /// Records a replica's state hash at an applied index. Returns true if it is the first replica to get there.
     ///
     /// # Errors
-    /// What it says differs from what another said.
-    pub fn applied(
+    /// Another replica had a different hash.
+    pub fn record_applied(
         &mut self,
         node: &str,
         partition: &str,
@@ -25,13 +24,13 @@ impl Replicas {
         hash: String,
     ) -> Result<bool, String> {
         let key = (partition.to_owned(), applied.to_owned());
-        let Some((other, theirs)) = self.said.get(&key) else {
-            self.said.insert(key, (node.to_owned(), hash));
+        let Some((other, other_hash)) = self.first_hashes.get(&key) else {
+            self.first_hashes.insert(key, (node.to_owned(), hash));
             return Ok(true);
         };
-        if *theirs == hash {
+        if *other_hash == hash {
             return Ok(false);
         }
-        Err(format!("{partition} at {applied:02x?}: {node} has {hash}, {other} had {theirs}"))
+        Err(format!("{partition} at {applied:02x?}: {node} has {hash}, {other} had {other_hash}"))
     }
 }

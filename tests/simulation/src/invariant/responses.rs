@@ -1,13 +1,12 @@
-//! 9. Gateways and the store answer by the rules of versions, expiry and locks.
+//! 9. All responses follow the rules of versioning, expiry and object lock.
 //!
-//! Each request takes effect at one moment: there is an [order] of the requests to an object in
-//! which the [rules](crate::versions::rules) give every answer. A request is judged at a time that
-//! some server's clock may have shown while it ran. The store's expiry acts between requests, and
-//! never early.
+//! Each request takes effect atomically: there is an [order](crate::linearizability) of an object's requests in which
+//! the [rules](crate::versions::rules) produce every response. A request is evaluated at any time that some server's
+//! clock may have shown while it ran. Background expiry acts between requests, and never early.
 
 use crate::{
-    order::{self, Timed},
-    versions::{ledger::Call, request::Status, rules::Object},
+    linearizability::{self, Timed},
+    versions::{ledger::Call, request::Status, rules::VersionedObject},
 };
 use model::Versioning;
 use std::collections::{BTreeSet, HashSet};
@@ -18,34 +17,38 @@ impl Timed for Call {
     }
 }
 
-/// The fault in the calls about an object, if there is one. Its container began with `versioning`.
+/// Checks the calls for one object. `versioning` is its container's initial setting.
 pub fn check<'a>(calls: impl Iterator<Item = &'a Call>, versioning: Versioning) -> Option<String> {
-    let counts = |call: &&Call| match call.answer.status {
-        Status::Unknown => !call.request.looks(),
+    let is_relevant = |call: &&Call| match call.reply.status {
+        Status::Unknown => !call.request.is_read(),
         status => status.is_definite(),
     };
-    order::unexplained(calls.filter(counts).collect(), &Object::new(versioning), after)
+    linearizability::find_violation(
+        calls.filter(is_relevant).collect(),
+        &VersionedObject::new(versioning),
+        after,
+    )
 }
 
-fn after(object: &Object, call: &Call, next: &Call) -> Vec<Object> {
+fn after(object: &VersionedObject, call: &Call, next: &Call) -> Vec<VersionedObject> {
     let earliest = call.clocks.0;
-    let latest = if call.answer.status.is_definite() { call.clocks.1 } else { next.clocks.1 };
-    let mut all = Vec::new();
+    let latest = if call.reply.status.is_definite() { call.clocks.1 } else { next.clocks.1 };
+    let mut states = Vec::new();
     for object in with_expiries(object, next.clocks.1) {
         let passed = object.deadlines().filter(|second| (earliest..=latest).contains(second));
         let times: BTreeSet<_> = passed.chain([earliest]).collect();
-        let after = |now| object.after(call.via, call.request, &call.answer, now);
-        all.extend(times.into_iter().filter_map(after));
+        let after = |now| object.after(call.protocol, call.request, &call.reply, now);
+        states.extend(times.into_iter().filter_map(after));
     }
-    all
+    states
 }
 
-/// The object, and every state that expiry can have made of it by `now`.
-fn with_expiries(object: &Object, now: u64) -> Vec<Object> {
-    let (mut all, mut seen, mut next) = (vec![object.clone()], HashSet::new(), 0);
-    while let Some(expired) = all.get(next).map(|object| object.expiries(now)) {
-        all.extend(expired.into_iter().filter(|object| seen.insert(object.clone())));
+/// Returns the object, and every state that expiry can have produced from it by `now`.
+fn with_expiries(object: &VersionedObject, now: u64) -> Vec<VersionedObject> {
+    let (mut states, mut seen, mut next) = (vec![object.clone()], HashSet::new(), 0);
+    while let Some(expired) = states.get(next).map(|object| object.expiries(now)) {
+        states.extend(expired.into_iter().filter(|object| seen.insert(object.clone())));
         next += 1;
     }
-    all
+    states
 }

@@ -1,63 +1,74 @@
-//! 17. Every head's small content can be read, at every moment.
+//! 17. The data of every small object is readable at all times.
 //!
-//! Its waiting bytes, or the durable chunks of its pack, give the BLAKE3 that it was stored with. The
-//! records are checked after every log entry that changes them. A pack is decoded from the disks
-//! whenever a content enters it, its table changes, one of its files is removed or renamed, or a disk
-//! loses power or data. Once a content is unpacked, invariants 3 and 4 guard its chunks.
+//! Its inline data, or the durable chunks of its pack, must match the BLAKE3 that it was stored with. The records are
+//! checked after every log entry that changes them. A pack is decoded from the disks whenever an object moves into it,
+//! its chunk map changes, one of its files is removed or renamed, or a disk loses power or data. Once an object has its
+//! own chunks, invariants 3 and 4 cover it.
 
-use crate::small::blobs::{self, Durable};
+use crate::small::blobs::{self, DurableChunkReader};
+use kvstore::Read;
 use model::{BlobId, Extent, SmallPlace};
-use state::read::{self, SmallContent, SmallSource};
+use state::read::{self, SmallObjectInfo, SmallSource};
 use std::collections::BTreeMap;
-use store::Read;
 
-/// The fault in the record that a head names, if there is one.
-pub fn recorded(
+/// Checks the inline data or the pack record that a version record references.
+pub fn check_record(
     view: &dyn Read,
-    content: &SmallContent,
+    small_object: &SmallObjectInfo,
     packs: &BTreeMap<BlobId, Extent>,
 ) -> Option<String> {
-    if let SmallPlace::Packed { pack, .. } = content.at.place {
-        return (!packs.contains_key(&pack)).then(|| fault(content, "its pack is gone"));
+    if let SmallPlace::Packed { pack, .. } = small_object.at.location {
+        return (!packs.contains_key(&pack))
+            .then(|| describe_violation(small_object, "its pack is missing"));
     }
-    match read::small_source(view, content.at.place) {
-        Ok(Some(SmallSource::Waiting { bytes, .. })) => found(content, Some(&bytes), 0),
-        _ => Some(fault(content, "its waiting bytes are gone")),
+    match read::small_source(view, small_object.at.location) {
+        Ok(Some(SmallSource::Waiting { bytes, .. })) => check_bytes(small_object, Some(&bytes), 0),
+        _ => Some(describe_violation(small_object, "its inline data is missing")),
     }
 }
 
-/// The first fault among those of the contents that are in this pack.
-pub fn packed<'a>(
+/// Checks the data of the objects in this pack, and returns the first violation.
+pub fn check_packed<'a>(
     extent: &Extent,
-    mut contents: impl Iterator<Item = &'a SmallContent>,
-    durable: Durable<'_>,
+    mut small_objects: impl Iterator<Item = &'a SmallObjectInfo>,
+    durable: DurableChunkReader<'_>,
 ) -> Option<String> {
     let bytes = blobs::read(extent, durable);
-    contents.find_map(|content| match content.at.place {
+    small_objects.find_map(|small_object| match small_object.at.location {
         SmallPlace::Packed { pack, offset } if pack == extent.blob => {
-            found(content, bytes.as_deref(), offset)
+            check_bytes(small_object, bytes.as_deref(), offset)
         }
         _ => None,
     })
 }
 
-/// The fault in the chunks that a content has just got, if there is one.
-pub fn unpacked(content: &SmallContent, extent: &Extent, durable: Durable<'_>) -> Option<String> {
-    found(content, blobs::read(extent, durable).as_deref(), 0)
+/// Checks the chunks of an object that has just been unpacked.
+pub fn check_unpacked(
+    small_object: &SmallObjectInfo,
+    extent: &Extent,
+    durable: DurableChunkReader<'_>,
+) -> Option<String> {
+    check_bytes(small_object, blobs::read(extent, durable).as_deref(), 0)
 }
 
-/// The fault if a version has got another content.
-pub fn same(old: &SmallContent, new: &SmallContent) -> Option<String> {
-    ((old.size, old.hash) != (new.size, new.hash)).then(|| fault(new, "its hash has changed"))
+/// Checks that a version's size and hash have not changed.
+pub fn check_unchanged(old: &SmallObjectInfo, new: &SmallObjectInfo) -> Option<String> {
+    ((old.size, old.hash) != (new.size, new.hash))
+        .then(|| describe_violation(new, "its hash has changed"))
 }
 
-fn found(content: &SmallContent, blob: Option<&[u8]>, offset: u64) -> Option<String> {
-    let Some(blob) = blob else { return Some(fault(content, "too few chunks are durable")) };
-    let bytes = blob.get(offset as usize..(offset + content.size) as usize);
-    let differs = bytes.is_none_or(|bytes| blake3::hash(bytes) != content.hash.0);
-    differs.then(|| fault(content, "other bytes are there"))
+fn check_bytes(small_object: &SmallObjectInfo, blob: Option<&[u8]>, offset: u64) -> Option<String> {
+    let Some(blob) = blob else {
+        return Some(describe_violation(small_object, "too few chunks are durable"));
+    };
+    let bytes = blob.get(offset as usize..(offset + small_object.size) as usize);
+    let differs = bytes.is_none_or(|bytes| blake3::hash(bytes) != small_object.hash.0);
+    differs.then(|| describe_violation(small_object, "the stored bytes differ"))
 }
 
-fn fault(SmallContent { container, at, .. }: &SmallContent, reason: &str) -> String {
-    format!("version {} of {container}/{} at {:?}: {reason}", at.version, at.object, at.place)
+fn describe_violation(
+    SmallObjectInfo { container, at, .. }: &SmallObjectInfo,
+    reason: &str,
+) -> String {
+    format!("version {} of {container}/{} at {:?}: {reason}", at.version, at.object, at.location)
 }

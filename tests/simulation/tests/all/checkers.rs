@@ -1,62 +1,64 @@
-//! Each checker is seen to fire: something is broken on purpose, and it must be noticed. What
-//! breaks goes in where a simulation meets the code under test: disks, stores, clients.
+//! Tests that each checker detects a planted bug. Bugs are planted where the simulation meets the code under test: in
+//! disks, state stores and clients.
 
 use ::disk::Disk;
-use chunk::files::Paths;
+use chunk::files::VolumePaths;
+use kvstore::Change;
 use parking_lot::Mutex;
 use simulation::{
     cluster::Cluster,
-    disk::Faults,
-    faults::Menu,
+    disk::DiskFaults,
+    faults::FaultSet,
     invariant::Invariant,
-    run::{Moment, Options, run},
-    stores::Tamper,
-    workload::Mischief,
+    run::{Options, RunPhase, run},
+    state_stores::Tamper,
+    workload::ClientBugs,
 };
 use std::{collections::BTreeMap, sync::Arc};
-use store::Change;
 
-/// Seeds that may be needed until a fault shows.
+/// The maximum number of seeds to try until a bug shows.
 const SEEDS: u64 = 12;
 
-const LISTED: u8 = 0x12;
+const ACCOUNT_LISTING: u8 = 0x12;
 const CONTAINER: u8 = 0x20;
-const HEAD: u8 = 0x22;
+const VERSION_RECORD: u8 = 0x22;
 const EXPIRY: u8 = 0x28;
+const WORKER: u8 = 0x46;
 const REQUEST: u8 = 0x50;
 
-/// Runs seeds until the checker fires, all others looking away.
-fn fires(invariant: Invariant, options: Options) {
-    fires_saying("", invariant, options);
+/// Runs seeds until the checker fires, with all other checkers disabled.
+fn assert_fires(invariant: Invariant, options: Options) {
+    assert_fires_with("", invariant, options);
 }
 
-/// Runs seeds until the checker fires and says something, all others looking away.
-pub fn fires_saying(words: &str, invariant: Invariant, options: Options) {
-    // Only the clients run whose work the checker looks at.
-    let options = match invariant < Invariant::Answers {
-        _ if options.dense => options,
+/// Runs seeds until the checker fires with a message that contains `words`, with all other checkers disabled.
+pub fn assert_fires_with(words: &str, invariant: Invariant, options: Options) {
+    // Run only the clients whose work this checker examines.
+    let options = match invariant < Invariant::Responses {
+        _ if options.small_scenario => options,
         true => Options { owners: 0, ..options },
         false => Options { operations: 0, ..options },
     };
     let options = Options { only: Some(invariant), ..options };
-    let says = |seed| run(seed, &options).violations.iter().any(|v| v.what.contains(words));
-    let fired = (0..SEEDS).any(says);
-    assert!(fired, "{invariant} is not seen to be violated");
+    let is_reported =
+        |seed| run(seed, &options).violations.iter().any(|v| v.message.contains(words));
+    let fired = (0..SEEDS).any(is_reported);
+    assert!(fired, "no seed violated {invariant}");
 }
 
-pub fn peaceful(meddle: impl Fn(Moment, &mut Cluster<'_>) + Send + Sync + 'static) -> Options {
-    Options { menu: Menu::NONE, meddle: Some(Arc::new(meddle)), ..Options::default() }
+pub fn with_hook(hook: impl Fn(RunPhase, &mut Cluster<'_>) + Send + Sync + 'static) -> Options {
+    Options { enabled_faults: FaultSet::NONE, hook: Some(Arc::new(hook)), ..Options::default() }
 }
 
-/// Damages the batches of all replicas, or of one, before they are written.
+/// Drops the changes that fail `keep` from the batches of all replicas, or of one.
 pub fn tampered(only: Option<&'static str>, keep: fn(&Change) -> bool) -> Options {
-    peaceful(move |moment, cluster| {
-        if moment != Moment::Up {
+    with_hook(move |phase, cluster| {
+        if phase != RunPhase::Up {
             return;
         }
         for machine in &cluster.machines {
-            let concerned = only.is_none_or(|name| name == machine.name());
-            if let (true, Some(stores)) = (concerned, machine.stores()) {
+            let is_target = only.is_none_or(|name| name == machine.name());
+            if let (true, Some(stores)) = (is_target, machine.stores()) {
                 let tamper: Tamper = Arc::new(move |_, batch| batch.retain(keep));
                 stores.tamper(tamper);
             }
@@ -64,14 +66,16 @@ pub fn tampered(only: Option<&'static str>, keep: fn(&Change) -> bool) -> Option
     })
 }
 
-/// On all replicas a new revision removes the head of the one before it.
+/// Plants a bug on all replicas: a new version removes the record of the previous one.
 fn overwriting() -> Options {
-    peaceful(|moment, cluster| {
+    with_hook(|phase, cluster| {
         let metas = cluster.machines.iter().filter_map(|machine| machine.stores());
-        for stores in metas.filter(|_| moment == Moment::Up) {
+        for stores in metas.filter(|_| phase == RunPhase::Up) {
             let newest = Mutex::new(BTreeMap::new());
             stores.tamper(Arc::new(move |_, batch| {
-                for (key, _) in batch.clone().into_iter().filter(|change| is(HEAD, change)) {
+                for (key, _) in
+                    batch.clone().into_iter().filter(|change| has_kind(VERSION_RECORD, change))
+                {
                     // A key ends with the version, and newer ones sort first.
                     let mut newest = newest.lock();
                     let last = newest.entry(key[..key.len() - 8].to_vec()).or_insert(key.clone());
@@ -85,25 +89,25 @@ fn overwriting() -> Options {
     })
 }
 
-pub fn is(kind: u8, (key, _): &Change) -> bool {
+pub fn has_kind(kind: u8, (key, _): &Change) -> bool {
     key.first() == Some(&kind)
 }
 
-/// Disks of chunk servers acknowledge before they have synced.
-pub fn lying(cluster: &Cluster<'_>) {
+/// Makes the disks of chunk servers acknowledge syncs without performing them.
+pub fn ignore_syncs(cluster: &Cluster<'_>) {
     let servers = cluster.machines.iter().filter(|m| m.stores().is_none());
     for machine in servers {
-        machine.platter().set_faults(Faults { lying: true, ..Faults::default() });
+        machine.device().set_faults(DiskFaults { ignores_sync: true, ..DiskFaults::default() });
     }
 }
 
 #[test]
-fn acknowledged_before_the_sync_is_lost_with_the_power() {
-    fires(
+fn detects_acknowledged_data_lost_in_a_power_cut() {
+    assert_fires(
         Invariant::Readable,
-        peaceful(|moment, cluster| match moment {
-            Moment::Up => lying(cluster),
-            Moment::Done => {
+        with_hook(|phase, cluster| match phase {
+            RunPhase::Up => ignore_syncs(cluster),
+            RunPhase::Done => {
                 let machines: Vec<_> =
                     cluster.machines.iter().map(|m| m.name().to_owned()).collect();
                 for machine in machines.iter().filter(|name| name.starts_with("chunk")) {
@@ -111,94 +115,112 @@ fn acknowledged_before_the_sync_is_lost_with_the_power() {
                     cluster.start(machine);
                 }
             }
-            Moment::Looked | Moment::Quiet => {}
+            RunPhase::FinalReadDone | RunPhase::Idle => {}
         }),
     );
 }
 
 #[test]
-fn a_removal_that_is_not_carried_out_comes_back() {
-    fires(Invariant::Deleted, tampered(None, |change| !is(HEAD, change) || change.1.is_some()));
+fn detects_a_deleted_version_that_reappears() {
+    assert_fires(
+        Invariant::NoResurrection,
+        tampered(None, |change| !has_kind(VERSION_RECORD, change) || change.1.is_some()),
+    );
 }
 
 #[test]
-fn a_commit_of_what_is_not_synced_names_what_is_not_durable() {
-    let lie = |moment, cluster: &mut Cluster<'_>| {
-        if moment == Moment::Up {
-            lying(cluster);
+fn detects_a_commit_of_unsynced_chunks() {
+    let ignore_syncs_when_up = |phase, cluster: &mut Cluster<'_>| {
+        if phase == RunPhase::Up {
+            ignore_syncs(cluster);
         }
     };
-    fires(Invariant::Named, peaceful(lie));
+    assert_fires(Invariant::DurableCommit, with_hook(ignore_syncs_when_up));
 }
 
 #[test]
-fn a_collector_that_asks_nobody_removes_what_is_named() {
-    fires(
-        Invariant::Collected,
-        peaceful(|moment, cluster| {
-            let observer = &cluster.site.observer;
-            let (Moment::Done, Some((volume, chunk))) = (moment, observer.named().pop()) else {
+fn detects_the_removal_of_a_referenced_chunk() {
+    assert_fires(
+        Invariant::GcSafety,
+        with_hook(|phase, cluster| {
+            let observer = &cluster.context.observer;
+            let (RunPhase::Done, Some((volume, chunk))) =
+                (phase, observer.referenced_chunks().pop())
+            else {
                 return;
             };
-            let (platter, file) = observer.whereabouts(volume, &chunk).expect("it is there");
-            platter.boot().remove_file(&file).expect("it can be removed");
+            let (device, file) =
+                observer.locate_chunk(volume, &chunk).expect("the chunk's volume is known");
+            device.boot().remove_file(&file).expect("the file can be removed");
         }),
     );
 }
 
 #[test]
-fn a_replica_that_skips_a_change_differs() {
-    fires(Invariant::Replicas, tampered(Some("meta-1"), |change| !is(HEAD, change)));
+fn detects_a_replica_that_skips_a_change() {
+    assert_fires(
+        Invariant::Replicas,
+        tampered(Some("meta-1"), |change| !has_kind(VERSION_RECORD, change)),
+    );
 }
 
 #[test]
-fn a_wrong_byte_is_seen() {
-    let mischief = Mischief { garbles: true, ..Mischief::default() };
-    fires(Invariant::Whole, Options { menu: Menu::NONE, mischief, ..Options::default() });
+fn detects_a_corrupted_read() {
+    let bugs = ClientBugs { corrupts_reads: true, ..ClientBugs::default() };
+    assert_fires(
+        Invariant::ReadIntegrity,
+        Options { enabled_faults: FaultSet::NONE, bugs, ..Options::default() },
+    );
 }
 
 #[test]
-fn a_swallowed_error_is_a_short_body() {
-    let options = peaceful(|moment, cluster| {
-        if moment != Moment::Done {
+fn detects_a_truncated_body() {
+    let options = with_hook(|phase, cluster| {
+        if phase != RunPhase::Done {
             return;
         }
-        // All chunks of the later metachunks go: whoever reads such an object gets its beginning.
-        let observer = &cluster.site.observer;
-        for (volume, chunk) in observer.named().into_iter().filter(|(_, c)| c.metachunk > 0) {
-            let (platter, file) = observer.whereabouts(volume, &chunk).expect("it is there");
-            platter.boot().remove_file(&file).expect("it can be removed");
+        // Remove all chunks after the first metachunk, so that readers get only the start of an object.
+        let observer = &cluster.context.observer;
+        for (volume, chunk) in
+            observer.referenced_chunks().into_iter().filter(|(_, c)| c.metachunk > 0)
+        {
+            let (device, file) =
+                observer.locate_chunk(volume, &chunk).expect("the chunk's volume is known");
+            device.boot().remove_file(&file).expect("the file can be removed");
         }
     });
-    let mischief = Mischief { swallows_errors: true, ..Mischief::default() };
-    fires(Invariant::Whole, Options { mischief, ..options });
+    let bugs = ClientBugs { swallows_errors: true, ..ClientBugs::default() };
+    assert_fires(Invariant::ReadIntegrity, Options { bugs, ..options });
 }
 
 #[test]
-fn a_forgotten_command_fits_in_no_order() {
-    fires(Invariant::Applied, tampered(None, |change| !is(HEAD, change) || change.1.is_none()));
+fn detects_a_lost_command() {
+    assert_fires(
+        Invariant::Linearizable,
+        tampered(None, |change| !has_kind(VERSION_RECORD, change) || change.1.is_none()),
+    );
 }
 
 #[test]
-fn a_command_applied_twice_fits_in_no_order() {
-    let forgetful = tampered(None, |change| !is(REQUEST, change));
-    let lossy = move |moment, cluster: &mut Cluster<'_>| {
-        if let Some(meddle) = &forgetful.meddle {
-            meddle(moment, cluster);
+fn detects_a_command_applied_twice() {
+    let dropping_records = tampered(None, |change| !has_kind(REQUEST, change));
+    let lossy = move |phase, cluster: &mut Cluster<'_>| {
+        if let Some(hook) = &dropping_records.hook {
+            hook(phase, cluster);
         }
-        // Answers get lost, and what was asked for is asked for again.
-        cluster.site.flakiness.set(if moment == Moment::Up { 8 } else { 0 });
+        // Lose responses, so that clients retry.
+        cluster.context.flakiness.set(if phase == RunPhase::Up { 8 } else { 0 });
     };
-    fires(Invariant::Applied, peaceful(lossy));
+    assert_fires(Invariant::Linearizable, with_hook(lossy));
 }
 
 #[test]
-fn a_partition_that_stays_keeps_replicas_apart() {
-    fires(
-        Invariant::Converges,
-        peaceful(|moment, cluster| {
-            if moment == Moment::Done {
-                for other in cluster.others("meta-2") {
+fn detects_replicas_that_never_converge() {
+    assert_fires(
+        Invariant::Convergence,
+        with_hook(|phase, cluster| {
+            if phase == RunPhase::Done {
+                for other in cluster.other_hosts("meta-2") {
                     cluster.sim.partition("meta-2", other.as_str());
                 }
             }
@@ -207,35 +229,35 @@ fn a_partition_that_stays_keeps_replicas_apart() {
 }
 
 #[test]
-fn news_that_an_account_forgets_are_missed() {
-    let forgetful = tampered(None, |change| !is(LISTED, change));
-    fires_saying("their account lists", Invariant::Converges, forgetful);
+fn detects_lost_account_updates() {
+    let dropping_records = tampered(None, |change| !has_kind(ACCOUNT_LISTING, change));
+    assert_fires_with("their account lists", Invariant::Convergence, dropping_records);
 }
 
 #[test]
-fn what_nobody_lets_go_in_time_is_missed() {
-    let forgetful = tampered(None, |change| !is(EXPIRY, change));
-    fires_saying("was to go by itself", Invariant::Converges, forgetful);
+fn detects_a_version_that_never_expires() {
+    let dropping_records = tampered(None, |change| !has_kind(EXPIRY, change));
+    assert_fires_with("should have expired", Invariant::Convergence, dropping_records);
 }
 
 #[test]
-fn what_goes_before_its_time_fits_in_no_order() {
-    let mischief = Mischief { hurries: true, ..Mischief::default() };
-    let options = Options { menu: Menu::NONE, mischief, ..Options::default() };
-    fires_saying("PutUntil", Invariant::Applied, options);
+fn detects_a_version_that_expires_early() {
+    let bugs = ClientBugs { expires_early: true, ..ClientBugs::default() };
+    let options = Options { enabled_faults: FaultSet::NONE, bugs, ..Options::default() };
+    assert_fires_with("PutUntil", Invariant::Linearizable, options);
 }
 
 #[test]
-fn replicas_that_are_all_put_back_forget_what_was_acknowledged() {
+fn detects_a_rollback_of_all_replicas() {
     let copies = Mutex::new(Vec::new());
-    let put_back = move |moment, cluster: &mut Cluster<'_>| {
+    let roll_back = move |phase, cluster: &mut Cluster<'_>| {
         let metas = cluster.machines.iter().filter(|m| m.stores().is_some());
         let metas: Vec<_> = metas.cloned().collect();
-        match moment {
-            Moment::Up => {
+        match phase {
+            RunPhase::Up => {
                 *copies.lock() = metas.iter().map(|m| (m.name().to_owned(), m.copy())).collect();
             }
-            Moment::Done => {
+            RunPhase::Done => {
                 for machine in &metas {
                     cluster.crash(machine.name(), true);
                 }
@@ -247,73 +269,101 @@ fn replicas_that_are_all_put_back_forget_what_was_acknowledged() {
             _ => {}
         }
     };
-    fires(Invariant::Applied, peaceful(put_back));
+    assert_fires(Invariant::Linearizable, with_hook(roll_back));
 }
 
 #[test]
-fn a_chunk_that_nobody_made_anew_is_missed() {
-    let gone = peaceful(|moment, cluster| {
-        let observer = &cluster.site.observer;
-        let (Moment::Quiet, Some((volume, chunk))) = (moment, observer.named().pop()) else {
+fn detects_a_chunk_that_was_not_rebuilt() {
+    let removing_a_chunk = with_hook(|phase, cluster| {
+        let observer = &cluster.context.observer;
+        let (RunPhase::Idle, Some((volume, chunk))) = (phase, observer.referenced_chunks().pop())
+        else {
             return;
         };
-        let (platter, file) = observer.whereabouts(volume, &chunk).expect("it is there");
-        platter.boot().remove_file(&file).expect("it can be removed");
+        let (device, file) =
+            observer.locate_chunk(volume, &chunk).expect("the chunk's volume is known");
+        device.boot().remove_file(&file).expect("the file can be removed");
     });
-    fires_saying("on volume", Invariant::Converges, gone);
+    assert_fires_with("on volume", Invariant::Convergence, removing_a_chunk);
 }
 
 #[test]
-fn a_condition_that_is_not_checked_breaks_the_rules() {
-    let mischief = Mischief { overwrites: true, ..Mischief::default() };
-    fires(Invariant::Answers, Options { menu: Menu::NONE, mischief, ..Options::default() });
+fn detects_an_ignored_put_condition() {
+    let bugs = ClientBugs { ignores_condition: true, ..ClientBugs::default() };
+    assert_fires(
+        Invariant::Responses,
+        Options { enabled_faults: FaultSet::NONE, bugs, ..Options::default() },
+    );
 }
 
 #[test]
-fn a_replaced_null_revision_that_stays_is_a_second_one() {
-    fires(Invariant::Null, tampered(None, |change| !is(HEAD, change) || change.1.is_some()));
+fn detects_a_second_null_version() {
+    assert_fires(
+        Invariant::Null,
+        tampered(None, |change| !has_kind(VERSION_RECORD, change) || change.1.is_some()),
+    );
 }
 
 #[test]
-fn an_overwrite_that_removes_a_locked_version_is_seen() {
-    fires_saying("was removed", Invariant::Locked, overwriting());
+fn detects_an_overwrite_that_removes_a_locked_version() {
+    assert_fires_with("was removed", Invariant::Locked, overwriting());
 }
 
 #[test]
-fn an_overwrite_that_removes_a_version_with_a_number_is_seen() {
-    fires_saying("was removed", Invariant::Numbered, overwriting());
+fn detects_an_overwrite_that_removes_a_numbered_version() {
+    assert_fires_with("was removed", Invariant::NumberedVersions, overwriting());
 }
 
 #[test]
-fn missing_and_stale_entries_of_the_expiry_index_do_not_fit_the_heads() {
-    let missing = tampered(None, |change| !is(EXPIRY, change));
-    let stale = tampered(None, |change| !is(EXPIRY, change) || change.1.is_some());
+fn detects_missing_and_stale_expiry_index_entries() {
+    let missing = tampered(None, |change| !has_kind(EXPIRY, change));
+    let stale = tampered(None, |change| !has_kind(EXPIRY, change) || change.1.is_some());
     for options in [missing, stale] {
-        fires_saying("the expiry index has", Invariant::Indexed, options);
+        assert_fires_with("the expiry index has", Invariant::ExpiryIndex, options);
     }
 }
 
 #[test]
-fn counters_that_are_not_written_do_not_fit_the_heads() {
-    let forgetful = tampered(None, |change| !is(CONTAINER, change));
-    fires_saying("the container counts", Invariant::Indexed, forgetful);
+fn detects_stale_container_counters() {
+    let dropping_records = tampered(None, |change| !has_kind(CONTAINER, change));
+    assert_fires_with("the container counts", Invariant::ExpiryIndex, dropping_records);
 }
 
 #[test]
-fn garbage_that_the_comparison_leaves_is_seen() {
-    let littered = peaceful(|moment, cluster| {
-        // No fence passes this write id.
+fn detects_an_orphan_chunk_that_is_never_collected() {
+    let littered = with_hook(|phase, cluster| {
+        // The garbage collection watermark never passes this write id.
         let write = model::WriteId(u64::MAX);
         let stray =
             model::ChunkName { blob: model::BlobId([7; 16]), metachunk: 0, position: 0, write };
-        for machine in cluster.chunk_servers().iter().filter(|_| moment == Moment::Up) {
-            let paths = Paths::new(&machine.volumes()[0], Paths::DIGITS);
-            ::disk::replace_file(&machine.platter().boot(), &paths.chunk(&stray), b"")
-                .expect("it is written");
+        for machine in cluster.chunk_servers().iter().filter(|_| phase == RunPhase::Up) {
+            let paths = VolumePaths::new(&machine.volumes()[0], VolumePaths::DIGITS);
+            ::disk::replace_file(&machine.device().boot(), &paths.chunk(&stray), b"")
+                .expect("the file can be written");
         }
     });
-    let options =
-        Options { months: 1, menu: Menu::NONE, meddle: littered.meddle, ..Options::years() };
+    let options = Options {
+        months: 1,
+        enabled_faults: FaultSet::NONE,
+        hook: littered.hook,
+        ..Options::years()
+    };
     let violations = run(1, &options).violations;
-    assert!(violations.iter().any(|it| it.what.contains("which nothing names")), "{violations:#?}");
+    assert!(
+        violations.iter().any(|violation| violation.message.contains("which nothing references")),
+        "{violations:#?}"
+    );
+}
+
+/// Drops the record of the `repair` worker. Reported chunks are still rebuilt, but no volume becomes suspect, so health
+/// still counts on the volume's other lost chunks.
+#[test]
+fn detects_health_that_overstates_the_tolerance() {
+    let hook = tampered(None, |(key, _)| key[..] != [WORKER, 0]).hook;
+    let enabled_faults = FaultSet { losses: true, ..FaultSet::NONE };
+    assert_fires_with(
+        "health reports",
+        Invariant::HealthTolerance,
+        Options { enabled_faults, hook, ..Options::health() },
+    );
 }

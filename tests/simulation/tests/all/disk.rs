@@ -1,20 +1,20 @@
-//! What the simulated disk promises, and no more.
+//! Tests that the simulated disk guarantees what a real one does, and no more.
 
-use ::disk::{Disk, File, Mode};
+use ::disk::{Disk, File, OpenMode};
 use simulation::{
-    disk::{Platter, SimDisk},
+    disk::{DiskDevice, SimDisk},
     observer::Observer,
     random::Rng,
 };
 use std::{collections::BTreeSet, io::IoSlice, path::Path, sync::Arc};
 
-fn platter(seed: u64) -> Platter {
-    Platter::new("disk", Rng::new(seed), Observer::default())
+fn device(seed: u64) -> DiskDevice {
+    DiskDevice::new("disk", Rng::new(seed), Observer::default())
 }
 
 fn write(disk: &SimDisk, path: &str, bytes: &[u8]) -> Arc<dyn File> {
-    let file = disk.open(Path::new(path), Mode::CreateNew).expect("a new file");
-    file.write_all_at(&[IoSlice::new(bytes)], 0).expect("room");
+    let file = disk.open(Path::new(path), OpenMode::CreateNew).expect("a new file");
+    file.write_all_at(&[IoSlice::new(bytes)], 0).expect("the disk has free space");
     file
 }
 
@@ -23,22 +23,22 @@ fn read(disk: &SimDisk, path: &str) -> Option<Vec<u8>> {
 }
 
 #[test]
-fn what_is_synced_survives_and_of_the_rest_any_part() {
+fn a_power_cut_keeps_synced_data_and_any_part_of_the_rest() {
     let (mut contents, mut names) = (BTreeSet::new(), BTreeSet::new());
     for seed in 0..200 {
-        let platter = platter(seed);
-        let disk = platter.boot();
+        let device = device(seed);
+        let disk = device.boot();
         disk.create_dir_all(Path::new("/d")).expect("a directory");
-        let kept = write(&disk, "/d/kept", b"kept");
-        kept.sync_data().expect("a sync");
+        let synced_file = write(&disk, "/d/kept", b"kept");
+        synced_file.sync_data().expect("a sync");
         disk.sync_dir(Path::new("/d")).expect("a sync");
-        kept.write_all_at(&[IoSlice::new(&[7; 1024])], 4).expect("room");
+        synced_file.write_all_at(&[IoSlice::new(&[7; 1024])], 4).expect("the disk has free space");
         write(&disk, "/d/unnamed", b"x").sync_data().expect("a sync");
-        assert!(!platter.is_durable(Path::new("/d/kept")));
-        platter.lose_power();
-        assert!(kept.sync_data().is_err(), "the dead have no hands");
-        let disk = platter.boot();
-        let after = read(&disk, "/d/kept").expect("it was synced");
+        assert!(!device.is_durable(Path::new("/d/kept")));
+        device.lose_power();
+        assert!(synced_file.sync_data().is_err(), "a dead process's handle still works");
+        let disk = device.boot();
+        let after = read(&disk, "/d/kept").expect("the file was synced");
         assert_eq!(&after[..4], b"kept");
         contents.insert(after.len());
         names.insert(read(&disk, "/d/unnamed").is_some());
@@ -47,18 +47,18 @@ fn what_is_synced_survives_and_of_the_rest_any_part() {
 }
 
 #[test]
-fn a_rename_is_whole_and_a_killed_process_loses_nothing() {
+fn a_rename_is_atomic_and_a_process_crash_loses_nothing() {
     for seed in 0..100 {
-        let platter = platter(seed);
-        let disk = platter.boot();
+        let device = device(seed);
+        let disk = device.boot();
         disk.create_dir_all(Path::new("/d")).expect("a directory");
         ::disk::replace_file(&disk, Path::new("/d/f"), b"old").expect("written");
         write(&disk, "/d/g", b"new").sync_data().expect("a sync");
         disk.rename(Path::new("/d/g"), Path::new("/d/f")).expect("renamed");
-        platter.kill();
-        assert_eq!(read(&platter.boot(), "/d/f").as_deref(), Some(&b"new"[..]));
-        platter.lose_power();
-        let found = read(&platter.boot(), "/d/f").expect("one of them");
-        assert!(found == b"old" || found == b"new");
+        device.kill();
+        assert_eq!(read(&device.boot(), "/d/f").as_deref(), Some(&b"new"[..]));
+        device.lose_power();
+        let bytes = read(&device.boot(), "/d/f").expect("the old or the new file");
+        assert!(bytes == b"old" || bytes == b"new");
     }
 }

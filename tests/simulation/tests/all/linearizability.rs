@@ -1,32 +1,42 @@
-//! What the search for an order of operations takes for possible.
+//! Tests of the linearizability checker: which histories it accepts.
 
 use simulation::{
-    contents::{Content, Contents, Sight},
+    contents::{ContentId, ContentStore, Observation},
     history::{Action, Operation, Outcome},
-    invariant::applied,
+    invariant::linearizable,
 };
 
 fn check(history: &[Operation]) -> Option<String> {
-    applied::check(history, &mut Contents::default())
+    linearizable::check(history, &mut ContentStore::default())
 }
 
-/// An operation from its times.
+/// Builds an operation with the given start and end.
 fn operation(action: Action, outcome: Outcome, invoked: u64, returned: u64) -> Operation {
     let (client, object) = ("c".to_owned(), "o".to_owned());
     let (at, version) = ((invoked, returned), None);
-    Operation { client, object, action, invoked, returned, outcome, version, at, last: false }
+    Operation {
+        client,
+        object,
+        action,
+        invoked,
+        returned,
+        outcome,
+        version,
+        at,
+        is_final_read: false,
+    }
 }
 
-const ONE: Content = Content(1);
-const TWO: Content = Content(2);
+const ONE: ContentId = ContentId(1);
+const TWO: ContentId = ContentId(2);
 
 #[test]
-fn what_overlaps_may_come_in_either_order_and_what_does_not_may_not() {
+fn only_overlapping_operations_may_be_reordered() {
     let overlapping = |seen| {
         [
             operation(Action::Put(ONE), Outcome::Done, 1, 4),
             operation(Action::Put(TWO), Outcome::Done, 2, 5),
-            operation(Action::Look, Outcome::Found(seen), 6, 7),
+            operation(Action::Read, Outcome::Found(seen), 6, 7),
         ]
     };
     assert_eq!(check(&overlapping(ONE)), None);
@@ -42,51 +52,56 @@ fn an_unknown_outcome_explains_one_change_and_not_two() {
     let history = |second| {
         [
             operation(Action::Put(ONE), Outcome::Unknown, 1, u64::MAX),
-            operation(Action::Look, Outcome::Missing, 2, 3),
-            operation(Action::Look, Outcome::Found(ONE), 4, 5),
+            operation(Action::Read, Outcome::Missing, 2, 3),
+            operation(Action::Read, Outcome::Found(ONE), 4, 5),
             operation(Action::Delete(false), Outcome::Done, 6, 7),
-            operation(Action::Look, second, 8, 9),
+            operation(Action::Read, second, 8, 9),
         ]
     };
     assert_eq!(check(&history(Outcome::Missing)), None);
-    assert!(check(&history(Outcome::Found(ONE))).is_some(), "it was applied twice");
+    assert!(check(&history(Outcome::Found(ONE))).is_some(), "the put was applied twice");
 }
 
 #[test]
-fn what_was_refused_must_not_show() {
+fn a_rejected_put_must_not_be_visible() {
     let history = [
-        operation(Action::Put(ONE), Outcome::Refused, 1, 2),
-        operation(Action::Look, Outcome::Found(ONE), 3, 4),
+        operation(Action::Put(ONE), Outcome::Rejected, 1, 2),
+        operation(Action::Read, Outcome::Found(ONE), 3, 4),
     ];
     assert!(check(&history).is_some());
 }
 
 #[test]
-fn what_was_added_and_cut_is_known_by_its_bytes() {
-    let mut contents = Contents::default();
-    let (one, two) = (contents.know("ab".into()), contents.know("cd".into()));
+fn appends_and_truncations_are_checked_by_their_bytes() {
+    let mut contents = ContentStore::default();
+    let (one, two) = (contents.register("ab".into()), contents.register("cd".into()));
     let history = |size, seen: &'static str| {
         [
             operation(Action::Put(one), Outcome::Done, 1, 2),
             operation(Action::Append(two), Outcome::Unknown, 3, u64::MAX),
             operation(Action::Truncate(3), Outcome::Done, 4, 5),
-            operation(Action::Truncate(4), Outcome::Short, 6, 7),
-            operation(Action::Look, Outcome::Seen(Sight::part(size, 1..3, seen.as_bytes())), 8, 9),
+            operation(Action::Truncate(4), Outcome::TooShort, 6, 7),
+            operation(
+                Action::Read,
+                Outcome::Observed(Observation::part(size, 1..3, seen.as_bytes())),
+                8,
+                9,
+            ),
         ]
     };
-    assert_eq!(applied::check(&history(3, "bc"), &mut contents), None);
-    assert!(applied::check(&history(3, "cd"), &mut contents).is_some(), "other bytes");
-    assert!(applied::check(&history(4, "bc"), &mut contents).is_some(), "another size");
+    assert_eq!(linearizable::check(&history(3, "bc"), &mut contents), None);
+    assert!(linearizable::check(&history(3, "cd"), &mut contents).is_some(), "the bytes differ");
+    assert!(linearizable::check(&history(4, "bc"), &mut contents).is_some(), "the size differs");
 }
 
 #[test]
-fn what_is_drained_stays_so_until_it_is_written_anew() {
+fn a_drained_object_stays_drained_until_overwritten() {
     let history = |last| {
         [
             operation(Action::Put(ONE), Outcome::Done, 1, 2),
             operation(Action::Drain, Outcome::Done, 3, 4),
             operation(Action::Append(TWO), Outcome::Drained, 5, 6),
-            operation(Action::Look, last, 7, 8),
+            operation(Action::Read, last, 7, 8),
         ]
     };
     assert_eq!(check(&history(Outcome::Drained)), None);
@@ -94,8 +109,8 @@ fn what_is_drained_stays_so_until_it_is_written_anew() {
 }
 
 #[test]
-fn a_version_that_goes_uncovers_the_one_before() {
-    let kept = |mut operation: Operation, version| {
+fn removing_a_version_exposes_the_previous_one() {
+    let versioned = |mut operation: Operation, version| {
         operation.object = "kept/o".to_owned();
         operation.version = version;
         operation
@@ -103,34 +118,34 @@ fn a_version_that_goes_uncovers_the_one_before() {
     let (first, second) = (model::Version(10), model::Version(20));
     let history = |removal, last| {
         [
-            kept(operation(Action::Put(ONE), Outcome::Done, 1, 2), Some(first)),
-            kept(operation(Action::Put(TWO), Outcome::Done, 3, 4), Some(second)),
-            kept(operation(removal, Outcome::Done, 5, 6), None),
-            kept(operation(Action::Look, last, 7, 8), None),
+            versioned(operation(Action::Put(ONE), Outcome::Done, 1, 2), Some(first)),
+            versioned(operation(Action::Put(TWO), Outcome::Done, 3, 4), Some(second)),
+            versioned(operation(removal, Outcome::Done, 5, 6), None),
+            versioned(operation(Action::Read, last, 7, 8), None),
         ]
     };
     assert_eq!(check(&history(Action::Remove(second), Outcome::Found(ONE))), None);
     assert!(check(&history(Action::Remove(first), Outcome::Found(ONE))).is_some());
     assert_eq!(check(&history(Action::Purge(1), Outcome::Found(TWO))), None);
     let mut late = history(Action::Purge(1), Outcome::Missing);
-    late[3].action = Action::LookAt(first);
+    late[3].action = Action::ReadVersion(first);
     assert_eq!(check(&late), None);
-    late[3].action = Action::LookAt(second);
-    assert!(check(&late).is_some(), "the newest stays");
+    late[3].action = Action::ReadVersion(second);
+    assert!(check(&late).is_some(), "a purge keeps the newest version");
 }
 
 #[test]
-fn a_deletion_of_nothing_is_noted_where_versions_are_kept_and_asked_for() {
-    let history = |object: &str, notes, outcome| {
-        let mut delete = operation(Action::Delete(notes), outcome, 1, 2);
+fn deleting_a_missing_object_adds_a_marker_only_if_versioned_and_requested() {
+    let history = |object: &str, marks_missing, outcome| {
+        let mut delete = operation(Action::Delete(marks_missing), outcome, 1, 2);
         delete.object = object.to_owned();
         [delete]
     };
-    let notes = |object: &str, notes| {
-        let is_possible = |outcome| check(&history(object, notes, outcome)).is_none();
+    let possible_outcomes = |object: &str, marks_missing| {
+        let is_possible = |outcome| check(&history(object, marks_missing, outcome)).is_none();
         (is_possible(Outcome::Done), is_possible(Outcome::Missing))
     };
-    assert_eq!(notes("kept/o", true), (true, false));
-    assert_eq!(notes("kept/o", false), (false, true));
-    assert_eq!(notes("plain/o", true), (false, true));
+    assert_eq!(possible_outcomes("kept/o", true), (true, false));
+    assert_eq!(possible_outcomes("kept/o", false), (false, true));
+    assert_eq!(possible_outcomes("plain/o", true), (false, true));
 }

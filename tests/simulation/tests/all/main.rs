@@ -1,11 +1,11 @@
-//! Tests of the simulation and tests by simulation, in one program: each would be built with all
-//! of the code under test.
+//! Tests of the simulator, and tests that use it. They share one binary, because each binary would link all the code
+//! under test.
 
-mod answers;
 mod buckets;
 mod checkers;
 mod disk;
-mod orders;
+mod linearizability;
 mod regressions;
+mod responses;
 mod seeds;
 mod small;

@@ -1,5 +1,4 @@
-//! A handful of seeds violate nothing, and one seed is one history. Thousands are for
-//! `tests/simulate`.
+//! Runs a few seeds of each scenario, and checks that seeds are deterministic. `tests/simulate` runs thousands.
 
 use parking_lot::Mutex;
 use simulation::{
@@ -8,11 +7,11 @@ use simulation::{
 };
 use std::collections::BTreeSet;
 
-/// Seeds of every run of the tests.
+/// The seeds of the default scenario.
 const SEEDS: std::ops::Range<u64> = 0..20;
 
 #[test]
-fn a_handful_of_seeds_violates_nothing() {
+fn default_seeds_violate_no_invariant() {
     let seeds: Vec<u64> = SEEDS.collect();
     let done = &Mutex::new(BTreeSet::new());
     let threads = std::thread::available_parallelism().map_or(1, |n| n.get());
@@ -20,16 +19,22 @@ fn a_handful_of_seeds_violates_nothing() {
         for share in seeds.chunks(seeds.len().div_ceil(threads)) {
             scope.spawn(move || {
                 for seed in share {
-                    let verdict = run(*seed, &Options::default());
-                    let violations = &verdict.violations;
+                    let result = run(*seed, &Options::default());
+                    let violations = &result.violations;
                     assert!(violations.is_empty(), "tests/simulate --seed {seed}: {violations:#?}");
-                    // A simulation in which nothing works shows nothing.
-                    let definite = verdict.operations.get("definite").copied().unwrap_or(0);
-                    assert!(definite > 50, "seed {seed} did little: {:?}", verdict.operations);
-                    let swift = &verdict.requests["Swift, in all"];
+                    // A run in which no operation succeeds proves nothing.
+                    let definite = result.operations.get("definite").copied().unwrap_or(0);
+                    assert!(
+                        definite > 50,
+                        "seed {seed} completed too few operations: {:?}",
+                        result.operations
+                    );
+                    let swift = &result.requests["Swift, total"];
                     assert!(swift.contains_key("Done"), "seed {seed}: Swift got {swift:?}");
-                    let succeeded =
-                        verdict.requests.into_iter().filter(|(_, it)| it.contains_key("Done"));
+                    let succeeded = result
+                        .requests
+                        .into_iter()
+                        .filter(|(_, statuses)| statuses.contains_key("Done"));
                     done.lock().extend(succeeded.map(|(kind, _)| kind));
                 }
             });
@@ -40,52 +45,63 @@ fn a_handful_of_seeds_violates_nothing() {
     }
 }
 
-/// In processes of their own, as it is told again: beside others in one process a history has
-/// been seen to depend on them.
+/// Each run gets its own process, as with `--seed`. Within a shared process, a history can depend on the other runs.
 #[test]
-fn one_seed_is_one_history() {
-    let tell = |seed: &str| {
+fn a_seed_is_deterministic() {
+    let trace = |seed: &str| {
         let simulation = std::process::Command::new(env!("CARGO_BIN_EXE_simulation"));
-        let told = { simulation }.arg("--seed").args(seed.split(' ')).output().expect("it runs");
-        assert!(told.status.success(), "seed {seed} violates something");
-        // Its verdict with the hash, and every line of the story.
-        (String::from_utf8(told.stdout), String::from_utf8(told.stderr))
+        let output =
+            { simulation }.arg("--seed").args(seed.split(' ')).output().expect("the binary starts");
+        assert!(output.status.success(), "seed {seed} violates an invariant");
+        // The result with its hash, and the full trace.
+        (String::from_utf8(output.stdout), String::from_utf8(output.stderr))
     };
-    // The last one runs long enough for pools to close idle connections.
-    for seed in ["1 --small", "3", "17", "167"] {
-        assert!(tell(seed) == tell(seed), "seed {seed} told two stories");
+    // The last seed runs long enough for pools to close idle connections.
+    for seed in ["1 --small", "1 --health", "3", "17", "167"] {
+        assert!(trace(seed) == trace(seed), "two runs of seed {seed} differ");
     }
 }
 
 #[test]
-fn different_seeds_are_different_histories() {
+fn different_seeds_produce_different_histories() {
     let hash = |seed| run(seed, &Options::default()).hash;
     assert_ne!(hash(5), hash(6));
 }
 
 #[test]
+fn health_never_overstates_the_tolerance_after_a_loss() {
+    let mut compared = 0;
+    for seed in 0..12 {
+        let result = run(seed, &Options::health());
+        assert_eq!(result.violations, [], "tests/simulate --seed {seed} --health");
+        compared += result.totals.get("health compared after an observed loss").unwrap_or(&0);
+    }
+    assert!(compared > 12, "health was compared only {compared} times after a loss");
+}
+
+#[test]
 fn months_of_dead_disks_and_garbage_need_no_operator() {
-    let verdict = run(1, &Options { months: 2, ..Options::years() });
-    assert!(verdict.violations.is_empty(), "{:#?}", verdict.violations);
-    assert_eq!([verdict.totals["strays"], verdict.totals["volumes drained"]], [2, 1]);
+    let result = run(1, &Options { months: 2, ..Options::years() });
+    assert!(result.violations.is_empty(), "{:#?}", result.violations);
+    assert_eq!([result.totals["stray files"], result.totals["volumes drained"]], [2, 1]);
 }
 
 #[test]
 fn members_change_and_a_backup_is_restored_under_faults() {
-    let verdict = run(0, &Options::members());
-    assert!(verdict.violations.is_empty(), "{:#?}", verdict.violations);
-    assert!(verdict.totals["chunks adopted"] > 0);
+    let result = run(0, &Options::members());
+    assert!(result.violations.is_empty(), "{:#?}", result.violations);
+    assert!(result.totals["chunks adopted"] > 0);
 }
 
 #[test]
 fn a_replacement_survives_the_crash_of_any_node_at_each_step() {
     for (seed, victim) in (0..).zip(Victim::ALL) {
-        let verdict = run(seed, &Options::steps());
-        assert_eq!(verdict.violations, [], "tests/simulate --seed {seed} --steps");
-        assert!(verdict.operations["definite"] > 50, "seed {seed}: {:?}", verdict.operations);
+        let result = run(seed, &Options::steps());
+        assert_eq!(result.violations, [], "tests/simulate --seed {seed} --steps");
+        assert!(result.operations["definite"] > 50, "seed {seed}: {:?}", result.operations);
         for step in Step::ALL {
             let crash = format!("crash of {victim:?} at {step:?}");
-            assert_eq!(verdict.totals.get(&crash), Some(&1), "{crash}");
+            assert_eq!(result.totals.get(&crash), Some(&1), "{crash}");
         }
     }
 }

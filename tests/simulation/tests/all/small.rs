@@ -1,76 +1,83 @@
-//! Small contents survive a fault at each of their stages, and their checkers are seen to fire.
+//! Tests that small objects survive a fault at each stage, and that their checkers detect planted bugs.
 
-use crate::checkers::{fires_saying, is, lying, peaceful, tampered};
+use crate::checkers::{assert_fires_with, has_kind, ignore_syncs, tampered, with_hook};
 use ::disk::Disk;
+use kvstore::Change;
 use model::Version;
 use parking_lot::Mutex;
 use simulation::{
-    cluster::Size,
-    disk::Faults,
-    faults::{Aim, Blow, Menu},
+    cluster::ClusterSize,
+    disk::DiskFaults,
+    faults::{FaultKind, FaultSet, TargetedFault},
     invariant::Invariant,
-    run::{Moment, Options, run},
+    run::{Options, RunPhase, run},
     small::Stage,
-    versions::request::{Put, Request, Via},
-    workload::Mischief,
+    versions::request::{Protocol, Put, Request},
+    workload::ClientBugs,
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
-use store::Change;
 
-/// Seeds that may be needed until the rarest stage is reached.
+/// The maximum number of seeds to try until the rarest stage is reached.
 const SEEDS: u64 = 40;
 
-const HEAD: u8 = 0x22;
-const WAITING: u8 = 0x29;
+const VERSION_RECORD: u8 = 0x22;
+const INLINE_DATA: u8 = 0x29;
 const PACK: u8 = 0x32;
-const PACK_USE: u8 = 0x33;
-const ROSTER: u8 = 0x34;
-const WORN: u8 = 0x47;
+const PACK_USAGE: u8 = 0x33;
+const PACK_MEMBERS: u8 = 0x34;
+const FRAGMENTED_PACK: u8 = 0x47;
 
-type Step = fn(&[Version]) -> (Via, Request);
+type Step = fn(&[Version]) -> (Protocol, Request);
 
-/// Stores an object, and changes its properties until its pack is stored.
+/// Stores an object, and keeps changing its properties until its pack is committed.
 static CHANGES: [Step; 41] = {
-    let mut steps: [Step; 41] = [|_| (Via::Swift, Request::Post(1, None)); 41];
-    steps[0] = |_| (Via::Native, Request::Put(Put { size: 100, ..Put::default() }));
+    let mut steps: [Step; 41] = [|_| (Protocol::Swift, Request::Post(1, None)); 41];
+    steps[0] = |_| (Protocol::Native, Request::Put(Put { size: 100, ..Put::default() }));
     let mut even = 2;
     while even < steps.len() {
-        steps[even] = |_| (Via::Swift, Request::Post(2, None));
+        steps[even] = |_| (Protocol::Swift, Request::Post(2, None));
         even += 2;
     }
     steps
 };
 
-/// The dense scenario without faults.
-fn calm(metas: usize) -> Options {
-    let size = Size { metas, volumes: vec![1, 1, 1, 2], gateways: 1 };
-    Options { menu: Menu::NONE, size: Some(size), ..Options::small() }
+/// The small-object scenario without faults.
+fn without_faults(metas: usize) -> Options {
+    let size = ClusterSize { metas, volumes: vec![1, 1, 1, 2], gateways: 1 };
+    Options { enabled_faults: FaultSet::NONE, size: Some(size), ..Options::small() }
 }
 
-/// Runs seeds until the fault has struck at the stage. None may violate an invariant.
-fn survives(blow: Blow, stage: Stage, metas: usize) {
-    let options = Options { aims: Aim::at(stage, blow, Duration::from_millis(500)), ..calm(metas) };
+/// Runs seeds until the fault has been injected at the stage. No seed may violate an invariant.
+fn assert_survives(fault_kind: FaultKind, stage: Stage, metas: usize) {
+    let options = Options {
+        targets: TargetedFault::at(stage, fault_kind, Duration::from_millis(500)),
+        ..without_faults(metas)
+    };
     let options = match stage {
-        Stage::ChangedMeanwhile => {
+        Stage::ChangedDuringPacking => {
             Options { script: &CHANGES, requests: 0, operations: 8, ..options }
         }
         _ => options,
     };
-    let struck = (0..SEEDS).any(|seed| {
-        let verdict = run(seed, &options);
-        assert_eq!(verdict.violations, [], "{blow:?} at {stage:?}, {metas} nodes, seed {seed}");
-        verdict.totals.contains_key(&format!("fault at {stage:?}"))
+    let was_injected = (0..SEEDS).any(|seed| {
+        let result = run(seed, &options);
+        assert_eq!(
+            result.violations,
+            [],
+            "{fault_kind:?} at {stage:?}, {metas} nodes, seed {seed}"
+        );
+        result.totals.contains_key(&format!("fault at {stage:?}"))
     });
-    assert!(struck, "no seed reached {stage:?} with {metas} nodes");
+    assert!(was_injected, "no seed reached {stage:?} with {metas} nodes");
 }
 
 #[test]
-fn dense_seeds_violate_nothing_and_move_contents() {
+fn small_object_seeds_violate_no_invariant_and_move_objects() {
     let mut totals = BTreeMap::new();
     for seed in 0..12 {
-        let verdict = run(seed, &Options::small());
-        assert_eq!(verdict.violations, [], "tests/simulate --seed {seed} --small");
-        totals.extend(verdict.totals);
+        let result = run(seed, &Options::small());
+        assert_eq!(result.violations, [], "tests/simulate --seed {seed} --small");
+        totals.extend(result.totals);
     }
     for event in
         ["stage Moved", "stage Unpacked", "stage PackRepaired", "PUT held for minutes: too old"]
@@ -81,191 +88,216 @@ fn dense_seeds_violate_nothing_and_move_contents() {
 
 #[test]
 fn a_single_node_survives_a_power_cut_at_each_stage() {
-    Stage::CRITICAL.into_iter().for_each(|stage| survives(Blow::Blackout, stage, 1));
+    Stage::CRITICAL.into_iter().for_each(|stage| assert_survives(FaultKind::Blackout, stage, 1));
 }
 
 #[test]
 fn three_nodes_survive_a_power_cut_at_each_stage() {
-    Stage::CRITICAL.into_iter().for_each(|stage| survives(Blow::Blackout, stage, 3));
+    Stage::CRITICAL.into_iter().for_each(|stage| assert_survives(FaultKind::Blackout, stage, 3));
 }
 
 #[test]
 fn the_next_leader_packs_the_rest_of_a_partly_stored_pack() {
-    survives(Blow::LeaderOff, Stage::PackPartlyStored, 3);
+    assert_survives(FaultKind::LeaderOff, Stage::PackPartlyStored, 3);
 }
 
 #[test]
-fn waiting_contents_survive_full_disks_and_a_packer_that_cannot_write() {
-    for blow in [Blow::VolumesFull, Blow::MetadataFull, Blow::PackerCutOff] {
-        survives(blow, Stage::Waiting, 1);
+fn inline_data_survives_full_disks_and_a_packer_that_cannot_write() {
+    for fault_kind in [FaultKind::VolumesFull, FaultKind::MetadataFull, FaultKind::PackerCutOff] {
+        assert_survives(fault_kind, Stage::Inline, 1);
     }
 }
 
 #[test]
-fn packs_survive_a_volume_that_is_lost_while_they_are_emptied() {
-    survives(Blow::VolumeLost, Stage::Emptying, 1);
+fn packs_survive_a_volume_loss_during_compaction() {
+    assert_survives(FaultKind::VolumeLost, Stage::Compacting, 1);
 }
 
-/// The checker fires in the dense scenario, with the meddling of `broken`.
-fn fires(words: &str, invariant: Invariant, broken: Options) {
-    fires_saying(words, invariant, Options { meddle: broken.meddle, ..calm(1) });
+/// Asserts that the checker fires in the small-object scenario, with the hook of `broken`.
+fn assert_fires(words: &str, invariant: Invariant, broken: Options) {
+    assert_fires_with(words, invariant, Options { hook: broken.hook, ..without_faults(1) });
 }
 
 type Memory = BTreeMap<Vec<u8>, Vec<u8>>;
 
-/// Rewrites each batch, with a memory of values by their keys.
+/// Rewrites each batch. `rewrite` gets a map in which it can remember values by key.
 fn rewriting(rewrite: fn(&mut Vec<Change>, &mut Memory)) -> Options {
-    peaceful(move |moment, cluster| {
-        if let (Moment::Up, Some(stores)) = (moment, cluster.machines[0].stores()) {
+    with_hook(move |phase, cluster| {
+        if let (RunPhase::Up, Some(stores)) = (phase, cluster.machines[0].stores()) {
             let memory = Mutex::new(BTreeMap::new());
             stores.tamper(Arc::new(move |_, batch| rewrite(batch, &mut memory.lock())));
         }
     })
 }
 
-/// Whether a batch moves contents into a pack.
-fn moves(batch: &[Change]) -> bool {
-    batch.iter().any(|change| is(ROSTER, change) && change.1.is_some())
+/// Whether a batch moves objects into a pack.
+fn moves_into_pack(batch: &[Change]) -> bool {
+    batch.iter().any(|change| has_kind(PACK_MEMBERS, change) && change.1.is_some())
 }
 
 #[test]
-fn a_head_without_its_waiting_bytes_is_seen() {
-    fires("waiting bytes are gone", Invariant::Placed, tampered(None, |it| !is(WAITING, it)));
+fn detects_missing_inline_data() {
+    assert_fires(
+        "inline data is missing",
+        Invariant::SmallData,
+        tampered(None, |change| !has_kind(INLINE_DATA, change)),
+    );
 }
 
 #[test]
-fn a_wrong_waiting_byte_is_seen() {
+fn detects_corrupted_inline_data() {
     let garbling = rewriting(|batch, _| {
-        let waiting = batch.iter_mut().filter(|change| is(WAITING, change));
-        waiting.filter_map(|(_, value)| value.as_mut()?.last_mut()).for_each(|byte| *byte ^= 1);
+        let inline_data = batch.iter_mut().filter(|change| has_kind(INLINE_DATA, change));
+        inline_data.filter_map(|(_, value)| value.as_mut()?.last_mut()).for_each(|byte| *byte ^= 1);
     });
-    fires("other bytes", Invariant::Placed, garbling);
+    assert_fires("bytes differ", Invariant::SmallData, garbling);
 }
 
 #[test]
-fn a_log_that_answers_before_its_sync_loses_contents() {
-    let hasty = peaceful(|moment, cluster| {
-        let platter = cluster.machines[0].platter();
-        platter.set_faults(Faults { lying: moment == Moment::Up, ..platter.faults() });
-        if moment == Moment::Done {
+fn detects_a_log_that_acknowledges_before_syncing() {
+    let hasty = with_hook(|phase, cluster| {
+        let device = cluster.machines[0].device();
+        device.set_faults(DiskFaults { ignores_sync: phase == RunPhase::Up, ..device.faults() });
+        if phase == RunPhase::Done {
             cluster.crash("meta-0", true);
             cluster.start("meta-0");
         }
     });
-    fires("", Invariant::Readable, hasty);
+    assert_fires("", Invariant::Readable, hasty);
 }
 
 #[test]
-fn a_pack_that_is_stored_before_it_is_durable_is_seen() {
-    fires("too few chunks", Invariant::Placed, peaceful(|_, cluster| lying(cluster)));
+fn detects_a_pack_committed_before_it_is_durable() {
+    assert_fires(
+        "too few chunks",
+        Invariant::SmallData,
+        with_hook(|_, cluster| ignore_syncs(cluster)),
+    );
 }
 
-/// The effect of a packer that deletes its chunks without a granted abort.
+/// Simulates a packer that deletes a pack's chunks although the metadata nodes have not confirmed the abort.
 #[test]
-fn deleted_chunks_of_a_stored_pack_are_seen() {
-    let deleting = peaceful(|moment, cluster| {
-        let observer = &cluster.site.observer;
-        for (volume, chunk) in observer.named().into_iter().filter(|_| moment == Moment::Looked) {
-            let (platter, file) = observer.whereabouts(volume, &chunk).expect("it is there");
-            platter.boot().remove_file(&file).expect("it can be removed");
+fn detects_deleted_chunks_of_a_committed_pack() {
+    let deleting = with_hook(|phase, cluster| {
+        let observer = &cluster.context.observer;
+        for (volume, chunk) in
+            observer.referenced_chunks().into_iter().filter(|_| phase == RunPhase::FinalReadDone)
+        {
+            let (device, file) =
+                observer.locate_chunk(volume, &chunk).expect("the chunk's volume is known");
+            device.boot().remove_file(&file).expect("the file can be removed");
         }
     });
-    fires("too few chunks", Invariant::Placed, deleting);
+    assert_fires("too few chunks", Invariant::SmallData, deleting);
 }
 
 #[test]
-fn a_stored_pack_that_does_not_stay_is_seen() {
-    // The second change of its use removes it.
+fn detects_a_lost_pack_record() {
+    // Remove a pack on the second change to its usage.
     let dropping = rewriting(|batch, seen| {
-        for (key, _) in batch.clone().into_iter().filter(|change| is(PACK_USE, change)) {
+        for (key, _) in batch.clone().into_iter().filter(|change| has_kind(PACK_USAGE, change)) {
             if seen.insert(key.clone(), Vec::new()).is_some() {
                 batch.push(([&[PACK], &key[1..]].concat(), None));
             }
         }
     });
-    fires("its pack is gone", Invariant::Placed, dropping);
+    assert_fires("its pack is missing", Invariant::SmallData, dropping);
 }
 
-/// The effect of a move that does not compare places: a head gets the place of another content.
+/// Simulates a move that does not compare locations: a version record gets the location of another object.
 #[test]
-fn a_head_at_the_wrong_offset_is_seen() {
+fn detects_a_wrong_offset_in_a_pack() {
     let misplacing = rewriting(|batch, _| {
-        let new = batch.iter().find(|change| is(PACK, change) && change.1.is_some());
+        let new = batch.iter().find(|change| has_kind(PACK, change) && change.1.is_some());
         let Some(first) = new.map(|(key, _)| [&key[1..], &[0]].concat()) else { return };
-        for head in batch.iter_mut().filter(|it| is(HEAD, it)).filter_map(|it| it.1.as_mut()) {
-            if let Some(at) = head.windows(first.len()).position(|place| place == first) {
-                head[at + first.len() - 1] = 1;
+        for record in batch
+            .iter_mut()
+            .filter(|change| has_kind(VERSION_RECORD, change))
+            .filter_map(|change| change.1.as_mut())
+        {
+            if let Some(at) = record.windows(first.len()).position(|place| place == first) {
+                record[at + first.len() - 1] = 1;
             }
         }
     });
-    fires("other bytes", Invariant::Placed, misplacing);
+    assert_fires("bytes differ", Invariant::SmallData, misplacing);
 }
 
 #[test]
-fn a_move_that_brings_a_removed_head_back_is_seen() {
-    let reviving = rewriting(|batch, heads| {
-        let written = batch.iter().filter(|change| is(HEAD, change)).cloned();
-        heads.extend(written.filter_map(|(key, value)| Some((key, value?))));
-        if moves(batch) {
-            batch.extend(heads.clone().into_iter().map(|(key, value)| (key, Some(value))));
+fn detects_a_move_that_revives_a_removed_version() {
+    let reviving = rewriting(|batch, records| {
+        let written = batch.iter().filter(|change| has_kind(VERSION_RECORD, change)).cloned();
+        records.extend(written.filter_map(|(key, value)| Some((key, value?))));
+        if moves_into_pack(batch) {
+            batch.extend(records.clone().into_iter().map(|(key, value)| (key, Some(value))));
         }
     });
-    fires("gone", Invariant::Placed, reviving);
+    assert_fires("is missing", Invariant::SmallData, reviving);
 }
 
 #[test]
-fn a_move_that_writes_an_old_head_loses_a_lock() {
+fn detects_a_move_that_loses_a_lock() {
     let stale = rewriting(|batch, first| {
-        let moves = moves(batch);
-        for (key, head) in batch.iter_mut().filter(|change| is(HEAD, change)) {
-            let Some(head) = head else { continue };
-            let old = first.entry(key.clone()).or_insert_with(|| head.clone());
+        let moves = moves_into_pack(batch);
+        for (key, record) in batch.iter_mut().filter(|change| has_kind(VERSION_RECORD, change)) {
+            let Some(record) = record else { continue };
+            let old = first.entry(key.clone()).or_insert_with(|| record.clone());
             if moves {
-                head.clone_from(old);
+                record.clone_from(old);
             }
         }
     });
-    fires("lost its lock", Invariant::Locked, stale);
+    assert_fires("lost its lock", Invariant::Locked, stale);
 }
 
 #[test]
-fn a_use_that_does_not_fall_is_seen() {
-    let forgetful = rewriting(|batch, _| {
-        if !moves(batch) {
-            batch.retain(|change| !is(PACK_USE, change) || change.1.is_none());
+fn detects_pack_usage_that_never_decreases() {
+    let dropping_records = rewriting(|batch, _| {
+        if !moves_into_pack(batch) {
+            batch.retain(|change| !has_kind(PACK_USAGE, change) || change.1.is_none());
         }
     });
-    fires("the use of pack", Invariant::Used, forgetful);
+    assert_fires("the use of pack", Invariant::PackUsage, dropping_records);
 }
 
 #[test]
-fn empty_packs_and_waiting_bytes_without_a_head_are_seen() {
-    let packs = tampered(None, |it| !(is(PACK, it) || is(PACK_USE, it)) || it.1.is_some());
-    fires("Pack records", Invariant::Used, packs);
-    fires(
+fn detects_empty_packs_and_orphan_inline_data() {
+    let packs = tampered(None, |change| {
+        !(has_kind(PACK, change) || has_kind(PACK_USAGE, change)) || change.1.is_some()
+    });
+    assert_fires("Pack records", Invariant::PackUsage, packs);
+    assert_fires(
         "Waiting records",
-        Invariant::Used,
-        tampered(None, |it| !is(WAITING, it) || it.1.is_some()),
+        Invariant::PackUsage,
+        tampered(None, |change| !has_kind(INLINE_DATA, change) || change.1.is_some()),
     );
 }
 
 #[test]
-fn a_pack_that_is_never_emptied_is_seen() {
-    fires("is not emptied", Invariant::Converges, tampered(None, |change| !is(WORN, change)));
+fn detects_a_pack_that_is_never_compacted() {
+    assert_fires(
+        "is not compacted",
+        Invariant::Convergence,
+        tampered(None, |change| !has_kind(FRAGMENTED_PACK, change)),
+    );
 }
 
 #[test]
-fn contents_that_wait_for_ever_are_seen() {
-    let full = peaceful(|_, cluster| {
+fn detects_objects_that_are_never_packed() {
+    let full = with_hook(|_, cluster| {
         for server in cluster.chunk_servers() {
-            server.platter().set_faults(Faults { full: true, ..Faults::default() });
+            server.device().set_faults(DiskFaults { full: true, ..DiskFaults::default() });
         }
     });
-    fires("still wait", Invariant::Converges, full);
+    assert_fires("not packed yet", Invariant::Convergence, full);
 }
 
 #[test]
-fn a_late_put_that_is_not_refused_is_applied_twice() {
-    let mischief = Mischief { redates: true, ..Mischief::default() };
-    fires_saying("minutes old", Invariant::Applied, Options { mischief, ..calm(1) });
+fn detects_a_delayed_put_applied_twice() {
+    let bugs = ClientBugs { hides_age: true, ..ClientBugs::default() };
+    assert_fires_with(
+        "minutes old",
+        Invariant::Linearizable,
+        Options { bugs, ..without_faults(1) },
+    );
 }
