@@ -1,6 +1,6 @@
-//! The parts of S3 that Swift lacks: signatures, names that accounts compete for, and notifications.
-//! S3's requests about objects are in [`versions`](crate::versions).
+//! The S3 features that Swift lacks: signatures, bucket names that accounts compete for, and notifications. S3 object
+//! requests are in [`versions`](crate::versions).
 
-pub mod names;
+pub mod name_race;
 pub mod signer;
 pub mod webhook;

@@ -1,4 +1,4 @@
-//! Contents of objects, and what can be seen of them.
+//! Identifies object data, and matches partial observations against it.
 
 use bytes::Bytes;
 use std::{
@@ -6,17 +6,17 @@ use std::{
     ops::Range,
 };
 
-/// A content, by the first bytes of its BLAKE3.
+/// Identifies object data by the first 8 bytes of its BLAKE3.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Content(pub u64);
+pub struct ContentId(pub u64);
 
-impl Content {
-    /// Of some bytes.
+impl ContentId {
+    /// The id of these bytes.
     pub fn of(bytes: &[u8]) -> Self {
         Self::of_hash(blake3::hash(bytes).as_bytes())
     }
 
-    /// Of bytes with this hash.
+    /// The id of the bytes with this hash.
     pub fn of_hash(hash: &[u8; 32]) -> Self {
         let mut first = [0; 8];
         first.copy_from_slice(&hash[..8]);
@@ -24,91 +24,91 @@ impl Content {
     }
 }
 
-/// What was seen of a content whose hash nobody told: after an append or a truncation.
+/// A partial view of data whose hash is unknown, as it is after an append or a truncation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Sight {
-    /// Bytes that it has.
+pub struct Observation {
+    /// The size of the object.
     pub size: u64,
-    /// The first of the bytes that were read, and the first behind them.
+    /// The range that was read, end exclusive.
     pub range: (u64, u64),
-    /// Those bytes.
-    pub bytes: Content,
+    /// The id of the bytes in that range.
+    pub bytes: ContentId,
 }
 
-impl Sight {
-    /// Only its size was seen.
+impl Observation {
+    /// An observation of the size only.
     pub fn size(size: u64) -> Self {
-        Self { size, range: (0, 0), bytes: Content::of(&[]) }
+        Self { size, range: (0, 0), bytes: ContentId::of(&[]) }
     }
 
-    /// Some of its bytes were read.
+    /// An observation of the size and a byte range.
     pub fn part(size: u64, range: Range<u64>, bytes: &[u8]) -> Self {
-        Self { size, range: (range.start, range.end), bytes: Content::of(bytes) }
+        Self { size, range: (range.start, range.end), bytes: ContentId::of(bytes) }
     }
 }
 
-/// Every content that there is or could be. What is asked twice is computed once.
+/// All data that an object has or could have. Derived results are cached.
 #[derive(Debug, Clone, Default)]
-pub struct Contents {
-    known: BTreeMap<Content, Bytes>,
-    appended: HashMap<(Content, Content), Content>,
-    cut: HashMap<(Content, u64), Content>,
-    parts: HashMap<(Content, (u64, u64)), Content>,
+pub struct ContentStore {
+    known: BTreeMap<ContentId, Bytes>,
+    appended: HashMap<(ContentId, ContentId), ContentId>,
+    truncated: HashMap<(ContentId, u64), ContentId>,
+    parts: HashMap<(ContentId, (u64, u64)), ContentId>,
 }
 
-impl Contents {
-    /// Notes one.
-    pub fn know(&mut self, bytes: Bytes) -> Content {
-        let content = Content::of(&bytes);
+impl ContentStore {
+    /// Stores data, and returns its id.
+    pub fn register(&mut self, bytes: Bytes) -> ContentId {
+        let content = ContentId::of(&bytes);
         self.known.insert(content, bytes);
         content
     }
 
-    /// The bytes of one.
-    pub fn get(&self, content: Content) -> Option<&Bytes> {
+    /// The data with this id.
+    pub fn get(&self, content: ContentId) -> Option<&Bytes> {
         self.known.get(&content)
     }
 
-    /// How many bytes one has.
-    pub fn size(&self, content: Content) -> Option<u64> {
+    /// The size of the data with this id.
+    pub fn size(&self, content: ContentId) -> Option<u64> {
         self.get(content).map(|bytes| bytes.len() as u64)
     }
 
-    /// The content that an append makes.
-    pub fn append(&mut self, to: Content, what: Content) -> Option<Content> {
-        if let Some(known) = self.appended.get(&(to, what)) {
-            return Some(*known);
+    /// Returns the result of an append.
+    pub fn append(&mut self, to: ContentId, suffix: ContentId) -> Option<ContentId> {
+        if let Some(cached) = self.appended.get(&(to, suffix)) {
+            return Some(*cached);
         }
-        let both = [self.get(to)?.clone(), self.get(what)?.clone()].concat();
-        let content = self.know(both.into());
-        self.appended.insert((to, what), content);
+        let joined = [self.get(to)?.clone(), self.get(suffix)?.clone()].concat();
+        let content = self.register(joined.into());
+        self.appended.insert((to, suffix), content);
         Some(content)
     }
 
-    /// The content that a truncation makes; `None` if there are not so many bytes.
-    pub fn cut(&mut self, content: Content, size: u64) -> Option<Content> {
-        if let Some(known) = self.cut.get(&(content, size)) {
-            return Some(*known);
+    /// Returns the result of a truncation, or `None` if the data is shorter than `size`.
+    pub fn truncate(&mut self, content: ContentId, size: u64) -> Option<ContentId> {
+        if let Some(cached) = self.truncated.get(&(content, size)) {
+            return Some(*cached);
         }
         let bytes = self.get(content)?;
-        let kept = (size <= bytes.len() as u64).then(|| bytes.slice(..size as usize))?;
-        let kept = self.know(kept);
-        self.cut.insert((content, size), kept);
-        Some(kept)
+        let prefix = (size <= bytes.len() as u64).then(|| bytes.slice(..size as usize))?;
+        let prefix = self.register(prefix);
+        self.truncated.insert((content, size), prefix);
+        Some(prefix)
     }
 
-    /// Whether this is what one looks like.
-    pub fn shows(&mut self, content: Content, sight: &Sight) -> bool {
-        if self.size(content) != Some(sight.size) {
+    /// Whether the data matches an observation.
+    pub fn matches_observation(&mut self, content: ContentId, observation: &Observation) -> bool {
+        if self.size(content) != Some(observation.size) {
             return false;
         }
-        let (start, end) = sight.range;
-        let part = self.parts.get(&(content, sight.range)).copied().or_else(|| {
+        let (start, end) = observation.range;
+        let part = self.parts.get(&(content, observation.range)).copied().or_else(|| {
             let bytes = self.get(content)?.get(start as usize..end as usize)?;
-            let part = Content::of(bytes);
-            self.parts.insert((content, sight.range), part);
+            let part = ContentId::of(bytes);
+            self.parts.insert((content, observation.range), part);
             Some(part)
         });
-        part == Some(sight.bytes)
+        part == Some(observation.bytes)
     }
 }

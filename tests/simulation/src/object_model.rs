@@ -1,8 +1,7 @@
-//! What one object is, and what each operation makes of it, told as simply as can be: the cell
-//! that a history must fit.
+//! A minimal sequential model of one object and its operations. Every history must be linearizable against it.
 
 use crate::{
-    contents::{Content, Contents},
+    contents::{ContentId, ContentStore},
     history::{Action, Operation, Outcome},
     workload::keeps_versions,
 };
@@ -10,114 +9,131 @@ use model::Version;
 
 /// A version.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-struct Held {
-    /// Its number, where the writer was told.
+struct StoredVersion {
+    /// The version number, if the writer received it.
     version: Option<Version>,
-    /// Its content; a delete marker has none.
-    content: Option<Content>,
-    drained: bool,
-    /// When it goes by itself, in seconds.
-    until: Option<u64>,
+    /// The data, or `None` for a delete marker.
+    content: Option<ContentId>,
+    data_discarded: bool,
+    /// The expiry time, in Unix seconds.
+    delete_at: Option<u64>,
 }
 
-impl Held {
-    fn sees(&self, outcome: Outcome, contents: &mut Contents) -> bool {
+impl StoredVersion {
+    fn matches_outcome(&self, outcome: Outcome, contents: &mut ContentStore) -> bool {
         let Some(content) = self.content else { return outcome == Outcome::Missing };
         match outcome {
-            Outcome::Drained => self.drained,
-            Outcome::Found(found) => !self.drained && found == content,
-            Outcome::Seen(sight) => !self.drained && contents.shows(content, &sight),
+            Outcome::Drained => self.data_discarded,
+            Outcome::Found(seen_id) => !self.data_discarded && seen_id == content,
+            Outcome::Observed(observation) => {
+                !self.data_discarded && contents.matches_observation(content, &observation)
+            }
             _ => false,
         }
     }
 }
 
-/// An object: its versions, the oldest first. A container that keeps none has one at most.
+/// An object's versions, oldest first. In an unversioned container there is at most one.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-pub struct Object(Vec<Held>);
+pub struct ObjectModel(Vec<StoredVersion>);
 
-impl Object {
-    fn latest(&self) -> Option<&Held> {
-        self.0.last().filter(|held| held.content.is_some())
+impl ObjectModel {
+    fn latest(&self) -> Option<&StoredVersion> {
+        self.0.last().filter(|entry| entry.content.is_some())
     }
 
     fn position(&self, version: Version) -> Option<usize> {
-        self.0.iter().position(|held| held.version == Some(version))
+        self.0.iter().position(|entry| entry.version == Some(version))
     }
 
-    /// With a new latest version; `None` if its number does not come after the others'.
-    fn with(&self, operation: &Operation, content: Option<Content>) -> Option<Self> {
+    /// Returns the object with a new latest version, or `None` if its number is not above all others.
+    fn with_new_version(&self, operation: &Operation, content: Option<ContentId>) -> Option<Self> {
         let version = operation.version;
-        let before = self.0.iter().rev().find_map(|held| held.version);
+        let before = self.0.iter().rev().find_map(|entry| entry.version);
         if version.is_some() && version <= before {
             return None;
         }
-        let keeps = keeps_versions(&operation.object);
-        let mut after = if keeps { self.clone() } else { Self::default() };
-        if keeps || content.is_some() {
-            after.0.push(Held { version, content, drained: false, until: None });
+        let is_versioned = keeps_versions(&operation.object);
+        let mut after = if is_versioned { self.clone() } else { Self::default() };
+        if is_versioned || content.is_some() {
+            after.0.push(StoredVersion {
+                version,
+                content,
+                data_discarded: false,
+                delete_at: None,
+            });
         }
         Some(after)
     }
 
-    /// With the latest version changed.
-    fn changed(&self, change: impl FnOnce(&mut Held)) -> Self {
+    /// Returns the object with its latest version changed.
+    fn with_latest_changed(&self, change: impl FnOnce(&mut StoredVersion)) -> Self {
         let mut after = self.clone();
-        if let Some(held) = after.0.last_mut() {
-            change(held);
+        if let Some(entry) = after.0.last_mut() {
+            change(entry);
         }
         after
     }
 
-    /// The object after an operation; `None` if the operation cannot have found it so. What has
-    /// an unknown outcome has been done, if the object allows it.
-    pub fn after(&self, operation: &Operation, contents: &mut Contents) -> Option<Self> {
+    /// Returns the state after an operation, or `None` if its outcome is impossible in this state. An operation with an
+    /// unknown outcome is applied if the state allows it.
+    pub fn after(&self, operation: &Operation, contents: &mut ContentStore) -> Option<Self> {
         use {Action as A, Outcome as O};
-        let same = |holds: bool| holds.then(|| self.clone());
+        let unchanged_if = |holds: bool| holds.then(|| self.clone());
         let latest = self.latest();
-        let intact = latest.filter(|held| !held.drained).and_then(|held| held.content);
+        let intact = latest.filter(|entry| !entry.data_discarded).and_then(|entry| entry.content);
         match (operation.action, operation.outcome) {
-            (A::Look, O::Missing) => same(latest.is_none()),
-            (A::Look, outcome) => same(latest.is_some_and(|held| held.sees(outcome, contents))),
-            (A::LookAt(version), outcome) => match self.position(version) {
-                Some(at) => same(self.0[at].sees(outcome, contents)),
-                None => same(outcome == O::Missing),
-            },
-            (_, O::Drained) => same(latest.is_some_and(|held| held.drained)),
-            (A::Put(_) | A::PutUntil(..) | A::Append(_), O::Exists) => same(latest.is_some()),
-            (A::Put(content), O::Done | O::Unknown) => self.with(operation, Some(content)),
-            (A::PutUntil(content, second), O::Done | O::Unknown) => {
-                let after = self.with(operation, Some(content))?;
-                Some(after.changed(|held| held.until = Some(second)))
+            (A::Read, O::Missing) => unchanged_if(latest.is_none()),
+            (A::Read, outcome) => {
+                unchanged_if(latest.is_some_and(|entry| entry.matches_outcome(outcome, contents)))
             }
-            (A::Expire(content, second), _) => self.expired(content, second),
+            (A::ReadVersion(version), outcome) => match self.position(version) {
+                Some(at) => unchanged_if(self.0[at].matches_outcome(outcome, contents)),
+                None => unchanged_if(outcome == O::Missing),
+            },
+            (_, O::Drained) => unchanged_if(latest.is_some_and(|entry| entry.data_discarded)),
+            (A::Put(_) | A::PutUntil(..) | A::Append(_), O::Exists) => {
+                unchanged_if(latest.is_some())
+            }
+            (A::Put(content), O::Done | O::Unknown) => {
+                self.with_new_version(operation, Some(content))
+            }
+            (A::PutUntil(content, second), O::Done | O::Unknown) => {
+                let after = self.with_new_version(operation, Some(content))?;
+                Some(after.with_latest_changed(|entry| entry.delete_at = Some(second)))
+            }
+            (A::Expire(content, second), _) => self.after_expiry(content, second),
             (A::Append(more), O::Done | O::Unknown) => match (latest, intact) {
-                (None, _) => self.with(operation, Some(more)),
+                (None, _) => self.with_new_version(operation, Some(more)),
                 (Some(_), None) => None,
-                (Some(held), Some(content)) => {
-                    let of_another = |told| held.version.is_some_and(|known| known != told);
-                    if operation.version.is_some_and(of_another) {
+                (Some(entry), Some(content)) => {
+                    let is_another_version =
+                        |reported| entry.version.is_some_and(|known| known != reported);
+                    if operation.version.is_some_and(is_another_version) {
                         return None;
                     }
                     let content = contents.append(content, more)?;
-                    Some(self.changed(|held| held.content = Some(content)))
+                    Some(self.with_latest_changed(|entry| entry.content = Some(content)))
                 }
             },
             (A::Truncate(size), O::Done | O::Unknown) => {
-                let content = contents.cut(intact?, size)?;
-                Some(self.changed(|held| held.content = Some(content)))
+                let content = contents.truncate(intact?, size)?;
+                Some(self.with_latest_changed(|entry| entry.content = Some(content)))
             }
-            (A::Truncate(size), O::Short) => same(contents.size(intact?)? < size),
+            (A::Truncate(size), O::TooShort) => unchanged_if(contents.size(intact?)? < size),
             (A::Drain, O::Done | O::Unknown) => {
-                latest.map(|_| self.changed(|held| held.drained = true))
+                latest.map(|_| self.with_latest_changed(|entry| entry.data_discarded = true))
             }
-            (A::Truncate(_) | A::Drain, O::Missing) => same(latest.is_none()),
-            // Where versions are kept a marker is left, also on a marker.
-            (A::Delete(notes), outcome) => {
-                let misses = self.0.is_empty() && !(notes && keeps_versions(&operation.object));
+            (A::Truncate(_) | A::Drain, O::Missing) => unchanged_if(latest.is_none()),
+            // A versioned container gets a delete marker, even on top of another marker.
+            (A::Delete(marks_missing), outcome) => {
+                let finds_nothing =
+                    self.0.is_empty() && !(marks_missing && keeps_versions(&operation.object));
                 match outcome {
-                    O::Done | O::Unknown if !misses => self.with(operation, None),
-                    O::Missing => same(misses),
+                    O::Done | O::Unknown if !finds_nothing => {
+                        self.with_new_version(operation, None)
+                    }
+                    O::Missing => unchanged_if(finds_nothing),
                     _ => None,
                 }
             }
@@ -126,34 +142,41 @@ impl Object {
                 after.0.remove(self.position(version)?);
                 Some(after)
             }
-            (A::Remove(version), O::Missing) => same(self.position(version).is_none()),
-            (A::Purge(keep), O::Done | O::Unknown) => Some(self.purged(keep)),
+            (A::Remove(version), O::Missing) => unchanged_if(self.position(version).is_none()),
+            (A::Purge(keep), O::Done | O::Unknown) => Some(self.after_purge(keep)),
             (A::Put(_) | A::PutUntil(..) | A::Append(_) | A::Purge(_), O::Missing)
-            | (_, O::Refused | O::Exists | O::Short | O::Found(_) | O::Seen(_)) => None,
+            | (_, O::Rejected | O::Exists | O::TooShort | O::Found(_) | O::Observed(_)) => None,
         }
     }
 
-    /// Without what was to go by itself; a marker is left where an older content would be seen.
-    fn expired(&self, content: Content, second: u64) -> Option<Self> {
-        let goes = |held: &Held| held.content == Some(content) && held.until == Some(second);
+    /// Removes an expired version. A delete marker replaces it if an older version would become visible.
+    fn after_expiry(&self, content: ContentId, second: u64) -> Option<Self> {
+        let expires = |entry: &StoredVersion| {
+            entry.content == Some(content) && entry.delete_at == Some(second)
+        };
         let mut after = self.clone();
-        let at = after.0.iter().position(goes)?;
+        let at = after.0.iter().position(expires)?;
         after.0.remove(at);
         if at == after.0.len() && after.latest().is_some() {
-            let marker = Held { version: None, content: None, drained: false, until: None };
+            let marker = StoredVersion {
+                version: None,
+                content: None,
+                data_discarded: false,
+                delete_at: None,
+            };
             after.0.push(marker);
         }
         Some(after)
     }
 
-    /// With so many of its newest contents, and every marker.
-    fn purged(&self, keep: u32) -> Self {
-        let mut kept = 0;
+    /// Keeps the newest `keep` versions, and all delete markers.
+    fn after_purge(&self, keep: u32) -> Self {
+        let mut newer_count = 0;
         let mut after = self.clone();
         after.0.reverse();
-        after.0.retain(|held| {
-            kept += u32::from(held.content.is_some());
-            held.content.is_none() || kept <= keep
+        after.0.retain(|entry| {
+            newer_count += u32::from(entry.content.is_some());
+            entry.content.is_none() || newer_count <= keep
         });
         after.0.reverse();
         after

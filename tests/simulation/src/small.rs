@@ -1,62 +1,62 @@
-//! Small contents on their way through the log and through packs.
+//! Small objects, whose data is first stored inline in the metadata and later moved into packs.
 //!
-//! `settings` makes packs tiny and short-lived, `trail` follows each content, `blobs` reads packs from
-//! the disks, and `stragglers` holds PUTs back.
+//! `settings` makes packs tiny and short-lived, `tracker` follows each object, `blobs` reads packs from the disks, and
+//! `delayed_puts` delays PUTs.
 
 pub mod blobs;
+pub mod delayed_puts;
 pub mod settings;
-pub mod stragglers;
-pub mod trail;
+pub mod tracker;
 
-/// Bytes within the contents of workers, by which a disk knows that it writes one.
-pub const MARK: &[u8] = b"<content>";
+/// A marker within the workload's data, by which a disk recognizes that it is writing object data.
+pub const DATA_MARKER: &[u8] = b"<content>";
 
-/// A step in the life of a small content. Steps are counted, and faults are aimed at them.
+/// A stage in the life of a small object. Stages are counted, and faults are targeted at them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Stage {
-    /// A log has written it and not synced it. Seen only where a fault waits for it.
+    /// A write-ahead log has written the object but not synced it. Detected only while a fault waits for this stage.
     Unsynced,
-    /// The first replica has applied its command.
-    Waiting,
-    /// A pack is on its volumes and not stored.
+    /// The first replica has applied the PUT, and the data is inline.
+    Inline,
+    /// A pack is written to its volumes, but not committed.
     PackWritten,
-    /// A pack is stored, and later commands are to move more contents into it.
+    /// A pack is committed, and later commands will move more objects into it.
     PackPartlyStored,
-    /// Two packs that are not stored hold it.
-    TakenTwice,
-    /// It was removed while its pack was written.
-    RemovedMeanwhile,
-    /// Its lock or its properties changed while its pack was written.
-    ChangedMeanwhile,
-    /// It is in a stored pack, and in a new one that is not stored.
-    Emptying,
-    /// It has moved into its first pack.
+    /// Two uncommitted packs contain the object.
+    InTwoPacks,
+    /// The object was removed while its pack was being written.
+    RemovedDuringPacking,
+    /// The object's lock or properties changed while its pack was being written.
+    ChangedDuringPacking,
+    /// The object is in a committed pack, and in a new uncommitted one.
+    Compacting,
+    /// The object has moved into its first pack.
     Packed,
-    /// It has moved from one pack to another.
+    /// The object has moved from one pack to another.
     Moved,
-    /// It has got chunks of its own.
+    /// The object has got its own chunks.
     Unpacked,
-    /// It was removed while it waited.
-    RemovedWaiting,
-    /// It was removed from a pack.
+    /// The object was removed while its data was inline.
+    RemovedInline,
+    /// The object was removed from a pack.
     RemovedPacked,
-    /// A pack has got a rebuilt chunk.
+    /// A chunk of a pack was rebuilt.
     PackRepaired,
-    /// A pack has lost its last content.
+    /// The last object of a pack was removed or moved.
     PackDiscarded,
 }
 
 impl Stage {
-    /// The stages at which a content is between two places.
+    /// The stages at which an object's data is between two locations.
     pub const CRITICAL: [Self; 10] = [
         Self::Unsynced,
-        Self::Waiting,
+        Self::Inline,
         Self::PackWritten,
         Self::PackPartlyStored,
-        Self::TakenTwice,
-        Self::RemovedMeanwhile,
-        Self::ChangedMeanwhile,
-        Self::Emptying,
+        Self::InTwoPacks,
+        Self::RemovedDuringPacking,
+        Self::ChangedDuringPacking,
+        Self::Compacting,
         Self::Moved,
         Self::Unpacked,
     ];

@@ -1,8 +1,8 @@
-//! Versions and locks: clients send S3's and Swift's requests to the gateways and native ones to the
-//! store, all about the same few objects.
+//! Versioning and object lock: clients send S3 and Swift requests to the gateways, and native requests to the cluster,
+//! all for the same few objects. A *revision* is an object version or a delete marker.
 //!
-//! `owner` chooses requests, `signed`, `swift` and `native` send them, the `ledger` keeps them with
-//! their answers, and `rules` says which answers are right.
+//! `owner` chooses requests; `s3_client`, `swift` and `native` send them; `ledger` records them with their replies; and
+//! `rules` defines the correct replies.
 
 pub mod ledger;
 mod multipart;
@@ -10,56 +10,57 @@ mod native;
 pub mod owner;
 pub mod request;
 pub mod rules;
-mod signed;
+mod s3_client;
 mod swift;
 
 use crate::random::Rng;
 use bytes::Bytes;
 use model::Versioning;
 
-/// The container whose versions Swift's clients enable and disable.
+/// The container whose versioning is repeatedly enabled and disabled.
 pub const TOGGLED: &str = "toggled";
 
-/// The container that is set to keep its newest versions.
+/// The container that keeps only its newest versions.
 pub const NEWEST: &str = "newest";
 
 /// The container that gets object lock.
 pub const LOCKED: &str = "locked";
 
-/// The containers as they are created, which every level allows: name, policy, versioning.
+/// The name, policy and initial versioning of each container. Every feature level allows these settings. `Suspended`
+/// means that versioning is off; S3's Suspended is `Paused`.
 pub const CONTAINERS: [(&str, &str, Versioning); 3] = [
     (TOGGLED, "COPIES3", Versioning::Suspended),
     (NEWEST, "EC22", Versioning::Unlimited),
     (LOCKED, "COPIES3", Versioning::Unlimited),
 ];
 
-/// The objects of each container. Neither name begins with the other.
+/// The objects of each container. Neither name is a prefix of the other.
 pub const OBJECTS: [&str; 2] = ["busy", "calm"];
 
-/// An object.
+/// An object's container and name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Place {
-    /// Its container.
+pub struct ObjectPath {
+    /// The container's name.
     pub container: &'static str,
-    /// Its name.
+    /// The object's name.
     pub object: &'static str,
 }
 
-impl std::fmt::Display for Place {
+impl std::fmt::Display for ObjectPath {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}/{}", self.container, self.object)
     }
 }
 
-/// All objects, each with the versioning that it begins under.
-pub fn places() -> impl Iterator<Item = (Place, Versioning)> {
+/// All objects, each with its container's initial versioning.
+pub fn object_paths() -> impl Iterator<Item = (ObjectPath, Versioning)> {
     CONTAINERS.into_iter().flat_map(|(container, _, versioning)| {
-        OBJECTS.map(|object| (Place { container, object }, versioning))
+        OBJECTS.map(|object| (ObjectPath { container, object }, versioning))
     })
 }
 
-/// The content with this size. No two PUTs have the same size, so listings tell contents apart.
-fn content(size: u64) -> Bytes {
+/// The data of the object with this size. No two PUTs have the same size, so the size in a listing identifies the data.
+fn data_of_size(size: u64) -> Bytes {
     let mut bytes = vec![0; size as usize];
     Rng::new(size).fill(&mut bytes);
     bytes.into()

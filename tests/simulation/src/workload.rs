@@ -1,17 +1,18 @@
-//! What clients do: a mixture of everything, on few objects, so that they get in each other's way.
+//! The clients' workload: a mix of all operations on few objects, so that they conflict.
 
-mod changes;
-mod looks;
+mod health;
 mod members;
 mod operator;
+mod reads;
+mod writes;
 
 use crate::{
-    contents::Content,
+    contents::ContentId,
     history::{History, Outcome},
-    machine::Site,
+    machine::ClusterContext,
     network::SimConnect,
     random::Rng,
-    small::MARK,
+    small::DATA_MARKER,
     versions,
 };
 use bytes::Bytes;
@@ -23,54 +24,54 @@ use parking_lot::Mutex;
 use std::{sync::Arc, time::Duration};
 use tokio::time::{sleep, timeout};
 
-/// How long an operation on metadata is tried.
+/// How long a metadata operation is retried.
 const DEADLINE: Duration = Duration::from_secs(8);
 
-/// The same when all is to be well: connections that broke in silence have been found out by then.
-const LAST_DEADLINE: Duration = Duration::from_secs(24);
+/// The deadline during the final read: long enough to detect connections that broke silently.
+const FINAL_READ_DEADLINE: Duration = Duration::from_secs(24);
 
-/// Whose part a worker plays.
+/// The role of a client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Part {
-    /// That of an operator or a gateway, with the key of the daemons.
+pub enum ClientRole {
+    /// An operator or a gateway, with the daemons' key.
     Operator,
-    /// A user's.
+    /// A user.
     User,
-    /// A user's, when all is well again.
-    LastLook,
-    /// That of the account's admin.
+    /// A user who reads everything after faults have stopped.
+    FinalRead,
+    /// The account's admin.
     Owner,
 }
 
-/// How long anything may take: an answer that is later is none.
-const PATIENCE: Duration = Duration::from_secs(40);
+/// The timeout of any operation. After it, the outcome counts as unknown.
+const OPERATION_TIMEOUT: Duration = Duration::from_secs(40);
 
-/// Objects in each container.
+/// The number of objects in each container.
 const OBJECTS: u64 = 4;
 
-/// The containers: name, policy, versioning.
+/// The containers: name, policy, versioning. `Suspended` means that versioning is off.
 const CONTAINERS: [(&str, &str, Versioning); 4] = [
     ("coded", "EC22", Versioning::Suspended),
     ("copied", "COPIES3", Versioning::Suspended),
     ("once", "EC22", Versioning::Disabled),
-    (KEPT, "EC22", Versioning::Unlimited),
+    (VERSIONED, "EC22", Versioning::Unlimited),
 ];
 
-/// The container that keeps every version. Its contents are never changed, only removed.
-pub const KEPT: &str = "kept";
+/// The container that keeps every version. Its versions are never modified, only removed.
+pub const VERSIONED: &str = "kept";
 
 /// The account.
 pub const ACCOUNT: &str = "account";
 
-/// The user as whom clients work, one of the account.
+/// The user that clients log in as.
 const USER: &str = "account:worker";
 
-/// The admin of the account: versions and locks need one.
+/// The account's admin, whose role is needed for versioning and locks.
 pub const OWNER: &str = "account:owner";
 
 /// Whether an object's container keeps versions.
 pub fn keeps_versions(object: &str) -> bool {
-    object.split('/').next() == Some(KEPT)
+    object.split('/').next() == Some(VERSIONED)
 }
 
 /// The names of all containers.
@@ -84,69 +85,77 @@ pub fn objects() -> Vec<String> {
     CONTAINERS.into_iter().flat_map(names).collect()
 }
 
-/// What a client of the simulation does wrong on purpose, so that a checker is seen to fire.
+/// Deliberate bugs in a client, with which tests make a checker fire.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Mischief {
-    /// It takes an error in the middle of a body for its end.
+pub struct ClientBugs {
+    /// Treats an error in the middle of a body as its end.
     pub swallows_errors: bool,
-    /// It gives the last byte of what it reads as another.
-    pub garbles: bool,
-    /// It lets objects go before it says so.
-    pub hurries: bool,
-    /// It leaves out the condition of a PUT that is not to overwrite.
-    pub overwrites: bool,
-    /// Its late PUTs claim to be new.
-    pub redates: bool,
+    /// Corrupts the last byte that it reads.
+    pub corrupts_reads: bool,
+    /// Makes objects expire earlier than it records.
+    pub expires_early: bool,
+    /// Omits the condition of a conditional PUT.
+    pub ignores_condition: bool,
+    /// Makes delayed PUTs claim to be new.
+    pub hides_age: bool,
 }
 
-/// A client at work.
+/// A client that runs the workload.
 #[derive(Clone)]
-pub struct Worker {
+pub struct WorkloadClient {
     name: String,
     client: Client,
     history: History,
     rng: Arc<Mutex<Rng>>,
     account: AccountName,
-    mischief: Mischief,
-    dense: bool,
+    bugs: ClientBugs,
+    small_scenario: bool,
 }
 
-impl Worker {
-    /// A client of a cluster: as the user whom the founder makes, or as the founder, who shows
-    /// the key of the daemons.
+impl WorkloadClient {
+    /// Creates a client with the credentials of its role.
     ///
     /// # Errors
-    /// A defect: its configuration is not valid.
+    /// The client's configuration is invalid, which is a bug.
     pub fn new(
         name: &str,
-        site: &Site,
+        context: &ClusterContext,
         history: History,
         rng: Rng,
-        mischief: Mischief,
-        part: Part,
+        bugs: ClientBugs,
+        role: ClientRole,
     ) -> Result<Self, Error> {
-        let client = connect(site, &rng, part)?;
+        let client = connect(context, &rng, role)?;
         let account = ACCOUNT.parse()?;
         let (name, rng) = (name.to_owned(), Arc::new(Mutex::new(rng)));
-        Ok(Self { name, client, history, rng, account, mischief, dense: site.dense })
+        Ok(Self {
+            name,
+            client,
+            history,
+            rng,
+            account,
+            bugs,
+            small_scenario: context.small_scenario,
+        })
     }
 
     fn below(&self, bound: u64) -> u64 {
         self.rng.lock().below(bound)
     }
 
-    /// Does so many things.
+    /// Runs a number of random operations.
     pub async fn work(&self, operations: u32) {
         for done in 0..operations {
-            sleep(Duration::from_millis(self.below(if self.dense { 100 } else { 300 }))).await;
+            sleep(Duration::from_millis(self.below(if self.small_scenario { 100 } else { 300 })))
+                .await;
             let objects = self.objects();
             let object = self.pick(&objects);
             match self.below(100) {
-                _ if self.dense && done < 2 => self.put(object).await,
+                _ if self.small_scenario && done < 2 => self.put(object).await,
                 0..26 => self.put(object).await,
                 26..36 => self.append(self.pick_changing(&objects)).await,
                 36..43 => self.truncate(self.pick_changing(&objects)).await,
-                43..46 => self.drain(self.pick_changing(&objects)).await,
+                43..46 => self.discard_data(self.pick_changing(&objects)).await,
                 46..56 => self.read(object, None).await,
                 56..62 => self.read_range(object).await,
                 62..65 => self.read_version().await,
@@ -164,16 +173,19 @@ impl Worker {
         }
     }
 
-    /// The objects that it works on. A short run needs fewer for its operations to meet.
+    /// The objects to work on. A short run uses fewer, so that its operations still conflict.
     fn objects(&self) -> Vec<String> {
-        objects().into_iter().step_by(if self.dense { OBJECTS as usize } else { 1 }).collect()
+        objects()
+            .into_iter()
+            .step_by(if self.small_scenario { OBJECTS as usize } else { 1 })
+            .collect()
     }
 
     fn pick<'a>(&self, objects: &'a [String]) -> &'a str {
         &objects[self.below(objects.len() as u64) as usize]
     }
 
-    /// An object whose content may change.
+    /// Picks an object whose data may be modified.
     fn pick_changing<'a>(&self, objects: &'a [String]) -> &'a str {
         loop {
             let object = self.pick(objects);
@@ -183,26 +195,26 @@ impl Worker {
         }
     }
 
-    /// A version that was acknowledged.
-    fn pick_version(&self) -> Option<(String, Version, Content)> {
-        let versions = self.history.versions(KEPT);
+    /// Picks an acknowledged version.
+    fn pick_version(&self) -> Option<(String, Version, ContentId)> {
+        let versions = self.history.versions(VERSIONED);
         self.rng.lock().pick(&versions).cloned()
     }
 
-    /// Looks at everything.
-    pub async fn look_at_all(&self) {
+    /// Reads every object and version, and lists every container.
+    pub async fn read_all(&self) {
         for object in self.objects() {
             self.read(&object, None).await;
         }
-        for (object, version, _) in self.history.versions(KEPT) {
-            self.look_at(&object, version).await;
+        for (object, version, _) in self.history.versions(VERSIONED) {
+            self.read_at_version(&object, version).await;
         }
         for (container, ..) in CONTAINERS {
             self.list(container, 1000).await;
         }
     }
 
-    /// A source of a content, in one piece or in several.
+    /// Wraps data as an upload source, in one piece or several.
     fn source(&self, bytes: Bytes) -> Source {
         match self.below(3) {
             0 => in_pieces(bytes, Duration::from_millis(self.below(40))),
@@ -210,79 +222,79 @@ impl Worker {
         }
     }
 
-    /// A content that no other is like, but for the empty one.
-    fn content(&self) -> Bytes {
+    /// Generates object data, which is unique unless it is empty.
+    fn random_data(&self) -> Bytes {
         let mut rng = self.rng.lock();
-        let bytes = match rng.below(if self.dense { 17 } else { 20 }) {
+        let bytes = match rng.below(if self.small_scenario { 17 } else { 20 }) {
             0 => 0,
             1..12 => rng.within(8..400),
             12..17 => rng.within(400..20_000),
             17..19 => rng.within(20_000..150_000),
             _ => rng.within(150_000..400_000),
         };
-        // Random at both ends: filling all of it would cost more than storing it.
-        let mut content = vec![rng.next() as u8; bytes as usize];
-        let ends = content.len().min(24);
-        rng.fill(&mut content[..ends]);
-        let end = content.len() - ends;
-        rng.fill(&mut content[end..]);
-        if let Some(middle) = content.get_mut(ends..ends + MARK.len()) {
-            middle.copy_from_slice(MARK);
+        // Only the two ends are random: generating all of it would cost more than storing it.
+        let mut data = vec![rng.next() as u8; bytes as usize];
+        let ends = data.len().min(24);
+        rng.fill(&mut data[..ends]);
+        let end = data.len() - ends;
+        rng.fill(&mut data[end..]);
+        if let Some(middle) = data.get_mut(ends..ends + DATA_MARKER.len()) {
+            middle.copy_from_slice(DATA_MARKER);
         }
-        content.into()
+        data.into()
     }
 }
 
-/// The client library, connected to a cluster.
+/// Connects the client library to the cluster.
 ///
 /// # Errors
-/// A defect: its configuration is not valid.
-pub fn connect(site: &Site, rng: &Rng, part: Part) -> Result<Client, Error> {
+/// The client's configuration is invalid, which is a bug.
+pub fn connect(context: &ClusterContext, rng: &Rng, role: ClientRole) -> Result<Client, Error> {
     let random = Mutex::new(rng.fork("client"));
     let client = Client::builder()
-        .seeds(site.metas.iter().chain(&site.join).cloned())
-        .connector(Arc::new(SimConnect::flaky(site.flakiness.clone(), rng.fork("breaks"))))
+        .seeds(context.metas.iter().chain(&context.join).cloned())
+        .connector(Arc::new(SimConnect::flaky(context.flakiness.clone(), rng.fork("breaks"))))
         .random(Arc::new(move |buffer| random.lock().fill(buffer)))
-        .deadline(if part == Part::LastLook { LAST_DEADLINE } else { DEADLINE })
+        .deadline(if role == ClientRole::FinalRead { FINAL_READ_DEADLINE } else { DEADLINE })
         .hashers(Hashers::inline())
         .memory_bytes(64 << 20);
-    let client = match part {
-        Part::Operator => client.access_key(Site::key()),
-        Part::User | Part::LastLook => client.user(USER.parse()?, user_key()),
-        Part::Owner => client.user(OWNER.parse()?, user_key()),
+    let client = match role {
+        ClientRole::Operator => client.access_key(ClusterContext::key()),
+        ClientRole::User | ClientRole::FinalRead => client.user(USER.parse()?, user_key()),
+        ClientRole::Owner => client.user(OWNER.parse()?, user_key()),
     };
     let client = client.build()?;
-    site.clients.lock().push(client.clone());
+    context.clients.lock().push(client.clone());
     Ok(client)
 }
 
-/// Bounds a wait: what is later than that is not known.
-pub async fn within<T>(call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
-    let late = |_| Error::Indeterminate(model::Error::indeterminate("no answer in time"));
-    timeout(PATIENCE, call).await.map_err(late)?
+/// Runs a call with a timeout, after which its outcome is unknown.
+pub async fn with_timeout<T>(call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+    let timed_out = |_| Error::Indeterminate(model::Error::indeterminate("the request timed out"));
+    timeout(OPERATION_TIMEOUT, call).await.map_err(timed_out)?
 }
 
-fn unsuccessful(error: &Error) -> Outcome {
+fn outcome_of_error(error: &Error) -> Outcome {
     match error.kind() {
         ErrorKind::Drained => Outcome::Drained,
         ErrorKind::Indeterminate => Outcome::Unknown,
-        _ => Outcome::Refused,
+        _ => Outcome::Rejected,
     }
 }
 
-fn missing_or(error: &Error) -> Outcome {
+fn outcome_of_lookup_error(error: &Error) -> Outcome {
     match error {
         Error::NoSuchObject(_) => Outcome::Missing,
-        error => unsuccessful(error),
+        error => outcome_of_error(error),
     }
 }
 
-/// The key of all users. It counts as generated, so no login has to stretch it.
+/// The key of all users. It counts as generated, so logins skip key stretching.
 pub fn user_key() -> UserKey {
     UserKey::generate([7; 32])
 }
 
-/// A source that gives its bytes in pieces, with pauses.
+/// A source that yields its bytes in pieces, with pauses.
 fn in_pieces(bytes: Bytes, pause: Duration) -> Source {
     let pieces: Vec<Bytes> = bytes.chunks(40_000).map(|p| bytes.slice_ref(p)).collect();
     Source::stream(futures::stream::unfold(pieces.into_iter(), move |mut pieces| async move {
@@ -292,10 +304,10 @@ fn in_pieces(bytes: Bytes, pause: Duration) -> Source {
     }))
 }
 
-/// The container and the object of `container/object`.
+/// Splits `container/object`.
 fn parse(object: &str) -> (ContainerName, ObjectName) {
     let parsed = object
         .split_once('/')
         .and_then(|(container, name)| Some((container.parse().ok()?, name.parse().ok()?)));
-    parsed.unwrap_or_else(|| unreachable!("the names are ours: {object}"))
+    parsed.unwrap_or_else(|| unreachable!("the workload generated an invalid name: {object}"))
 }

@@ -1,38 +1,39 @@
-//! Two accounts create and delete a bucket of the same name.
+//! Two accounts race to create and delete a bucket with the same name.
 
-use super::signer::{Draft, Signer};
+use super::signer::{Signer, UnsignedRequest};
 use crate::{observer::Observer, versions::request::Status};
 use http::Method;
 
-/// The accounts.
+/// The competing accounts.
 pub const RIVALS: [&str; 2] = ["east", "west"];
 
-/// The name.
+/// The bucket name that they compete for.
 pub const CONTESTED: &str = "contested";
 
-/// A CreateBucket or DeleteBucket that has ended.
+/// A finished CreateBucket or DeleteBucket request.
 #[derive(Debug, Clone, Copy)]
 pub struct Attempt {
-    /// The account that sent it.
+    /// The account that sent the request.
     pub account: &'static str,
-    /// Whether it is a CreateBucket.
+    /// Whether the request is a CreateBucket.
     pub creates: bool,
-    /// How it ended.
+    /// The result.
     pub status: Status,
-    /// When it was sent and answered, in microseconds. An unknown outcome never ends.
+    /// The times of the request and its response, in microseconds. An unknown outcome ends at `u64::MAX`.
     pub span: (u64, u64),
 }
 
-/// Sends one of these requests, and notes it in the ledger.
+/// Sends a random CreateBucket or DeleteBucket, and records it in the ledger.
 pub async fn attempt(signer: &Signer, observer: &Observer) {
     let (account, creates) = (RIVALS[signer.below(2) as usize], signer.below(5) < 3);
     let (method, sent) = (if creates { Method::PUT } else { Method::DELETE }, observer.now());
-    let answered = signer.send(account, Draft::new(method, format!("/{CONTESTED}"))).await;
-    let status = match (answered.map(|response| response.status().as_u16()), creates) {
+    let completed =
+        signer.send(account, UnsignedRequest::new(method, format!("/{CONTESTED}"))).await;
+    let status = match (completed.map(|response| response.status().as_u16()), creates) {
         (Ok(200), true) | (Ok(204), false) => Status::Done,
         (Ok(409), true) => Status::Exists,
         (Ok(403 | 404), false) => Status::Missing,
-        (Ok(_), _) => Status::Nonsense,
+        (Ok(_), _) => Status::Unexpected,
         (Err((status, _)), _) => status,
     };
     let span = (sent, if status == Status::Unknown { u64::MAX } else { observer.now() });

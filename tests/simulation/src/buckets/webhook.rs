@@ -1,7 +1,7 @@
-//! A webhook that tells the ledger which events it took. It runs within each gateway's process,
-//! because another host would cost time with every tick.
+//! A webhook that records the events it accepts in the ledger. It runs inside each gateway's process, because an extra
+//! host would slow down every tick.
 
-use super::signer::{Draft, Signer};
+use super::signer::{Signer, UnsignedRequest};
 use crate::{observer::Observer, random::Rng, workload::ACCOUNT};
 use bytes::Bytes;
 use futures::{FutureExt, future::BoxFuture};
@@ -18,23 +18,24 @@ const ALL_EVENTS: &str = "<NotificationConfiguration><QueueConfiguration><Id>all
     <Event>s3:ObjectRemoved:*</Event><Event>s3:LifecycleExpiration:*</Event>\
     </QueueConfiguration></NotificationConfiguration>";
 
-/// Has all events of a bucket sent to the webhook. Whether that is known to have succeeded.
+/// Subscribes the webhook to all events of a bucket. Returns whether that definitely succeeded.
 pub async fn subscribe(signer: &Signer, bucket: &str) -> bool {
-    let draft = Draft::new(Method::PUT, format!("/{bucket}?notification=")).body(ALL_EVENTS);
-    signer.send(ACCOUNT, draft).await.is_ok_and(|response| response.status().is_success())
+    let request =
+        UnsignedRequest::new(Method::PUT, format!("/{bucket}?notification=")).body(ALL_EVENTS);
+    signer.send(ACCOUNT, request).await.is_ok_and(|response| response.status().is_success())
 }
 
-/// The settings of a gateway that reaches the webhook.
-pub fn settings(observer: &Observer, rng: Rng) -> gateway::S3 {
+/// The S3 settings of a gateway that delivers events to the webhook.
+pub fn settings(observer: &Observer, rng: Rng) -> gateway::S3Config {
     let receiver = Receiver { observer: observer.clone(), rng: Arc::new(Mutex::new(rng)) };
-    let webhook = gateway::Webhook {
+    let webhook = gateway::WebhookConfig {
         name: "hook".to_owned(),
         url: Uri::from_static("http://webhook.invalid/"),
         secret: "secret".to_owned(),
         accounts: Vec::from_iter(ACCOUNT.parse()),
     };
-    let outbound = gateway::Outbound::new(Arc::new(receiver));
-    gateway::S3 { webhooks: vec![webhook], outbound, ..gateway::S3::default() }
+    let outbound = gateway::OutboundNetwork::new(Arc::new(receiver));
+    gateway::S3Config { webhooks: vec![webhook], outbound, ..gateway::S3Config::default() }
 }
 
 #[derive(Clone)]
@@ -44,17 +45,17 @@ struct Receiver {
 }
 
 impl Receiver {
-    /// Now and then it refuses a message, or closes the connection without an answer.
-    async fn answer(self, request: Request<Incoming>) -> Result<Response<Empty<Bytes>>, BoxError> {
+    /// Handles a message. Occasionally rejects it, or closes the connection without a response.
+    async fn reply(self, request: Request<Incoming>) -> Result<Response<Empty<Bytes>>, BoxError> {
         let body = request.into_body().collect().await?.to_bytes();
         let message: serde_json::Value = serde_json::from_slice(&body)?;
         let status = match self.rng.lock().below(32) {
-            0 => return Err("the webhook hangs up".into()),
+            0 => return Err("the webhook closed the connection".into()),
             1 => StatusCode::SERVICE_UNAVAILABLE,
             _ => StatusCode::OK,
         };
         let sequencer = message["Records"][0]["s3"]["object"]["sequencer"].as_str();
-        self.observer.note(format_args!("the webhook answers {status} to {sequencer:?}"));
+        self.observer.note(format_args!("the webhook returns {status} for {sequencer:?}"));
         if status.is_success() {
             self.observer.ledger().delivered.extend(sequencer.map(str::to_owned));
         }
@@ -65,7 +66,7 @@ impl Receiver {
 impl Connect for Receiver {
     fn connect(&self, _: &str) -> BoxFuture<'static, io::Result<BoxIo>> {
         let (receiver, (near, far)) = (self.clone(), tokio::io::duplex(4096));
-        let service = service_fn(move |request| receiver.clone().answer(request));
+        let service = service_fn(move |request| receiver.clone().reply(request));
         tokio::spawn(http1::Builder::new().serve_connection(TokioIo::new(far), service));
         async { Ok(Box::new(near) as BoxIo) }.boxed()
     }

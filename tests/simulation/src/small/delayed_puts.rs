@@ -1,9 +1,9 @@
-//! PUTs of small contents that arrive after their client has tried again or given up.
+//! PUTs of small objects that arrive after their client has retried or given up.
 //!
-//! A held link cannot show that: the client's cancellation follows its request on the same connection.
-//! So tries are held at the door of a metadata node, as a proxy would hold them.
+//! A stalled link cannot simulate this, because the client's cancellation follows its request on the same connection.
+//! So requests are held in front of a metadata node, as a proxy might hold them.
 
-use crate::{invariant::Invariant, machine::Site, random::Rng};
+use crate::{invariant::Invariant, machine::ClusterContext, random::Rng};
 use axum::{
     body::{Body, to_bytes},
     extract::Request,
@@ -19,62 +19,62 @@ use proto::{
 use std::{sync::Arc, time::Duration};
 use tokio::time::sleep;
 use tonic::service::{Routes, interceptor::InterceptedService};
-use transport::{Authenticated, Channel};
+use transport::{AuthInterceptor, Channel};
 
-/// The first so many tries are sent again minutes later.
-const KEPT: usize = 6;
+/// The number of early requests that are redelivered minutes later.
+const MAX_SAVED: usize = 6;
 
-/// Bytes before the message in the body of a gRPC call.
+/// The size of the prefix before the message in a gRPC body.
 const PREFIX_BYTES: usize = 5;
 
-/// How long a late try waits for the answer of one node.
-const PATIENCE: Duration = Duration::from_secs(2);
+/// How long a redelivered request waits for one node's response.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The tries that are held. Cheap to clone; clones are the same.
+/// The delayed requests. Cheap to clone; clones share their state.
 #[derive(Clone, Default)]
-pub struct Stragglers(Arc<Mutex<State>>);
+pub struct DelayedPuts(Arc<Mutex<State>>);
 
 #[derive(Default)]
 struct State {
     delays: Option<Rng>,
-    kept: Vec<StoreSmallRequest>,
+    saved: Vec<StoreSmallRequest>,
 }
 
-impl Stragglers {
-    /// Holds every second try for up to four seconds; none, with `None`.
+impl DelayedPuts {
+    /// Delays half of the requests by up to four seconds, or none with `None`.
     pub fn hold(&self, delays: Option<Rng>) {
         self.0.lock().delays = delays;
     }
 
-    /// Notes a try. Gives its delay, if it is held.
+    /// Records a request. Returns its delay, if it is to be delayed.
     fn arrive(&self, body: &[u8]) -> Option<Duration> {
         let state = &mut *self.0.lock();
-        if state.kept.len() < KEPT {
-            state.kept.extend(StoreSmallRequest::decode(body.get(PREFIX_BYTES..)?));
+        if state.saved.len() < MAX_SAVED {
+            state.saved.extend(StoreSmallRequest::decode(body.get(PREFIX_BYTES..)?));
         }
         let rng = state.delays.as_mut()?;
         rng.one_in(2).then(|| Duration::from_millis(1 << rng.within(3..13)))
     }
 }
 
-/// The routes of a metadata node, behind the door that holds tries.
-pub fn intercept(routes: Routes, site: &Site) -> Routes {
-    let site = Arc::new(site.clone());
-    let door = from_fn(move |request: Request, next: Next| pass(site.clone(), request, next));
-    routes.into_axum_router().layer(door).into()
+/// Wraps the routes of a metadata node in the layer that delays requests.
+pub fn intercept(routes: Routes, context: &ClusterContext) -> Routes {
+    let context = Arc::new(context.clone());
+    let layer = from_fn(move |request: Request, next: Next| pass(context.clone(), request, next));
+    routes.into_axum_router().layer(layer).into()
 }
 
-async fn pass(site: Arc<Site>, request: Request, next: Next) -> Response {
+async fn pass(context: Arc<ClusterContext>, request: Request, next: Next) -> Response {
     if !request.uri().path().ends_with("/StoreSmall") {
         return next.run(request).await;
     }
-    let broken = || proto::to_status(&Error::indeterminate("the link has broken")).into_http();
+    let broken = || proto::to_status(&Error::indeterminate("the connection broke")).into_http();
     let (head, body) = request.into_parts();
     let Ok(body) = to_bytes(body, usize::MAX).await else { return broken() };
-    let delay = site.stragglers.arrive(&body);
+    let delay = context.delayed_puts.arrive(&body);
     let served = next.run(Request::from_parts(head, Body::from(body)));
     let Some(delay) = delay else { return served.await };
-    site.observer.count("PUT held for seconds");
+    context.observer.count("PUT held for seconds");
     tokio::spawn(async move {
         sleep(delay).await;
         served.await
@@ -82,44 +82,53 @@ async fn pass(site: Arc<Site>, request: Request, next: Next) -> Response {
     broken()
 }
 
-/// Delivers the kept tries, minutes after they were sent. None may store a version at `log_time` or
-/// later. If they are `redated`, they hide their age.
-pub async fn deliver(site: &Site, log_time: u64, redated: bool) -> Result<(), Error> {
-    let kept = std::mem::take(&mut site.stragglers.0.lock().kept);
+/// Redelivers the saved requests, minutes after they were sent. None may create a version at `log_time` or later. With
+/// `hides_age`, they claim to be new.
+pub async fn deliver(
+    context: &ClusterContext,
+    log_time: u64,
+    hides_age: bool,
+) -> Result<(), Error> {
+    let saved = std::mem::take(&mut context.delayed_puts.0.lock().saved);
     let connect = |meta: &String| {
-        transport::channel(site.connector.clone(), meta, &Site::key(), PATIENCE)
-            .map(MetadataClient::new)
+        transport::channel(
+            context.connector.clone(),
+            meta,
+            &ClusterContext::key(),
+            RESPONSE_TIMEOUT,
+        )
+        .map(MetadataClient::new)
     };
-    let mut nodes = site.metas.iter().map(connect).collect::<Result<Vec<_>, _>>()?;
-    for mut request in kept {
-        if let (true, Some(object)) = (redated, &mut request.object) {
+    let mut nodes = context.metas.iter().map(connect).collect::<Result<Vec<_>, _>>()?;
+    for mut request in saved {
+        if let (true, Some(object)) = (hides_age, &mut request.object) {
             object.first_sent = log_time;
         }
         match send(&mut nodes, &request).await {
             Some(Outcome::Stored(stored)) if stored.version >= log_time => {
                 let fault = format!("a PUT that was minutes old stored version {}", stored.version);
-                site.observer.violated(Invariant::Applied, fault);
+                context.observer.report_violation(Invariant::Linearizable, fault);
             }
-            Some(Outcome::Untimely(_)) => site.observer.count("PUT held for minutes: too old"),
-            _ => site.observer.count("PUT held for minutes: answered as before"),
+            Some(Outcome::Untimely(_)) => context.observer.count("PUT held for minutes: too old"),
+            _ => context.observer.count("PUT held for minutes: deduplicated"),
         }
     }
     Ok(())
 }
 
-/// The leader's answer; `None` for a refusal by the log.
+/// Returns the leader's response, or `None` if the state machine rejects the request.
 async fn send(
-    nodes: &mut [MetadataClient<InterceptedService<Channel, Authenticated>>],
+    nodes: &mut [MetadataClient<InterceptedService<Channel, AuthInterceptor>>],
     request: &StoreSmallRequest,
 ) -> Option<Outcome> {
-    let passes = |error: Error| {
+    let is_transient = |error: Error| {
         error.subject == Subject::Partition
             || matches!(error.kind, ErrorKind::Unavailable | ErrorKind::Indeterminate)
     };
     loop {
         match nodes[0].store_small(request.clone()).await {
-            Ok(answer) => return answer.into_inner().outcome,
-            Err(status) if !passes(proto::from_status(&status)) => return None,
+            Ok(reply) => return reply.into_inner().outcome,
+            Err(status) if !is_transient(proto::from_status(&status)) => return None,
             _ => nodes.rotate_left(1),
         }
     }

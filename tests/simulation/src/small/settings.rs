@@ -1,4 +1,4 @@
-//! The settings for small contents, as a seed chooses them.
+//! Random settings for small objects.
 
 use crate::random::Rng;
 use model::MAX_SMALL_BYTES;
@@ -7,17 +7,17 @@ use std::time::Duration;
 /// The settings of all metadata nodes and their packers.
 #[derive(Debug, Clone)]
 pub struct Settings {
-    /// The largest small content; 0 for none.
+    /// The maximum size of a small object. 0 disables small objects.
     pub small_bytes: u64,
-    /// Packs hold a handful of contents, and are emptied within seconds.
+    /// Packs hold a few objects, and are compacted within seconds.
     pub packer: packer::Config,
 }
 
 impl Settings {
-    /// Unless the scenario is `dense`, a quarter of the seeds write all contents as chunks.
-    pub fn new(mut rng: Rng, dense: bool) -> Self {
+    /// Outside the small-object scenario, a quarter of the seeds store all data as chunks.
+    pub fn new(mut rng: Rng, small_scenario: bool) -> Self {
         let limits = [0, 1000, meta::Config::DEFAULT_SMALL_BYTES, MAX_SMALL_BYTES];
-        let small_bytes = limits[rng.within(if dense { 2..4 } else { 0..4 }) as usize];
+        let small_bytes = limits[rng.within(if small_scenario { 2..4 } else { 0..4 }) as usize];
         let pack_bytes = 4096 << rng.below(4);
         let moves_per_command = [1, 2, 2, 512][rng.below(4) as usize];
         let mut millis = |range| Duration::from_millis(rng.within(range));
@@ -26,7 +26,7 @@ impl Settings {
             early_bytes: pack_bytes / 2,
             early_wait: millis(100..400),
             longest_wait: millis(200..1500),
-            look_every: millis(20..100),
+            check_interval: millis(20..100),
             retry_pause: millis(100..400),
             review_every: millis(200..800),
             sparse_wait: millis(100..1000),

@@ -1,188 +1,202 @@
-//! Follows the small contents of a partition from log entry to log entry, and packs from their first
-//! chunk on. It counts their stages, and has each new place checked.
+//! Tracks a partition's small objects across log entries, and packs from their first chunk on. Counts the stages that
+//! they reach, and verifies each new location.
 
 use super::{
     Stage,
-    blobs::{self, Durable},
+    blobs::{self, DurableChunkReader},
 };
-use crate::invariant::{Invariant, placed, used};
+use crate::invariant::{Invariant, pack_usage, small_data};
 use bytes::Bytes;
-use layout::Footer;
+use kvstore::Read;
 use model::{BlobId, ContainerId, Extent, Lock, PACKS_ACCOUNT, Properties, SmallPlace, Version};
 use state::{
     Failure,
-    read::{self, SmallContent},
+    read::{self, SmallObjectInfo},
 };
 use std::collections::{BTreeMap, BTreeSet};
-use store::Read;
+use stripe::StoredFooter;
 
-/// A pack that is not stored after so long counts as broken off.
+/// A pack that is not committed within this time counts as abandoned.
 const WRITING_MICROS: u64 = 500_000;
 
-/// Versions are times of the log, so a container has each once.
+/// Versions are log times, so they are unique within a container.
 type Key = (ContainerId, Version);
 
-/// The small contents and packs as of the last log entry.
+/// The small objects and packs as of the last log entry.
 #[derive(Default)]
-pub struct Trail {
-    contents: BTreeMap<Key, SmallContent>,
+pub struct SmallObjectTracker {
+    objects: BTreeMap<Key, SmallObjectInfo>,
     attributes: BTreeMap<Key, (Lock, Properties)>,
     packs: BTreeMap<BlobId, Extent>,
-    /// Packs that were ever stored.
+    /// All packs that were ever committed.
     stored: BTreeSet<BlobId>,
-    drafts: BTreeMap<BlobId, Draft>,
-    /// Packs that must be read again.
-    doubted: BTreeSet<BlobId>,
+    uncommitted: BTreeMap<BlobId, UncommittedPack>,
+    /// Packs that must be verified again.
+    changed_packs: BTreeSet<BlobId>,
     /// How often each stage was reached.
     pub reached: BTreeMap<Stage, u64>,
 }
 
-/// A pack that is not stored.
+/// A pack that is not committed.
 #[derive(Default)]
-struct Draft {
+struct UncommittedPack {
     files: Vec<Option<Bytes>>,
-    /// From its directory, once a quorum of its chunks is written.
-    contents: Vec<Key>,
+    /// The objects in the pack. They are read from the pack's own directory, once a quorum of its chunks is written.
+    objects: Vec<Key>,
     written_micros: u64,
 }
 
-impl Trail {
+impl SmallObjectTracker {
     /// Counts a stage.
     pub fn reach(&mut self, stage: Stage) {
         *self.reached.entry(stage).or_default() += 1;
     }
 
-    /// A file of this blob has changed; of any blob, with `None`.
-    pub fn doubt(&mut self, blob: Option<BlobId>) {
-        self.doubted.extend(self.packs.keys().filter(|id| blob.is_none_or(|blob| blob == **id)));
+    /// Records that a file of this blob has changed, or with `None`, of any blob.
+    pub fn mark_changed(&mut self, blob: Option<BlobId>) {
+        self.changed_packs
+            .extend(self.packs.keys().filter(|id| blob.is_none_or(|blob| blob == **id)));
     }
 
-    /// Reads the packs whose files, tables or contents have changed. Gives the faults.
-    pub fn verify(&mut self, durable: Durable<'_>) -> Vec<String> {
-        let check = |id| placed::packed(self.packs.get(&id)?, self.contents.values(), durable);
-        std::mem::take(&mut self.doubted).into_iter().filter_map(check).collect()
+    /// Verifies the packs whose files, chunk maps or objects have changed. Returns the violations.
+    pub fn verify(&mut self, durable: DurableChunkReader<'_>) -> Vec<String> {
+        let check =
+            |id| small_data::check_packed(self.packs.get(&id)?, self.objects.values(), durable);
+        std::mem::take(&mut self.changed_packs).into_iter().filter_map(check).collect()
     }
 
-    /// A volume has a new chunk. Packs of several metachunks are followed only once they are stored.
+    /// Handles a new chunk file. Packs with several metachunks are tracked only once they are committed.
     pub fn chunk_written(&mut self, file: Bytes, now: u64) {
-        let Ok((footer, _)) = Footer::parse(&file) else { return };
-        let Footer { origin, method, length, position, metachunk: 0, .. } = footer else { return };
+        let Ok((footer, _)) = StoredFooter::parse(&file) else { return };
+        let StoredFooter { origin, method, length, position, metachunk: 0, .. } = footer else {
+            return;
+        };
         if footer.account.as_str() != PACKS_ACCOUNT || self.stored.contains(&origin) {
             return;
         }
-        let mut draft = self.drafts.remove(&origin).unwrap_or_default();
-        draft.files.resize(method.width(), None);
-        draft.files[usize::from(position)] = Some(file);
-        if draft.contents.is_empty()
-            && draft.files.iter().flatten().count() >= method.quorum()
-            && let Some(pack) = blobs::decode(method, length, &draft.files)
+        let mut pending_pack = self.uncommitted.remove(&origin).unwrap_or_default();
+        pending_pack.files.resize(method.width(), None);
+        pending_pack.files[usize::from(position)] = Some(file);
+        if pending_pack.objects.is_empty()
+            && pending_pack.files.iter().flatten().count() >= method.quorum()
+            && let Some(pack) = blobs::decode(method, length, &pending_pack.files)
             && let Ok(directory) = packer::format::directory(&pack)
         {
             let keys = directory
                 .iter()
-                .map(|it| (ContainerId::of(&it.account, &it.container), it.version));
-            (draft.contents, draft.written_micros) = (keys.collect(), now);
-            self.pack_written(&draft.contents);
+                .map(|entry| (ContainerId::of(&entry.account, &entry.container), entry.version));
+            (pending_pack.objects, pending_pack.written_micros) = (keys.collect(), now);
+            self.pack_written(&pending_pack.objects);
         }
-        self.drafts.insert(origin, draft);
+        self.uncommitted.insert(origin, pending_pack);
     }
 
-    fn pack_written(&mut self, contents: &[Key]) {
+    fn pack_written(&mut self, small_objects: &[Key]) {
         self.reach(Stage::PackWritten);
-        for key in contents {
-            match self.contents.get(key).map(|content| content.at.place) {
-                None => self.reach(Stage::RemovedMeanwhile),
-                Some(SmallPlace::Packed { .. }) => self.reach(Stage::Emptying),
-                Some(_) if self.is_drafted(key, 0) => self.reach(Stage::TakenTwice),
+        for key in small_objects {
+            match self.objects.get(key).map(|small_object| small_object.at.location) {
+                None => self.reach(Stage::RemovedDuringPacking),
+                Some(SmallPlace::Packed { .. }) => self.reach(Stage::Compacting),
+                Some(_) if self.is_in_uncommitted_pack(key, 0) => self.reach(Stage::InTwoPacks),
                 Some(_) => {}
             }
         }
     }
 
-    fn is_drafted(&self, key: &Key, since: u64) -> bool {
-        self.drafts.values().any(|it| it.written_micros >= since && it.contents.contains(key))
+    fn is_in_uncommitted_pack(&self, key: &Key, since: u64) -> bool {
+        self.uncommitted.values().any(|pending_pack| {
+            pending_pack.written_micros >= since && pending_pack.objects.contains(key)
+        })
     }
 
-    /// A log entry has changed these keys. Gives the faults.
-    pub fn applied(
+    /// Handles a log entry that changed these keys. Returns the violations.
+    pub fn on_log_entry(
         &mut self,
         view: &dyn Read,
         keys: &[Vec<u8>],
         now: u64,
-        durable: Durable<'_>,
+        durable: DurableChunkReader<'_>,
     ) -> Result<Vec<(Invariant, String)>, Failure> {
-        let contents = read::small_contents(view)?.into_iter();
-        let contents = contents.map(|it| ((it.at.container, it.at.version), it)).collect();
-        let before = std::mem::replace(&mut self.contents, contents);
+        let small_objects = read::small_objects(view)?.into_iter();
+        let small_objects = small_objects
+            .map(|small_object| {
+                ((small_object.at.container, small_object.at.version), small_object)
+            })
+            .collect();
+        let before = std::mem::replace(&mut self.objects, small_objects);
         let (mut faults, since) = (Vec::new(), now.saturating_sub(WRITING_MICROS));
         for (key, old) in &before {
-            match self.contents.get(key) {
-                Some(new) => faults.extend(placed::same(old, new)),
-                None => faults.extend(self.left(view, old, since, durable)),
+            match self.objects.get(key) {
+                Some(new) => faults.extend(small_data::check_unchanged(old, new)),
+                None => faults.extend(self.removed_or_unpacked(view, old, since, durable)),
             }
         }
         self.follow_moves(&before);
         self.follow_attributes(view, keys, since);
         self.follow_packs(view)?;
-        faults
-            .extend(self.contents.values().find_map(|it| placed::recorded(view, it, &self.packs)));
+        faults.extend(
+            self.objects
+                .values()
+                .find_map(|small_object| small_data::check_record(view, small_object, &self.packs)),
+        );
         faults.extend(self.verify(durable));
-        let faults = faults.into_iter().map(|fault| (Invariant::Placed, fault));
-        Ok(faults.chain(used::check(view).map(|fault| (Invariant::Used, fault))).collect())
+        let faults = faults.into_iter().map(|fault| (Invariant::SmallData, fault));
+        Ok(faults
+            .chain(pack_usage::check(view).map(|fault| (Invariant::PackUsage, fault)))
+            .collect())
     }
 
-    /// A content is small no longer: it was removed or unpacked. Gives the fault of its own chunks.
-    fn left(
+    /// Handles an object that was removed or unpacked. If it was unpacked, checks its new chunks.
+    fn removed_or_unpacked(
         &mut self,
         view: &dyn Read,
-        old: &SmallContent,
+        old: &SmallObjectInfo,
         since: u64,
-        durable: Durable<'_>,
+        durable: DurableChunkReader<'_>,
     ) -> Option<String> {
         let at = &old.at;
         if let Ok(object) = read::locate(view, &at.container, &at.object, Some(at.version))
             && let [extent, ..] = object.extents()
         {
             self.reach(Stage::Unpacked);
-            return placed::unpacked(old, extent, durable);
+            return small_data::check_unpacked(old, extent, durable);
         }
-        if self.is_drafted(&(at.container, at.version), since) {
-            self.reach(Stage::RemovedMeanwhile);
+        if self.is_in_uncommitted_pack(&(at.container, at.version), since) {
+            self.reach(Stage::RemovedDuringPacking);
         }
-        self.reach(match at.place {
-            SmallPlace::Waiting { .. } => Stage::RemovedWaiting,
+        self.reach(match at.location {
+            SmallPlace::Waiting { .. } => Stage::RemovedInline,
             SmallPlace::Packed { .. } => Stage::RemovedPacked,
         });
         None
     }
 
-    fn follow_moves(&mut self, before: &BTreeMap<Key, SmallContent>) {
-        for (key, new) in &self.contents {
-            let stage = match before.get(key).map(|old| old.at.place) {
-                Some(place) if place == new.at.place => continue,
-                None => Stage::Waiting,
+    fn follow_moves(&mut self, before: &BTreeMap<Key, SmallObjectInfo>) {
+        for (key, new) in &self.objects {
+            let stage = match before.get(key).map(|old| old.at.location) {
+                Some(place) if place == new.at.location => continue,
+                None => Stage::Inline,
                 Some(SmallPlace::Waiting { .. }) => Stage::Packed,
                 Some(SmallPlace::Packed { .. }) => Stage::Moved,
             };
             *self.reached.entry(stage).or_default() += 1;
-            if let SmallPlace::Packed { pack, .. } = new.at.place {
-                self.doubted.insert(pack);
+            if let SmallPlace::Packed { pack, .. } = new.at.location {
+                self.changed_packs.insert(pack);
             }
         }
     }
 
     fn follow_attributes(&mut self, view: &dyn Read, keys: &[Vec<u8>], since: u64) {
-        for (key, SmallContent { at, .. }) in &self.contents {
-            // The key of a head ends with its inverted version.
+        for (key, SmallObjectInfo { at, .. }) in &self.objects {
+            // The key of a version record ends with the inverted version.
             if keys.iter().any(|changed| changed.ends_with(&(!at.version.0).to_be_bytes()))
-                && let Ok(shown) =
+                && let Ok(info) =
                     read::show_object(view, &at.container, &at.object, Some(at.version))
-                && let Some(old) =
-                    self.attributes.insert(*key, (shown.entry.lock, shown.properties))
+                && let Some(old) = self.attributes.insert(*key, (info.entry.lock, info.properties))
                 && old != self.attributes[key]
-                && self.is_drafted(key, since)
+                && self.is_in_uncommitted_pack(key, since)
             {
-                *self.reached.entry(Stage::ChangedMeanwhile).or_default() += 1;
+                *self.reached.entry(Stage::ChangedDuringPacking).or_default() += 1;
             }
         }
     }
@@ -193,11 +207,11 @@ impl Trail {
             let id = pack.extent.blob;
             if before.remove(&id).is_some_and(|old| old != pack.extent) {
                 self.reach(Stage::PackRepaired);
-                self.doubted.insert(id);
+                self.changed_packs.insert(id);
             }
-            let drafted = self.drafts.remove(&id).unwrap_or_default().contents;
-            let alive = drafted.iter().filter(|key| self.contents.contains_key(key));
-            if alive.count() > pack.used.contents as usize {
+            let written_objects = self.uncommitted.remove(&id).unwrap_or_default().objects;
+            let alive = written_objects.iter().filter(|key| self.objects.contains_key(key));
+            if alive.count() > pack.usage.objects as usize {
                 self.reach(Stage::PackPartlyStored);
             }
             self.stored.insert(id);

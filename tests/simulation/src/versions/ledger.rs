@@ -1,10 +1,10 @@
-//! Every request about versions and locks, with its answer and its times.
+//! The record of every request about versions and locks, with its reply and its times.
 
 use super::{
-    Place,
-    request::{Answer, Request, Status, Via},
+    ObjectPath,
+    request::{Protocol, Reply, Request, Status},
 };
-use crate::buckets::names::Attempt;
+use crate::buckets::name_race::Attempt;
 use model::Version;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,28 +12,27 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Debug, Clone)]
 pub struct Call {
     /// The object.
-    pub place: Place,
+    pub path: ObjectPath,
     /// The protocol.
-    pub via: Via,
+    pub protocol: Protocol,
     /// The request.
     pub request: Request,
-    /// Its answer.
-    pub answer: Answer,
-    /// When it was sent and answered, as places in the order of all such events. An unknown outcome
-    /// never ends.
+    /// The reply.
+    pub reply: Reply,
+    /// The request and its reply, as positions in the order of all such events. An unknown outcome ends at `u64::MAX`.
     pub span: (u64, u64),
-    /// The earliest and the latest second since 1970 that a server's clock showed meanwhile.
+    /// The earliest and latest Unix second that any server's clock may have shown during the call.
     pub clocks: (u64, u64),
 }
 
 impl std::fmt::Display for Call {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { place, via, request, answer, span, clocks } = self;
+        let Self { path, protocol, request, reply, span, clocks } = self;
         match span {
             (sent, u64::MAX) => write!(f, "[{sent}-...]")?,
-            (sent, answered) => write!(f, "[{sent}-{answered}]")?,
+            (sent, completed) => write!(f, "[{sent}-{completed}]")?,
         }
-        write!(f, " clocks {clocks:?} {via:?} {request:?} {place}: {answer}")
+        write!(f, " clocks {clocks:?} {protocol:?} {request:?} {path}: {reply}")
     }
 }
 
@@ -42,13 +41,13 @@ impl std::fmt::Display for Call {
 pub struct Ledger {
     calls: Vec<Call>,
     events: u64,
-    /// Whether the operator has begun to raise the cluster's level.
-    pub raising: bool,
+    /// Whether the operator has begun to upgrade the cluster's feature level.
+    pub upgrade_started: bool,
     /// Whether the access keys exist.
-    pub signing: bool,
-    /// The requests about the contested bucket name.
+    pub has_access_keys: bool,
+    /// The requests for the contested bucket name.
     pub attempts: Vec<Attempt>,
-    /// The sequencers of the events that the webhook has taken.
+    /// The sequencers of the events that the webhook has accepted.
     pub delivered: BTreeSet<String>,
 }
 
@@ -58,57 +57,59 @@ impl Ledger {
         self.calls.len()
     }
 
-    /// Notes that a request is sent. Returns the number of the call.
-    pub fn send(&mut self, place: Place, via: Via, request: Request) -> usize {
+    /// Records that a request is sent. Returns the number of the call.
+    pub fn send(&mut self, path: ObjectPath, protocol: Protocol, request: Request) -> usize {
         self.events += 1;
-        let (answer, span) = (Status::Unknown.into(), (self.events, u64::MAX));
-        self.calls.push(Call { place, via, request, answer, span, clocks: (0, u64::MAX) });
+        let (reply, span) = (Status::Unknown.into(), (self.events, u64::MAX));
+        self.calls.push(Call { path, protocol, request, reply, span, clocks: (0, u64::MAX) });
         self.calls.len() - 1
     }
 
-    /// Notes the answer to a call.
-    pub fn answer(&mut self, number: usize, answer: Answer, clocks: (u64, u64)) -> &Call {
+    /// Records the reply to a call.
+    pub fn reply(&mut self, number: usize, reply: Reply, clocks: (u64, u64)) -> &Call {
         self.events += 1;
         let call = &mut self.calls[number];
-        if answer.status != Status::Unknown {
+        if reply.status != Status::Unknown {
             (call.span.1, call.clocks) = (self.events, clocks);
         }
-        call.answer = answer;
+        call.reply = reply;
         call
     }
 
     /// The calls that concern an object.
-    pub fn of(&self, container: &str, object: &str) -> impl Iterator<Item = &Call> {
-        self.calls.iter().filter(move |Call { place, request, .. }| {
-            place.container == container && (place.object == object || request.is_of_container())
+    pub fn calls_for(&self, container: &str, object: &str) -> impl Iterator<Item = &Call> {
+        self.calls.iter().filter(move |Call { path, request, .. }| {
+            path.container == container && (path.object == object || request.affects_container())
         })
     }
 
     /// The requests that may take effect on an object now.
-    pub fn open(&self, container: &str, object: &str) -> Vec<Request> {
-        let open = self.of(container, object).filter(|call| call.answer.status == Status::Unknown);
-        open.map(|call| call.request).collect()
+    pub fn in_flight(&self, container: &str, object: &str) -> Vec<Request> {
+        let unanswered =
+            self.calls_for(container, object).filter(|call| call.reply.status == Status::Unknown);
+        unanswered.map(|call| call.request).collect()
     }
 
-    /// The numbers of an object's revisions that clients were told, the newest first.
-    pub fn numbers(&self, place: Place) -> Vec<Version> {
-        let told = self.of(place.container, place.object).flat_map(|call| &call.answer.revisions);
-        let mut numbers: Vec<_> = told.filter_map(|(id, _)| *id).collect();
+    /// The version numbers of an object that clients have seen, newest first.
+    pub fn numbers(&self, path: ObjectPath) -> Vec<Version> {
+        let seen =
+            self.calls_for(path.container, path.object).flat_map(|call| &call.reply.revisions);
+        let mut numbers: Vec<_> = seen.filter_map(|(id, _)| *id).collect();
         numbers.sort_by(|one, other| other.cmp(one));
         numbers.dedup();
         numbers
     }
 
-    /// How many requests of each protocol and kind ended how.
+    /// Counts the requests of each protocol and kind, by status.
     pub fn counts(&self) -> BTreeMap<String, BTreeMap<String, u64>> {
         let mut counts: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
         let mut count = |kind: &str, status: Status| {
             let statuses = counts.entry(kind.to_owned()).or_default();
             *statuses.entry(format!("{status:?}")).or_default() += 1;
         };
-        for Call { via, request, answer, .. } in &self.calls {
-            count(&format!("{via:?} {}", request.name()), answer.status);
-            count(&format!("{via:?}, in all"), answer.status);
+        for Call { protocol, request, reply, .. } in &self.calls {
+            count(&format!("{protocol:?} {}", request.name()), reply.status);
+            count(&format!("{protocol:?}, total"), reply.status);
         }
         for Attempt { creates, status, .. } in &self.attempts {
             count(if *creates { "S3 create bucket" } else { "S3 delete bucket" }, *status);

@@ -1,8 +1,8 @@
-//! Requests through the client library.
+//! Sends requests through the client library.
 
 use super::{
-    Place, content,
-    request::{Answer, Facts, Put, Request, Status, Via},
+    ObjectPath, data_of_size,
+    request::{Protocol, Put, Reply, Request, RevisionFacts, Status},
 };
 use crate::{machine::HORIZON_SECONDS, workload::ACCOUNT};
 use client::{
@@ -14,16 +14,16 @@ use client::{
 /// Sends a request.
 pub async fn send(
     client: &Client,
-    place: Place,
-    via: Via,
+    path: ObjectPath,
+    protocol: Protocol,
     request: Request,
-) -> Result<Answer, Error> {
-    let client = if via == Via::Native { &client.with_rules(Rules::S3) } else { client };
-    let names = (&ACCOUNT.parse()?, &place.container.parse()?, &place.object.parse()?);
+) -> Result<Reply, Error> {
+    let client = if protocol == Protocol::Native { &client.with_rules(Rules::S3) } else { client };
+    let names = (&ACCOUNT.parse()?, &path.container.parse()?, &path.object.parse()?);
     let (account, container, object) = names;
     match request {
-        Request::Put(new) => return put(client, names, via, new).await,
-        Request::Delete(..) if via == Via::FirstRelease => {
+        Request::Put(new) => return put(client, names, protocol, new).await,
+        Request::Delete(..) if protocol == Protocol::LegacyClient => {
             client.delete_object(account, container, object).mark_missing().await?;
         }
         Request::Delete(which, bypass) => {
@@ -31,13 +31,13 @@ pub async fn send(
             let remove = if bypass { remove.bypass_governance() } else { remove };
             let removal = remove.which(which).mark_missing().await?;
             let status = if removal.found { Status::Done } else { Status::Missing };
-            return Ok(Answer::naming(status, removal.marker.map(|marker| number(marker.id))));
+            return Ok(Reply::with_id(status, removal.marker.map(|marker| number(marker.id))));
         }
         Request::List => {
-            let list = client.list_objects(account, container).prefix(place.object);
+            let list = client.list_objects(account, container).prefix(path.object);
             let entries = list.versions(true).await?.items.into_iter();
-            let revisions = entries.filter_map(ListedName::entry).map(listed).collect();
-            return Ok(Answer { status: Status::Done, revisions });
+            let revisions = entries.filter_map(ListedName::entry).map(to_revision).collect();
+            return Ok(Reply { status: Status::Done, revisions });
         }
         Request::Retain(which, retention, bypass) => {
             let lock = client.lock_object(account, container, object);
@@ -61,7 +61,7 @@ pub async fn send(
             client.flush_container(account, container).fast(true).await?;
         }
         Request::Get(_) | Request::Head(_) | Request::Post(..) | Request::Restore(..) => {
-            unreachable!("only gateways are sent {request:?}")
+            unreachable!("{request:?} is sent only to gateways")
         }
     }
     Ok(Status::Done.into())
@@ -70,29 +70,29 @@ pub async fn send(
 async fn put(
     client: &Client,
     (account, container, object): (&AccountName, &ContainerName, &ObjectName),
-    via: Via,
-    Put { size, ends, if_absent, lock, .. }: Put,
-) -> Result<Answer, Error> {
-    let put = client.put_object(account, container, object, Source::from(content(size)));
-    let put = if let Some(ends) = ends { put.delete_at(ends) } else { put };
+    protocol: Protocol,
+    Put { size, expires_at, if_absent, lock, .. }: Put,
+) -> Result<Reply, Error> {
+    let put = client.put_object(account, container, object, Source::from(data_of_size(size)));
+    let put = if let Some(expires_at) = expires_at { put.delete_at(expires_at) } else { put };
     let put = if lock.is_empty() { put } else { put.lock(lock) };
-    let put = match (if_absent, via) {
+    let put = match (if_absent, protocol) {
         (false, _) => put,
-        (true, Via::FirstRelease) => put.precondition(Precondition::Absent),
+        (true, Protocol::LegacyClient) => put.precondition(Precondition::Absent),
         (true, _) => put.condition(Condition::Absent),
     };
     let stored = put.autocreate(false).await?;
-    Ok(Answer::naming(Status::Done, (via == Via::Native).then(|| number(stored.id))))
+    Ok(Reply::with_id(Status::Done, (protocol == Protocol::Native).then(|| number(stored.id))))
 }
 
-/// The meaning of an error.
+/// Maps an error to a status.
 pub fn status(error: &Error) -> Status {
     match error.kind() {
         ErrorKind::NotFound if matches!(error, Error::NoSuchObject(_)) => Status::Missing,
         ErrorKind::Denied if error.is_locked() => Status::Locked,
         ErrorKind::Precondition => Status::Exists,
         ErrorKind::Indeterminate => Status::Unknown,
-        _ => Status::Refused,
+        _ => Status::Rejected,
     }
 }
 
@@ -103,11 +103,14 @@ fn number(id: Option<VersionId>) -> Option<Version> {
     }
 }
 
-fn listed(entry: ObjectEntry) -> (Option<Version>, Facts) {
+fn to_revision(entry: ObjectEntry) -> (Option<Version>, RevisionFacts) {
     let mut lock = entry.lock;
     if let Some(retention) = &mut lock.retention {
         retention.until = retention.until.min(HORIZON_SECONDS);
     }
-    let ends = entry.current_until.or(entry.delete_at).filter(|_| !entry.marker);
-    (number(entry.id), Facts { size: entry.size, current: entry.latest, ends, note: None, lock })
+    let expires_at = entry.current_until.or(entry.delete_at).filter(|_| !entry.marker);
+    (
+        number(entry.id),
+        RevisionFacts { size: entry.size, current: entry.latest, expires_at, note: None, lock },
+    )
 }

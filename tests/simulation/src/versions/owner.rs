@@ -1,181 +1,208 @@
-//! The account's admin, who works with versions and locks through all protocols.
+//! The account's admin, which sends requests about versions and locks through all protocols.
 
 use super::{
-    CONTAINERS, LOCKED, NEWEST, OBJECTS, Place, TOGGLED, native, places,
-    request::{Answer, Put, Request, Status, Via},
-    signed,
+    CONTAINERS, LOCKED, NEWEST, OBJECTS, ObjectPath, TOGGLED, native, object_paths,
+    request::{Protocol, Put, Reply, Request, Status},
+    s3_client,
     swift::Swift,
 };
 use crate::{
-    buckets::{names, signer::Signer, webhook},
-    machine::{EPOCH_SECONDS, Site},
+    buckets::{name_race, signer::Signer, webhook},
+    machine::{ClusterContext, EPOCH_SECONDS},
     network::SimConnect,
     random::Rng,
-    workload::{Mischief, Part, connect, within},
+    workload::{ClientBugs, ClientRole, connect, with_timeout},
 };
 use client::{Client, Error, Lock, LockMode, Retention, Version, Versioning, Which};
 use futures::future::join_all;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// Requests about one object in the container [`TOGGLED`]. Each is made from the numbers of the
-/// revisions so far, the newest first.
-pub type Script = &'static [fn(&[Version]) -> (Via, Request)];
+/// Scripted requests for one object in the container [`TOGGLED`]. Each is built from the version numbers seen so far,
+/// newest first.
+pub type Script = &'static [fn(&[Version]) -> (Protocol, Request)];
 
-/// A client at work.
-pub struct Owner {
+/// A client that acts as the account's admin.
+pub struct AccountOwner {
     name: String,
-    site: Site,
+    context: ClusterContext,
     client: Client,
     swift: Swift,
     signer: Signer,
     rng: Rng,
-    /// The container that most requests of this seed go to, so that histories get long.
+    /// The container that gets most requests of this seed, so that histories become long.
     favourite: &'static str,
-    mischief: Mischief,
+    bugs: ClientBugs,
 }
 
-impl Owner {
-    /// A client of a cluster. `seed` is the stream of the whole simulation.
+impl AccountOwner {
+    /// Creates a client. `seed` is the random stream of the whole simulation.
     ///
     /// # Errors
-    /// A defect: its configuration is not valid.
-    pub fn new(name: &str, site: &Site, seed: &Rng, mischief: Mischief) -> Result<Self, Error> {
+    /// The client's configuration is invalid, which is a bug.
+    pub fn new(
+        name: &str,
+        context: &ClusterContext,
+        seed: &Rng,
+        bugs: ClientBugs,
+    ) -> Result<Self, Error> {
         let favourites = [TOGGLED, TOGGLED, LOCKED, LOCKED, NEWEST];
         let rng = seed.fork(name).fork("owner");
         Ok(Self {
             name: name.to_owned(),
-            site: site.clone(),
-            client: connect(site, &rng, Part::Owner)?,
-            swift: Swift::new(SimConnect::flaky(site.flakiness.clone(), rng.fork("http"))),
-            signer: Signer::new(site, rng.fork("s3")),
+            context: context.clone(),
+            client: connect(context, &rng, ClientRole::Owner)?,
+            swift: Swift::new(SimConnect::flaky(context.flakiness.clone(), rng.fork("http"))),
+            signer: Signer::new(context, rng.fork("s3")),
             rng,
             favourite: favourites[seed.fork("favourite").below(favourites.len() as u64) as usize],
-            mischief,
+            bugs,
         })
     }
 
-    /// Sends the requests of a script, then so many random ones. If it `subscribes`, the events of the
-    /// favourite container go to the webhook.
+    /// Sends the scripted requests, then `requests` random ones. With `subscribes`, the favourite container's events go
+    /// to the webhook.
     pub async fn work(mut self, script: Script, requests: u32, mut subscribes: bool) {
         for step in script {
-            let place = Place { container: TOGGLED, object: OBJECTS[0] };
-            let (via, request) = step(&self.site.observer.ledger().numbers(place));
-            self.send(place, via, request).await;
+            let path = ObjectPath { container: TOGGLED, object: OBJECTS[0] };
+            let (protocol, request) = step(&self.context.observer.ledger().numbers(path));
+            self.send(path, protocol, request).await;
         }
         for _ in 0..requests {
-            let pause = self.rng.below(if self.site.dense { 80 } else { 200 });
+            let pause = self.rng.below(if self.context.small_scenario { 80 } else { 200 });
             sleep(Duration::from_millis(pause)).await;
-            let signs = self.site.observer.ledger().signing;
-            if signs && subscribes {
+            let has_access_keys = self.context.observer.ledger().has_access_keys;
+            if has_access_keys && subscribes {
                 subscribes = !webhook::subscribe(&self.signer, self.favourite).await;
             }
-            if signs && self.rng.one_in(20) {
-                join_all([(); 3].map(|()| names::attempt(&self.signer, &self.site.observer))).await;
+            if has_access_keys && self.rng.one_in(20) {
+                join_all(
+                    [(); 3].map(|()| name_race::attempt(&self.signer, &self.context.observer)),
+                )
+                .await;
                 continue;
             }
-            let any = CONTAINERS[self.rng.below(CONTAINERS.len() as u64) as usize].0;
-            let container = if self.rng.one_in(5) { any } else { self.favourite };
-            let place = Place { container, object: OBJECTS[usize::from(self.rng.one_in(5))] };
-            let chosen = self.choose(place);
-            let (via, request) =
-                if signs && self.rng.below(5) < 2 { self.by_s3(chosen) } else { chosen };
-            self.send(place, via, request).await;
+            let random_container = CONTAINERS[self.rng.below(CONTAINERS.len() as u64) as usize].0;
+            let container = if self.rng.one_in(5) { random_container } else { self.favourite };
+            let path = ObjectPath { container, object: OBJECTS[usize::from(self.rng.one_in(5))] };
+            let chosen = self.choose(path);
+            let (protocol, request) = if has_access_keys && self.rng.below(5) < 2 {
+                self.convert_to_s3(chosen)
+            } else {
+                chosen
+            };
+            self.send(path, protocol, request).await;
         }
     }
 
     /// Lists every object that was written, and reads its current version through a gateway.
-    pub async fn look_at_all(mut self) {
-        for (place, _) in places() {
-            if self.site.observer.ledger().of(place.container, place.object).next().is_none() {
+    pub async fn read_all(mut self) {
+        for (path, _) in object_paths() {
+            if self
+                .context
+                .observer
+                .ledger()
+                .calls_for(path.container, path.object)
+                .next()
+                .is_none()
+            {
                 continue;
             }
-            let looks = [(Via::Native, Request::List), (Via::Swift, Request::Get(Which::Current))];
-            for (via, request) in looks {
-                // A gateway may still have connections that broke in silence.
-                while !self.send(place, via, request).await.is_definite() {
+            let reads = [
+                (Protocol::Native, Request::List),
+                (Protocol::Swift, Request::Get(Which::Current)),
+            ];
+            for (protocol, request) in reads {
+                // A gateway may still have connections that broke silently.
+                while !self.send(path, protocol, request).await.is_definite() {
                     sleep(Duration::from_millis(500)).await;
                 }
             }
         }
     }
 
-    async fn send(&mut self, place: Place, via: Via, request: Request) -> Status {
-        let observer = &self.site.observer;
-        observer.note(format_args!("{} {via:?} {request:?} {place} ...", self.name));
+    async fn send(&mut self, path: ObjectPath, protocol: Protocol, request: Request) -> Status {
+        let observer = &self.context.observer;
+        observer.note(format_args!("{} {protocol:?} {request:?} {path} ...", self.name));
         let sent = observer.now();
-        let number = observer.ledger().send(place, via, request);
+        let number = observer.ledger().send(path, protocol, request);
         let request = match request {
-            Request::Put(put) if self.mischief.overwrites => {
+            Request::Put(put) if self.bugs.ignores_condition => {
                 Request::Put(Put { if_absent: false, ..put })
             }
             request => request,
         };
-        let answered = if via == Via::Swift {
-            let gateway = self.rng.pick(&self.site.gateways).cloned().unwrap_or_default();
-            self.swift.send(&gateway, place, request).await
-        } else if via == Via::S3 {
-            signed::send(&self.signer, place, request).await
+        let completed = if protocol == Protocol::Swift {
+            let gateway = self.rng.pick(&self.context.gateways).cloned().unwrap_or_default();
+            self.swift.send(&gateway, path, request).await
+        } else if protocol == Protocol::S3 {
+            s3_client::send(&self.signer, path, request).await
         } else {
-            let answered = within(native::send(&self.client, place, via, request)).await;
-            answered.map_err(|error| (native::status(&error), error.to_string()))
+            let completed = with_timeout(native::send(&self.client, path, protocol, request)).await;
+            completed.map_err(|error| (native::status(&error), error.to_string()))
         };
-        let (answer, why) = match answered {
-            Ok(answer) => (answer, String::new()),
-            Err((status, why)) => (Answer::from(status), why),
+        let (reply, reason) = match completed {
+            Ok(reply) => (reply, String::new()),
+            Err((status, reason)) => (Reply::from(status), reason),
         };
         let clocks = observer.clocks_since(sent);
-        let call = observer.ledger().answer(number, answer, clocks).clone();
-        observer.note(format_args!("{} {call} {why}", self.name));
-        call.answer.status
+        let call = observer.ledger().reply(number, reply, clocks).clone();
+        observer.note(format_args!("{} {call} {reason}", self.name));
+        call.reply.status
     }
 
-    fn choose(&mut self, place: Place) -> (Via, Request) {
-        // Some requests come too early for the cluster's level, and old clients stay after it rose.
-        let raising = self.site.observer.ledger().raising;
-        if self.rng.one_in(12) == raising {
-            return (Via::FirstRelease, self.of_first_release());
+    fn choose(&mut self, path: ObjectPath) -> (Protocol, Request) {
+        // The new calls are rare before the upgrade, when the feature level does not allow them yet. After it, the
+        // calls of release 0.1 are rare: old clients remain.
+        let upgrade_started = self.context.observer.ledger().upgrade_started;
+        if self.rng.one_in(12) == upgrade_started {
+            return (Protocol::LegacyClient, self.legacy_request());
         }
-        if let Some(setting) = self.setting(place) {
+        if let Some(setting) = self.setting(path) {
             return setting;
         }
-        if place.container == LOCKED && self.rng.below(5) < 2 {
-            return (Via::Native, self.against_locks(place));
+        if path.container == LOCKED && self.rng.below(5) < 2 {
+            return (Protocol::Native, self.lock_request(path));
         }
-        // A change must be frequent to meet a pack that is being written.
-        if self.site.dense && self.rng.one_in(5) {
-            return (Via::Swift, Request::Post(self.unique(), None));
+        // Changes must be frequent to coincide with the writing of a pack.
+        if self.context.small_scenario && self.rng.one_in(5) {
+            return (Protocol::Swift, Request::Post(self.unique(), None));
         }
-        let either = if self.rng.one_in(3) { Via::Native } else { Via::Swift };
-        match (self.rng.below(100), self.which(place)) {
-            (0..12, which) => (Via::Swift, Request::Get(which)),
-            (12..17, which) => (Via::Swift, Request::Head(which)),
-            (17..25, _) => (Via::Swift, Request::Post(self.unique(), self.end())),
-            (25..45, which) => (either, Request::Delete(which, false)),
-            (45..57, Which::Number(number)) => (Via::Swift, Request::Restore(number, self.end())),
-            (57..71, _) => (either, Request::List),
-            (71..73, _) => (Via::Native, self.sweep()),
-            _ => (either, Request::Put(self.put())),
+        let native_or_swift = if self.rng.one_in(3) { Protocol::Native } else { Protocol::Swift };
+        match (self.rng.below(100), self.which(path)) {
+            (0..12, which) => (Protocol::Swift, Request::Get(which)),
+            (12..17, which) => (Protocol::Swift, Request::Head(which)),
+            (17..25, _) => (Protocol::Swift, Request::Post(self.unique(), self.maybe_expiry())),
+            (25..45, which) => (native_or_swift, Request::Delete(which, false)),
+            (45..57, Which::Number(number)) => {
+                (Protocol::Swift, Request::Restore(number, self.maybe_expiry()))
+            }
+            (57..71, _) => (native_or_swift, Request::List),
+            (71..73, _) => (Protocol::Native, self.purge_or_flush()),
+            _ => (native_or_swift, Request::Put(self.put())),
         }
     }
 
-    /// The same request by S3, if that has one like it.
-    fn by_s3(&mut self, (via, request): (Via, Request)) -> (Via, Request) {
+    /// Converts a request to S3, if S3 has an equivalent.
+    fn convert_to_s3(&mut self, (protocol, request): (Protocol, Request)) -> (Protocol, Request) {
         match request {
-            _ if via == Via::FirstRelease => (via, request),
-            Request::Put(put) if put.ends.is_none() && put.lock.is_empty() => {
-                (Via::S3, Request::Put(Put { parts: self.rng.below(5).saturating_sub(1), ..put }))
-            }
+            _ if protocol == Protocol::LegacyClient => (protocol, request),
+            Request::Put(put) if put.expires_at.is_none() && put.lock.is_empty() => (
+                Protocol::S3,
+                Request::Put(Put { parts: self.rng.below(5).saturating_sub(1), ..put }),
+            ),
             Request::Get(_)
             | Request::Head(_)
             | Request::Delete(..)
             | Request::List
-            | Request::Configure(Versioning::Unlimited | Versioning::Paused) => (Via::S3, request),
-            _ => (via, request),
+            | Request::Configure(Versioning::Unlimited | Versioning::Paused) => {
+                (Protocol::S3, request)
+            }
+            _ => (protocol, request),
         }
     }
 
-    fn of_first_release(&mut self) -> Request {
+    fn legacy_request(&mut self) -> Request {
         match self.rng.below(6) {
             0 => Request::Delete(Which::Current, false),
             1 => Request::List,
@@ -183,41 +210,42 @@ impl Owner {
         }
     }
 
-    /// Now and then a change of the container; at once where it lacks its lock or its number.
-    fn setting(&mut self, place: Place) -> Option<(Via, Request)> {
-        let ledger = self.site.observer.ledger();
-        let done = ledger.of(place.container, place.object);
-        let done = done.filter(|call| call.answer.status == Status::Done).map(|call| call.request);
+    /// Occasionally returns a change to the container's settings, and always if its object lock or version limit is not
+    /// set yet.
+    fn setting(&mut self, path: ObjectPath) -> Option<(Protocol, Request)> {
+        let ledger = self.context.observer.ledger();
+        let done = ledger.calls_for(path.container, path.object);
+        let done = done.filter(|call| call.reply.status == Status::Done).map(|call| call.request);
         let last = done
-            .filter(|it| matches!(it, Request::Configure(_) | Request::LockContainer(_)))
+            .filter(|request| matches!(request, Request::Configure(_) | Request::LockContainer(_)))
             .last();
         drop(ledger);
         let newest = Request::Configure(Versioning::Newest(1 + self.rng.below(3) as u32));
         let enable = Request::Configure(Versioning::Unlimited);
         let disable = Request::Configure(Versioning::Paused);
-        match place.container {
+        match path.container {
             TOGGLED if self.rng.one_in(7) => {
-                Some((Via::Swift, if last == Some(enable) { disable } else { enable }))
+                Some((Protocol::Swift, if last == Some(enable) { disable } else { enable }))
             }
-            NEWEST if last.is_none() || self.rng.one_in(15) => Some((Via::Native, newest)),
+            NEWEST if last.is_none() || self.rng.one_in(15) => Some((Protocol::Native, newest)),
             LOCKED if last.is_none() || self.rng.one_in(25) => {
                 let default = self.rng.one_in(3).then(|| self.mode());
-                Some((Via::Native, Request::LockContainer(default)))
+                Some((Protocol::Native, Request::LockContainer(default)))
             }
-            LOCKED if self.rng.one_in(50) => Some((Via::Native, newest)),
+            LOCKED if self.rng.one_in(50) => Some((Protocol::Native, newest)),
             _ => None,
         }
     }
 
-    fn against_locks(&mut self, place: Place) -> Request {
-        let (which, bypass) = (self.which(place), self.rng.one_in(2));
+    fn lock_request(&mut self, path: ObjectPath) -> Request {
+        let (which, bypass) = (self.which(path), self.rng.one_in(2));
         let retention = Retention { mode: self.mode(), until: self.soon(8) };
         let retention = (!self.rng.one_in(4)).then_some(retention);
         match self.rng.below(12) {
             0..3 => Request::Retain(which, retention, bypass),
             3..5 => Request::Hold(which, self.rng.one_in(2)),
             5..8 if which.number().is_some() => Request::Delete(which, bypass),
-            8 => self.sweep(),
+            8 => self.purge_or_flush(),
             _ => {
                 let lock = Lock { retention, hold: self.rng.one_in(4) };
                 Request::Put(Put { lock, ..self.put() })
@@ -226,26 +254,31 @@ impl Owner {
     }
 
     fn put(&mut self) -> Put {
-        // A large content has two metachunks.
-        let size =
-            self.unique() + if self.rng.one_in(40) && !self.site.dense { 140_000 } else { 8 };
-        Put { size, ends: self.end(), if_absent: self.rng.one_in(6), ..Put::default() }
+        // A large object has two metachunks.
+        let size = self.unique()
+            + if self.rng.one_in(40) && !self.context.small_scenario { 140_000 } else { 8 };
+        Put {
+            size,
+            expires_at: self.maybe_expiry(),
+            if_absent: self.rng.one_in(6),
+            ..Put::default()
+        }
     }
 
-    fn sweep(&mut self) -> Request {
+    fn purge_or_flush(&mut self) -> Request {
         match self.rng.below(3) {
             0 => Request::Flush,
             keep => Request::Purge(keep as u32),
         }
     }
 
-    /// The current version, the null revision, or one of the last numbers that clients were told.
-    fn which(&mut self, place: Place) -> Which {
-        let mut numbers = self.site.observer.ledger().numbers(place);
+    /// Picks the current version, the null version, or one of the latest version numbers that clients have seen.
+    fn which(&mut self, path: ObjectPath) -> Which {
+        let mut numbers = self.context.observer.ledger().numbers(path);
         numbers.truncate(4);
         match self.rng.below(20) {
             0 => Which::Null,
-            1..4 if place.container == TOGGLED => Which::Null,
+            1..4 if path.container == TOGGLED => Which::Null,
             4..11 => Which::Current,
             _ => self.rng.pick(&numbers).copied().into(),
         }
@@ -253,19 +286,19 @@ impl Owner {
 
     /// A number that no other request has.
     fn unique(&self) -> u64 {
-        self.site.observer.ledger().next_number() as u64
+        self.context.observer.ledger().next_number() as u64
     }
 
     fn mode(&mut self) -> LockMode {
         if self.rng.one_in(2) { LockMode::Governance } else { LockMode::Compliance }
     }
 
-    fn end(&mut self) -> Option<u64> {
+    fn maybe_expiry(&mut self) -> Option<u64> {
         self.rng.one_in(4).then(|| self.soon(2))
     }
 
-    /// One of the next so many seconds.
+    /// Picks a time within the next `seconds` seconds.
     fn soon(&mut self, seconds: u64) -> u64 {
-        EPOCH_SECONDS + self.site.observer.now() / 1_000_000 + 1 + self.rng.below(seconds)
+        EPOCH_SECONDS + self.context.observer.now() / 1_000_000 + 1 + self.rng.below(seconds)
     }
 }

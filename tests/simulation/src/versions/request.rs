@@ -1,37 +1,38 @@
-//! Requests and answers, whichever protocol carries them. Times are seconds since 1970.
+//! Requests and replies, independent of the protocol. Times are Unix seconds. A *revision* is an object version or a
+//! delete marker.
 
 use model::{Lock, LockMode, Retention, Version, Versioning, Which};
 
 /// The protocol of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Via {
+pub enum Protocol {
     /// S3's API at a gateway.
     S3,
     /// Swift's API at a gateway.
     Swift,
-    /// The client library, by the rules of S3.
+    /// The client library, with S3 semantics.
     Native,
-    /// The calls of the client library that the first release had. Every level takes them, and
-    /// their changes tell no ids.
-    FirstRelease,
+    /// The client library calls of release 0.1. Every feature level accepts them, and their writes return no version
+    /// ids.
+    LegacyClient,
 }
 
 /// A new version.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Put {
-    /// Bytes of its content.
+    /// The size in bytes.
     pub size: u64,
-    /// Its `X-Delete-At`.
-    pub ends: Option<u64>,
-    /// Whether it is refused while a version is current.
+    /// The `X-Delete-At` time.
+    pub expires_at: Option<u64>,
+    /// Whether the PUT fails if the object has a current version.
     pub if_absent: bool,
-    /// Its lock.
+    /// The retention and legal hold.
     pub lock: Lock,
-    /// The parts that S3 uploads it in, at most 3; 0 for a plain PUT.
+    /// The number of parts of an S3 multipart upload, at most 3, or 0 for a plain PUT.
     pub parts: u64,
 }
 
-/// Whether a request asks to pass a governance retention.
+/// Whether a request bypasses governance retention.
 pub type Bypass = bool;
 
 /// A request about an object or its container.
@@ -43,45 +44,45 @@ pub enum Request {
     Get(Which),
     /// Reads the headers of a version.
     Head(Which),
-    /// Gives the current version a note as its metadata, and an end or none.
+    /// Replaces the current version's user metadata with a note, and sets or clears its expiry.
     Post(u64, Option<u64>),
     /// Deletes the object or a revision.
     Delete(Which, Bypass),
-    /// Makes a version current, for good or until a time.
+    /// Makes a version current, permanently or until a time.
     Restore(Version, Option<u64>),
     /// Lists the revisions.
     List,
-    /// Sets or ends the retention of a version.
+    /// Sets or removes the retention of a version.
     Retain(Which, Option<Retention>, Bypass),
     /// Sets or releases the legal hold of a version.
     Hold(Which, bool),
     /// Changes the container's versioning.
     Configure(Versioning),
-    /// Turns on the container's lock, with a default retention of a day or with none.
+    /// Enables object lock on the container, with a default retention of one day or with none.
     LockContainer(Option<LockMode>),
-    /// Keeps so many versions of each object of the container.
+    /// Keeps only this number of versions of each object in the container.
     Purge(u32),
-    /// Removes all revisions in the container.
+    /// Empties the container: removes all revisions that are not locked.
     Flush,
 }
 
 impl Request {
-    /// Whether it changes nothing.
-    pub fn looks(self) -> bool {
+    /// Whether the request changes nothing.
+    pub fn is_read(self) -> bool {
         matches!(self, Self::Get(_) | Self::Head(_) | Self::List)
     }
 
-    /// Whether it concerns all objects of the container.
-    pub fn is_of_container(self) -> bool {
+    /// Whether the request affects all objects of the container.
+    pub fn affects_container(self) -> bool {
         matches!(self, Self::Configure(_) | Self::LockContainer(_) | Self::Purge(_) | Self::Flush)
     }
 
-    /// Its name in summaries.
+    /// The request's name in summaries.
     pub fn name(self) -> &'static str {
         match self {
             Self::Put(Put { parts: 1.., .. }) => "multipart upload",
             Self::Put(Put { if_absent: true, .. }) => "put if absent",
-            Self::Put(Put { ends: Some(_), .. }) => "put until",
+            Self::Put(Put { expires_at: Some(_), .. }) => "put until",
             Self::Put(_) => "put",
             Self::Get(_) => "get",
             Self::Head(_) => "head",
@@ -102,80 +103,81 @@ impl Request {
     }
 }
 
-/// How a request ended.
+/// The result of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Status {
-    /// It was done.
+    /// The request succeeded.
     Done,
     /// There is no such version.
     Missing,
-    /// A version is current, and was not to be overwritten.
+    /// A current version exists, and must not be overwritten.
     Exists,
-    /// A lock refused it.
+    /// A lock prevented the request.
     Locked,
-    /// It was not done, for a reason that says nothing of the object.
-    Refused,
-    /// It may have been done, or may yet be.
+    /// The request had no effect, for a reason that reveals nothing about the object.
+    Rejected,
+    /// The request may have taken effect, or may still do so.
     Unknown,
-    /// The answer is wrong in every state: an unexpected status, say, or bytes that nobody put.
-    Nonsense,
+    /// The reply is wrong in every state, such as an unexpected HTTP status or data that no client stored.
+    Unexpected,
 }
 
 impl Status {
-    /// Whether it says something of the object.
+    /// Whether the status reveals something about the object.
     pub fn is_definite(self) -> bool {
-        !matches!(self, Self::Refused | Self::Unknown)
+        !matches!(self, Self::Rejected | Self::Unknown)
     }
 }
 
-/// The facts about a revision in an answer. Those that the answer lacks have their defaults.
+/// The attributes of a revision in a reply. Attributes that the reply lacks have their default values.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Facts {
-    /// Bytes of content; 0 of a delete marker.
+pub struct RevisionFacts {
+    /// The size in bytes, or 0 for a delete marker.
     pub size: u64,
-    /// Whether it is current.
+    /// Whether the revision is current.
     pub current: bool,
-    /// When it ceases to be current, or else expires.
-    pub ends: Option<u64>,
-    /// The note of its last POST.
+    /// When the revision stops being current, or else when it expires.
+    pub expires_at: Option<u64>,
+    /// The user metadata set by the last POST.
     pub note: Option<u64>,
-    /// Its lock. A default retention ends at the [horizon](crate::machine::HORIZON_SECONDS).
+    /// The retention and legal hold. A default retention is capped at the [horizon](crate::machine::HORIZON_SECONDS).
     pub lock: Lock,
 }
 
-/// An answer. Clients know a revision by its number, and the null revision as `None`.
+/// A reply. Clients identify a revision by its number, and the null revision by `None`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Answer<Id = Option<Version>> {
-    /// How the request ended.
+pub struct Reply<Id = Option<Version>> {
+    /// The result of the request.
     pub status: Status,
-    /// The revisions that were added, read or listed, the newest first.
-    pub revisions: Vec<(Id, Facts)>,
+    /// The revisions that were added, read or listed, newest first.
+    pub revisions: Vec<(Id, RevisionFacts)>,
 }
 
-impl<Id> Answer<Id> {
-    /// With the id of a new revision, if one was added.
-    pub fn naming(status: Status, id: Option<Id>) -> Self {
-        Self { status, revisions: Vec::from_iter(id.map(|id| (id, Facts::default()))) }
+impl<Id> Reply<Id> {
+    /// Creates a reply with the id of a new revision, if one was added.
+    pub fn with_id(status: Status, id: Option<Id>) -> Self {
+        Self { status, revisions: Vec::from_iter(id.map(|id| (id, RevisionFacts::default()))) }
     }
 }
 
-impl<Id> From<Status> for Answer<Id> {
+impl<Id> From<Status> for Reply<Id> {
     fn from(status: Status) -> Self {
-        Self::naming(status, None)
+        Self::with_id(status, None)
     }
 }
 
-impl std::fmt::Display for Answer {
+impl std::fmt::Display for Reply {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{:?}", self.status)?;
-        for (id, Facts { size, current, ends, note, lock }) in &self.revisions {
+        for (id, RevisionFacts { size, current, expires_at, note, lock }) in &self.revisions {
             let words = [
                 Some(id.map_or("null".to_owned(), |version| version.to_string())),
                 (*size > 0).then(|| format!("{size} bytes")),
                 current.then(|| "current".to_owned()),
-                ends.map(|ends| format!("ends {ends}")),
+                expires_at.map(|expires_at| format!("expires {expires_at}")),
                 note.map(|note| format!("note {note}")),
-                lock.retention.map(|it| format!("{} until {}", it.mode, it.until)),
+                lock.retention
+                    .map(|retention| format!("{} until {}", retention.mode, retention.until)),
                 lock.hold.then(|| "held".to_owned()),
             ];
             write!(f, " ({})", Vec::from_iter(words.into_iter().flatten()).join(", "))?;

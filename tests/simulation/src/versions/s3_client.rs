@@ -1,99 +1,106 @@
-//! Requests in S3's form, and the meaning of their answers.
+//! Sends requests through S3, and interprets the responses.
 
 use super::{
-    Place, content, multipart,
-    request::{Answer, Facts, Request, Status},
-    swift::{parse_id, show_id},
+    ObjectPath, data_of_size, multipart,
+    request::{Reply, Request, RevisionFacts, Status},
+    swift::{format_id, parse_id},
 };
 use crate::{
-    buckets::signer::{Draft, Signer, is_error},
-    exchange::{Failure, failure, header},
+    buckets::signer::{Signer, UnsignedRequest, is_error},
+    gateway_http::{Failure, failure, header},
     workload::ACCOUNT,
 };
 use bytes::Bytes;
 use http::{Method, Response};
 use model::{Version, Which};
-use s3::xml::Element;
+use s3::xml::XmlElement;
 
-/// Sends a request to some gateway.
-pub async fn send(signer: &Signer, place: Place, request: Request) -> Result<Answer, Failure> {
+/// Sends a request to a random gateway.
+pub async fn send(signer: &Signer, path: ObjectPath, request: Request) -> Result<Reply, Failure> {
     let response = match request {
-        Request::Put(put) if put.parts > 0 => multipart::upload(signer, place, put).await?,
+        Request::Put(put) if put.parts > 0 => multipart::upload(signer, path, put).await?,
         Request::Put(_) | Request::Delete(..) => {
-            signer.invoke(ACCOUNT, draft(place, request)).await?
+            signer.invoke(ACCOUNT, build_request(path, request)).await?
         }
-        _ => signer.send(ACCOUNT, draft(place, request)).await?,
+        _ => signer.send(ACCOUNT, build_request(path, request)).await?,
     };
     let status = match (response.status().as_u16(), request) {
         (200, _) | (204, Request::Delete(..)) => Status::Done,
         (403, Request::Delete(..)) if is_error(&response, "AccessDenied") => Status::Locked,
         (404 | 405, Request::Get(_) | Request::Head(_)) => Status::Missing,
         (412, Request::Put(_)) => Status::Exists,
-        _ => return Err(failure(Status::Nonsense, &response)),
+        _ => return Err(failure(Status::Unexpected, &response)),
     };
     if status != Status::Done {
         return Ok(status.into());
     }
     let revisions =
-        revisions(request, &response).ok_or_else(|| failure(Status::Nonsense, &response))?;
-    Ok(Answer { status, revisions })
+        revisions(request, &response).ok_or_else(|| failure(Status::Unexpected, &response))?;
+    Ok(Reply { status, revisions })
 }
 
-fn draft(place: Place, request: Request) -> Draft {
-    let Place { container, object } = place;
-    let to = |method, which| {
-        let query = show_id(which).map(|id| format!("?versionId={id}")).unwrap_or_default();
-        Draft::new(method, format!("/{place}{query}"))
+fn build_request(path: ObjectPath, request: Request) -> UnsignedRequest {
+    let ObjectPath { container, object } = path;
+    let object_request = |method, which| {
+        let query = format_id(which).map(|id| format!("?versionId={id}")).unwrap_or_default();
+        UnsignedRequest::new(method, format!("/{path}{query}"))
     };
     match request {
-        Request::Put(put) => to(Method::PUT, Which::Current)
+        Request::Put(put) => object_request(Method::PUT, Which::Current)
             .header("if-none-match", put.if_absent.then_some("*"))
-            .body(content(put.size)),
-        Request::Get(which) => to(Method::GET, which),
-        Request::Head(which) => to(Method::HEAD, which),
-        Request::Delete(which, bypass) => to(Method::DELETE, which)
+            .body(data_of_size(put.size)),
+        Request::Get(which) => object_request(Method::GET, which),
+        Request::Head(which) => object_request(Method::HEAD, which),
+        Request::Delete(which, bypass) => object_request(Method::DELETE, which)
             .header("x-amz-bypass-governance-retention", bypass.then_some(true)),
-        Request::List => Draft::new(Method::GET, format!("/{container}?prefix={object}&versions=")),
+        Request::List => {
+            UnsignedRequest::new(Method::GET, format!("/{container}?prefix={object}&versions="))
+        }
         Request::Configure(versioning) => {
             let status = if versioning.keeps_versions() { "Enabled" } else { "Suspended" };
             let root = "VersioningConfiguration";
-            Draft::new(Method::PUT, format!("/{container}?versioning="))
+            UnsignedRequest::new(Method::PUT, format!("/{container}?versioning="))
                 .body(format!("<{root}><Status>{status}</Status></{root}>"))
         }
-        _ => unreachable!("{request:?} is not sent by S3"),
+        _ => unreachable!("{request:?} is not sent through S3"),
     }
 }
 
-/// The revisions in a successful answer; `None` if it is malformed or has bytes that nobody put.
+/// Extracts the versions and delete markers from a successful response. Returns `None` if it is malformed or has data
+/// that no client stored.
 fn revisions(
     request: Request,
     response: &Response<Bytes>,
-) -> Option<Vec<(Option<Version>, Facts)>> {
+) -> Option<Vec<(Option<Version>, RevisionFacts)>> {
     let number = |name| header(response, name).and_then(|text| text.parse().ok());
     let id = parse_id(header(response, "x-amz-version-id").unwrap_or("null"))?;
     let is_marker = header(response, "x-amz-delete-marker") == Some("true");
     match request {
-        Request::Put(_) => Some(vec![(id, Facts::default())]),
-        Request::Delete(Which::Current, _) if is_marker => Some(vec![(id, Facts::default())]),
+        Request::Put(_) => Some(vec![(id, RevisionFacts::default())]),
+        Request::Delete(Which::Current, _) if is_marker => {
+            Some(vec![(id, RevisionFacts::default())])
+        }
         Request::Get(_) | Request::Head(_) => {
             let (size, note) = (number("content-length")?, number("x-amz-meta-note"));
-            let is_right = matches!(request, Request::Head(_)) || *response.body() == content(size);
-            is_right.then(|| vec![(id, Facts { size, note, ..Facts::default() })])
+            let is_right =
+                matches!(request, Request::Head(_)) || *response.body() == data_of_size(size);
+            is_right.then(|| vec![(id, RevisionFacts { size, note, ..RevisionFacts::default() })])
         }
         Request::List => {
-            let rows = Element::parse(response.body()).ok()?.children;
-            let is_revision = |row: &&Element| ["Version", "DeleteMarker"].contains(&&*row.name);
-            rows.iter().filter(is_revision).map(listed).collect()
+            let elements = XmlElement::parse(response.body()).ok()?.children;
+            let is_revision =
+                |element: &&XmlElement| ["Version", "DeleteMarker"].contains(&&*element.name);
+            elements.iter().filter(is_revision).map(to_revision).collect()
         }
         _ => Some(Vec::new()),
     }
 }
 
-fn listed(row: &Element) -> Option<(Option<Version>, Facts)> {
+fn to_revision(element: &XmlElement) -> Option<(Option<Version>, RevisionFacts)> {
     let (size, current) =
-        (row.value_of("Size").ok()?.unwrap_or(0), row.value_of("IsLatest").ok()??);
+        (element.value_of("Size").ok()?.unwrap_or(0), element.value_of("IsLatest").ok()??);
     Some((
-        parse_id(row.required_text("VersionId").ok()?)?,
-        Facts { size, current, ..Facts::default() },
+        parse_id(element.required_text("VersionId").ok()?)?,
+        RevisionFacts { size, current, ..RevisionFacts::default() },
     ))
 }

@@ -1,11 +1,11 @@
-//! A client of Swift.
+//! Sends requests through Swift, and interprets the responses.
 
 use super::{
-    Place, content,
-    request::{Answer, Facts, Request, Status},
+    ObjectPath, data_of_size,
+    request::{Reply, Request, RevisionFacts, Status},
 };
 use crate::{
-    exchange::{Failure, exchange, failure, header},
+    gateway_http::{Failure, exchange, failure, header},
     network::SimConnect,
     workload::{ACCOUNT, OWNER, user_key},
 };
@@ -15,11 +15,11 @@ use model::{Version, Which};
 use serde::Deserialize;
 
 const ID: &str = "x-object-version-id";
-const ENDS: &str = "x-delete-at";
+const DELETE_AT_HEADER: &str = "x-delete-at";
 const NOTE: &str = "x-object-meta-note";
 const TOKEN: &str = "x-auth-token";
 
-/// The client.
+/// A Swift client.
 pub struct Swift {
     connector: SimConnect,
     token: Option<String>,
@@ -35,12 +35,13 @@ impl Swift {
     pub async fn send(
         &mut self,
         gateway: &str,
-        place: Place,
+        path: ObjectPath,
         request: Request,
-    ) -> Result<Answer, Failure> {
-        let token = self.token(gateway).await.map_err(|why| (Status::Refused, why))?;
-        let body = if let Request::Put(put) = request { content(put.size) } else { Bytes::new() };
-        let head = head(place, request).header(TOKEN, token);
+    ) -> Result<Reply, Failure> {
+        let token = self.token(gateway).await.map_err(|reason| (Status::Rejected, reason))?;
+        let body =
+            if let Request::Put(put) = request { data_of_size(put.size) } else { Bytes::new() };
+        let head = request_head(path, request).header(TOKEN, token);
         let response = exchange(&self.connector, gateway, head, body).await?;
         let failure = |status| failure(status, &response);
         let status = match (response.status().as_u16(), request) {
@@ -52,44 +53,52 @@ impl Swift {
             (404, _) => Status::Missing,
             (412, _) => Status::Exists,
             (400, _) if response.body() == "X-Delete-At in past" => {
-                return Err(failure(Status::Refused));
+                return Err(failure(Status::Rejected));
             }
             (500.., _) => return Err(failure(Status::Unknown)),
-            _ => return Err(failure(Status::Nonsense)),
+            _ => return Err(failure(Status::Unexpected)),
         };
-        answer(request, status, &response).ok_or_else(|| failure(Status::Nonsense))
+        reply(request, status, &response).ok_or_else(|| failure(Status::Unexpected))
     }
 
-    /// Logs in once: every gateway takes the token of any other.
+    /// Logs in only once, because every gateway accepts the tokens of the others.
     async fn token(&mut self, gateway: &str) -> Result<String, String> {
         if self.token.is_none() {
             let head = http::Request::get("/auth/v1.0").header("x-auth-user", OWNER);
             let head = head.header("x-auth-key", user_key().reveal());
             let response = exchange(&self.connector, gateway, head, Bytes::new()).await;
-            self.token = header(&response.map_err(|(_, why)| why)?, TOKEN).map(str::to_owned);
+            self.token = header(&response.map_err(|(_, reason)| reason)?, TOKEN).map(str::to_owned);
         }
-        self.token.clone().ok_or_else(|| format!("{gateway} gives no token"))
+        self.token.clone().ok_or_else(|| format!("{gateway} returned no token"))
     }
 }
 
-fn head(Place { container, object }: Place, request: Request) -> Builder {
+fn request_head(ObjectPath { container, object }: ObjectPath, request: Request) -> Builder {
     let container = format!("/v1/AUTH_{ACCOUNT}/{container}");
-    let to = |method, which, ends: Option<u64>| {
-        let query = show_id(which).map(|id| format!("?version-id={id}")).unwrap_or_default();
+    let object_request = |method, which, expires_at: Option<u64>| {
+        let query = format_id(which).map(|id| format!("?version-id={id}")).unwrap_or_default();
         let head = Builder::new().method::<Method>(method);
         let head = head.uri(format!("{container}/{object}{query}"));
-        if let Some(ends) = ends { head.header(ENDS, ends) } else { head }
+        if let Some(expires_at) = expires_at {
+            head.header(DELETE_AT_HEADER, expires_at)
+        } else {
+            head
+        }
     };
     match request {
         Request::Put(put) if put.if_absent => {
-            to(Method::PUT, Which::Current, put.ends).header("if-none-match", "*")
+            object_request(Method::PUT, Which::Current, put.expires_at).header("if-none-match", "*")
         }
-        Request::Put(put) => to(Method::PUT, Which::Current, put.ends),
-        Request::Get(which) => to(Method::GET, which, None),
-        Request::Head(which) => to(Method::HEAD, which, None),
-        Request::Post(note, ends) => to(Method::POST, Which::Current, ends).header(NOTE, note),
-        Request::Delete(which, _) => to(Method::DELETE, which, None),
-        Request::Restore(version, until) => to(Method::PUT, Which::Number(version), until),
+        Request::Put(put) => object_request(Method::PUT, Which::Current, put.expires_at),
+        Request::Get(which) => object_request(Method::GET, which, None),
+        Request::Head(which) => object_request(Method::HEAD, which, None),
+        Request::Post(note, expires_at) => {
+            object_request(Method::POST, Which::Current, expires_at).header(NOTE, note)
+        }
+        Request::Delete(which, _) => object_request(Method::DELETE, which, None),
+        Request::Restore(version, until) => {
+            object_request(Method::PUT, Which::Number(version), until)
+        }
         Request::List => {
             http::Request::get(format!("{container}?versions&format=json&prefix={object}"))
         }
@@ -99,44 +108,53 @@ fn head(Place { container, object }: Place, request: Request) -> Builder {
     }
 }
 
-/// A row of a listing of versions.
+/// An entry of a version listing.
 #[derive(Deserialize)]
-struct Row {
+struct VersionListingEntry {
     version_id: String,
     is_latest: bool,
     bytes: u64,
 }
 
-/// Reads a response; `None` if it is malformed or has bytes that nobody put.
-fn answer(request: Request, status: Status, response: &Response<Bytes>) -> Option<Answer> {
+/// Interprets a response. Returns `None` if it is malformed or has data that no client stored.
+fn reply(request: Request, status: Status, response: &Response<Bytes>) -> Option<Reply> {
     let number = |name| header(response, name).and_then(|text| text.parse().ok());
-    let told = header(response, ID);
-    let id = parse_id(told.unwrap_or("null"))?;
+    let id_header = header(response, ID);
+    let id = parse_id(id_header.unwrap_or("null"))?;
     Some(match (request, status) {
-        (Request::Put(_), Status::Done) => Answer::naming(status, Some(id)),
-        (Request::Delete(Which::Current, _), _) => Answer::naming(status, told.map(|_| id)),
+        (Request::Put(_), Status::Done) => Reply::with_id(status, Some(id)),
+        (Request::Delete(Which::Current, _), _) => Reply::with_id(status, id_header.map(|_| id)),
         (Request::Get(_) | Request::Head(_), Status::Done) => {
             let size = number("content-length")?;
-            if matches!(request, Request::Get(_)) && *response.body() != content(size) {
+            if matches!(request, Request::Get(_)) && *response.body() != data_of_size(size) {
                 return None;
             }
-            let facts = Facts { size, ends: number(ENDS), note: number(NOTE), ..Facts::default() };
-            Answer { status, revisions: vec![(id, facts)] }
+            let facts = RevisionFacts {
+                size,
+                expires_at: number(DELETE_AT_HEADER),
+                note: number(NOTE),
+                ..RevisionFacts::default()
+            };
+            Reply { status, revisions: vec![(id, facts)] }
         }
         (Request::List, Status::Done) => {
-            let rows: Vec<Row> = serde_json::from_slice(response.body()).ok()?;
-            let revisions = rows.into_iter().map(|row| {
-                let facts = Facts { size: row.bytes, current: row.is_latest, ..Facts::default() };
-                Some((parse_id(&row.version_id)?, facts))
+            let entries: Vec<VersionListingEntry> = serde_json::from_slice(response.body()).ok()?;
+            let revisions = entries.into_iter().map(|entry| {
+                let facts = RevisionFacts {
+                    size: entry.bytes,
+                    current: entry.is_latest,
+                    ..RevisionFacts::default()
+                };
+                Some((parse_id(&entry.version_id)?, facts))
             });
-            Answer { status, revisions: revisions.collect::<Option<_>>()? }
+            Reply { status, revisions: revisions.collect::<Option<_>>()? }
         }
         _ => status.into(),
     })
 }
 
-/// The id by which a request names a revision.
-pub fn show_id(which: Which) -> Option<String> {
+/// Formats the version id for a request.
+pub fn format_id(which: Which) -> Option<String> {
     match which {
         Which::Current => None,
         Which::Null => Some("null".to_owned()),
@@ -146,7 +164,7 @@ pub fn show_id(which: Which) -> Option<String> {
     }
 }
 
-/// An id is `null`, or seconds with five decimals.
+/// Parses a version id: `null`, or seconds with five decimals.
 pub fn parse_id(text: &str) -> Option<Option<Version>> {
     match text {
         "null" => Some(None),

@@ -1,37 +1,39 @@
-//! The operator's work on metadata nodes: changes of members, a backup, and the end of a recovery.
+//! Operator tasks for metadata nodes: membership changes, backup, and finishing a recovery.
 
 use super::{
-    Worker,
-    operator::{PAUSE, insist},
+    WorkloadClient,
+    operator::{PAUSE, retry_until_ok},
 };
-use crate::{invariant::Invariant, machine::Site, network::address};
+use crate::{invariant::Invariant, machine::ClusterContext, network::address};
 use client::{Error, MembersReport, VolumeId};
 use futures::TryStreamExt;
 use std::collections::BTreeSet;
 use tokio::time::sleep;
 
-impl Worker {
-    async fn members(&self, site: &Site) -> MembersReport {
+impl WorkloadClient {
+    async fn members(&self, context: &ClusterContext) -> MembersReport {
         sleep(PAUSE).await;
         let cluster = self.client.cluster();
-        let report = insist(|| cluster.members()).await;
-        if report.nodes.iter().filter(|it| it.votes).count().is_multiple_of(2) {
-            site.observer
-                .violated(Invariant::Converges, format!("an even number of voters: {report:?}"));
+        let report = retry_until_ok(|| cluster.members()).await;
+        if report.nodes.iter().filter(|node| node.votes).count().is_multiple_of(2) {
+            context.observer.report_violation(
+                Invariant::Convergence,
+                format!("an even number of voters: {report:?}"),
+            );
         }
         report
     }
 
-    /// Waits until so many nodes have caught up, and so many of them vote in all groups.
+    /// Waits until `nodes` nodes have caught up, and `voters` of them vote in all groups.
     pub async fn await_members(
         &self,
-        site: &Site,
+        context: &ClusterContext,
         nodes: usize,
         voters: usize,
     ) -> Result<(), Error> {
         loop {
-            let report = self.members(site).await;
-            let voting = report.nodes.iter().filter(|it| it.votes).count();
+            let report = self.members(context).await;
+            let voting = report.nodes.iter().filter(|node| node.votes).count();
             if (report.ready().len(), voting, report.changed) == (nodes, voters, report.groups) {
                 return Ok(());
             }
@@ -39,39 +41,45 @@ impl Worker {
     }
 
     /// Replaces one node or removes two, and has them switched off as soon as the cluster allows it.
-    pub async fn dismiss(&self, site: &Site, names: Vec<String>) -> Result<(), Error> {
+    pub async fn remove_nodes(
+        &self,
+        context: &ClusterContext,
+        names: Vec<String>,
+    ) -> Result<(), Error> {
         let (cluster, addresses) =
-            (self.client.cluster(), Vec::from_iter(names.iter().map(|it| address(it))));
+            (self.client.cluster(), Vec::from_iter(names.iter().map(|name| address(name))));
         loop {
-            let mut there = self.members(site).await.nodes;
-            there.retain(|it| addresses.contains(&it.member.address));
-            if there.is_empty() {
-                site.gone.lock().extend(names);
+            let mut remaining = self.members(context).await.nodes;
+            remaining.retain(|node| addresses.contains(&node.member.address));
+            if remaining.is_empty() {
+                context.departed_nodes.lock().extend(names);
                 return Ok(());
             }
-            // A refusal lasts until the successor has joined, or the others answer.
+            // The request is rejected until the successor has joined, or the other nodes respond.
             let _ = match &addresses[..] {
-                _ if there.iter().all(|it| it.member.leaving) => continue,
+                _ if remaining.iter().all(|node| node.member.leaving) => continue,
                 [one] => cluster.replace_member(one).await,
                 two => cluster.remove_members(two).await,
             };
         }
     }
 
-    /// The bytes of a backup.
+    /// Takes a backup, and returns its bytes.
     pub async fn back_up(&self) -> Vec<u8> {
         let cluster = self.client.cluster();
-        insist(|| async { Ok(cluster.backup().await?.try_collect::<Vec<_>>().await?.concat()) })
-            .await
+        retry_until_ok(|| async {
+            Ok(cluster.backup().await?.try_collect::<Vec<_>>().await?.concat())
+        })
+        .await
     }
 
-    /// Stores objects that no history knows, of all sizes. The small ones make old packs merge.
+    /// Stores objects of all sizes outside the history. The small ones cause old packs to be merged.
     pub async fn archive(&self, container: &str) -> Result<(), Error> {
         let (account, container) = ("archive".parse()?, container.parse()?);
         for number in 0..8 {
-            let (name, bytes) = (number.to_string().parse()?, self.content());
+            let (name, bytes) = (number.to_string().parse()?, self.random_data());
             let policy: client::PolicyName = ["EC22", "COPIES3"][number % 2].parse()?;
-            insist(|| {
+            retry_until_ok(|| {
                 self.client
                     .put_object(&account, &container, &name, bytes.clone())
                     .policy(policy.clone())
@@ -81,18 +89,22 @@ impl Worker {
         Ok(())
     }
 
-    /// Ends a recovery as soon as the cluster allows it, and answers the number of adopted chunks. Volumes that
-    /// were `removed` since the backup are set out first: the recovery would wait for them for ever.
+    /// Finishes a recovery as soon as the cluster allows it, and returns the number of adopted chunks. Volumes that
+    /// were `removed` since the backup are marked out first, or the recovery would wait for them forever.
     pub async fn finish_recovery(&self, removed: &BTreeSet<VolumeId>) -> u64 {
         let cluster = self.client.cluster();
         for volume in removed {
-            if insist(|| cluster.map()).await.volume(*volume).is_some_and(|it| it.exists()) {
-                insist(|| cluster.rebuild_volume(*volume, true)).await;
+            if retry_until_ok(|| cluster.map())
+                .await
+                .volume(*volume)
+                .is_some_and(|volume| volume.exists())
+            {
+                retry_until_ok(|| cluster.rebuild_volume(*volume, true)).await;
             }
         }
         loop {
-            let report = insist(|| cluster.recovery()).await.unwrap_or_default();
-            // Leaders that died in the middle of a pack have left some of its chunks.
+            let report = retry_until_ok(|| cluster.recovery()).await.unwrap_or_default();
+            // Leaders that crashed while writing a pack may have left some of its chunks.
             if cluster.finish_recovery(report.unread_packs > 0 && report.missing == 0).await.is_ok()
             {
                 return report.adopted;

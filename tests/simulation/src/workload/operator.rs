@@ -1,8 +1,8 @@
-//! The operator's work: founding a cluster, raising its level, and repairing it in the end.
+//! Operator tasks: setting up a cluster, upgrading its feature level, and the final repair.
 
-use super::{ACCOUNT, CONTAINERS, KEPT, OWNER, USER, Worker, containers, user_key};
+use super::{ACCOUNT, CONTAINERS, OWNER, USER, VERSIONED, WorkloadClient, containers, user_key};
 use crate::{
-    buckets::{names::RIVALS, signer::SECRET},
+    buckets::{name_race::RIVALS, signer::SECRET},
     observer::Observer,
     versions,
 };
@@ -10,37 +10,44 @@ use client::{
     Error, Finding, ListedName, PolicyName, Repaired, Role, Survey, Versioning, VolumeId,
 };
 use futures::future::{join_all, try_join_all};
+use model::level;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// The time between two tries.
+/// The pause between retries.
 pub(super) const PAUSE: Duration = Duration::from_millis(200);
 
-/// Repeats a call until it succeeds.
-pub(super) async fn insist<T, F: IntoFuture<Output = Result<T, Error>>>(call: impl Fn() -> F) -> T {
+/// Retries a call until it succeeds.
+pub(super) async fn retry_until_ok<T, F: IntoFuture<Output = Result<T, Error>>>(
+    call: impl Fn() -> F,
+) -> T {
     loop {
         match call().await {
-            Ok(answer) => return answer,
+            Ok(reply) => return reply,
             Err(_) => sleep(PAUSE).await,
         }
     }
 }
 
-/// Repeats a creation until it succeeds, or an earlier try has.
+/// Retries a creation until it succeeds, or an earlier attempt turns out to have succeeded.
 async fn create<T>(call: impl AsyncFn() -> Result<T, Error>) {
     while !matches!(call().await, Ok(_) | Err(Error::AlreadyExists(_))) {
         sleep(PAUSE).await;
     }
 }
 
-impl Worker {
-    /// Waits until so many volumes are up, then creates the users and the containers.
+impl WorkloadClient {
+    /// Waits until `volumes` volumes are up, then creates the users and the containers.
     pub async fn prepare(&self, volumes: usize) -> Result<(), Error> {
         let cluster = self.client.cluster();
-        let up = async || {
-            insist(|| cluster.volumes()).await.iter().filter(|it| it.takes_chunks()).count()
+        let count_up_volumes = async || {
+            retry_until_ok(|| cluster.volumes())
+                .await
+                .iter()
+                .filter(|volume| volume.takes_chunks())
+                .count()
         };
-        while up().await != volumes {
+        while count_up_volumes().await != volumes {
             sleep(PAUSE).await;
         }
         for (user, role) in [(USER, Role::Writer), (OWNER, Role::Admin)] {
@@ -50,7 +57,7 @@ impl Worker {
         let container = async |(name, policy, versioning): (&str, &str, Versioning)| {
             let (name, policy): (_, PolicyName) = (name.parse()?, policy.parse()?);
             let create = || self.client.create_container(&self.account, &name);
-            insist(|| create().policy(policy.clone()).versioning(versioning)).await;
+            retry_until_ok(|| create().policy(policy.clone()).versioning(versioning)).await;
             Ok::<_, Error>(())
         };
         try_join_all(CONTAINERS.into_iter().chain(versions::CONTAINERS).map(container))
@@ -58,41 +65,41 @@ impl Worker {
             .map(drop)
     }
 
-    /// Sends commands that change nothing. Each makes the partition forget some old answers.
-    pub async fn stir(&self) -> Result<(), Error> {
-        let container = KEPT.parse()?;
+    /// Sends commands that change nothing. Each makes the partition drop some old cached responses.
+    pub async fn send_noop_commands(&self) -> Result<(), Error> {
+        let container = VERSIONED.parse()?;
         let update = || {
             self.client
                 .update_container(&self.account, &container)
                 .versioning(Versioning::Unlimited)
         };
-        insist(update).await;
-        join_all([update; 5].map(insist)).await;
+        retry_until_ok(update).await;
+        join_all([update; 5].map(retry_until_ok)).await;
         Ok(())
     }
 
-    /// Raises the cluster to the highest level.
-    pub async fn raise(&self) {
+    /// Upgrades the cluster to the highest feature level.
+    pub async fn upgrade(&self) {
         let cluster = self.client.cluster();
-        insist(|| cluster.raise(state::FEATURE_LEVEL)).await;
+        retry_until_ok(|| cluster.raise(level::HIGHEST)).await;
     }
 
-    /// Gives each account an admin with an access key, and tells the ledger.
+    /// Creates an admin with an access key in each account, and records that in the ledger.
     pub async fn create_keys(&self, observer: &Observer) -> Result<(), Error> {
         let (users, keys) = (self.client.users(), self.client.access_keys());
-        let of_account = async |account: &str| {
+        let create_for = async |account: &str| {
             let (user, id, secret) =
                 (format!("{account}:signer").parse()?, account.parse()?, SECRET.parse()?);
             create(async || users.create(&user, Role::Admin, &user_key()).await).await;
             create(async || keys.create(&user, &id, &secret, None).await).await;
             Ok::<_, Error>(())
         };
-        try_join_all(RIVALS.into_iter().chain([ACCOUNT]).map(of_account)).await?;
-        observer.ledger().signing = true;
+        try_join_all(RIVALS.into_iter().chain([ACCOUNT]).map(create_for)).await?;
+        observer.ledger().has_access_keys = true;
         Ok(())
     }
 
-    /// Has the workers make their passes within seconds.
+    /// Makes the background workers finish their passes within seconds.
     pub async fn shorten_periods(&self) -> Result<(), Error> {
         let cluster = self.client.cluster();
         for (worker, seconds) in [
@@ -102,53 +109,56 @@ impl Worker {
         ] {
             let change =
                 client::WorkerChange { period_seconds: Some(Some(seconds)), ..Default::default() };
-            insist(|| cluster.set_worker(worker, change)).await;
+            retry_until_ok(|| cluster.set_worker(worker, change)).await;
         }
         Ok(())
     }
 
-    /// Begins the drain of a volume.
+    /// Starts draining a volume.
     pub async fn drain_volume(&self, volume: VolumeId) -> Result<(), Error> {
         let (cluster, volumes) = (self.client.cluster(), [volume]);
-        insist(|| cluster.drain_volumes(&volumes)).await;
+        retry_until_ok(|| cluster.drain_volumes(&volumes)).await;
         Ok(())
     }
 
-    /// Counts until a survey is in order, which is told the time of the first. Then ends a drain.
-    pub async fn await_order(
+    /// Repeats the census until `is_healed` accepts a report. `is_healed` also gets the time of the first report. Then
+    /// returns the drained volume to service.
+    pub async fn await_healing(
         &self,
         drained: Option<VolumeId>,
-        in_order: impl Fn(&Survey, u64) -> bool,
+        is_healed: impl Fn(&Survey, u64) -> bool,
     ) -> Result<(), Error> {
         let cluster = self.client.cluster();
-        let since = insist(|| cluster.survey()).await.time;
+        let since = retry_until_ok(|| cluster.survey()).await.time;
         loop {
-            let survey = insist(|| cluster.count(PAUSE)).await;
-            if in_order(&survey, since) {
+            let survey = retry_until_ok(|| cluster.count(PAUSE)).await;
+            if is_healed(&survey, since) {
                 break;
             }
-            // A backup may name a chunk that was moved and trashed later. Without a restore, the alarm is a fault.
+            // A backup may reference a chunk that was later moved and trashed. Without a restore, this alarm is a bug.
             for finding in survey.health().findings {
                 if let Finding::NamedInTrash { volume } = finding
-                    && insist(|| cluster.recovery()).await.is_some()
+                    && retry_until_ok(|| cluster.recovery()).await.is_some()
                 {
-                    insist(|| cluster.allow_garbage(volume.id)).await;
+                    retry_until_ok(|| cluster.allow_garbage(volume.id)).await;
                 }
             }
             sleep(5 * PAUSE).await;
         }
-        let map = insist(|| cluster.map()).await;
-        if let Some(volume) = drained.filter(|id| map.volume(*id).is_some_and(|it| it.exists())) {
-            insist(|| cluster.unlock_volume(volume)).await;
+        let map = retry_until_ok(|| cluster.map()).await;
+        if let Some(volume) =
+            drained.filter(|id| map.volume(*id).is_some_and(|volume| volume.exists()))
+        {
+            retry_until_ok(|| cluster.unlock_volume(volume)).await;
         }
         Ok(())
     }
 
-    /// Gives up lost volumes, and has every chunk of every version looked at by its server.
+    /// Marks lost volumes out, and has the chunk servers verify every chunk of every version.
     pub async fn repair_all(&self, lost: &[VolumeId]) -> Result<(), Error> {
         let cluster = self.client.cluster();
         for volume in lost {
-            insist(|| cluster.rebuild_volume(*volume, false)).await;
+            retry_until_ok(|| cluster.rebuild_volume(*volume, false)).await;
         }
         try_join_all(containers().map(|container| self.repair(container, lost))).await.map(drop)
     }
@@ -156,17 +166,17 @@ impl Worker {
     async fn repair(&self, container: &str, lost: &[VolumeId]) -> Result<(), Error> {
         let container = container.parse()?;
         let list = || self.client.list_objects(&self.account, &container);
-        let versions = insist(|| list().versions(true).limit(10_000)).await.items;
+        let versions = retry_until_ok(|| list().versions(true).limit(10_000)).await.items;
         let entries = versions.into_iter().filter_map(ListedName::entry);
         for entry in entries.filter(|entry| !entry.marker && !entry.drained) {
             let repair = || self.client.repair_object(&self.account, &container, &entry.name);
-            // Servers of volumes that were given up do not answer: their chunks are searched.
-            // All others must.
-            let looked_at = |r: &Repaired| r.before.unknown == 0 || !lost.is_empty();
+            // Volumes that were marked out do not respond, and a scan finds their chunks. All other volumes must
+            // respond.
+            let is_verified = |r: &Repaired| r.before.unknown == 0 || !lost.is_empty();
             loop {
                 match repair().version(entry.version).await {
-                    Ok(repaired) if looked_at(&repaired) => break,
-                    // It has expired, or a gateway has finished a request whose client left.
+                    Ok(repaired) if is_verified(&repaired) => break,
+                    // The version has expired, or a gateway has completed a request whose client had disconnected.
                     Err(Error::NoSuchObject(_)) => break,
                     _ => sleep(PAUSE).await,
                 }

@@ -1,59 +1,61 @@
-//! What looks at objects, and what clients make of the answers.
+//! The operations that read objects, and how their results are recorded.
 
-use super::{Worker, missing_or, objects, parse, within};
+use super::{WorkloadClient, objects, outcome_of_lookup_error, parse, with_timeout};
 use crate::{
-    contents::{Content, Sight},
+    contents::{ContentId, Observation},
     history::{Action, Outcome},
 };
-use client::{ByteRange, Error, ListedName, ObjectEntry, Version};
+use client::{ByteRange, DamageKind, Error, ListedName, ObjectEntry, Version};
 
-/// What the metadata says of an object.
-fn described(entry: &ObjectEntry) -> Outcome {
+/// The outcome that an object's metadata implies.
+fn outcome_of_entry(entry: &ObjectEntry) -> Outcome {
     match entry.hash {
         _ if entry.marker => Outcome::Missing,
         _ if entry.drained => Outcome::Drained,
-        Some(hash) => Outcome::Found(Content::of_hash(&hash.0)),
-        None => Outcome::Seen(Sight::size(entry.size)),
+        Some(hash) => Outcome::Found(ContentId::of_hash(&hash.0)),
+        None => Outcome::Observed(Observation::size(entry.size)),
     }
 }
 
-impl Worker {
-    /// Shows an object.
+impl WorkloadClient {
+    /// Reads an object's metadata.
     pub(super) async fn show(&self, object: &str) {
-        let ticket = self.history.invoke(&self.name, object, Action::Look);
+        let ticket = self.history.invoke(&self.name, object, Action::Read);
         let (container, name) = parse(object);
         let show = self.client.show_object(&self.account, &container, &name);
-        match within(show.into_future()).await {
-            Ok(shown) => self.history.complete(ticket, described(&shown.entry), &"shown"),
-            Err(error) => self.history.complete(ticket, missing_or(&error), &error),
+        match with_timeout(show.into_future()).await {
+            Ok(info) => {
+                self.history.complete(ticket, outcome_of_entry(&info.entry), &"metadata only")
+            }
+            Err(error) => self.history.complete(ticket, outcome_of_lookup_error(&error), &error),
         }
     }
 
     /// Reads a version.
-    pub(super) async fn look_at(&self, object: &str, version: Version) {
+    pub(super) async fn read_at_version(&self, object: &str, version: Version) {
         self.read_any(object, Some(version), None).await;
     }
 
-    /// Reads a version, if there ever was one.
+    /// Reads a random version, if any was acknowledged.
     pub(super) async fn read_version(&self) {
         let Some((object, version, _)) = self.pick_version() else { return };
-        self.look_at(&object, version).await;
+        self.read_at_version(&object, version).await;
     }
 
-    /// Reads a part of an object.
+    /// Reads a random range of an object.
     pub(super) async fn read_range(&self, object: &str) {
         let first = self.below(1000);
         let range = (first, first + self.below(200_000));
         self.read(object, Some(range.into())).await;
     }
 
-    /// Reads an object, or a part of it.
+    /// Reads an object, or a range of it.
     pub(super) async fn read(&self, object: &str, range: Option<ByteRange>) {
         self.read_any(object, None, range).await;
     }
 
     async fn read_any(&self, object: &str, version: Option<Version>, range: Option<ByteRange>) {
-        let action = version.map_or(Action::Look, Action::LookAt);
+        let action = version.map_or(Action::Read, Action::ReadVersion);
         let ticket = self.history.invoke(&self.name, object, action);
         let (container, name) = parse(object);
         let reading = async {
@@ -63,57 +65,65 @@ impl Worker {
             let download = get.await?;
             let entry = download.object().entry.clone();
             let range = download.ranges().first().cloned().unwrap_or(0..0);
-            Ok((entry, range, self.collect(download).await))
+            let (damages, bytes) = (download.damages(), self.collect(download).await);
+            for damage in
+                damages.list().into_iter().filter(|damage| damage.kind != DamageKind::Slow)
+            {
+                self.history.observer().report_bad_chunk((damage.volume, damage.chunk));
+            }
+            Ok((entry, range, bytes))
         };
-        let (outcome, why) = match within(reading).await {
+        let (outcome, reason) = match with_timeout(reading).await {
             Ok((entry, range, Ok(bytes))) => {
-                let why = format!("{} bytes", bytes.len());
-                let outcome = match described(&entry) {
-                    Outcome::Seen(_) => Outcome::Seen(Sight::part(entry.size, range, &bytes)),
+                let reason = format!("{} bytes", bytes.len());
+                let outcome = match outcome_of_entry(&entry) {
+                    Outcome::Observed(_) => {
+                        Outcome::Observed(Observation::part(entry.size, range, &bytes))
+                    }
                     Outcome::Found(content) => {
-                        self.history.given(object, content, range, &bytes);
+                        self.history.check_read(object, content, range, &bytes);
                         Outcome::Found(content)
                     }
                     other => other,
                 };
-                (outcome, why)
+                (outcome, reason)
             }
-            // It was found, and its bytes were not to be had.
+            // The object exists, but its data could not be read.
             Ok((_, _, Err(error))) => (Outcome::Unknown, format!("cannot be read: {error}")),
             Err(error @ Error::RangeNotSatisfiable { .. }) => (Outcome::Unknown, error.to_string()),
-            Err(error) => (missing_or(&error), error.to_string()),
+            Err(error) => (outcome_of_lookup_error(&error), error.to_string()),
         };
-        self.history.complete(ticket, outcome, &why);
+        self.history.complete(ticket, outcome, &reason);
     }
 
     async fn collect(&self, download: client::Download) -> Result<Vec<u8>, Error> {
         use futures::StreamExt;
-        let (mut download, mut all) = (download, Vec::new());
+        let (mut download, mut collected) = (download, Vec::new());
         while let Some(piece) = download.next().await {
             match piece {
-                Ok(piece) => all.extend_from_slice(&piece),
-                Err(_) if self.mischief.swallows_errors => break,
+                Ok(piece) => collected.extend_from_slice(&piece),
+                Err(_) if self.bugs.swallows_errors => break,
                 Err(error) => return Err(error),
             }
         }
-        if let (true, Some(last)) = (self.mischief.garbles, all.last_mut()) {
+        if let (true, Some(last)) = (self.bugs.corrupts_reads, collected.last_mut()) {
             *last ^= 1;
         }
-        Ok(all)
+        Ok(collected)
     }
 
-    /// Lists a container, page by page: a look at each of its objects, if all pages came.
+    /// Lists a container page by page. If all pages arrive, that counts as a read of each object.
     pub(super) async fn list(&self, container: &str, limit: u64) {
-        let all = objects();
-        let here = all.iter().filter(|o| o.starts_with(&format!("{container}/")));
-        let looks: Vec<_> =
-            here.map(|o| (o, self.history.invoke(&self.name, o, Action::Look))).collect();
-        let Ok(place) = container.parse() else { return };
-        let listing = within(async {
+        let all_objects = objects();
+        let in_container = all_objects.iter().filter(|o| o.starts_with(&format!("{container}/")));
+        let reads: Vec<_> =
+            in_container.map(|o| (o, self.history.invoke(&self.name, o, Action::Read))).collect();
+        let Ok(container_name) = container.parse() else { return };
+        let listing = with_timeout(async {
             let mut listed = Vec::new();
             let mut marker = String::new();
             loop {
-                let query = self.client.list_objects(&self.account, &place);
+                let query = self.client.list_objects(&self.account, &container_name);
                 let page = query.limit(limit as u32).marker(marker.as_str()).await?;
                 listed.extend(page.items.into_iter().filter_map(|item| match item {
                     ListedName::Entry(entry) => Some(entry),
@@ -126,13 +136,13 @@ impl Worker {
             }
         });
         let listed = listing.await;
-        for (object, ticket) in looks {
+        for (object, ticket) in reads {
             let Ok(listed) = &listed else {
                 self.history.complete(ticket, Outcome::Unknown, &"not listed");
                 continue;
             };
             let entry = listed.iter().find(|e| object.ends_with(&format!("/{}", e.name)));
-            let outcome = entry.map_or(Outcome::Missing, described);
+            let outcome = entry.map_or(Outcome::Missing, outcome_of_entry);
             self.history.complete(ticket, outcome, &"listed");
         }
     }
