@@ -1,68 +1,73 @@
-//! A simulated cluster: machines on turmoil's hosts.
+//! A simulated cluster: one turmoil host per machine.
 
 use crate::{
-    machine::{EPOCH_SECONDS, Machine, Site},
-    network::{Flakiness, SimConnect, address},
+    machine::{ClusterContext, EPOCH_SECONDS, Machine},
+    network::{Flakiness, RequestDropper, SimConnect, address},
     observer::Observer,
     random::Rng,
     run::Options,
-    small::{settings::Settings, stragglers::Stragglers},
+    small::{delayed_puts::DelayedPuts, settings::Settings},
 };
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use turmoil::Sim;
 
-/// Simulated time between two looks at the world; no message is faster.
+/// The simulated time of one step. No message arrives faster.
 const TICK: Duration = Duration::from_millis(5);
 
-/// The same in the dense scenario.
+/// The tick of the small-object scenario and the long-running scenarios.
 pub const LONG_TICK: Duration = Duration::from_millis(10);
 
-/// The slowest message.
-const SLOWEST: Duration = Duration::from_millis(30);
+/// The tick of the health scenario, which mostly waits.
+const HEALTH_TICK: Duration = Duration::from_millis(20);
 
-/// Longer than any simulation: the driver decides when it ends.
+/// The maximum latency of a message.
+const MAX_LATENCY: Duration = Duration::from_millis(30);
+
+/// Longer than any simulation: the scenario decides when to stop.
 const FOREVER: Duration = Duration::from_secs(100_000);
 
-/// A cluster at work.
+/// A running cluster.
 pub struct Cluster<'a> {
     /// The simulation.
     pub sim: Sim<'a>,
-    /// What its machines share.
-    pub site: Site,
-    /// Its machines, metadata nodes first.
+    /// The state that the machines share.
+    pub context: ClusterContext,
+    /// The machines, metadata nodes first.
     pub machines: Vec<Machine>,
-    /// Clients' hosts.
+    /// The names of the client hosts.
     pub clients: Vec<String>,
-    /// Metadata nodes whose data was damaged: they may be refused, and stay off then.
+    /// Metadata nodes whose data was corrupted. The cluster may reject them, and then they stay off.
     pub damaged: BTreeSet<String>,
-    /// Those that were.
-    pub refused: BTreeSet<String>,
-    /// Metadata nodes that are off for good.
+    /// The corrupted nodes that were rejected.
+    pub rejected: BTreeSet<String>,
+    /// Metadata nodes that are permanently off.
     retired: BTreeSet<String>,
 }
 
-/// How large a cluster is.
+/// The size of a cluster.
 #[derive(Debug, Clone)]
-pub struct Size {
-    /// Metadata nodes.
+pub struct ClusterSize {
+    /// The number of metadata nodes.
     pub metas: usize,
-    /// Volumes of each chunk server.
+    /// The number of volumes of each chunk server.
     pub volumes: Vec<u64>,
-    /// Gateways.
+    /// The number of gateways.
     pub gateways: usize,
 }
 
 impl Cluster<'_> {
-    /// A cluster whose machines have just been switched on for the first time.
-    pub fn new(size: &Size, options: &Options, rng: &Rng, observer: &Observer) -> Self {
-        let (dense, ages) = (options.dense, options.ages());
+    /// Creates a cluster whose machines boot for the first time.
+    pub fn new(size: &ClusterSize, options: &Options, rng: &Rng, observer: &Observer) -> Self {
+        let (small_scenario, fast_maintenance) =
+            (options.small_scenario, options.fast_maintenance());
+        let tick = if small_scenario || fast_maintenance { LONG_TICK } else { TICK };
         let mut sim = turmoil::Builder::new()
             .rng_seed(rng.fork("network").next())
             .epoch(std::time::UNIX_EPOCH + Duration::from_secs(EPOCH_SECONDS))
             .simulation_duration(FOREVER)
-            .tick_duration(if dense || ages { LONG_TICK } else { TICK })
+            .tick_duration(if options.health { HEALTH_TICK } else { tick })
             .min_message_latency(Duration::from_millis(1))
-            .max_message_latency(SLOWEST)
+            .max_message_latency(MAX_LATENCY)
             .tcp_capacity(1024)
             .enable_random_order()
             .build();
@@ -73,151 +78,156 @@ impl Cluster<'_> {
         }
         let gateways: Vec<_> = (0..size.gateways).map(|n| format!("gateway-{n}")).collect();
         machines.extend(gateways.iter().map(|name| Machine::gateway(name, rng, observer)));
-        let site = Site {
+        let mut small = Settings::new(rng.fork("small"), small_scenario);
+        if options.health {
+            small.small_bytes = 0;
+        }
+        let context = ClusterContext {
             observer: observer.clone(),
             connector: Arc::new(SimConnect::default()),
             flakiness: Flakiness::default(),
-            dense,
-            ages,
-            small: Settings::new(rng.fork("small"), dense),
-            stragglers: Stragglers::default(),
+            request_dropper: RequestDropper::default(),
+            small_scenario,
+            fast_maintenance,
+            small,
+            delayed_puts: DelayedPuts::default(),
             metas: metas.iter().map(|meta| address(meta)).collect(),
             join: Vec::new(),
             gateways: gateways.iter().map(|gateway| address(gateway)).collect(),
-            gone: Arc::default(),
-            ended: Arc::default(),
+            departed_nodes: Arc::default(),
+            exited_machines: Arc::default(),
             clients: Arc::default(),
         };
-        machines.iter().for_each(|machine| host(&mut sim, machine.clone(), site.clone()));
+        machines.iter().for_each(|machine| host(&mut sim, machine.clone(), context.clone()));
         Self {
             sim,
-            site,
+            context,
             machines,
             clients: Vec::new(),
             damaged: BTreeSet::new(),
-            refused: BTreeSet::new(),
+            rejected: BTreeSet::new(),
             retired: BTreeSet::new(),
         }
     }
 
-    /// Switches on a new metadata node, and answers its name. It joins the others, or is restored from a backup.
+    /// Starts a new metadata node, and returns its name. The node joins the others, or is restored from `backup`.
     pub fn add_meta(&mut self, rng: &Rng, backup: Option<&[u8]>) -> String {
         let name = format!("meta-{}", self.metas().len() + self.retired.len());
-        let machine = Machine::meta(&name, rng, &self.site.observer);
+        let machine = Machine::meta(&name, rng, &self.context.observer);
         backup.into_iter().for_each(|bytes| machine.receive_backup(bytes));
-        let site = Site {
+        let context = ClusterContext {
             metas: vec![address(&name)],
-            join: self.site.metas.clone(),
-            ..self.site.clone()
+            join: self.context.metas.clone(),
+            ..self.context.clone()
         };
-        self.site.metas.push(address(&name));
+        self.context.metas.push(address(&name));
         self.machines.push(machine.clone());
-        host(&mut self.sim, machine, site);
+        host(&mut self.sim, machine, context);
         name
     }
 
-    /// Switches a metadata node off for good.
+    /// Switches a metadata node off permanently.
     pub fn retire(&mut self, name: &str) {
         self.crash(name, true);
-        self.site.metas.retain(|it| *it != address(name));
+        self.context.metas.retain(|meta| *meta != address(name));
         self.retired.insert(name.to_owned());
     }
 
-    /// Whether a machine is off for good.
+    /// Whether a machine is permanently off.
     pub fn is_retired(&self, name: &str) -> bool {
         self.retired.contains(name)
     }
 
-    /// Volumes in all.
+    /// The total number of volumes.
     pub fn volumes(&self) -> usize {
         self.machines.iter().map(|m| m.volumes().len()).sum()
     }
 
-    /// Time since the beginning.
+    /// The simulated time since the start.
     pub fn elapsed(&self) -> Duration {
         self.sim.elapsed()
     }
 
-    /// Lets a tick pass.
+    /// Advances the simulation by one tick.
     ///
     /// # Errors
-    /// A client ended with an error.
+    /// A client failed.
     pub fn step(&mut self) -> turmoil::Result<()> {
-        self.site.observer.set_now(self.sim.elapsed().as_micros() as u64);
-        self.site.observer.verify_packs();
+        self.context.observer.set_now(self.sim.elapsed().as_micros() as u64);
+        self.context.observer.verify_packs();
         self.sim.step().map(drop)
     }
 
-    /// A machine.
+    /// Looks up a machine by name.
     ///
     /// # Panics
-    /// There is none of this name.
+    /// No machine has this name.
     pub fn machine(&self, name: &str) -> &Machine {
-        let found = self.machines.iter().find(|m| m.name() == name);
-        found.unwrap_or_else(|| panic!("there is no machine {name}"))
+        let machine = self.machines.iter().find(|m| m.name() == name);
+        machine.unwrap_or_else(|| panic!("there is no machine {name}"))
     }
 
     /// The metadata nodes.
     pub fn metas(&self) -> Vec<Machine> {
-        let metas = self.machines.iter().filter(|it| it.stores().is_some());
-        metas.filter(|it| !self.retired.contains(it.name())).cloned().collect()
+        let metas = self.machines.iter().filter(|machine| machine.stores().is_some());
+        metas.filter(|machine| !self.retired.contains(machine.name())).cloned().collect()
     }
 
     /// The chunk servers.
     pub fn chunk_servers(&self) -> Vec<Machine> {
-        self.machines.iter().filter(|it| !it.volumes().is_empty()).cloned().collect()
+        self.machines.iter().filter(|machine| !machine.volumes().is_empty()).cloned().collect()
     }
 
-    /// Sets all clocks forward. Timers do not notice.
-    pub fn advance_clocks(&self, by: Duration) {
-        self.machines.iter().for_each(|machine| machine.clock().advance(by));
+    /// Advances all wall clocks. Timers are not affected.
+    pub fn advance_clocks(&self, duration: Duration) {
+        self.machines.iter().for_each(|machine| machine.clock().advance(duration));
     }
 
-    /// The machines that count: all but those that were refused or retired.
-    pub fn counting(&self) -> Vec<Machine> {
-        let machines = self.machines.iter().filter(|m| !self.refused.contains(m.name()));
+    /// All machines except the rejected and the retired ones.
+    pub fn active_machines(&self) -> Vec<Machine> {
+        let machines = self.machines.iter().filter(|m| !self.rejected.contains(m.name()));
         machines.filter(|m| !self.retired.contains(m.name())).cloned().collect()
     }
 
-    /// A process has ended by itself. Whether that was to be expected for good.
-    pub fn is_refused(&mut self, name: &str) -> bool {
+    /// Handles a process that exited by itself. Returns true if its machine is a corrupted node, which then stays off.
+    pub fn stays_off(&mut self, name: &str) -> bool {
         let damaged = self.damaged.contains(name);
         if damaged {
-            self.refused.insert(name.to_owned());
+            self.rejected.insert(name.to_owned());
         }
         damaged
     }
 
-    /// All other hosts, clients' too.
-    pub fn others(&self, name: &str) -> Vec<String> {
+    /// The names of all hosts except this one, including clients.
+    pub fn other_hosts(&self, name: &str) -> Vec<String> {
         let machines = self.machines.iter().map(|m| m.name());
-        let all = machines.chain(self.clients.iter().map(String::as_str));
-        all.filter(|other| *other != name).map(str::to_owned).collect()
+        let hosts = machines.chain(self.clients.iter().map(String::as_str));
+        hosts.filter(|other| *other != name).map(str::to_owned).collect()
     }
 
-    /// Crashes a machine's process, or the whole machine for want of power. False if it was
-    /// down already.
-    pub fn crash(&mut self, name: &str, power: bool) -> bool {
+    /// Crashes a machine's process, or cuts its power. Returns false if it was already down.
+    pub fn crash(&mut self, name: &str, loses_power: bool) -> bool {
         if !self.sim.is_host_running(name) {
             return false;
         }
-        self.site.observer.note(format_args!("crash {name}, power lost: {power}"));
-        // The disk first: what is dropped with the process must not reach it.
-        self.machine(name).crash(power);
-        if !power && self.machine(name).stores().is_some() {
+        self.context.observer.note(format_args!("crash {name}, power lost: {loses_power}"));
+        // Crash the disk first, so that destructors of the dying process cannot write to it.
+        self.machine(name).crash(loses_power);
+        if !loses_power && self.machine(name).stores().is_some() {
             self.sim.crash(name);
             return true;
         }
-        // A machine without power says no goodbyes: the others find out by themselves. Nor does
-        // a chunk server or a gateway: it would say them in the order of a hash table.
-        let others = self.others(name);
+        // A machine without power does not close its connections: its peers must time out. The process crash of a
+        // chunk server or gateway is treated the same, because it would close its connections in hash table order,
+        // which is not deterministic.
+        let others = self.other_hosts(name);
         others.iter().for_each(|other| self.sim.partition(name, other.as_str()));
         self.sim.crash(name);
         others.iter().for_each(|other| self.sim.repair(name, other.as_str()));
         true
     }
 
-    /// Starts a machine's process; anew, if it runs.
+    /// Starts a machine's process, or restarts it if it is running.
     pub fn start(&mut self, name: &str) {
         if !self.retired.contains(name) {
             self.crash(name, false);
@@ -226,11 +236,11 @@ impl Cluster<'_> {
     }
 }
 
-fn host(sim: &mut Sim<'_>, machine: Machine, site: Site) {
+fn host(sim: &mut Sim<'_>, machine: Machine, context: ClusterContext) {
     sim.host(machine.name().to_owned(), move || {
-        let (machine, site) = (machine.clone(), site.clone());
+        let (machine, context) = (machine.clone(), context.clone());
         async move {
-            machine.run(site).await;
+            machine.run(context).await;
             Ok(())
         }
     });

@@ -1,16 +1,16 @@
-//! A disk that loses unsynced data with the power, and fails on demand.
+//! A disk that loses unsynced data in a power cut, and fails on demand.
 //!
-//! A [`Platter`] is the disk of a machine and outlives its processes. Each start of a process
-//! gets a [`SimDisk`], a handle that is good until the process dies: values that are dropped with a
-//! process, such as the guard of a temporary file, must not tidy up after its death.
+//! A [`DiskDevice`] is a machine's disk, and outlives its processes. Each process gets a [`SimDisk`], a handle that is
+//! valid only until the process dies. That way, values dropped with the process, such as the guard of a temporary file,
+//! cannot clean up after a crash.
 
 mod inode;
-mod names;
+mod namespace;
 
 use crate::{observer::Observer, random::Rng, small::Stage};
-use disk::{Disk, Entry, File, Mode, Space};
-use inode::{Change, Inode};
-use names::{Names, Node};
+use disk::{DirEntry, Disk, DiskSpace, File, OpenMode};
+use inode::{FileChange, Inode};
+use namespace::{NameTarget, Namespace};
 use parking_lot::{Mutex, MutexGuard};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,37 +20,36 @@ use std::{
     time::Duration,
 };
 
-/// The present faults of a disk.
+/// The active faults of a disk.
 #[derive(Debug, Clone, Default)]
-pub struct Faults {
-    /// The next so many writes or syncs fail.
-    pub failing_changes: u32,
-    /// The next so many reads fail.
+pub struct DiskFaults {
+    /// The number of upcoming writes or syncs that fail.
+    pub failing_writes: u32,
+    /// The number of upcoming reads that fail.
     pub failing_reads: u32,
-    /// There is no room.
+    /// The disk has no free space.
     pub full: bool,
-    /// How long each piece of work takes at most.
-    pub slowness: Duration,
-    /// Syncs answer before they have done anything. No disk should: it is how the checkers of
-    /// durability are shown to work.
-    pub lying: bool,
+    /// The maximum latency of an operation.
+    pub max_latency: Duration,
+    /// Syncs return without making anything durable. Used only to show that the durability checkers work.
+    pub ignores_sync: bool,
 }
 
-/// Bytes that a simulated disk holds.
+/// The capacity of a simulated disk, in bytes.
 const CAPACITY: u64 = 1 << 40;
 
-struct World {
-    /// Where it stands, for the observer.
+struct DiskState {
+    /// The machine's name, for the observer.
     name: String,
     boot: u64,
     rng: Rng,
     inodes: BTreeMap<u64, Inode>,
     next_inode: u64,
-    names: Names,
+    names: Namespace,
     locks: BTreeSet<PathBuf>,
-    faults: Faults,
-    /// The disk stops before a log syncs these bytes.
-    fatal: Option<&'static [u8]>,
+    faults: DiskFaults,
+    /// If set, the disk stops just before a write-ahead log would sync a write that contains these bytes.
+    stop_marker: Option<&'static [u8]>,
     stopped: bool,
     observer: Observer,
 }
@@ -58,193 +57,211 @@ struct World {
 /// The contents of a disk at one moment.
 pub struct DiskCopy {
     inodes: BTreeMap<u64, Inode>,
-    names: Names,
+    names: Namespace,
 }
 
-/// A disk. Cheap to clone; clones are the same disk.
+/// A machine's disk. Cheap to clone; clones share the same disk.
 #[derive(Clone)]
-pub struct Platter(Arc<Mutex<World>>);
+pub struct DiskDevice(Arc<Mutex<DiskState>>);
 
-impl Platter {
+impl DiskDevice {
     /// An empty disk.
     pub fn new(name: &str, rng: Rng, observer: Observer) -> Self {
-        Self(Arc::new(Mutex::new(World {
+        Self(Arc::new(Mutex::new(DiskState {
             name: name.to_owned(),
             boot: 0,
             rng,
             inodes: BTreeMap::new(),
             next_inode: 0,
-            names: Names::default(),
+            names: Namespace::default(),
             locks: BTreeSet::new(),
-            faults: Faults::default(),
-            fatal: None,
+            faults: DiskFaults::default(),
+            stop_marker: None,
             stopped: false,
             observer,
         })))
     }
 
-    /// The disk as a new process sees it.
+    /// Returns a handle for a new process.
     pub fn boot(&self) -> SimDisk {
-        SimDisk { platter: self.clone(), boot: self.0.lock().boot, inspects: false }
+        SimDisk { device: self.clone(), boot: self.0.lock().boot, is_inspector: false }
     }
 
-    /// The disk as an observer sees it, without faults and without using any up.
+    /// Returns a handle for the observer, whose reads neither fail nor consume injected faults.
     pub fn inspect(&self) -> SimDisk {
-        SimDisk { inspects: true, ..self.boot() }
+        SimDisk { is_inspector: true, ..self.boot() }
     }
 
-    /// The process dies: its handles are of no use any more. The data that it has written stays in
-    /// the machine's memory.
+    /// Kills the process, which invalidates its handles. Unsynced data stays in the page cache.
     pub fn kill(&self) {
-        let mut world = self.0.lock();
-        world.boot += 1;
-        world.locks.clear();
-        world.stopped = false;
+        let mut state = self.0.lock();
+        state.boot += 1;
+        state.locks.clear();
+        state.stopped = false;
     }
 
-    /// The power goes: of what was not synced, any part is lost.
+    /// Cuts the power: any part of the unsynced data may be lost.
     pub fn lose_power(&self) {
         self.kill();
-        let world = &mut *self.0.lock();
-        for inode in world.inodes.values_mut() {
-            inode.lose_power(&mut world.rng);
+        let state = &mut *self.0.lock();
+        for inode in state.inodes.values_mut() {
+            inode.lose_power(&mut state.rng);
         }
-        world.names.lose_power(&mut world.rng);
-        world.observer.disk_damaged();
-        let named = world.names.inodes();
-        world.inodes.retain(|id, _| named.contains(id));
+        state.names.lose_power(&mut state.rng);
+        state.observer.disk_damaged();
+        let linked = state.names.inodes();
+        state.inodes.retain(|id, _| linked.contains(id));
     }
 
-    /// Sets what goes wrong from now on.
-    pub fn set_faults(&self, faults: Faults) {
+    /// Replaces the active faults.
+    pub fn set_faults(&self, faults: DiskFaults) {
         self.0.lock().faults = faults;
     }
 
-    /// Stops the disk when a log is about to sync these bytes. Machines crash only between ticks, and a
-    /// write and its sync are within one.
-    pub fn stop_before_sync_of(&self, mark: Option<&'static [u8]>) {
-        self.0.lock().fatal = mark;
+    /// Stops the disk when a write-ahead log is about to sync these bytes. This is needed because machines crash only
+    /// between ticks, while a write and its sync happen within one tick.
+    pub fn stop_before_sync_of(&self, marker: Option<&'static [u8]>) {
+        self.0.lock().stop_marker = marker;
     }
 
-    /// Whether it has stopped before a sync, and its process has not crashed yet.
+    /// Whether the disk has stopped before a sync, and its process has not crashed yet.
     pub fn has_stopped(&self) -> bool {
         self.0.lock().stopped
     }
 
-    /// The present faults.
-    pub fn faults(&self) -> Faults {
+    /// The active faults.
+    pub fn faults(&self) -> DiskFaults {
         self.0.lock().faults.clone()
     }
 
-    /// Whether a file is there, whole, and would be after a loss of power.
+    /// Whether a file exists, and would survive a power cut intact.
     pub fn is_durable(&self, path: &Path) -> bool {
-        let world = self.0.lock();
-        match world.names.synced(path) {
-            Some(Node::File(id)) => world.inodes.get(&id).is_some_and(Inode::is_synced),
+        let state = self.0.lock();
+        match state.names.synced(path) {
+            Some(NameTarget::File(id)) => state.inodes.get(&id).is_some_and(Inode::is_synced),
             _ => false,
         }
     }
 
-    /// Flips a bit of a file, where it rests.
-    pub fn flip(&self, path: &Path) -> bool {
-        let world = &mut *self.0.lock();
-        let Some(Node::File(id)) = world.names.find(path) else { return false };
-        world.observer.disk_damaged();
-        let bit = world.rng.next();
-        world.inodes.get_mut(&id).is_some_and(|inode| inode.flip(bit))
+    /// Flips a random bit of a stored file. Returns whether it did.
+    pub fn flip_bit(&self, path: &Path) -> bool {
+        let state = &mut *self.0.lock();
+        let Some(NameTarget::File(id)) = state.names.find(path) else { return false };
+        state.observer.disk_damaged();
+        let bit = state.rng.next();
+        state.inodes.get_mut(&id).is_some_and(|inode| inode.flip_bit(bit))
     }
 
-    /// Whether it is the same disk.
-    pub fn is(&self, other: &Self) -> bool {
+    /// Removes a file durably, without notifying the observer.
+    pub fn remove_silently(&self, path: &Path) -> bool {
+        let names = &mut self.0.lock().names;
+        let removed = names.remove(path).is_ok();
+        path.parent().into_iter().for_each(|dir| names.sync(dir));
+        removed
+    }
+
+    /// Whether both handles refer to the same disk.
+    pub fn is_same_disk(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }
 
-    /// The number of the file that a name leads to: links of a file have the same.
+    /// The inode number of a file. Hard links share it.
     pub fn inode(&self, path: &Path) -> Option<u64> {
         match self.0.lock().names.find(path) {
-            Some(Node::File(id)) => Some(id),
+            Some(NameTarget::File(id)) => Some(id),
             _ => None,
         }
     }
 
-    /// A part of the disk is gone for good, with all that was in it.
+    /// Permanently loses a directory and everything in it.
     pub fn lose(&self, dir: &Path) {
-        let mut world = self.0.lock();
-        world.names.lose(dir);
-        world.observer.disk_damaged();
+        let mut state = self.0.lock();
+        state.names.lose(dir);
+        state.observer.disk_damaged();
     }
 
-    /// Copies what is on the disk.
+    /// Copies the disk's contents.
     pub fn copy(&self) -> DiskCopy {
-        let world = self.0.lock();
-        let inodes = world.inodes.iter().map(|(id, inode)| (*id, inode.copy()));
-        DiskCopy { inodes: inodes.collect(), names: world.names.copy() }
+        let state = self.0.lock();
+        let inodes = state.inodes.iter().map(|(id, inode)| (*id, inode.copy()));
+        DiskCopy { inodes: inodes.collect(), names: state.names.copy() }
     }
 
-    /// Puts the disk back to a copy. No process runs.
+    /// Rolls the disk back to a copy. No process may be running.
     pub fn restore(&self, copy: &DiskCopy) {
-        let mut world = self.0.lock();
-        world.inodes = copy.inodes.iter().map(|(id, inode)| (*id, inode.copy())).collect();
-        world.names = copy.names.copy();
+        let mut state = self.0.lock();
+        state.inodes = copy.inodes.iter().map(|(id, inode)| (*id, inode.copy())).collect();
+        state.names = copy.names.copy();
     }
 
-    /// Files below a directory.
+    /// Lists the files below a directory, recursively.
     pub fn files(&self, dir: &Path) -> Vec<PathBuf> {
         self.0.lock().names.files(dir)
     }
 }
 
-/// A disk as one process sees it.
+/// One process's handle to a disk.
 #[derive(Clone)]
 pub struct SimDisk {
-    platter: Platter,
+    device: DiskDevice,
     boot: u64,
-    inspects: bool,
+    is_inspector: bool,
 }
 
 impl SimDisk {
-    fn world(&self) -> io::Result<MutexGuard<'_, World>> {
-        let world = self.platter.0.lock();
-        if world.boot == self.boot && !world.stopped {
-            return Ok(world);
+    fn state(&self) -> io::Result<MutexGuard<'_, DiskState>> {
+        let state = self.device.0.lock();
+        if state.boot == self.boot && !state.stopped {
+            return Ok(state);
         }
         Err(io::Error::other("the process is dead"))
     }
 
-    /// For what changes something.
-    fn changing(&self, what: &str, path: &Path) -> io::Result<MutexGuard<'_, World>> {
-        let mut world = self.world()?;
-        world.observer.note(format_args!("{} {what} {}", world.name, path.display()));
-        if world.faults.failing_changes > 0 {
-            world.faults.failing_changes -= 1;
+    /// Begins a modifying operation: records it, and fails it if a fault is pending.
+    fn begin_write(&self, operation: &str, path: &Path) -> io::Result<MutexGuard<'_, DiskState>> {
+        let mut state = self.state()?;
+        state.observer.note(format_args!("{} {operation} {}", state.name, path.display()));
+        if state.faults.failing_writes > 0 {
+            state.faults.failing_writes -= 1;
             return Err(io::Error::from_raw_os_error(EIO));
         }
-        Ok(world)
+        Ok(state)
     }
 
     fn rename_in(
         &self,
-        mut world: MutexGuard<'_, World>,
+        mut state: MutexGuard<'_, DiskState>,
         from: &Path,
         to: &Path,
     ) -> io::Result<()> {
-        world.names.rename(from, to)?;
-        let (observer, name) = (world.observer.clone(), world.name.clone());
-        drop(world);
+        state.names.rename(from, to)?;
+        let (observer, name) = (state.observer.clone(), state.name.clone());
+        drop(state);
         if to.parent().is_some_and(|dir| dir.ends_with("trash")) {
             observer.file_removed(&name, from);
         }
-        observer.file_renamed(&self.platter, from, to);
+        observer.file_renamed(&self.device, from, to);
         Ok(())
     }
 
-    fn reading(&self) -> io::Result<MutexGuard<'_, World>> {
-        let mut world = self.world()?;
-        if world.faults.failing_reads > 0 && !self.inspects {
-            world.faults.failing_reads -= 1;
+    /// Looks up a path, and notifies the observer if a process finds it missing.
+    fn find(&self, state: MutexGuard<'_, DiskState>, path: &Path) -> Option<NameTarget> {
+        let target = state.names.find(path);
+        if target.is_none() && !self.is_inspector {
+            let (observer, name) = (state.observer.clone(), state.name.clone());
+            drop(state);
+            observer.file_missed(&name, path);
+        }
+        target
+    }
+
+    fn begin_read(&self) -> io::Result<MutexGuard<'_, DiskState>> {
+        let mut state = self.state()?;
+        if state.faults.failing_reads > 0 && !self.is_inspector {
+            state.faults.failing_reads -= 1;
             return Err(io::Error::from_raw_os_error(EIO));
         }
-        Ok(world)
+        Ok(state)
     }
 }
 
@@ -258,12 +275,12 @@ struct Handle {
 }
 
 impl Handle {
-    fn change(&self, what: &str, change: Change) -> io::Result<()> {
-        let mut world = self.disk.changing(what, &self.path)?;
-        let full = world.faults.full;
-        // A file that was removed lives on for those who have it open.
-        let inode = world.inodes.entry(self.inode).or_default();
-        if full && inode.grows_by(&change) {
+    fn change(&self, operation: &str, change: FileChange) -> io::Result<()> {
+        let mut state = self.disk.begin_write(operation, &self.path)?;
+        let full = state.faults.full;
+        // An unlinked file stays usable through its open handles.
+        let inode = state.inodes.entry(self.inode).or_default();
+        if full && inode.needs_space(&change) {
             return Err(io::Error::from_raw_os_error(ENOSPC));
         }
         inode.change(change);
@@ -273,27 +290,27 @@ impl Handle {
 
 impl File for Handle {
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
-        let world = self.disk.reading()?;
-        Ok(world.inodes.get(&self.inode).map_or(0, |inode| inode.read(buf, offset)))
+        let state = self.disk.begin_read()?;
+        Ok(state.inodes.get(&self.inode).map_or(0, |inode| inode.read(buf, offset)))
     }
 
     fn write_all_at(&self, bufs: &[IoSlice<'_>], offset: u64) -> io::Result<()> {
         let slices: Vec<&[u8]> = bufs.iter().map(|slice| &**slice).collect();
-        self.change("write", Change::Write(offset, slices.concat()))
+        self.change("write", FileChange::Write(offset, slices.concat()))
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        let mut world = self.disk.changing("sync", &self.path)?;
-        if let Some(mark) = world.fatal
+        let mut state = self.disk.begin_write("sync", &self.path)?;
+        if let Some(marker) = state.stop_marker
             && self.path.extension().is_some_and(|extension| extension == "wal")
-            && world.inodes.get(&self.inode).is_some_and(|inode| inode.has_unsynced(mark))
+            && state.inodes.get(&self.inode).is_some_and(|inode| inode.has_unsynced(marker))
         {
-            world.stopped = true;
-            world.observer.reach(Stage::Unsynced);
+            state.stopped = true;
+            state.observer.reach(Stage::Unsynced);
             return Err(io::Error::from_raw_os_error(EIO));
         }
-        if !world.faults.lying {
-            world.inodes.entry(self.inode).or_default().sync();
+        if !state.faults.ignores_sync {
+            state.inodes.entry(self.inode).or_default().sync();
         }
         Ok(())
     }
@@ -303,36 +320,36 @@ impl File for Handle {
     }
 
     fn allocate(&self, len: u64) -> io::Result<()> {
-        self.change("allocate", Change::Length(len))
+        self.change("allocate", FileChange::Length(len))
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.change("cut", Change::Length(len))
+        self.change("cut", FileChange::Length(len))
     }
 
     fn len(&self) -> io::Result<u64> {
-        let world = self.disk.world()?;
-        Ok(world.inodes.get(&self.inode).map_or(0, Inode::len))
+        let state = self.disk.state()?;
+        Ok(state.inodes.get(&self.inode).map_or(0, Inode::len))
     }
 }
 
 impl Disk for SimDisk {
-    fn open(&self, path: &Path, mode: Mode) -> io::Result<Arc<dyn File>> {
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
         let inode = match mode {
-            Mode::Read | Mode::ReadWrite => match self.reading()?.names.find(path) {
-                Some(Node::File(inode)) => inode,
-                Some(Node::Directory) => return Err(ErrorKind::IsADirectory.into()),
+            OpenMode::Read | OpenMode::ReadWrite => match self.find(self.begin_read()?, path) {
+                Some(NameTarget::File(inode)) => inode,
+                Some(NameTarget::Directory) => return Err(ErrorKind::IsADirectory.into()),
                 None => return Err(ErrorKind::NotFound.into()),
             },
-            Mode::CreateNew => {
-                let mut world = self.changing("create", path)?;
-                if world.faults.full {
+            OpenMode::CreateNew => {
+                let mut state = self.begin_write("create", path)?;
+                if state.faults.full {
                     return Err(io::Error::from_raw_os_error(ENOSPC));
                 }
-                let inode = world.next_inode;
-                world.names.create(path, Node::File(inode))?;
-                world.next_inode += 1;
-                world.inodes.insert(inode, Inode::default());
+                let inode = state.next_inode;
+                state.names.create(path, NameTarget::File(inode))?;
+                state.next_inode += 1;
+                state.inodes.insert(inode, Inode::default());
                 inode
             }
         };
@@ -340,67 +357,70 @@ impl Disk for SimDisk {
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        self.rename_in(self.changing("rename", to)?, from, to)
+        self.rename_in(self.begin_write("rename", to)?, from, to)
     }
 
     fn rename_new(&self, from: &Path, to: &Path) -> io::Result<()> {
-        let world = self.changing("rename", to)?;
-        if world.names.find(to).is_some() {
+        let state = self.begin_write("rename", to)?;
+        if state.names.find(to).is_some() {
             return Err(ErrorKind::AlreadyExists.into());
         }
-        self.rename_in(world, from, to)
+        self.rename_in(state, from, to)
     }
 
     fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()> {
-        let mut world = self.changing("link", to)?;
-        let node = world.names.find(from).ok_or(ErrorKind::NotFound)?;
-        world.names.create(to, node)
+        let mut state = self.begin_write("link", to)?;
+        let node = state.names.find(from).ok_or(ErrorKind::NotFound)?;
+        state.names.create(to, node)
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
-        let mut world = self.changing("remove", path)?;
-        world.names.remove(path)?;
-        let (observer, name) = (world.observer.clone(), world.name.clone());
-        drop(world);
+        let mut state = self.begin_write("remove", path)?;
+        state.names.remove(path)?;
+        let (observer, name) = (state.observer.clone(), state.name.clone());
+        drop(state);
         observer.file_removed(&name, path);
         Ok(())
     }
 
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
-        self.changing("mkdir", path)?.names.create_dir_all(path)
+        self.begin_write("mkdir", path)?.names.create_dir_all(path)
     }
 
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
-        let mut world = self.changing("syncdir", path)?;
-        if !world.faults.lying {
-            world.names.sync(path);
+        let mut state = self.begin_write("syncdir", path)?;
+        if !state.faults.ignores_sync {
+            state.names.sync(path);
         }
         Ok(())
     }
 
-    fn read_dir(&self, path: &Path) -> io::Result<Vec<Entry>> {
-        let world = self.reading()?;
-        let entries = world.names.entries(path).ok_or(ErrorKind::NotFound)?;
+    fn read_dir(&self, path: &Path) -> io::Result<Vec<DirEntry>> {
+        let state = self.begin_read()?;
+        let entries = state.names.entries(path).ok_or(ErrorKind::NotFound)?;
         Ok(entries
-            .map(|(name, node)| Entry { name: name.clone(), is_dir: *node == Node::Directory })
+            .map(|(name, node)| DirEntry {
+                name: name.clone(),
+                is_dir: *node == NameTarget::Directory,
+            })
             .collect())
     }
 
     fn exists(&self, path: &Path) -> io::Result<bool> {
-        Ok(self.world()?.names.find(path).is_some())
+        Ok(self.find(self.state()?, path).is_some())
     }
 
-    fn space(&self, _: &Path) -> io::Result<Space> {
-        let free = if self.world()?.faults.full { 0 } else { CAPACITY / 2 };
-        Ok(Space { total: CAPACITY, free, read_only: false })
+    fn space(&self, _: &Path) -> io::Result<DiskSpace> {
+        let free = if self.state()?.faults.full { 0 } else { CAPACITY / 2 };
+        Ok(DiskSpace { total: CAPACITY, free, read_only: false, inodes: None })
     }
 
     fn lock(&self, path: &Path) -> io::Result<Box<dyn Send + Sync>> {
-        let mut world = self.world()?;
-        if !world.locks.insert(path.to_owned()) {
+        let mut state = self.state()?;
+        if !state.locks.insert(path.to_owned()) {
             return Err(ErrorKind::WouldBlock.into());
         }
-        drop(world);
+        drop(state);
         Ok(Box::new(Lock { disk: self.clone(), path: path.to_owned() }))
     }
 
@@ -409,9 +429,9 @@ impl Disk for SimDisk {
     }
 
     fn delay(&self) -> Duration {
-        let Ok(mut world) = self.world() else { return Duration::ZERO };
-        let most = world.faults.slowness.as_micros() as u64;
-        Duration::from_micros(world.rng.below(most))
+        let Ok(mut state) = self.state() else { return Duration::ZERO };
+        let max_micros = state.faults.max_latency.as_micros() as u64;
+        Duration::from_micros(state.rng.below(max_micros))
     }
 }
 
@@ -422,8 +442,8 @@ struct Lock {
 
 impl Drop for Lock {
     fn drop(&mut self) {
-        if let Ok(mut world) = self.disk.world() {
-            world.locks.remove(&self.path);
+        if let Ok(mut state) = self.disk.state() {
+            state.locks.remove(&self.path);
         }
     }
 }

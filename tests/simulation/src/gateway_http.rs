@@ -1,4 +1,4 @@
-//! HTTP to a gateway: each request goes over a connection of its own.
+//! HTTP requests to a gateway, each on a new connection.
 
 use crate::{network::SimConnect, versions::request::Status};
 use bytes::Bytes;
@@ -8,10 +8,10 @@ use hyper_util::rt::TokioIo;
 use std::time::Duration;
 use transport::Connect;
 
-/// How long an answer is waited for. A gateway tries longer, so requests outlive their clients.
-const PATIENCE: Duration = Duration::from_secs(6);
+/// How long a client waits for a response. Gateways retry for longer, so requests can outlive their clients.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(6);
 
-/// How a request ended that tells nothing of its object, and why.
+/// The status and the reason of a request whose result reveals nothing about its object.
 pub type Failure = (Status, String);
 
 /// The value of a header.
@@ -19,33 +19,33 @@ pub fn header<'a>(response: &'a Response<Bytes>, name: &str) -> Option<&'a str> 
     response.headers().get(name)?.to_str().ok()
 }
 
-/// A failure that quotes the answer.
+/// Builds a failure that quotes the response.
 pub fn failure(status: Status, response: &Response<Bytes>) -> Failure {
     let text = String::from_utf8_lossy(response.body());
-    (status, format!("the gateway answers {} {text:.300}", response.status()))
+    (status, format!("the gateway returned {} {text:.300}", response.status()))
 }
 
-/// Sends a request and reads its whole answer.
+/// Sends a request and reads the whole response.
 pub async fn exchange(
     connector: &SimConnect,
     gateway: &str,
     head: Builder,
     body: Bytes,
 ) -> Result<Response<Bytes>, Failure> {
-    let failure = |status, why: &dyn std::fmt::Display| (status, format!("{gateway}: {why}"));
+    let failure = |status, reason: &dyn std::fmt::Display| (status, format!("{gateway}: {reason}"));
     let head = head.header("host", gateway).header("content-length", body.len());
-    let request = head.body(Full::new(body)).map_err(|e| failure(Status::Nonsense, &e))?;
+    let request = head.body(Full::new(body)).map_err(|e| failure(Status::Unexpected, &e))?;
     let stream = connector.connect(gateway).await;
-    let stream = TokioIo::new(stream.map_err(|e| failure(Status::Refused, &e))?);
+    let stream = TokioIo::new(stream.map_err(|e| failure(Status::Rejected, &e))?);
     let exchange = async {
         let (mut sender, connection) = hyper::client::conn::http1::handshake(stream).await?;
-        let answer = async move {
+        let reply = async move {
             let (head, body) = sender.send_request(request).await?.into_parts();
             Ok::<_, hyper::Error>(Response::from_parts(head, body.collect().await?.to_bytes()))
         };
-        // The connection ends when the sender is dropped, and its errors reach the answer.
-        futures::future::join(answer, connection).await.0
+        // The connection closes when the sender is dropped. Its errors surface through the response.
+        futures::future::join(reply, connection).await.0
     };
-    let answered = tokio::time::timeout(PATIENCE, exchange).await;
-    answered.map_err(|e| failure(Status::Unknown, &e))?.map_err(|e| failure(Status::Unknown, &e))
+    let completed = tokio::time::timeout(RESPONSE_TIMEOUT, exchange).await;
+    completed.map_err(|e| failure(Status::Unknown, &e))?.map_err(|e| failure(Status::Unknown, &e))
 }

@@ -1,26 +1,25 @@
-//! Cairn in a simulated world.
+//! Deterministic simulation testing of Cairn.
 //!
-//! The real metadata nodes, chunk servers, gateways and clients run over turmoil: one thread,
-//! simulated time and network, and disks and state stores in memory that lose what was not synced.
-//! Everything that happens follows from a seed: what clients do, which messages are late, which
-//! machine loses power in the middle of a write. An oracle knows what clients were told and
-//! checks the invariants of the design; a seed that violates one can be run again, and tells the
-//! same story.
+//! The real metadata nodes, chunk servers, gateways and clients run on turmoil: one thread, simulated time and network,
+//! and in-memory disks and state stores that lose unsynced data. A seed determines everything: the clients' operations,
+//! message delays, and which machine loses power in the middle of a write. Checkers compare the clients' history and
+//! the cluster's state with the invariants of the design. A seed that violates one can be replayed exactly.
 //!
-//! | module | what is in it |
+//! | module | contents |
 //! |---|---|
-//! | `run` | a simulation from a seed to a verdict |
-//! | `cluster`, `machine` | the machines, and what runs on them |
-//! | `disk`, `stores`, `network` | what the code under test stands on |
-//! | `workload`, `faults` | what clients do, and what goes wrong |
-//! | `history`, `contents`, `observer` | what was seen |
-//! | `naive` | what an object is, told simply: what was seen must fit it |
-//! | `versions` | clients of S3, Swift and locks: their requests, and the rules that answers must fit |
-//! | `buckets`, `exchange` | S3's signatures, bucket names and webhook; HTTP to a gateway |
-//! | `order`, `heads` | the search for an order of operations; the heads after each log entry |
-//! | `small` | the stages of small contents and packs; PUTs that arrive late |
-//! | `replacement` | the steps of the replacement of a metadata node, as the stores show them |
-//! | `invariant` | the checkers, a file for each invariant |
+//! | `run` | runs one seed through a scenario, and returns the result |
+//! | `cluster`, `machine` | the machines, and the daemons on them |
+//! | `disk`, `state_stores`, `network` | the simulated environment of the code under test |
+//! | `workload`, `faults` | client operations, and fault injection |
+//! | `history`, `contents`, `observer` | the record of everything that happened |
+//! | `object_model` | a sequential model of one object, which the history must match |
+//! | `versions` | S3, Swift and native requests about versions and locks, and a model of their responses |
+//! | `buckets`, `gateway_http` | S3 signatures, bucket names and the webhook; HTTP to a gateway |
+//! | `linearizability` | the search for a valid order of operations |
+//! | `version_records` | the version records after each log entry |
+//! | `small` | the stages of small objects and packs; delayed PUTs |
+//! | `replacement` | the steps of replacing a metadata node, as seen in the state stores |
+//! | `invariant` | the checkers, one file per invariant |
 
 #[cfg(not(tokio_unstable))]
 compile_error!("build in tests/simulation, whose .cargo/config.toml sets what turmoil needs");
@@ -29,20 +28,20 @@ pub mod buckets;
 pub mod cluster;
 pub mod contents;
 pub mod disk;
-pub mod exchange;
 pub mod faults;
-pub mod heads;
+pub mod gateway_http;
 pub mod history;
 pub mod invariant;
+pub mod linearizability;
 pub mod machine;
-pub mod naive;
 pub mod network;
+pub mod object_model;
 pub mod observer;
-pub mod order;
 pub mod random;
 pub mod replacement;
 pub mod run;
 pub mod small;
-pub mod stores;
+pub mod state_stores;
+pub mod version_records;
 pub mod versions;
 pub mod workload;

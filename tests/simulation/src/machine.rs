@@ -1,14 +1,14 @@
-//! The machines of a simulated cluster: the data that outlives their processes.
+//! The machines of a simulated cluster, and the data that outlives their processes.
 
 mod daemons;
 
 use crate::{
-    disk::{DiskCopy, Platter},
-    network::Flakiness,
+    disk::{DiskCopy, DiskDevice},
+    network::{Flakiness, RequestDropper},
     observer::Observer,
     random::Rng,
-    small::{settings::Settings, stragglers::Stragglers},
-    stores::{SimStores, StoresCopy},
+    small::{delayed_puts::DelayedPuts, settings::Settings},
+    state_stores::{SimStores, StoresCopy},
 };
 use model::{Method, Policy};
 use parking_lot::Mutex;
@@ -24,16 +24,16 @@ use std::{
 };
 use transport::{AccessKey, Connect, Keys, Secret};
 
-/// When simulations begin, in seconds since 1970.
+/// The start time of every simulation, in Unix seconds.
 pub const EPOCH_SECONDS: u64 = 1_800_000_000;
 
-/// A time after the end of every simulation, and before that of every default retention.
+/// A time after the end of every simulation, and before any default retention expires.
 pub const HORIZON_SECONDS: u64 = EPOCH_SECONDS + 12 * 3600;
 
-/// Where metadata nodes keep everything.
+/// The data directory of metadata nodes.
 const META_DIR: &str = "/meta";
 
-/// Where a node finds the backup that it is restored from.
+/// The path of the backup that a node is restored from.
 const BACKUP_FILE: &str = "/saved/backup";
 
 /// The data of a machine at one moment.
@@ -42,68 +42,70 @@ pub struct MachineCopy {
     stores: StoresCopy,
 }
 
-/// The parts of a cluster that every machine knows.
+/// The state and settings that all machines of a cluster share.
 #[derive(Clone)]
-pub struct Site {
+pub struct ClusterContext {
     /// The observer that checks the invariants.
     pub observer: Observer,
     /// How the machines reach each other.
     pub connector: Arc<dyn Connect>,
-    /// How soon clients' connections break.
+    /// How soon client connections break.
     pub flakiness: Flakiness,
-    /// Whether the scenario is [dense](crate::run::Options::dense).
-    pub dense: bool,
-    /// Whether the cluster lives for [months](crate::run::Options::months).
-    pub ages: bool,
-    /// The settings for small contents.
+    /// Drops requests for the metadata nodes' maintenance reports.
+    pub request_dropper: RequestDropper,
+    /// Whether this is the [small-object scenario](crate::run::Options::small_scenario).
+    pub small_scenario: bool,
+    /// Whether [maintenance is accelerated](crate::run::Options::fast_maintenance).
+    pub fast_maintenance: bool,
+    /// The settings for small objects.
     pub small: Settings,
-    /// The PUTs that are held back.
-    pub stragglers: Stragglers,
+    /// The PUTs that are delayed.
+    pub delayed_puts: DelayedPuts,
     /// The addresses of the metadata nodes.
     pub metas: Vec<String>,
-    /// Those of the nodes that a new one joins.
+    /// The addresses of the nodes that a new node joins.
     pub join: Vec<String>,
-    /// Metadata nodes that may be switched off, as an operator was told.
-    pub gone: Arc<Mutex<Vec<String>>>,
+    /// Metadata nodes that have left the cluster, and may be switched off.
+    pub departed_nodes: Arc<Mutex<Vec<String>>>,
     /// The addresses of the gateways.
     pub gateways: Vec<String>,
-    /// Machines whose process has ended by itself.
-    pub ended: Arc<Mutex<Vec<String>>>,
-    /// Clients, which live for as long as the simulation: the connections of one are closed in
-    /// the order of a hash table, and no seed says which that is.
+    /// Machines whose process has exited by itself.
+    pub exited_machines: Arc<Mutex<Vec<String>>>,
+    /// Keeps all clients alive until the simulation ends. Dropping a client closes its connections in hash table order,
+    /// which is not deterministic.
     pub clients: Arc<Mutex<Vec<client::Client>>>,
 }
 
-impl Site {
+impl ClusterContext {
     /// The keys of the cluster.
     pub fn keys() -> Keys {
         Secret::new([7; 32]).keys()
     }
 
-    /// The key that daemons show.
+    /// The access key of the daemons.
     pub fn key() -> AccessKey {
         Self::keys().daemon
     }
 
-    /// Runs a process for as long as it lives: nothing that it leaves behind runs on.
-    async fn live(
+    /// Runs a process, and reports its exit so that the scenario stops any tasks it leaves behind.
+    async fn run_process(
         self,
         machine: String,
         process: impl Future<Output = Result<(), Box<dyn Display>>>,
     ) {
         self.observer.note(format_args!("{machine} starts"));
-        let ended = match process.await {
-            Ok(()) => "it is over".to_owned(),
+        let exit_reason = match process.await {
+            Ok(()) => "no error".to_owned(),
             Err(error) => error.to_string(),
         };
-        self.observer.note(format_args!("{machine} ends: {ended}"));
-        self.ended.lock().push(machine);
+        self.observer.note(format_args!("{machine} exits: {exit_reason}"));
+        self.exited_machines.lock().push(machine);
         pending::<()>().await;
     }
 }
 
-/// The policies of simulated clusters: narrow, and with metachunks so short that small objects
-/// have several.
+/// The policies of simulated clusters. They have few chunks, and metachunks so short that even modest objects have
+/// several.
 pub fn policies() -> Vec<Policy> {
     let policy = |name: &str, method| Policy::new(name, method).ok();
     let code = policy("EC22", Method::Erasure { data: 2, parity: 2 });
@@ -112,7 +114,7 @@ pub fn policies() -> Vec<Policy> {
     code.into_iter().chain(copies.map(|policy| Policy { chunk_blocks: 2, ..policy })).collect()
 }
 
-/// A clock that runs with the simulation, and jumps when it is told to.
+/// A wall clock that follows simulated time, and can be made to jump.
 #[derive(Clone)]
 pub struct Clock {
     observer: Observer,
@@ -124,17 +126,17 @@ impl Clock {
         Self { observer, ahead_micros: Arc::default() }
     }
 
-    /// Sets how far it is ahead of the others.
+    /// Sets the clock's offset from simulated time.
     pub fn set_ahead(&self, micros: i64) {
         self.ahead_micros.store(micros, Ordering::Relaxed);
     }
 
-    /// Sets it forward.
-    pub fn advance(&self, by: Duration) {
-        self.ahead_micros.fetch_add(by.as_micros() as i64, Ordering::Relaxed);
+    /// Adds to the clock's offset.
+    pub fn advance(&self, duration: Duration) {
+        self.ahead_micros.fetch_add(duration.as_micros() as i64, Ordering::Relaxed);
     }
 
-    /// Its time, in microseconds since 1970.
+    /// The time, in Unix microseconds.
     pub fn micros(&self) -> u64 {
         let elapsed = turmoil::sim_elapsed().map(|elapsed| elapsed.as_micros() as u64);
         let now = EPOCH_SECONDS * 1_000_000 + elapsed.unwrap_or_else(|| self.observer.now());
@@ -144,55 +146,55 @@ impl Clock {
 
 /// The role of a machine.
 pub enum Role {
-    /// It serves metadata.
+    /// A metadata node.
     Meta {
-        /// Its state stores.
+        /// The node's state stores.
         stores: SimStores,
     },
-    /// It serves chunks.
+    /// A chunk server.
     Chunk {
-        /// The directories of its volumes.
+        /// The directories of the server's volumes.
         volumes: Mutex<Vec<PathBuf>>,
     },
-    /// It serves Swift's API, and keeps nothing.
+    /// A gateway, which serves S3 and Swift and stores nothing.
     Gateway,
 }
 
-/// A machine, whether or not its process runs. Cheap to clone.
+/// A machine, whether or not its process is running. Cheap to clone.
 #[derive(Clone)]
 pub struct Machine(Arc<Inner>);
 
 struct Inner {
     name: String,
-    platter: Platter,
+    device: DiskDevice,
     clock: Clock,
     role: Role,
     rng: Mutex<Rng>,
 }
 
 impl Machine {
-    /// A machine that serves metadata.
+    /// Creates a metadata node.
     pub fn meta(name: &str, rng: &Rng, observer: &Observer) -> Self {
         let stores = SimStores::new(name, observer.clone());
         Self::new(name, rng, observer, Role::Meta { stores })
     }
 
-    /// A machine with so many volumes.
+    /// Creates a chunk server with this number of volumes.
     pub fn chunk(name: &str, volumes: u64, rng: &Rng, observer: &Observer) -> Self {
         let volumes: Vec<_> = (0..volumes).map(|n| PathBuf::from(format!("/volume-{n}"))).collect();
         let machine = Self::new(name, rng, observer, Role::Chunk { volumes: Mutex::new(volumes) });
         for root in machine.volumes() {
-            observer.add_volume(name, machine.platter().clone(), root);
+            observer.add_volume(name, machine.device().clone(), root);
         }
         machine
     }
 
-    /// A machine with a gateway.
+    /// Creates a gateway.
     pub fn gateway(name: &str, rng: &Rng, observer: &Observer) -> Self {
         Self::new(name, rng, observer, Role::Gateway)
     }
 
-    /// Whether it is a gateway's.
+    /// Whether the machine is a gateway.
     pub fn is_gateway(&self) -> bool {
         matches!(self.0.role, Role::Gateway)
     }
@@ -201,29 +203,29 @@ impl Machine {
         let rng = rng.fork(name);
         Self(Arc::new(Inner {
             name: name.to_owned(),
-            platter: Platter::new(name, rng.fork("disk"), observer.clone()),
+            device: DiskDevice::new(name, rng.fork("disk"), observer.clone()),
             clock: Clock::new(observer.clone()),
             role,
             rng: Mutex::new(rng),
         }))
     }
 
-    /// Its name, which is also its host's.
+    /// The name of the machine and of its turmoil host.
     pub fn name(&self) -> &str {
         &self.0.name
     }
 
-    /// Its disk.
-    pub fn platter(&self) -> &Platter {
-        &self.0.platter
+    /// The machine's disk.
+    pub fn device(&self) -> &DiskDevice {
+        &self.0.device
     }
 
-    /// Its clock.
+    /// The machine's clock.
     pub fn clock(&self) -> &Clock {
         &self.0.clock
     }
 
-    /// Its state stores, if it serves metadata.
+    /// The state stores, if the machine is a metadata node.
     pub fn stores(&self) -> Option<&SimStores> {
         match &self.0.role {
             Role::Meta { stores } => Some(stores),
@@ -231,7 +233,7 @@ impl Machine {
         }
     }
 
-    /// Its volumes.
+    /// The directories of the machine's volumes.
     pub fn volumes(&self) -> Vec<PathBuf> {
         match &self.0.role {
             Role::Meta { .. } | Role::Gateway => Vec::new(),
@@ -239,62 +241,61 @@ impl Machine {
         }
     }
 
-    /// Copies what a machine keeps: all of a data directory.
+    /// Copies the machine's disk and state stores.
     pub fn copy(&self) -> MachineCopy {
         let stores = self.stores().map(SimStores::copy).unwrap_or_default();
-        MachineCopy { disk: self.platter().copy(), stores }
+        MachineCopy { disk: self.device().copy(), stores }
     }
 
-    /// Puts a machine back to a copy. Its process does not run.
+    /// Rolls the machine back to a copy. Its process must not be running.
     pub fn restore(&self, copy: &MachineCopy) {
-        self.platter().restore(&copy.disk);
+        self.device().restore(&copy.disk);
         if let Some(stores) = self.stores() {
             stores.restore(&copy.stores);
         }
     }
 
-    /// Empties the data directory of a metadata node. Its process does not run.
+    /// Empties the data directory of a metadata node. Its process must not be running.
     pub fn wipe(&self) {
-        self.platter().lose(Path::new(META_DIR));
+        self.device().lose(Path::new(META_DIR));
         if let Some(stores) = self.stores() {
             stores.restore(&StoresCopy::default());
         }
     }
 
-    /// Gives a new metadata node a backup.
+    /// Writes a backup to the disk of a new metadata node.
     ///
     /// # Panics
-    /// Its disk has faults.
+    /// The disk has faults.
     pub fn receive_backup(&self, bytes: &[u8]) {
-        let (disk, file) = (self.platter().boot(), Path::new(BACKUP_FILE));
-        let made = ::disk::Disk::create_dir_all(&disk, file.parent().unwrap_or(file));
-        let written = made.and_then(|()| ::disk::replace_file(&disk, file, bytes));
-        written.unwrap_or_else(|error| panic!("a new disk takes no backup: {error}"));
+        let (disk, file) = (self.device().boot(), Path::new(BACKUP_FILE));
+        let created = ::disk::Disk::create_dir_all(&disk, file.parent().unwrap_or(file));
+        let written = created.and_then(|()| ::disk::replace_file(&disk, file, bytes));
+        written.unwrap_or_else(|error| panic!("cannot write the backup to a new disk: {error}"));
     }
 
     /// The segments of a metadata node's log.
     pub fn log_segments(&self) -> Vec<PathBuf> {
-        let mut files = self.platter().files(Path::new(META_DIR));
+        let mut files = self.device().files(Path::new(META_DIR));
         files.retain(|file| file.extension().is_some_and(|extension| extension == "wal"));
         files
     }
 
-    /// A volume is gone for good. An empty one is put beside its place, for the next process.
+    /// Destroys a volume, and adds an empty one at a new path for the next process.
     pub fn replace_volume(&self, lost: &Path, observer: &Observer) {
         let Role::Chunk { volumes } = &self.0.role else { return };
         let mut volumes = volumes.lock();
-        let Some(place) = volumes.iter_mut().find(|volume| *volume == lost) else { return };
-        self.platter().lose(lost);
-        place.as_mut_os_string().push("-anew");
-        observer.add_volume(self.name(), self.platter().clone(), place.clone());
+        let Some(volume_path) = volumes.iter_mut().find(|volume| *volume == lost) else { return };
+        self.device().lose(lost);
+        volume_path.as_mut_os_string().push("-anew");
+        observer.add_volume(self.name(), self.device().clone(), volume_path.clone());
     }
 
-    /// Applies a crash to the data that outlives the process: without power, the data in memory is
-    /// lost.
-    pub fn crash(&self, power: bool) {
-        match power {
-            true => self.0.platter.lose_power(),
-            false => self.0.platter.kill(),
+    /// Applies a crash to the disk and the state stores. A power cut also loses the disk's unsynced data.
+    pub fn crash(&self, loses_power: bool) {
+        match loses_power {
+            true => self.0.device.lose_power(),
+            false => self.0.device.kill(),
         }
         if let Some(stores) = self.stores() {
             stores.crash(&mut self.0.rng.lock());

@@ -1,11 +1,11 @@
-//! Runs many seeds on all cores, or tells the story of one.
+//! Runs many seeds on all cores, or traces a single seed.
 //!
-//! Each seed is a process: the runtime drops the tasks of a machine that crashes in an order that
-//! depends on how many tasks the process has had, and what was seen once must be seen again.
+//! Each seed runs in its own process, so that it can be replayed exactly. The runtime drops a crashed machine's tasks
+//! in an order that depends on how many tasks the process has spawned before.
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use simulation::run::{Options, Verdict, run};
+use simulation::run::{Options, RunResult, run};
 use std::{
     collections::{BTreeMap, BTreeSet},
     process::{Command, ExitCode, Stdio},
@@ -13,39 +13,41 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// Violations of one seed that are told: what breaks first often breaks the rest.
-const MOST_TOLD: usize = 4;
+/// The maximum number of violations printed per seed. The first often causes the others.
+const MAX_PRINTED_VIOLATIONS: usize = 4;
 
-/// Seeds between two lines that say how far it is.
+/// The number of seeds between progress lines.
 const PROGRESS: u64 = 100;
 
 const USAGE: &str = "usage: tests/simulate COUNT [--from SEED] [--threads N]   run COUNT seeds
-       tests/simulate --seed SEED                        run one, and tell what happens
-       --small with either: short runs about small contents and packs
+       tests/simulate --seed SEED                        run one, and print its events
+       --small with either: short runs about small objects and packs
+       --health with either: short runs in which chunks are lost, and health must not overstate the tolerance
        --years with either: three years with a dead disk each month
-       --members with either: metadata nodes come and go, and all are restored from a backup
+       --members with either: metadata nodes join and leave, and all are restored from a backup
        --steps with either: a metadata node crashes at each step of a replacement";
 
-/// The flags of the scenarios other than the usual one.
-const SCENARIOS: [&str; 4] = ["--small", "--years", "--members", "--steps"];
+/// The flags that select a scenario other than the default.
+const SCENARIOS: [&str; 5] = ["--small", "--health", "--years", "--members", "--steps"];
 
 /// The flag of a scenario.
 type Scenario = Option<&'static str>;
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let scenario = SCENARIOS.into_iter().find(|flag| arguments.iter().any(|it| it == flag));
+    let scenario = SCENARIOS.into_iter().find(|flag| arguments.iter().any(|arg| arg == flag));
     let options = match scenario {
         None => Options::default(),
         Some("--small") => Options::small(),
+        Some("--health") => Options::health(),
         Some("--members") => Options::members(),
         Some("--steps") => Options::steps(),
         Some(_) => Options::years(),
     };
     match Request::parse(&arguments) {
-        Some(Request::Tell(seed)) => tell(seed, options, scenario),
-        Some(Request::One(seed)) => one(seed, &options, scenario),
-        Some(Request::Many { from, count, threads }) => many(from, count, threads, scenario),
+        Some(Request::Trace(seed)) => trace(seed, options, scenario),
+        Some(Request::One(seed)) => run_one(seed, &options, scenario),
+        Some(Request::Many { from, count, threads }) => run_many(from, count, threads, scenario),
         None => {
             eprintln!("{USAGE}");
             ExitCode::from(2)
@@ -54,8 +56,8 @@ fn main() -> ExitCode {
 }
 
 enum Request {
-    Tell(u64),
-    /// For the process that runs many.
+    Trace(u64),
+    /// Runs one seed as a child process of `Many`.
     One(u64),
     Many {
         from: u64,
@@ -72,7 +74,7 @@ impl Request {
         while let Some(argument) = arguments.next() {
             let mut number = || arguments.next()?.parse().ok();
             match argument.as_str() {
-                "--seed" => return number().map(Self::Tell),
+                "--seed" => return number().map(Self::Trace),
                 "--one" => return number().map(Self::One),
                 "--from" => from = number()?,
                 "--threads" => threads = number()?,
@@ -84,79 +86,82 @@ impl Request {
     }
 }
 
-fn tell(seed: u64, options: Options, scenario: Scenario) -> ExitCode {
-    // What the code under test says of itself, if RUST_LOG asks for it.
-    let wanted = tracing_subscriber::EnvFilter::from_default_env();
-    let told = tracing_subscriber::fmt().with_writer(std::io::stderr).without_time();
-    let _ = told.with_env_filter(wanted).with_ansi(false).try_init();
-    let verdict = run(seed, &Options { tell: Some(true), ..options });
-    report(&verdict, scenario);
-    if verdict.violations.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+fn trace(seed: u64, options: Options, scenario: Scenario) -> ExitCode {
+    // Print the logs of the code under test, as selected by RUST_LOG.
+    let filter = tracing_subscriber::EnvFilter::from_default_env();
+    let logger = tracing_subscriber::fmt().with_writer(std::io::stderr).without_time();
+    let _ = logger.with_env_filter(filter).with_ansi(false).try_init();
+    let result = run(seed, &Options { trace: Some(true), ..options });
+    report(&result, scenario);
+    if result.violations.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Runs a seed, and says what came of it on its last line.
-fn one(seed: u64, options: &Options, scenario: Scenario) -> ExitCode {
-    let verdict = run(seed, options);
-    if !verdict.violations.is_empty() {
-        report(&verdict, scenario);
+/// Runs a seed, and prints its totals as JSON on the last line.
+fn run_one(seed: u64, options: &Options, scenario: Scenario) -> ExitCode {
+    let result = run(seed, options);
+    if !result.violations.is_empty() {
+        report(&result, scenario);
     }
-    match serde_json::to_string(&Tally::of(&verdict)) {
+    match serde_json::to_string(&RunTotals::of(&result)) {
         Ok(line) => println!("{line}"),
         Err(error) => eprintln!("seed {seed}: {error}"),
     }
     ExitCode::SUCCESS
 }
 
-/// Runs a seed in a process of its own.
-fn apart(seed: u64, scenario: Scenario) -> Result<Tally, String> {
+/// Runs a seed in a child process.
+fn run_in_subprocess(seed: u64, scenario: Scenario) -> Result<RunTotals, String> {
     let run = || {
         let program = std::env::current_exe()?;
         let mut command = Command::new(program);
         command.args(["--one", &seed.to_string()]).args(scenario);
         command.stderr(Stdio::inherit()).output()
     };
-    let output = run().map_err(|error| format!("seed {seed} cannot be run: {error}"))?;
+    let output = run().map_err(|error| format!("cannot run seed {seed}: {error}"))?;
     let text = String::from_utf8_lossy(&output.stdout);
     let text = text.trim_end();
-    let (told, last) = text.rsplit_once('\n').map_or(("", text), |(told, last)| (told, last));
-    if !told.is_empty() {
-        println!("{told}");
+    let (printed, last) =
+        text.rsplit_once('\n').map_or(("", text), |(printed, last)| (printed, last));
+    if !printed.is_empty() {
+        println!("{printed}");
     }
-    serde_json::from_str(last).map_err(|_| format!("seed {seed} ended with {}", output.status))
+    serde_json::from_str(last)
+        .map_err(|_| format!("the process of seed {seed} failed with {}", output.status))
 }
 
-/// What came of many seeds.
+/// The totals of many seeds.
 #[derive(Default, Serialize, Deserialize)]
-struct Tally {
+struct RunTotals {
     done: u64,
     violated: BTreeMap<u64, BTreeSet<String>>,
     events: u64,
     simulated: Duration,
     operations: BTreeMap<String, u64>,
-    answered: BTreeMap<String, u64>,
+    completed: BTreeMap<String, u64>,
     requests: BTreeMap<String, BTreeMap<String, u64>>,
     totals: BTreeMap<String, u64>,
-    raised_late: u64,
+    upgraded_under_load: u64,
 }
 
-impl Tally {
-    fn of(verdict: &Verdict) -> Self {
+impl RunTotals {
+    fn of(result: &RunResult) -> Self {
         let counts = |counts: &BTreeMap<&str, u64>| {
-            counts.iter().map(|(what, count)| ((*what).to_owned(), *count)).collect()
+            counts.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect()
         };
-        let which: BTreeSet<_> =
-            verdict.violations.iter().map(|v| format!("{:?}", v.invariant)).collect();
-        let violated = Some((verdict.seed, which)).filter(|(_, which)| !which.is_empty());
+        let invariants: BTreeSet<_> =
+            result.violations.iter().map(|v| format!("{:?}", v.invariant)).collect();
+        let violated =
+            Some((result.seed, invariants)).filter(|(_, invariants)| !invariants.is_empty());
         Self {
             done: 1,
             violated: violated.into_iter().collect(),
-            events: verdict.events,
-            simulated: verdict.simulated,
-            operations: counts(&verdict.operations),
-            answered: counts(&verdict.answered),
-            requests: verdict.requests.clone(),
-            totals: verdict.totals.clone(),
-            raised_late: verdict.raised_late.into(),
+            events: result.events,
+            simulated: result.simulated,
+            operations: counts(&result.operations),
+            completed: counts(&result.completed),
+            requests: result.requests.clone(),
+            totals: result.totals.clone(),
+            upgraded_under_load: result.upgraded_under_load.into(),
         }
     }
 
@@ -165,48 +170,48 @@ impl Tally {
         self.events += other.events;
         self.simulated += other.simulated;
         self.violated.extend(other.violated);
-        self.raised_late += other.raised_late;
+        self.upgraded_under_load += other.upgraded_under_load;
         let add = |sums: &mut BTreeMap<String, u64>, counts: BTreeMap<String, u64>| {
-            counts.into_iter().for_each(|(what, count)| *sums.entry(what).or_default() += count);
+            counts.into_iter().for_each(|(name, count)| *sums.entry(name).or_default() += count);
         };
         add(&mut self.operations, other.operations);
         add(&mut self.totals, other.totals);
-        add(&mut self.answered, other.answered);
+        add(&mut self.completed, other.completed);
         for (kind, counts) in other.requests {
             add(self.requests.entry(kind).or_default(), counts);
         }
     }
 
-    /// The last lines, and whether all is well.
-    fn close(&self, from: u64, count: u64, seconds: f64, scenario: Scenario) -> ExitCode {
-        let Self { done, violated, events, simulated, operations, answered, .. } = self;
-        println!("operations {operations:?}; definite answers {answered:?}");
+    /// Prints the summary, and returns the exit code.
+    fn print_summary(&self, from: u64, count: u64, seconds: f64, scenario: Scenario) -> ExitCode {
+        let Self { done, violated, events, simulated, operations, completed, .. } = self;
+        println!("operations {operations:?}; definite results {completed:?}");
         for (kind, counts) in &self.requests {
             println!("{kind:<28}{:>8} {counts:?}", counts.values().sum::<u64>());
         }
         for (event, count) in &self.totals {
             println!("{event:<42}{count:>8}");
         }
-        println!("{} seeds raised the level while clients worked", self.raised_late);
+        println!("seeds that upgraded the feature level under load: {}", self.upgraded_under_load);
         for (seed, invariants) in violated {
             println!("seed {seed} violates {invariants:?}: {}", command(*seed, scenario));
         }
         println!(
-            "simulation: {done} of {count} seeds from {from} on, {} with a violation; {events} \
-             events in {} simulated hours; {seconds:.0} s, {:.2} s a seed",
+            "simulation: {done} of {count} seeds starting at {from}, {} with a violation; \
+             {events} events in {} simulated hours; {seconds:.0} s, {:.2} s per seed",
             violated.len(),
             simulated.as_secs() / 3600,
             seconds / (*done).max(1) as f64
         );
-        let well = violated.is_empty() && *done == count;
-        if well { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+        let passed = violated.is_empty() && *done == count;
+        if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
     }
 }
 
-fn many(from: u64, count: u64, threads: u64, scenario: Scenario) -> ExitCode {
+fn run_many(from: u64, count: u64, threads: u64, scenario: Scenario) -> ExitCode {
     let started = Instant::now();
     let seconds = || started.elapsed().as_secs_f64();
-    let (next, tally) = (AtomicU64::new(0), Mutex::new(Tally::default()));
+    let (next, tally) = (AtomicU64::new(0), Mutex::new(RunTotals::default()));
     std::thread::scope(|scope| {
         for _ in 0..threads {
             scope.spawn(|| {
@@ -215,10 +220,10 @@ fn many(from: u64, count: u64, threads: u64, scenario: Scenario) -> ExitCode {
                     if n >= count {
                         return;
                     }
-                    let ran = apart(from + n, scenario);
+                    let outcome = run_in_subprocess(from + n, scenario);
                     let mut tally = tally.lock();
-                    match ran {
-                        Ok(one) => tally.add(one),
+                    match outcome {
+                        Ok(totals) => tally.add(totals),
                         Err(error) => println!("{error}"),
                     }
                     if tally.done.is_multiple_of(PROGRESS) {
@@ -234,10 +239,10 @@ fn many(from: u64, count: u64, threads: u64, scenario: Scenario) -> ExitCode {
             });
         }
     });
-    tally.into_inner().close(from, count, seconds(), scenario)
+    tally.into_inner().print_summary(from, count, seconds(), scenario)
 }
 
-/// The command that tells the story of a seed.
+/// The command that replays a seed.
 fn command(seed: u64, scenario: Scenario) -> String {
     format!(
         "tests/simulate --seed {seed}{}",
@@ -245,21 +250,21 @@ fn command(seed: u64, scenario: Scenario) -> String {
     )
 }
 
-fn report(verdict: &Verdict, scenario: Scenario) {
-    let Verdict { seed, violations, hash, events, simulated, operations, .. } = verdict;
+fn report(result: &RunResult, scenario: Scenario) {
+    let RunResult { seed, violations, hash, events, simulated, operations, .. } = result;
     println!(
         "seed {seed}: {} violations, {events} events in {simulated:.1?}, operations {operations:?}, \
          hash {}",
         violations.len(),
         &hash[..16]
     );
-    for violation in violations.iter().take(MOST_TOLD) {
+    for violation in violations.iter().take(MAX_PRINTED_VIOLATIONS) {
         println!("  {violation}");
     }
-    if let more @ 1.. = violations.len().saturating_sub(MOST_TOLD) {
+    if let more @ 1.. = violations.len().saturating_sub(MAX_PRINTED_VIOLATIONS) {
         println!("  and {more} more");
     }
     if !violations.is_empty() {
-        println!("  to see it again: {}", command(*seed, scenario));
+        println!("  to reproduce: {}", command(*seed, scenario));
     }
 }

@@ -1,7 +1,11 @@
-//! The network: turmoil's, behind the seams of servers and clients.
+//! Connects servers and clients through turmoil's network, and injects connection faults.
 
 use crate::random::Rng;
-use axum::{middleware::map_response, response::Response};
+use axum::{
+    extract::Request,
+    middleware::{Next, from_fn, map_response},
+    response::Response,
+};
 use futures::{FutureExt, future::BoxFuture};
 use http::{HeaderValue, header::DATE};
 use parking_lot::Mutex;
@@ -27,17 +31,17 @@ use turmoil::net::{TcpListener, TcpStream};
 /// The port that every machine listens on.
 pub const PORT: u16 = 7000;
 
-/// The port at which gateways serve S3.
+/// The port on which gateways serve S3.
 pub const S3_PORT: u16 = 9000;
 
-/// How long a connection may take to come about, as over TCP.
+/// The timeout for establishing a connection, as with real TCP.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Pools close idle connections of this age or more, all at once and in the order of a hash table.
-const POOLED: Duration = Duration::from_secs(20);
+/// Connection pools close their idle connections of at least this age, all at once and in hash table order.
+const POOL_IDLE_TIME: Duration = Duration::from_secs(20);
 
-/// Such a connection waits for up to so many milliseconds before it closes. Its port says for how
-/// many, so the order follows from the seed.
+/// A connection older than [`POOL_IDLE_TIME`] waits up to this many milliseconds before it closes. Its port determines
+/// the delay, which makes the order deterministic.
 const CLOSING_MILLIS: u16 = 1024;
 
 /// The address of a machine.
@@ -45,8 +49,8 @@ pub fn address(machine: &str) -> String {
     format!("{machine}:{PORT}")
 }
 
-/// Routes whose answers have a fixed date. Hyper would add the real one, and HTTP/2 sends each new date in full:
-/// the lengths of answers, and so the moment at which a flaky connection breaks, would depend on the real time.
+/// Gives all responses a fixed Date header. Hyper would add the real date, and HTTP/2 sends each new date in full.
+/// Response lengths, and so the moment at which a flaky connection breaks, would then depend on real time.
 pub fn with_fixed_date(routes: Routes) -> Routes {
     let date = |mut response: Response| async move {
         response
@@ -57,11 +61,39 @@ pub fn with_fixed_date(routes: Routes) -> Routes {
     routes.into_axum_router().layer(map_response(date)).into()
 }
 
+/// Drops requests for the metadata nodes' maintenance reports. (A flaky connection loses only responses.) Cheap to
+/// clone; clones share their state.
+#[derive(Clone, Default)]
+pub struct RequestDropper(Arc<Mutex<Option<Rng>>>);
+
+impl RequestDropper {
+    /// Drops half of the requests at random, or none with `None`.
+    pub fn set(&self, rng: Option<Rng>) {
+        *self.0.lock() = rng;
+    }
+
+    /// Wraps the routes of a metadata node in the layer that drops requests.
+    pub fn intercept(&self, routes: Routes) -> Routes {
+        let drops = self.clone();
+        let pass = move |request: Request, next: Next| {
+            let is_dropped = request.uri().path().ends_with("/GetUpkeep")
+                && drops.0.lock().as_mut().is_some_and(|rng| rng.one_in(2));
+            async move {
+                if is_dropped {
+                    return tonic::Status::unavailable("the request was dropped").into_http();
+                }
+                next.run(request).await
+            }
+        };
+        routes.into_axum_router().layer(from_fn(pass)).into()
+    }
+}
+
 /// Accepts connections on a machine.
 pub struct SimListener(TcpListener);
 
 impl SimListener {
-    /// On the machine whose code runs.
+    /// Listens on the current turmoil host.
     pub async fn bind(port: u16) -> io::Result<Self> {
         TcpListener::bind(("0.0.0.0", port)).await.map(Self)
     }
@@ -76,25 +108,25 @@ impl Listener for SimListener {
     }
 }
 
-impl gateway::Connection for SimStream {
+impl gateway::ClientConnection for SimStream {
     fn remote(&self) -> io::Result<IpAddr> {
         Ok(self.stream.peer_addr()?.ip())
     }
 
-    /// Turmoil has no such option, and its buffers take every answer of a simulation whole.
-    fn limit_silence(&self, _: Duration) -> io::Result<()> {
+    /// Turmoil has no such socket option, and its buffers hold any simulated response in full.
+    fn set_send_timeout(&self, _: Duration) -> io::Result<()> {
         Ok(())
     }
 }
 
-/// How soon connections break. Cheap to clone; clones are the same.
+/// How soon connections break. Cheap to clone; clones share their state.
 #[derive(Debug, Clone, Default)]
 pub struct Flakiness(Arc<AtomicU64>);
 
 impl Flakiness {
-    /// Each connection breaks when it has received fewer pieces than this; 0: none breaks.
-    pub fn set(&self, pieces: u64) {
-        self.0.store(pieces, Ordering::Relaxed);
+    /// Makes each connection break after a random number of reads below `max_reads`. With 0, none breaks.
+    pub fn set(&self, max_reads: u64) {
+        self.0.store(max_reads, Ordering::Relaxed);
     }
 
     fn get(&self) -> u64 {
@@ -102,14 +134,14 @@ impl Flakiness {
     }
 }
 
-/// Connects from the machine whose code runs.
+/// Connects from the current turmoil host.
 #[derive(Clone, Default)]
 pub struct SimConnect {
     flaky: Option<(Flakiness, Arc<Mutex<Rng>>)>,
 }
 
 impl SimConnect {
-    /// Makes connections that break as often as they should.
+    /// Creates a connector whose connections break according to `flakiness`.
     pub fn flaky(flakiness: Flakiness, rng: Rng) -> Self {
         Self { flaky: Some((flakiness, Arc::new(Mutex::new(rng)))) }
     }
@@ -126,7 +158,8 @@ impl Connect for SimConnect {
             let stream = stream.map_err(|_| io::Error::from(ErrorKind::TimedOut))??;
             let mut stream = SimStream { opened: Some(Instant::now()), ..SimStream::new(stream) };
             if let Some((flakiness, rng)) = flaky {
-                (stream.pieces, stream.flakiness) = (rng.lock().below(flakiness.get()), flakiness);
+                (stream.reads_left, stream.flakiness) =
+                    (rng.lock().below(flakiness.get()), flakiness);
             }
             Ok(Box::new(stream) as BoxIo)
         }
@@ -134,15 +167,15 @@ impl Connect for SimConnect {
     }
 }
 
-/// A connection. A flaky one breaks when an answer has come in, so that a request was done and its
-/// client does not know.
+/// A connection. A flaky one breaks when a response arrives, so the request has taken effect without the client
+/// knowing.
 pub struct SimStream {
     stream: TcpStream,
-    /// What it receives before it breaks.
-    pieces: u64,
+    /// The number of reads left before the connection breaks.
+    reads_left: u64,
     flakiness: Flakiness,
     broken: bool,
-    /// When it was opened, if this is the client's end.
+    /// When the connection was opened, if this is the client's end.
     opened: Option<Instant>,
     closing: Option<Pin<Box<Sleep>>>,
 }
@@ -150,7 +183,7 @@ pub struct SimStream {
 impl SimStream {
     fn new(stream: TcpStream) -> Self {
         let flakiness = Flakiness::default();
-        Self { stream, pieces: 0, flakiness, broken: false, opened: None, closing: None }
+        Self { stream, reads_left: 0, flakiness, broken: false, opened: None, closing: None }
     }
 
     fn check(&self) -> io::Result<()> {
@@ -168,12 +201,12 @@ impl AsyncRead for SimStream {
         let before = buf.filled().len();
         ready!(Pin::new(&mut self.stream).poll_read(cx, buf))?;
         if self.flakiness.get() > 0 {
-            if self.pieces == 0 {
+            if self.reads_left == 0 {
                 buf.set_filled(before);
                 self.broken = true;
                 return Poll::Ready(self.check());
             }
-            self.pieces -= 1;
+            self.reads_left -= 1;
         }
         Poll::Ready(Ok(()))
     }
@@ -195,7 +228,7 @@ impl AsyncWrite for SimStream {
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        if self.opened.is_some_and(|opened| opened.elapsed() >= POOLED) {
+        if self.opened.is_some_and(|opened| opened.elapsed() >= POOL_IDLE_TIME) {
             let millis = 1 + self.stream.local_addr()?.port() % CLOSING_MILLIS;
             let wait = || Box::pin(sleep(Duration::from_millis(millis.into())));
             ready!(self.closing.get_or_insert_with(wait).poll_unpin(cx));

@@ -1,4 +1,4 @@
-//! Numbers that follow from a seed, in streams that do not disturb each other.
+//! Seeded random numbers, in independent streams.
 
 /// SplitMix64 (Steele, Lea, Flood 2014).
 #[derive(Debug, Clone)]
@@ -12,7 +12,7 @@ impl Rng {
         rng
     }
 
-    /// A stream of its own for a purpose; what it is used for does not move the others.
+    /// Derives an independent stream for a purpose. Drawing from it does not affect other streams.
     pub fn fork(&self, purpose: &str) -> Self {
         let hash = blake3::hash(&[&self.0.to_le_bytes()[..], purpose.as_bytes()].concat());
         let mut seed = [0; 8];
@@ -21,7 +21,7 @@ impl Rng {
     }
 
     /// 64 random bits.
-    #[allow(clippy::should_implement_trait, reason = "it never ends")]
+    #[allow(clippy::should_implement_trait, reason = "the stream is infinite")]
     pub fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let z = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -29,22 +29,22 @@ impl Rng {
         z ^ (z >> 31)
     }
 
-    /// A number from 0 to `bound` - 1; 0 if the bound is 0.
+    /// Returns a number in `0..bound`, or 0 if `bound` is 0.
     pub fn below(&mut self, bound: u64) -> u64 {
         self.next().checked_rem(bound).unwrap_or(0)
     }
 
-    /// A number of a range, its end excluded.
+    /// Returns a number in a range.
     pub fn within(&mut self, range: std::ops::Range<u64>) -> u64 {
         range.start + self.below(range.end - range.start)
     }
 
-    /// True once in so many times.
+    /// Returns true with probability 1 / `times`.
     pub fn one_in(&mut self, times: u64) -> bool {
         self.below(times) == 0
     }
 
-    /// One of several, if there is any.
+    /// Picks a random element, or `None` from an empty slice.
     pub fn pick<'a, T>(&mut self, from: &'a [T]) -> Option<&'a T> {
         from.get(self.below(from.len() as u64) as usize)
     }

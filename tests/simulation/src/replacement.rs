@@ -1,47 +1,47 @@
-//! The replacement of a metadata node, as the state stores of the replicas show it.
+//! Detects the progress of a metadata node's replacement from the replicas' state stores.
 
-use crate::{cluster::Cluster, invariant::converges::partitions, network::address};
+use crate::{cluster::Cluster, invariant::convergence::partitions, network::address};
+use kvstore::{MemoryStore, Store};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
-use store::{MemoryStore, Store};
 
-/// Keys under which a replica writes its last applied entry, and its last applied membership.
+/// The keys under which a replica stores its last applied entry and its last applied membership.
 const APPLIED_KEY: &[u8] = &[0, 1];
 const MEMBERSHIP_KEY: &[u8] = &[0, 2];
 
-/// The steps of a change of members.
+/// The steps of a membership change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Step {
-    /// The joiner has made its data directory.
+    /// The new node has created its data directory.
     Started,
-    /// The directory names it, and no group does.
+    /// The directory lists the new node, but no Raft group includes it.
     Joined,
-    /// It is a learner of a group, and has not caught up.
+    /// The new node is a learner in a group, and has not caught up.
     Learner,
-    /// It has caught up in all groups, and the goal is the old one.
+    /// The new node has caught up in all groups, but the target voter set is unchanged.
     CaughtUp,
-    /// The goal names it, and no group has changed.
+    /// The target voter set includes the new node, but no group has changed.
     Goal,
-    /// The directory's group has both sets of voters.
+    /// The directory's group is in joint consensus.
     Joint,
-    /// All groups have reached the goal, and the directory still names the leaving node.
+    /// All groups have the target voter set, but the directory still lists the leaving node.
     Uniform,
 }
 
 impl Step {
-    /// All, in their order.
+    /// All steps, in order.
     pub const ALL: [Self; 7] = {
         use Step::*;
         [Started, Joined, Learner, CaughtUp, Goal, Joint, Uniform]
     };
 }
 
-/// The part of a node in a replacement.
+/// The role of the node that crashes during a replacement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Victim {
     /// The new node.
     Joiner,
-    /// The directory's leader. It may be the leaving node too.
+    /// The directory's leader, which may also be the leaving node.
     Leader,
     /// An old voter that stays, and does not lead the directory.
     Follower,
@@ -50,11 +50,11 @@ pub enum Victim {
 }
 
 impl Victim {
-    /// All.
+    /// All roles.
     pub const ALL: [Self; 4] = [Self::Joiner, Self::Leader, Self::Follower, Self::Leaver];
 }
 
-/// The names of the two machines.
+/// A replacement, by the names of the two machines.
 pub struct Replacement {
     /// The new node.
     pub joiner: String,
@@ -63,52 +63,53 @@ pub struct Replacement {
 }
 
 impl Replacement {
-    /// The step that it is at; none between two steps.
+    /// The current step, or `None` between two steps.
     pub fn step(&self, cluster: &Cluster<'_>) -> Option<Step> {
         let (joiner, leaver) = (address(&self.joiner), address(&self.leaver));
-        let own = cluster.machine(&self.joiner).stores()?.all();
-        let (members, groups) = newest(cluster)?;
-        let Ok(id) = members.named(&joiner).map(|it| it.id) else {
-            return (!own.is_empty()).then_some(Step::Started);
+        let joiner_stores = cluster.machine(&self.joiner).stores()?.all();
+        let (members, groups) = newest_membership(cluster)?;
+        let Ok(id) = members.find_by_name(&joiner).map(|member| member.id) else {
+            return (!joiner_stores.is_empty()).then_some(Step::Started);
         };
-        let knows = |group: &Group| group.nodes.contains_key(&id.0);
-        let has_caught_up = |store| Group::of(store).is_some_and(|it| knows(&it));
-        let halves = |group: &Group| group.halves.iter().filter(|it| it.contains(&id.0)).count();
-        if !groups.iter().any(knows) {
+        let includes_joiner = |group: &Group| group.nodes.contains_key(&id.0);
+        let has_caught_up = |store| Group::of(store).is_some_and(|group| includes_joiner(&group));
+        let voter_sets =
+            |group: &Group| group.voter_sets.iter().filter(|voters| voters.contains(&id.0)).count();
+        if !groups.iter().any(includes_joiner) {
             Some(Step::Joined)
-        } else if !own.iter().all(|(_, store)| has_caught_up(store)) {
+        } else if !joiner_stores.iter().all(|(_, store)| has_caught_up(store)) {
             Some(Step::Learner)
         } else if !members.voters.contains(&id) {
             Some(Step::CaughtUp)
-        } else if groups.iter().all(|it| halves(it) == 0) {
+        } else if groups.iter().all(|group| voter_sets(group) == 0) {
             Some(Step::Goal)
-        } else if groups[0].halves.len() == 2 {
+        } else if groups[0].voter_sets.len() == 2 {
             Some(Step::Joint)
         } else {
-            let is_uniform = groups.iter().all(|it| halves(it) == it.halves.len());
-            (is_uniform && members.named(&leaver).is_ok()).then_some(Step::Uniform)
+            let is_uniform = groups.iter().all(|group| voter_sets(group) == group.voter_sets.len());
+            (is_uniform && members.find_by_name(&leaver).is_ok()).then_some(Step::Uniform)
         }
     }
 
-    /// The machine that has a part now.
+    /// The machine that currently has a role.
     pub fn machine(&self, victim: Victim, cluster: &Cluster<'_>) -> Option<String> {
-        let (_, groups) = newest(cluster)?;
+        let (_, groups) = newest_membership(cluster)?;
         let leads =
             |name: &String| groups[0].nodes.get(&groups[0].last.leader) == Some(&address(name));
-        let mut names = cluster.metas().into_iter().map(|it| it.name().to_owned());
+        let mut names = cluster.metas().into_iter().map(|machine| machine.name().to_owned());
         match victim {
             Victim::Joiner => Some(self.joiner.clone()),
             Victim::Leader => names.find(leads),
             Victim::Follower => {
-                names.find(|it| !leads(it) && ![&self.joiner, &self.leaver].contains(&it))
+                names.find(|name| !leads(name) && ![&self.joiner, &self.leaver].contains(&name))
             }
             Victim::Leaver => Some(self.leaver.clone()),
         }
     }
 }
 
-/// The directory's members and all groups, the directory's first, by the replicas that have applied most.
-fn newest(cluster: &Cluster<'_>) -> Option<(model::Members, Vec<Group>)> {
+/// Reads the directory's members and all Raft groups, the directory's first, from the most up-to-date replicas.
+fn newest_membership(cluster: &Cluster<'_>) -> Option<(model::Members, Vec<Group>)> {
     let (metas, mut members, mut groups) = (cluster.metas(), None, Vec::new());
     for replicas in partitions(&metas).values() {
         let read = replicas.iter().filter_map(|(_, store)| Some((Group::of(store)?, store)));
@@ -129,11 +130,11 @@ struct LogId {
     index: u64,
 }
 
-/// A group, as far as one replica has applied its log.
+/// A Raft group, as of one replica's last applied entry.
 struct Group {
     last: LogId,
-    /// One set of voters; two during a change.
-    halves: Vec<BTreeSet<u64>>,
+    /// One set of voters, or two during joint consensus.
+    voter_sets: Vec<BTreeSet<u64>>,
     /// The addresses of voters and learners.
     nodes: BTreeMap<u64, String>,
 }
@@ -142,8 +143,8 @@ impl Group {
     fn of(store: &MemoryStore) -> Option<Self> {
         let view = store.snapshot();
         let last = postcard::from_bytes(&view.get(APPLIED_KEY).ok()??).ok()?;
-        let (_, halves, nodes): (Option<LogId>, _, _) =
+        let (_, voter_sets, nodes): (Option<LogId>, _, _) =
             postcard::from_bytes(&view.get(MEMBERSHIP_KEY).ok()??).ok()?;
-        Some(Self { last, halves, nodes })
+        Some(Self { last, voter_sets, nodes })
     }
 }

@@ -1,229 +1,254 @@
-//! A simulation, from a seed to a verdict.
+//! Runs the simulation of one seed, and returns its result.
 
-mod life;
+mod scenario;
 
 use crate::{
-    cluster::{Cluster, Size},
-    faults::{Aim, Menu},
+    cluster::{Cluster, ClusterSize},
+    faults::{FaultSet, TargetedFault},
     history::History,
-    invariant::{Invariant, Violation, answers, applied, deleted, readable},
+    invariant::{Invariant, Violation, linearizable, no_resurrection, readable, responses},
     observer::Observer,
     random::Rng,
-    versions::{owner::Script, places},
-    workload::Mischief,
+    versions::{object_paths, owner::Script},
+    workload::ClientBugs,
 };
 use std::{collections::BTreeMap, panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
-/// What somebody does to a cluster from outside.
-pub type Meddle = Arc<dyn Fn(Moment, &mut Cluster<'_>) + Send + Sync>;
+/// A callback through which a test manipulates the cluster.
+pub type TestHook = Arc<dyn Fn(RunPhase, &mut Cluster<'_>) + Send + Sync>;
 
-/// What a simulation is made of.
+/// The options of a simulation.
 #[derive(Clone)]
 pub struct Options {
-    /// What may go wrong.
-    pub menu: Menu,
-    /// Faults at stages of small contents, one after the other.
-    pub aims: Vec<Aim>,
-    /// Whether the run is short and about small contents: few objects, no large contents, short pauses
-    /// and faults, and often a single metadata node, whose clock races while the cluster settles.
-    pub dense: bool,
-    /// Months of a cluster's life, each with a dead disk and a round of work, and without an operator's
-    /// help. With none there is one round, after which an operator has everything repaired.
+    /// The faults that may be injected.
+    pub enabled_faults: FaultSet,
+    /// Faults targeted at stages of small objects, injected in order.
+    pub targets: Vec<TargetedFault>,
+    /// Whether this is the short small-object scenario: few objects, none large, short pauses and faults, and often a
+    /// single metadata node, whose clock runs fast while the cluster settles.
+    pub small_scenario: bool,
+    /// The number of simulated months, each with a dead disk and a round of work, and no help from an operator. With 0
+    /// there is one round, after which an operator repairs everything.
     pub months: u32,
-    /// Whether metadata nodes come and go while clients work, and all are lost and restored in the end.
+    /// Whether metadata nodes join and leave under load, and are finally all lost and restored from a backup.
     pub members: bool,
-    /// Whether a metadata node is replaced seven times, with a crash at one step of the change each time.
+    /// Whether a metadata node is replaced seven times, with a crash at a different step each time.
     pub steps: bool,
-    /// Clients at work.
+    /// Whether this is the health scenario: a few objects lose chunks while clients read them and query health.
+    pub health: bool,
+    /// The number of clients.
     pub clients: u32,
-    /// What each of them does.
+    /// The number of operations per client. In the health scenario, the maximum number of fault rounds.
     pub operations: u32,
-    /// How many of them also send requests about versions and locks. Each brings a gateway.
+    /// The number of clients that also send requests about versions and locks. Each adds a gateway.
     pub owners: u32,
-    /// How many such requests each sends.
+    /// The number of such requests per client.
     pub requests: u32,
-    /// Requests that each sends before those.
+    /// Scripted requests that each such client sends first.
     pub script: Script,
-    /// How large the cluster is; the seed decides otherwise.
-    pub size: Option<Size>,
-    /// What clients do wrong on purpose.
-    pub mischief: Mischief,
-    /// The only checker that counts. The simulation ends as soon as it fires.
+    /// The size of the cluster. With `None`, the seed decides.
+    pub size: Option<ClusterSize>,
+    /// Deliberate bugs in the clients.
+    pub bugs: ClientBugs,
+    /// If set, only this invariant is checked, and the simulation stops at its first violation.
     pub only: Option<Invariant>,
-    /// Whether the story is told; aloud, or with a violation only.
-    pub tell: Option<bool>,
-    /// Something done once to the cluster when it is up, and something before the last look.
-    pub meddle: Option<Meddle>,
+    /// If set, keeps a trace of the most recent events. With `true`, also prints every event.
+    pub trace: Option<bool>,
+    /// Called at each [`RunPhase`].
+    pub hook: Option<TestHook>,
 }
 
-/// When somebody may meddle.
+/// The points of a run at which the hook is called.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Moment {
+pub enum RunPhase {
     /// The cluster is up and clients are about to begin.
     Up,
     /// Clients are done and faults have stopped.
     Done,
-    /// The last look is over.
-    Looked,
-    /// Everything is quiet, and is about to be counted.
-    Quiet,
+    /// The final read of all objects has finished.
+    FinalReadDone,
+    /// The cluster is idle, and the final checks are about to run.
+    Idle,
 }
 
 impl Default for Options {
     fn default() -> Self {
         Self {
-            menu: Menu::ALL,
-            aims: Vec::new(),
-            dense: false,
+            enabled_faults: FaultSet::ALL,
+            targets: Vec::new(),
+            small_scenario: false,
             months: 0,
             members: false,
             steps: false,
+            health: false,
             clients: 3,
             operations: 25,
             owners: 2,
             requests: 35,
             script: &[],
             size: None,
-            mischief: Mischief::default(),
+            bugs: ClientBugs::default(),
             only: None,
-            tell: None,
-            meddle: None,
+            trace: None,
+            hook: None,
         }
     }
 }
 
 impl Options {
-    /// The [dense](Self::dense) scenario.
+    /// The [small-object](Self::small_scenario) scenario.
     pub fn small() -> Self {
-        Self { dense: true, clients: 2, operations: 14, owners: 1, requests: 24, ..Self::default() }
+        Self {
+            small_scenario: true,
+            clients: 2,
+            operations: 14,
+            owners: 1,
+            requests: 24,
+            ..Self::default()
+        }
     }
 
-    /// The scenario of [members](Self::members).
+    /// The [health](Self::health) scenario.
+    pub fn health() -> Self {
+        Self { health: true, operations: 4, owners: 0, ..Self::small() }
+    }
+
+    /// The [membership](Self::members) scenario.
     pub fn members() -> Self {
-        let size = Some(Size { metas: 1, volumes: vec![2; 4], gateways: 0 });
+        let size = Some(ClusterSize { metas: 1, volumes: vec![2; 4], gateways: 0 });
         Self { months: 0, members: true, size, operations: 14, ..Self::years() }
     }
 
-    /// The scenario of [steps](Self::steps). It has no other faults.
+    /// The scenario with a crash at each [step](Self::steps) of a replacement. It has no other faults.
     pub fn steps() -> Self {
-        Self { months: 0, steps: true, menu: Menu::NONE, ..Self::years() }
+        Self { months: 0, steps: true, enabled_faults: FaultSet::NONE, ..Self::years() }
     }
 
-    /// Whether the workers make their passes within seconds.
-    pub fn ages(&self) -> bool {
+    /// Whether background workers finish their passes within seconds.
+    pub fn fast_maintenance(&self) -> bool {
         self.months > 0 || self.members || self.steps
     }
 
-    /// Three years.
+    /// The scenario of 36 [months](Self::months).
     pub fn years() -> Self {
-        let size = Some(Size { metas: 3, volumes: vec![2; 4], gateways: 0 });
-        let menu = Menu { losses: false, ..Menu::ALL };
-        Self { months: 36, menu, size, clients: 2, operations: 8, owners: 0, ..Self::default() }
+        let size = Some(ClusterSize { metas: 3, volumes: vec![2; 4], gateways: 0 });
+        let enabled_faults = FaultSet { losses: false, ..FaultSet::ALL };
+        Self {
+            months: 36,
+            enabled_faults,
+            size,
+            clients: 2,
+            operations: 8,
+            owners: 0,
+            ..Self::default()
+        }
     }
 }
 
-/// What came of a simulation.
+/// The result of a simulation.
 #[derive(Debug, Clone)]
-pub struct Verdict {
-    /// Its seed.
+pub struct RunResult {
+    /// The seed.
     pub seed: u64,
-    /// What was violated.
+    /// The violations that were found.
     pub violations: Vec<Violation>,
-    /// The hash over all that happened.
+    /// The hash of all events.
     pub hash: String,
-    /// How much happened.
+    /// The number of events.
     pub events: u64,
-    /// How long it was.
+    /// The simulated duration.
     pub simulated: Duration,
-    /// Operations by how they ended.
+    /// The number of operations by outcome.
     pub operations: BTreeMap<&'static str, u64>,
-    /// Operations by what they were, if they had a definite answer.
-    pub answered: BTreeMap<&'static str, u64>,
-    /// Requests about versions and locks: how many of each kind ended how.
+    /// The number of operations with a definite result, by action.
+    pub completed: BTreeMap<&'static str, u64>,
+    /// The number of requests about versions and locks, by kind and status.
     pub requests: BTreeMap<String, BTreeMap<String, u64>>,
-    /// The stages of small contents, and the faults that concern them.
+    /// The counts of small-object stages, faults and other events.
     pub totals: BTreeMap<String, u64>,
-    /// Whether clients began at level 0.
-    pub raised_late: bool,
-    /// The end of the story, if it was to be told.
-    pub story: Vec<String>,
+    /// Whether clients started at feature level 0, and the cluster was upgraded while they worked.
+    pub upgraded_under_load: bool,
+    /// The most recent events, if tracing was enabled.
+    pub recent_events: Vec<String>,
 }
 
-/// Runs the simulation of a seed, on a thread of its own: nothing is left of another one in its
-/// thread's memory.
-pub fn run(seed: u64, options: &Options) -> Verdict {
+/// Runs one seed on a new thread, so that no thread-local state is left from another run.
+pub fn run(seed: u64, options: &Options) -> RunResult {
     std::thread::scope(|scope| {
         let running = std::thread::Builder::new().name(format!("seed-{seed}"));
         let running = running.spawn_scoped(scope, || run_here(seed, options));
         match running.map(std::thread::ScopedJoinHandle::join) {
-            Ok(Ok(verdict)) => verdict,
+            Ok(Ok(result)) => result,
             Ok(Err(panic)) => std::panic::resume_unwind(panic),
-            Err(error) => panic!("no thread for a simulation: {error}"),
+            Err(error) => panic!("cannot spawn the simulation's thread: {error}"),
         }
     })
 }
 
-fn run_here(seed: u64, options: &Options) -> Verdict {
+fn run_here(seed: u64, options: &Options) -> RunResult {
     let observer = Observer::default();
-    if let Some(aloud) = options.tell {
-        observer.tell(aloud);
+    if let Some(print_events) = options.trace {
+        observer.trace(print_events);
     }
     if let Some(invariant) = options.only {
-        observer.heed_only(invariant);
+        observer.check_only(invariant);
     }
     let history = History::new(observer.clone());
     let mut simulated = Duration::ZERO;
-    let lived = std::panic::catch_unwind(AssertUnwindSafe(|| {
-        life::live(seed, options, &observer, &history, &mut simulated)
+    let outcome = std::panic::catch_unwind(AssertUnwindSafe(|| {
+        scenario::run_scenario(seed, options, &observer, &history, &mut simulated)
     }));
-    match lived {
+    match outcome {
         Ok(Ok(())) => {}
-        Ok(Err(why)) => observer.violated(Invariant::Converges, why),
+        Ok(Err(reason)) => observer.report_violation(Invariant::Convergence, reason),
         Err(panic) => {
             let text = panic.downcast_ref::<String>().map(String::as_str);
             let text = text.or_else(|| panic.downcast_ref::<&str>().copied());
-            let what = format!("a panic: {}", text.unwrap_or("of unknown kind"));
-            observer.violated(Invariant::Converges, what);
+            let message = format!("panic: {}", text.unwrap_or("no message"));
+            observer.report_violation(Invariant::Convergence, message);
         }
     }
     let mut contents = history.contents();
     for (object, operations) in history.by_object() {
-        let told = |invariant, what: Option<String>| {
-            if let Some(what) = what {
-                observer.violated(invariant, format!("{object}: {what}"));
+        let report = |invariant, message: Option<String>| {
+            if let Some(message) = message {
+                observer.report_violation(invariant, format!("{object}: {message}"));
             }
         };
-        told(Invariant::Readable, readable::check(&operations));
-        told(Invariant::Deleted, deleted::check(&operations));
-        told(Invariant::Applied, applied::check(&operations, &mut contents));
+        report(Invariant::Readable, readable::check(&operations));
+        report(Invariant::NoResurrection, no_resurrection::check(&operations));
+        report(Invariant::Linearizable, linearizable::check(&operations, &mut contents));
     }
-    for (place, versioning) in places() {
-        let fault = answers::check(observer.ledger().of(place.container, place.object), versioning);
+    for (path, versioning) in object_paths() {
+        let fault =
+            responses::check(observer.ledger().calls_for(path.container, path.object), versioning);
         if let Some(fault) = fault {
-            observer.violated(Invariant::Answers, format!("{place}: {fault}"));
+            observer.report_violation(Invariant::Responses, format!("{path}: {fault}"));
         }
     }
     let requests = observer.ledger().counts();
     let (hash, events) = observer.summary();
-    let (operations, answered) = history.counts();
-    Verdict {
+    let (operations, completed) = history.counts();
+    RunResult {
         seed,
         violations: observer.violations(),
         hash,
         events,
         simulated,
         operations,
-        answered,
+        completed,
         requests,
         totals: observer.totals(),
-        raised_late: raise_after(seed, options).is_some(),
-        story: observer.story(),
+        upgraded_under_load: upgrade_delay(seed, options).is_some(),
+        recent_events: observer.recent_events(),
     }
 }
 
-/// How long clients work at level 0, which they do in a third of the seeds; in a tenth of dense ones.
-fn raise_after(seed: u64, options: &Options) -> Option<Duration> {
+/// How long clients work at feature level 0 before the upgrade, if they do. They do in a third of the seeds, or in a
+/// tenth in the small-object scenario.
+fn upgrade_delay(seed: u64, options: &Options) -> Option<Duration> {
     let mut rng = Rng::new(seed).fork("raise");
-    let (seeds, millis) = if options.dense { (10, 0..500) } else { (3, 500..5000) };
-    (!options.ages() && rng.one_in(seeds)).then(|| Duration::from_millis(rng.within(millis)))
+    let (seeds, millis) = if options.small_scenario { (10, 0..500) } else { (3, 500..5000) };
+    (!options.fast_maintenance() && !options.health && rng.one_in(seeds))
+        .then(|| Duration::from_millis(rng.within(millis)))
 }

@@ -1,22 +1,22 @@
-//! State stores in memory, which lose at a crash what was not synced.
+//! In-memory state stores that lose unsynced batches in a crash.
 
 use crate::{observer::Observer, random::Rng};
+use kvstore::{Change, Error, MemoryStore, Read, Store};
 use meta::{OpenStores, PartitionStores};
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, path::Path, sync::Arc};
-use store::{Change, Error, MemoryStore, Read, Store};
 
-/// Key under which a replica writes how far it has applied its log.
+/// The key under which a replica stores its last applied log entry.
 const APPLIED_KEY: &[u8] = &[0, 1];
 
-/// First bytes of the keys of containers, heads, pages of chunk tables, the expiry index, parts
-/// and events; then of waiting contents, packs, their use, rosters and worn packs.
+/// The key prefixes of containers, version records, chunk map pages, the expiry index, parts and events; then of inline
+/// data, packs, pack usage, pack member lists and packs to compact.
 const WATCHED: [u8; 11] = [0x20, 0x22, 0x24, 0x28, 0x2E, 0x71, 0x29, 0x32, 0x33, 0x34, 0x47];
 
-/// What damages the batches of a replica on their way to its store, on purpose.
+/// Deliberately corrupts a replica's batches before they reach its store.
 pub type Tamper = Arc<dyn Fn(&str, &mut Vec<Change>) + Send + Sync>;
 
-/// The state stores of a node, as they were at one moment.
+/// A copy of a node's state stores.
 #[derive(Default)]
 pub struct StoresCopy(BTreeMap<String, Arc<MemoryStore>>);
 
@@ -32,7 +32,7 @@ struct Inner {
 }
 
 impl SimStores {
-    /// Empty stores of a node.
+    /// Creates empty stores for a node.
     pub fn new(node: &str, observer: Observer) -> Self {
         Self(Arc::new(Inner {
             node: node.to_owned(),
@@ -42,7 +42,7 @@ impl SimStores {
         }))
     }
 
-    /// The process dies: any of the last batches that were not synced are lost.
+    /// Simulates a crash, which loses a random suffix of the unsynced batches.
     pub fn crash(&self, rng: &mut Rng) {
         for store in self.0.stores.lock().values_mut() {
             let keep = rng.below(store.unsynced() as u64 + 1) as usize;
@@ -63,13 +63,13 @@ impl SimStores {
         StoresCopy(self.0.stores.lock().iter().map(copy).collect())
     }
 
-    /// Puts the stores back to a copy; to none, if it is empty. No process runs.
+    /// Rolls the stores back to a copy. An empty copy removes them. No process may be running.
     pub fn restore(&self, copy: &StoresCopy) {
         *self.0.stores.lock() =
             copy.0.iter().map(|(name, store)| (name.clone(), Arc::new(store.crash(0)))).collect();
     }
 
-    /// Has all batches from now on go through `tamper`.
+    /// Passes all future batches through `tamper`.
     pub fn tamper(&self, tamper: Tamper) {
         *self.0.tamper.lock() = Some(tamper);
     }
@@ -88,7 +88,7 @@ impl PartitionStores for SimStores {
     }
 }
 
-/// One partition's store, as one process has it.
+/// One process's handle to a partition's store.
 struct SimStore {
     stores: SimStores,
     partition: String,
@@ -112,7 +112,7 @@ impl Store for SimStore {
         if let Some(applied) = applied {
             let view = self.store.snapshot();
             let Inner { node, observer, .. } = &*self.stores.0;
-            observer.applied(node, &self.partition, &applied, &keys, &*view);
+            observer.on_applied(node, &self.partition, &applied, &keys, &*view);
         }
         Ok(())
     }

@@ -1,33 +1,33 @@
-//! A file's bytes: as they are, and as a loss of power would leave them.
+//! A file's data: its current state, and the state that would survive a power cut.
 
 use crate::random::Rng;
 
-/// Bytes that a disk writes as one.
+/// The number of bytes that a disk writes atomically.
 const SECTOR: u64 = 512;
 
-/// A change of a file.
-pub enum Change {
-    /// Bytes at an offset.
+/// A change to a file.
+pub enum FileChange {
+    /// Writes bytes at an offset.
     Write(u64, Vec<u8>),
-    /// Another length.
+    /// Sets the length.
     Length(u64),
 }
 
-/// Bytes, and zeros up to a length.
+/// File data, implicitly padded with zeros up to `length`.
 #[derive(Default, Clone)]
-struct Content {
+struct FileData {
     bytes: Vec<u8>,
     length: u64,
 }
 
-impl Content {
-    fn apply(&mut self, change: &Change) {
+impl FileData {
+    fn apply(&mut self, change: &FileChange) {
         match change {
-            Change::Length(length) => {
+            FileChange::Length(length) => {
                 self.length = *length;
                 self.bytes.truncate(*length as usize);
             }
-            Change::Write(offset, data) => self.write(*offset, data),
+            FileChange::Write(offset, data) => self.write(*offset, data),
         }
     }
 
@@ -40,9 +40,9 @@ impl Content {
         self.length = self.length.max(end as u64);
     }
 
-    /// What a loss of power leaves of a change: all, nothing, a beginning, or some sectors.
-    fn apply_torn(&mut self, change: &Change, rng: &mut Rng) {
-        let Change::Write(offset, data) = change else {
+    /// Applies a change as a power cut may leave it: fully, not at all, a prefix, or some sectors.
+    fn apply_torn(&mut self, change: &FileChange, rng: &mut Rng) {
+        let FileChange::Write(offset, data) = change else {
             if rng.one_in(2) {
                 self.apply(change);
             }
@@ -55,8 +55,8 @@ impl Content {
             _ => {
                 let mut at = 0;
                 while at < data.len() {
-                    let left = SECTOR - (offset + at as u64) % SECTOR;
-                    let end = (at + left as usize).min(data.len());
+                    let sector_remainder = SECTOR - (offset + at as u64) % SECTOR;
+                    let end = (at + sector_remainder as usize).min(data.len());
                     if rng.one_in(2) {
                         self.write(offset + at as u64, &data[at..end]);
                     }
@@ -70,80 +70,80 @@ impl Content {
 /// A file.
 #[derive(Default)]
 pub struct Inode {
-    now: Content,
-    synced: Content,
-    unsynced: Vec<Change>,
+    current: FileData,
+    synced: FileData,
+    unsynced: Vec<FileChange>,
 }
 
 impl Inode {
-    /// Changes it, for those who read it now.
-    pub fn change(&mut self, change: Change) {
-        self.now.apply(&change);
+    /// Applies a change without syncing it.
+    pub fn change(&mut self, change: FileChange) {
+        self.current.apply(&change);
         self.unsynced.push(change);
     }
 
-    /// Whether a change needs more room: what was allocated is there to be written.
-    pub fn grows_by(&self, change: &Change) -> bool {
+    /// Whether a change needs free space. Writes within the allocated length do not.
+    pub fn needs_space(&self, change: &FileChange) -> bool {
         match change {
-            Change::Write(offset, data) => offset + data.len() as u64 > self.now.length,
-            Change::Length(length) => *length > self.now.length,
+            FileChange::Write(offset, data) => offset + data.len() as u64 > self.current.length,
+            FileChange::Length(length) => *length > self.current.length,
         }
     }
 
-    /// Makes what it is now survive.
+    /// Makes all changes durable.
     pub fn sync(&mut self) {
         for change in self.unsynced.drain(..) {
             self.synced.apply(&change);
         }
     }
 
-    /// Whether all of it would survive.
+    /// Whether all changes are durable.
     pub fn is_synced(&self) -> bool {
         self.unsynced.is_empty()
     }
 
-    /// Whether a write that is not synced holds these bytes.
-    pub fn has_unsynced(&self, mark: &[u8]) -> bool {
+    /// Whether an unsynced write contains these bytes.
+    pub fn has_unsynced(&self, marker: &[u8]) -> bool {
         self.unsynced.iter().any(|change| match change {
-            Change::Write(_, data) => data.windows(mark.len()).any(|bytes| bytes == mark),
-            Change::Length(_) => false,
+            FileChange::Write(_, data) => data.windows(marker.len()).any(|bytes| bytes == marker),
+            FileChange::Length(_) => false,
         })
     }
 
-    /// As a copy of it is, all of which would survive.
+    /// Returns a fully synced copy.
     pub fn copy(&self) -> Self {
-        Self { now: self.now.clone(), synced: self.now.clone(), unsynced: Vec::new() }
+        Self { current: self.current.clone(), synced: self.current.clone(), unsynced: Vec::new() }
     }
 
-    /// Its length.
+    /// The file's length.
     pub fn len(&self) -> u64 {
-        self.now.length
+        self.current.length
     }
 
     /// Reads until the buffer is full or the file ends.
     pub fn read(&self, buf: &mut [u8], offset: u64) -> usize {
-        let count = (self.now.length.saturating_sub(offset)).min(buf.len() as u64) as usize;
-        let bytes = self.now.bytes.get(offset as usize..).unwrap_or_default();
-        let there = bytes.len().min(count);
-        buf[..there].copy_from_slice(&bytes[..there]);
-        buf[there..count].fill(0);
+        let count = (self.current.length.saturating_sub(offset)).min(buf.len() as u64) as usize;
+        let bytes = self.current.bytes.get(offset as usize..).unwrap_or_default();
+        let stored = bytes.len().min(count);
+        buf[..stored].copy_from_slice(&bytes[..stored]);
+        buf[stored..count].fill(0);
         count
     }
 
-    /// Keeps what was synced and any part of the rest.
+    /// Keeps the synced data and a random part of the unsynced changes.
     pub fn lose_power(&mut self, rng: &mut Rng) {
         for change in std::mem::take(&mut self.unsynced) {
             self.synced.apply_torn(&change, rng);
         }
-        self.now = self.synced.clone();
+        self.current = self.synced.clone();
     }
 
-    /// Flips one of its bits; false if it has none.
-    pub fn flip(&mut self, bit: u64) -> bool {
-        let bits = 8 * self.now.bytes.len().min(self.synced.bytes.len()) as u64;
+    /// Flips one bit. Returns false if the file has no data.
+    pub fn flip_bit(&mut self, bit: u64) -> bool {
+        let bits = 8 * self.current.bytes.len().min(self.synced.bytes.len()) as u64;
         let Some(at) = bit.checked_rem(bits) else { return false };
-        for content in [&mut self.now, &mut self.synced] {
-            content.bytes[(at / 8) as usize] ^= 1 << (at % 8);
+        for file_data in [&mut self.current, &mut self.synced] {
+            file_data.bytes[(at / 8) as usize] ^= 1 << (at % 8);
         }
         true
     }

@@ -1,4 +1,4 @@
-//! The names of a disk's files: as they are, and as a loss of power would leave them.
+//! A disk's directory tree: its current state, and the state that would survive a power cut.
 
 use crate::random::Rng;
 use std::{
@@ -7,42 +7,42 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// What a name leads to.
+/// The target of a directory entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Node {
-    /// A file, by its number.
+pub enum NameTarget {
+    /// A file, by its inode number.
     File(u64),
     /// A directory.
     Directory,
 }
 
-type Directory = BTreeMap<String, Node>;
+type Directory = BTreeMap<String, NameTarget>;
 
-/// What happens at once to some names: a file system's journal keeps all of it or nothing.
-struct Change(Vec<(PathBuf, Option<Node>)>);
+/// An atomic change to some paths: a file system's journal keeps all of it or nothing.
+struct NamespaceChange(Vec<(PathBuf, Option<NameTarget>)>);
 
-/// The names of a disk.
+/// The directory tree of a disk.
 #[derive(Default)]
-pub struct Names {
-    now: BTreeMap<PathBuf, Directory>,
+pub struct Namespace {
+    current: BTreeMap<PathBuf, Directory>,
     synced: BTreeMap<PathBuf, Directory>,
     /// Oldest first.
-    unsynced: Vec<Change>,
+    unsynced: Vec<NamespaceChange>,
 }
 
 fn split(path: &Path) -> Option<(&Path, &str)> {
     Some((path.parent()?, path.file_name()?.to_str()?))
 }
 
-fn look_up(names: &BTreeMap<PathBuf, Directory>, path: &Path) -> Option<Node> {
+fn look_up(names: &BTreeMap<PathBuf, Directory>, path: &Path) -> Option<NameTarget> {
     if names.contains_key(path) {
-        return Some(Node::Directory);
+        return Some(NameTarget::Directory);
     }
     let (dir, name) = split(path)?;
     names.get(dir)?.get(name).copied()
 }
 
-fn set(names: &mut BTreeMap<PathBuf, Directory>, path: &Path, node: Option<Node>) {
+fn set(names: &mut BTreeMap<PathBuf, Directory>, path: &Path, node: Option<NameTarget>) {
     let Some((dir, name)) = split(path) else { return };
     let Some(dir) = names.get_mut(dir) else { return };
     match node {
@@ -62,82 +62,84 @@ fn move_below(names: &mut BTreeMap<PathBuf, Directory>, from: &Path, to: &Path) 
     }
 }
 
-impl Names {
-    /// What a name leads to now.
-    pub fn find(&self, path: &Path) -> Option<Node> {
-        look_up(&self.now, path)
+impl Namespace {
+    /// Looks up a path in the current state.
+    pub fn find(&self, path: &Path) -> Option<NameTarget> {
+        look_up(&self.current, path)
     }
 
-    /// What a name would lead to after a loss of power, at least.
-    pub fn synced(&self, path: &Path) -> Option<Node> {
+    /// Looks up a path in the synced state.
+    pub fn synced(&self, path: &Path) -> Option<NameTarget> {
         look_up(&self.synced, path)
     }
 
-    /// The names in a directory.
-    pub fn entries(&self, dir: &Path) -> Option<impl Iterator<Item = (&String, &Node)>> {
-        self.now.get(dir).map(Directory::iter)
+    /// The entries of a directory.
+    pub fn entries(&self, dir: &Path) -> Option<impl Iterator<Item = (&String, &NameTarget)>> {
+        self.current.get(dir).map(Directory::iter)
     }
 
-    /// Every file that has a name.
+    /// The inode numbers of all linked files.
     pub fn inodes(&self) -> BTreeSet<u64> {
-        let nodes = self.now.values().flat_map(Directory::values);
-        nodes.filter_map(|n| if let Node::File(inode) = n { Some(*inode) } else { None }).collect()
+        let nodes = self.current.values().flat_map(Directory::values);
+        nodes
+            .filter_map(|n| if let NameTarget::File(inode) = n { Some(*inode) } else { None })
+            .collect()
     }
 
     /// The files below a directory.
     pub fn files(&self, below: &Path) -> Vec<PathBuf> {
-        let dirs = self.now.iter().filter(|(dir, _)| dir.starts_with(below));
+        let dirs = self.current.iter().filter(|(dir, _)| dir.starts_with(below));
         let files = dirs.flat_map(|(dir, entries)| {
-            let files = entries.iter().filter(|(_, node)| matches!(node, Node::File(_)));
+            let files = entries.iter().filter(|(_, node)| matches!(node, NameTarget::File(_)));
             files.map(|(name, _)| dir.join(name))
         });
         files.collect()
     }
 
-    fn change(&mut self, change: Change) {
+    fn change(&mut self, change: NamespaceChange) {
         for (path, node) in &change.0 {
-            set(&mut self.now, path, *node);
+            set(&mut self.current, path, *node);
         }
         self.unsynced.push(change);
     }
 
-    /// Gives something a name that is free.
-    pub fn create(&mut self, path: &Path, node: Node) -> io::Result<()> {
+    /// Creates a directory entry. The path must not exist.
+    pub fn create(&mut self, path: &Path, node: NameTarget) -> io::Result<()> {
         if self.find(path).is_some() {
             return Err(ErrorKind::AlreadyExists.into());
         }
         let (dir, _) = split(path).ok_or(ErrorKind::InvalidInput)?;
-        if !self.now.contains_key(dir) {
+        if !self.current.contains_key(dir) {
             return Err(ErrorKind::NotFound.into());
         }
-        self.change(Change(vec![(path.to_owned(), Some(node))]));
+        self.change(NamespaceChange(vec![(path.to_owned(), Some(node))]));
         Ok(())
     }
 
-    /// Renames, replacing what is there.
+    /// Renames a file or directory, replacing the target.
     pub fn rename(&mut self, from: &Path, to: &Path) -> io::Result<()> {
         let node = self.find(from).ok_or(ErrorKind::NotFound)?;
-        if node == Node::Directory {
-            // Rare, and never on a path that an acknowledgement waits for: durable at once.
-            for names in [&mut self.now, &mut self.synced] {
+        if node == NameTarget::Directory {
+            // Directory renames are rare, and no acknowledgement depends on them, so they are durable immediately.
+            for names in [&mut self.current, &mut self.synced] {
                 set(names, from, None);
                 set(names, to, Some(node));
                 move_below(names, from, to);
             }
             return Ok(());
         }
-        self.change(Change(vec![(from.to_owned(), None), (to.to_owned(), Some(node))]));
+        self.change(NamespaceChange(vec![(from.to_owned(), None), (to.to_owned(), Some(node))]));
         Ok(())
     }
 
-    /// Removes a name.
+    /// Unlinks a file.
     pub fn remove(&mut self, path: &Path) -> io::Result<()> {
         match self.find(path) {
-            Some(Node::File(_)) => {
-                self.change(Change(vec![(path.to_owned(), None)]));
+            Some(NameTarget::File(_)) => {
+                self.change(NamespaceChange(vec![(path.to_owned(), None)]));
                 Ok(())
             }
-            Some(Node::Directory) => Err(ErrorKind::IsADirectory.into()),
+            Some(NameTarget::Directory) => Err(ErrorKind::IsADirectory.into()),
             None => Err(ErrorKind::NotFound.into()),
         }
     }
@@ -145,27 +147,28 @@ impl Names {
     /// Creates directories, durably.
     pub fn create_dir_all(&mut self, path: &Path) -> io::Result<()> {
         for dir in path.ancestors() {
-            if self.now.contains_key(dir) {
+            if self.current.contains_key(dir) {
                 break;
             }
-            for names in [&mut self.now, &mut self.synced] {
+            for names in [&mut self.current, &mut self.synced] {
                 names.insert(dir.to_owned(), Directory::new());
             }
         }
         for dir in path.ancestors().filter(|dir| dir.parent().is_some()) {
-            if self.find(dir).is_some_and(|node| node != Node::Directory) {
+            if self.find(dir).is_some_and(|node| node != NameTarget::Directory) {
                 return Err(ErrorKind::NotADirectory.into());
             }
-            for names in [&mut self.now, &mut self.synced] {
-                set(names, dir, Some(Node::Directory));
+            for names in [&mut self.current, &mut self.synced] {
+                set(names, dir, Some(NameTarget::Directory));
             }
         }
         Ok(())
     }
 
-    /// Makes the names in a directory survive, and whatever happened with them at once.
+    /// Makes a directory's entries durable, together with the rest of each atomic change that touches them.
     pub fn sync(&mut self, dir: &Path) {
-        let touches = |change: &Change| change.0.iter().any(|(path, _)| path.parent() == Some(dir));
+        let touches =
+            |change: &NamespaceChange| change.0.iter().any(|(path, _)| path.parent() == Some(dir));
         let mut settled = BTreeSet::new();
         for change in self.unsynced.extract_if(.., |change| touches(change)) {
             for (path, node) in change.0 {
@@ -173,25 +176,25 @@ impl Names {
                 settled.insert(path);
             }
         }
-        // What happened to the same names in other directories before is history.
+        // Earlier changes to the same paths, pending in other directories, are now obsolete.
         self.unsynced.retain(|change| !change.0.iter().all(|(path, _)| settled.contains(path)));
     }
 
-    /// As a copy of them is, all of which would survive.
+    /// Returns a fully synced copy.
     pub fn copy(&self) -> Self {
-        Self { now: self.now.clone(), synced: self.now.clone(), unsynced: Vec::new() }
+        Self { current: self.current.clone(), synced: self.current.clone(), unsynced: Vec::new() }
     }
 
-    /// Forgets a directory and all below it.
+    /// Drops a directory and everything below it.
     pub fn lose(&mut self, dir: &Path) {
         self.unsynced.retain(|change| !change.0.iter().any(|(path, _)| path.starts_with(dir)));
-        for names in [&mut self.now, &mut self.synced] {
+        for names in [&mut self.current, &mut self.synced] {
             set(names, dir, None);
             names.retain(|path, _| !path.starts_with(dir));
         }
     }
 
-    /// Keeps what was synced and some of the rest: of one name's changes the first ones.
+    /// Keeps the synced state and some unsynced changes. For each path, a prefix of its changes survives.
     pub fn lose_power(&mut self, rng: &mut Rng) {
         let mut lost = BTreeSet::new();
         for change in std::mem::take(&mut self.unsynced) {
@@ -203,6 +206,6 @@ impl Names {
                 set(&mut self.synced, &path, node);
             }
         }
-        self.now = self.synced.clone();
+        self.current = self.synced.clone();
     }
 }

@@ -1,6 +1,6 @@
-//! Faults that destroy data: bits of chunks, a volume, or the data of a metadata node.
+//! Faults that destroy data: bits in chunks, a volume, or the data of a metadata node.
 
-use super::{Replica, Schedule, Undo};
+use super::{FaultSchedule, ReplicaDamage, UndoAction};
 use crate::cluster::Cluster;
 use model::{BlobId, ChunkName, VolumeId};
 use std::{
@@ -8,98 +8,99 @@ use std::{
     time::Duration,
 };
 
-impl Schedule {
-    /// Damages a chunk where it rests, if its metachunk and those that share it can bear it.
-    pub(super) fn flip(&mut self, cluster: &mut Cluster<'_>) {
-        let observer = &cluster.site.observer;
-        let named = observer.named();
-        let Some((volume, chunk)) = self.rng.pick(&named).copied() else { return };
-        // The file, and with it the chunk of whoever is linked to it.
+impl FaultSchedule {
+    /// Corrupts a stored chunk, if its metachunk and all metachunks that share its files tolerate that.
+    pub(super) fn flip_chunk_bit(&mut self, cluster: &mut Cluster<'_>) {
+        let observer = &cluster.context.observer;
+        let referenced = observer.referenced_chunks();
+        let Some((volume, chunk)) = self.rng.pick(&referenced).copied() else { return };
+        // Identify chunks by inode: corrupting a file also corrupts the chunks that are hard links to it.
         let file = |(volume, chunk): &(VolumeId, ChunkName)| {
-            let (platter, file) = observer.whereabouts(*volume, chunk)?;
-            Some((*volume, platter.inode(&file)?))
+            let (device, file) = observer.locate_chunk(*volume, chunk)?;
+            Some((*volume, device.inode(&file)?))
         };
-        let siblings =
+        let is_sibling =
             |c: &&(VolumeId, ChunkName)| c.1.blob == chunk.blob && c.1.metachunk == chunk.metachunk;
-        let files: BTreeSet<_> = named.iter().filter(siblings).filter_map(file).collect();
-        let shares = |c: &&(VolumeId, ChunkName)| file(c).is_some_and(|f| files.contains(&f));
-        let family: BTreeSet<BlobId> = named.iter().filter(shares).map(|c| c.1.blob).collect();
-        // EC22 needs two of its positions, COPIES3 one: two serve for both.
-        let bears = |blob: &BlobId| {
-            let whole = |c: &&(VolumeId, ChunkName)| {
+        let files: BTreeSet<_> = referenced.iter().filter(is_sibling).filter_map(file).collect();
+        let shares_a_file =
+            |c: &&(VolumeId, ChunkName)| file(c).is_some_and(|f| files.contains(&f));
+        let linked_blobs: BTreeSet<BlobId> =
+            referenced.iter().filter(shares_a_file).map(|c| c.1.blob).collect();
+        // EC22 needs two intact positions and COPIES3 one, so leaving two is safe for both.
+        let can_lose = |blob: &BlobId| {
+            let exists = |c: &&(VolumeId, ChunkName)| {
                 c.1.blob == *blob && c.1.metachunk == chunk.metachunk && file(c).is_some()
             };
-            !self.losses.damaged.contains(blob) && named.iter().filter(whole).count() >= 3
+            !self.losses.damaged.contains(blob) && referenced.iter().filter(exists).count() >= 3
         };
-        if !family.iter().all(bears) {
+        if !linked_blobs.iter().all(can_lose) {
             return;
         }
-        let Some((platter, path)) = observer.whereabouts(volume, &chunk) else { return };
-        if platter.flip(&path) {
+        let Some((device, path)) = observer.locate_chunk(volume, &chunk) else { return };
+        if device.flip_bit(&path) {
             observer.note(format_args!("flip a bit of {chunk} on volume {volume}"));
             observer.count("bits flipped");
-            self.losses.damaged.extend(family);
+            self.losses.damaged.extend(linked_blobs);
         }
     }
 
-    /// Copies what a metadata node has, and later puts it back to that, empties it, or flips a
-    /// bit of its log.
+    /// Copies a metadata node's data. Later rolls the node back to that copy, wipes it, or flips a bit in its log.
     pub(super) fn lose_replica(&mut self, cluster: &mut Cluster<'_>, now: Duration) {
-        match std::mem::replace(&mut self.losses.replica, Replica::Over) {
-            Replica::Copied(at) if at <= now => {
+        match std::mem::replace(&mut self.losses.replica, ReplicaDamage::Done) {
+            ReplicaDamage::CopyAt(at) if at <= now => {
                 let metas = cluster.metas();
                 let Some(victim) = self.rng.pick(&metas) else { return };
-                let at = now + Duration::from_millis(self.rng.within(2500..6000)) / self.haste;
+                let at = now + Duration::from_millis(self.rng.within(2500..6000)) / self.speedup;
                 let name = victim.name().to_owned();
-                self.losses.replica = Replica::Damaged(at, name, victim.copy());
+                self.losses.replica = ReplicaDamage::DamageAt(at, name, victim.copy());
             }
-            Replica::Damaged(at, name, copy) if at <= now => {
+            ReplicaDamage::DamageAt(at, name, copy) if at <= now => {
                 cluster.crash(&name, true);
                 let victim = cluster.machine(&name).clone();
-                let what = match self.rng.below(3) {
+                let message = match self.rng.below(3) {
                     0 => {
                         victim.wipe();
-                        "emptied"
+                        "wiped"
                     }
                     1 => {
                         victim.restore(&copy);
-                        "put back to an older copy"
+                        "rolled back to an older copy"
                     }
                     _ => {
                         let segments = victim.log_segments();
                         let flipped =
-                            self.rng.pick(&segments).is_some_and(|s| victim.platter().flip(s));
-                        if flipped { "with another bit in its log" } else { "as it was" }
+                            self.rng.pick(&segments).is_some_and(|s| victim.device().flip_bit(s));
+                        if flipped { "corrupted by a flipped bit in its log" } else { "unchanged" }
                     }
                 };
-                cluster.site.observer.note(format_args!("{name} is {what}"));
+                cluster.context.observer.note(format_args!("{name} is {message}"));
                 cluster.damaged.insert(name.clone());
-                self.later(now, 100..3000, Undo::Start(name));
+                self.undo_later(now, 100..3000, UndoAction::Start(name));
             }
-            later => self.losses.replica = later,
+            pending => self.losses.replica = pending,
         }
     }
 
-    /// Loses a volume, if every metachunk can bear it, and puts an empty one beside its place.
+    /// Loses a volume, if every metachunk tolerates that, and adds an empty volume to the same machine.
     pub(super) fn lose_volume(&mut self, cluster: &mut Cluster<'_>, now: Duration) {
         let servers = cluster.chunk_servers();
         let Some(machine) = self.rng.pick(&servers).cloned() else { return };
         let Some(root) = self.rng.pick(&machine.volumes()).cloned() else { return };
-        let observer = cluster.site.observer.clone();
-        let named = observer.named();
-        let mut left: BTreeMap<(BlobId, u32), u32> = BTreeMap::new();
-        for (volume, chunk) in &named {
-            let place = observer.whereabouts(*volume, chunk);
-            let stays = place.is_some_and(|(platter, file)| {
-                platter.inode(&file).is_some()
-                    && !(platter.is(machine.platter()) && file.starts_with(&root))
+        let observer = cluster.context.observer.clone();
+        let referenced = observer.referenced_chunks();
+        let mut remaining: BTreeMap<(BlobId, u32), u32> = BTreeMap::new();
+        for (volume, chunk) in &referenced {
+            let location = observer.locate_chunk(*volume, chunk);
+            let survives = location.is_some_and(|(device, file)| {
+                device.inode(&file).is_some()
+                    && !(device.is_same_disk(machine.device()) && file.starts_with(&root))
             });
-            *left.entry((chunk.blob, chunk.metachunk)).or_default() += u32::from(stays);
+            *remaining.entry((chunk.blob, chunk.metachunk)).or_default() += u32::from(survives);
         }
-        if self.losses.volume || left.values().any(|left| *left < 2) {
+        if self.losses.has_lost_volume || remaining.values().any(|remaining| *remaining < 2) {
             return;
         }
-        self.losses.volume = true;
+        self.losses.has_lost_volume = true;
         let name = machine.name().to_owned();
         if !cluster.crash(&name, true) {
             machine.crash(true);
@@ -108,6 +109,6 @@ impl Schedule {
         observer.note(format_args!("{name} loses {}, volume {lost:?}", root.display()));
         observer.count("volumes lost");
         machine.replace_volume(&root, &observer);
-        self.later(now, 100..6000, Undo::Start(name));
+        self.undo_later(now, 100..6000, UndoAction::Start(name));
     }
 }

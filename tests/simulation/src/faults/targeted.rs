@@ -1,160 +1,168 @@
-//! Faults that wait for a stage of a small content, and strike in the tick in which it is seen.
+//! Targeted faults: each waits for a small object to reach a given stage, and is injected in the same tick.
 
-use super::{Loss, Schedule, Undo};
+use super::{FaultSchedule, LossKind, UndoAction};
 use crate::{
     cluster::Cluster,
-    disk::Faults,
+    disk::DiskFaults,
     machine::Machine,
     random::Rng,
-    small::{MARK, Stage},
+    small::{DATA_MARKER, Stage},
 };
 use std::time::Duration;
 
-/// A fault that can be aimed.
+/// A fault that can be targeted at a stage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Blow {
+pub enum FaultKind {
     /// All machines lose power.
     Blackout,
     /// The leader loses power.
     LeaderOff,
-    /// The leader is cut off from its peers. Its packer goes on beside that of the next leader.
+    /// The leader is partitioned from its peers. Its packer keeps running concurrently with the next leader's.
     LeaderDeposed,
-    /// No packer reaches a volume; clients do.
+    /// Packers cannot reach any volume, but clients can.
     PackerCutOff,
     /// All volumes are full.
     VolumesFull,
     /// The disks of all metadata nodes are full.
     MetadataFull,
-    /// A volume is lost, if every metachunk can bear it.
+    /// A volume is lost, if every metachunk tolerates that.
     VolumeLost,
 }
 
-/// A fault and its moment.
+/// A fault, and when to inject it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Aim {
+pub struct TargetedFault {
     /// The fault.
-    pub blow: Blow,
-    /// It comes with the first such stage after `rest`.
+    pub fault_kind: FaultKind,
+    /// The fault is injected the first time this stage is reached after `delay`.
     pub stage: Stage,
-    /// Counted from the aim before, or from the start of the work.
-    pub rest: Duration,
+    /// Measured from the previous targeted fault, or from the start of the workload.
+    pub delay: Duration,
 }
 
-impl Aim {
-    /// A fault at a stage. Two packers need a change of the leader first.
-    pub fn at(stage: Stage, blow: Blow, rest: Duration) -> Vec<Self> {
-        if stage != Stage::TakenTwice {
-            return vec![Self { blow, stage, rest }];
+impl TargetedFault {
+    /// Targets a fault at a stage. The stage with two packers needs a leader change first.
+    pub fn at(stage: Stage, fault_kind: FaultKind, delay: Duration) -> Vec<Self> {
+        if stage != Stage::InTwoPacks {
+            return vec![Self { fault_kind, stage, delay }];
         }
-        let depose = Self { blow: Blow::LeaderDeposed, stage: Stage::PackWritten, rest };
-        vec![depose, Self { blow, stage, rest: Duration::ZERO }]
+        let depose =
+            Self { fault_kind: FaultKind::LeaderDeposed, stage: Stage::PackWritten, delay };
+        vec![depose, Self { fault_kind, stage, delay: Duration::ZERO }]
     }
 
-    /// The aims of a seed, within the losses that it can bear.
-    pub(super) fn draw(rng: &mut Rng, loss: Loss) -> Vec<Self> {
-        use Blow::*;
-        let blows: &[Blow] = match loss {
-            Loss::Bits => &[Blackout, LeaderOff, LeaderDeposed, PackerCutOff, MetadataFull],
-            Loss::Volume => &[Blackout, LeaderOff, VolumesFull, VolumeLost, VolumeLost],
-            Loss::Replica => &[PackerCutOff, VolumesFull],
+    /// Picks random targeted faults that are compatible with the run's kind of data loss.
+    pub(super) fn draw(rng: &mut Rng, loss: LossKind) -> Vec<Self> {
+        use FaultKind::*;
+        let fault_kinds: &[FaultKind] = match loss {
+            LossKind::Bits => &[Blackout, LeaderOff, LeaderDeposed, PackerCutOff, MetadataFull],
+            LossKind::Volume => &[Blackout, LeaderOff, VolumesFull, VolumeLost, VolumeLost],
+            LossKind::Replica => &[PackerCutOff, VolumesFull],
         };
-        // These would trouble the peers of a damaged replica.
-        let spared = [Stage::Unsynced, Stage::TakenTwice];
+        // A fault at these stages would hit the peers of the corrupted replica, which must stay healthy.
+        let excluded = [Stage::Unsynced, Stage::InTwoPacks];
         let stages = Stage::CRITICAL.into_iter();
         let stages: Vec<_> =
-            stages.filter(|it| loss != Loss::Replica || !spared.contains(it)).collect();
-        let rest = Duration::from_millis(rng.below(1500));
-        let drawn = rng.pick(&stages).zip(rng.pick(blows));
-        drawn.map(|(stage, blow)| Self::at(*stage, *blow, rest)).unwrap_or_default()
+            stages.filter(|stage| loss != LossKind::Replica || !excluded.contains(stage)).collect();
+        let delay = Duration::from_millis(rng.below(1500));
+        let drawn = rng.pick(&stages).zip(rng.pick(fault_kinds));
+        drawn.map(|(stage, fault_kind)| Self::at(*stage, *fault_kind, delay)).unwrap_or_default()
     }
 }
 
-/// The aims that are left, in order.
-pub(super) struct Aims {
-    pub(super) left: Vec<Aim>,
-    /// When the last one struck.
+/// The remaining targeted faults, in order.
+pub(super) struct PendingTargets {
+    pub(super) remaining: Vec<TargetedFault>,
+    /// When the previous fault was injected.
     pub(super) since: Duration,
-    /// How often the next one's stage had been reached when its rest ended.
+    /// Once the next fault's delay has elapsed: how often its stage had been reached by then.
     pub(super) armed: Option<u64>,
 }
 
-impl Schedule {
-    /// Whether a fault still waits for its stage.
-    pub fn is_aiming(&self) -> bool {
-        !self.aims.left.is_empty()
+impl FaultSchedule {
+    /// Whether a fault is still waiting for its stage.
+    pub fn has_pending_target(&self) -> bool {
+        !self.targets.remaining.is_empty()
     }
 
-    pub(super) fn aim(&mut self, cluster: &mut Cluster<'_>, now: Duration) {
-        let Some(&Aim { blow, stage, rest }) = self.aims.left.first() else { return };
-        let reached = cluster.site.observer.reached(stage);
-        match self.aims.armed {
-            None if now >= self.aims.since + rest => {
-                self.aims.armed = Some(reached);
-                let mark = (stage == Stage::Unsynced).then_some(MARK);
-                cluster.metas().iter().for_each(|meta| meta.platter().stop_before_sync_of(mark));
+    pub(super) fn inject_targeted(&mut self, cluster: &mut Cluster<'_>, now: Duration) {
+        let Some(&TargetedFault { fault_kind, stage, delay }) = self.targets.remaining.first()
+        else {
+            return;
+        };
+        let reached = cluster.context.observer.times_reached(stage);
+        match self.targets.armed {
+            None if now >= self.targets.since + delay => {
+                self.targets.armed = Some(reached);
+                let mark = (stage == Stage::Unsynced).then_some(DATA_MARKER);
+                cluster.metas().iter().for_each(|meta| meta.device().stop_before_sync_of(mark));
             }
             Some(before) if reached > before => {
-                self.aims.left.remove(0);
+                self.targets.remaining.remove(0);
                 self.disarm(cluster, now);
-                cluster.site.observer.count(&format!("fault {blow:?}"));
-                cluster.site.observer.count(&format!("fault at {stage:?}"));
-                self.strike(cluster, now, blow);
+                cluster.context.observer.count(&format!("fault {fault_kind:?}"));
+                cluster.context.observer.count(&format!("fault at {stage:?}"));
+                self.inject_now(cluster, now, fault_kind);
             }
             _ => {}
         }
     }
 
-    /// A disk that has stopped before a sync loses power.
+    /// Stops waiting for a stage. A machine whose disk has stopped before a sync loses power.
     pub(super) fn disarm(&mut self, cluster: &mut Cluster<'_>, now: Duration) {
-        (self.aims.since, self.aims.armed) = (now, None);
+        (self.targets.since, self.targets.armed) = (now, None);
         for meta in cluster.metas() {
-            if meta.platter().has_stopped() {
+            if meta.device().has_stopped() {
                 self.crash(cluster, now, meta.name(), true);
             }
-            meta.platter().stop_before_sync_of(None);
+            meta.device().stop_before_sync_of(None);
         }
     }
 
-    fn strike(&mut self, cluster: &mut Cluster<'_>, now: Duration, blow: Blow) {
+    fn inject_now(&mut self, cluster: &mut Cluster<'_>, now: Duration, fault_kind: FaultKind) {
         let (metas, servers) = (cluster.metas(), cluster.chunk_servers());
-        let leader = cluster.machine(&cluster.site.observer.leader()).clone();
+        let leader = cluster.machine(&cluster.context.observer.leader()).clone();
         // Long enough for an election, or for a connection to time out.
-        let long = now + Duration::from_millis(self.rng.within(3000..6000));
-        let short = now + Duration::from_millis(self.rng.within(500..2500));
-        match blow {
-            Blow::Blackout => {
+        let long_fault_end = now + Duration::from_millis(self.rng.within(3000..6000));
+        let short_fault_end = now + Duration::from_millis(self.rng.within(500..2500));
+        match fault_kind {
+            FaultKind::Blackout => {
                 for machine in cluster.machines.clone() {
                     self.crash(cluster, now, machine.name(), true);
                 }
             }
-            Blow::LeaderDeposed if metas.len() > 1 => self.part(cluster, &[leader], &metas, long),
-            Blow::LeaderOff | Blow::LeaderDeposed => self.crash(cluster, now, leader.name(), true),
-            Blow::PackerCutOff => self.part(cluster, &metas, &servers, long),
-            Blow::VolumesFull => self.fill(&servers, short),
-            Blow::MetadataFull => self.fill(&metas, short),
-            Blow::VolumeLost => self.lose_volume(cluster, now),
+            FaultKind::LeaderDeposed if metas.len() > 1 => {
+                self.isolate(cluster, &[leader], &metas, long_fault_end)
+            }
+            FaultKind::LeaderOff | FaultKind::LeaderDeposed => {
+                self.crash(cluster, now, leader.name(), true)
+            }
+            FaultKind::PackerCutOff => self.isolate(cluster, &metas, &servers, long_fault_end),
+            FaultKind::VolumesFull => self.fill(&servers, short_fault_end),
+            FaultKind::MetadataFull => self.fill(&metas, short_fault_end),
+            FaultKind::VolumeLost => self.lose_volume(cluster, now),
         }
     }
 
-    fn part(
+    fn isolate(
         &mut self,
         cluster: &Cluster<'_>,
-        these: &[Machine],
-        those: &[Machine],
+        one_side: &[Machine],
+        other_side: &[Machine],
         until: Duration,
     ) {
-        for one in these.iter().map(Machine::name) {
-            for other in those.iter().map(Machine::name).filter(|other| *other != one) {
+        for one in one_side.iter().map(Machine::name) {
+            for other in other_side.iter().map(Machine::name).filter(|other| *other != one) {
                 cluster.sim.partition(one, other);
-                self.undo.push((until, Undo::Repair(one.to_owned(), other.to_owned())));
+                self.undo.push((until, UndoAction::Repair(one.to_owned(), other.to_owned())));
             }
         }
     }
 
     fn fill(&mut self, machines: &[Machine], until: Duration) {
         for machine in machines {
-            machine.platter().set_faults(Faults { full: true, ..machine.platter().faults() });
-            self.undo.push((until, Undo::Disk(machine.name().to_owned())));
+            machine.device().set_faults(DiskFaults { full: true, ..machine.device().faults() });
+            self.undo.push((until, UndoAction::Disk(machine.name().to_owned())));
         }
     }
 }

@@ -1,16 +1,16 @@
-//! The daemons, put together from the same parts as in the binary.
+//! The daemons, assembled from the same components as in the binary.
 
-use super::{BACKUP_FILE, META_DIR, Machine, Role, Site, policies};
+use super::{BACKUP_FILE, ClusterContext, META_DIR, Machine, Role, policies};
 use crate::{
     buckets::webhook,
     network::{PORT, S3_PORT, SimListener, address, with_fixed_date},
     random::Rng,
-    small::stragglers,
-    stores::SimStores,
-    workload::{Part, connect},
+    small::delayed_puts,
+    state_stores::SimStores,
+    workload::{ClientRole, connect},
 };
-use chunk::{ChunkServer, Directory, VolumeConfig, index::MemoryIndexes};
-use gateway::{Face, Gateway};
+use chunk::{ChunkServer, DirectoryConnection, VolumeConfig, index::MemoryIndexes};
+use gateway::{Gateway, ListenerKind};
 use meta::{Node, Services};
 use model::PolicyName;
 use packer::Packer;
@@ -25,31 +25,31 @@ use std::{
 use transport::{App, HttpPool};
 
 impl Machine {
-    /// Its process, started anew.
-    pub async fn run(self, site: Site) {
+    /// Starts the machine's process.
+    pub async fn run(self, context: ClusterContext) {
         let boot = self.0.rng.lock().next();
         let rng = Arc::new(Mutex::new(Rng::new(boot)));
         let name = self.name().to_owned();
         let process = async {
             match &self.0.role {
-                Role::Meta { stores } => self.serve_metadata(&site, stores, rng).await,
-                Role::Chunk { .. } => self.serve_chunks(&site, &self.volumes(), rng).await,
-                Role::Gateway => self.serve_gateway(&site, rng).await,
+                Role::Meta { stores } => self.serve_metadata(&context, stores, rng).await,
+                Role::Chunk { .. } => self.serve_chunks(&context, &self.volumes(), rng).await,
+                Role::Gateway => self.serve_gateway(&context, rng).await,
             }
         };
-        site.clone().live(name, process).await;
+        context.clone().run_process(name, process).await;
     }
 
     async fn serve_metadata(
         &self,
-        site: &Site,
+        context: &ClusterContext,
         stores: &SimStores,
         rng: Arc<Mutex<Rng>>,
     ) -> Result<(), Box<dyn Display>> {
-        let policy: PolicyName = "EC22".parse().map_err(failed)?;
+        let policy: PolicyName = "EC22".parse().map_err(boxed_message)?;
         let mut config = meta::Config::new(META_DIR.into(), address(self.name()), policy);
-        config.peers = site.metas.clone();
-        config.join = site.join.clone();
+        config.peers = context.metas.clone();
+        config.join = context.join.clone();
         config.takeover_after = Duration::from_secs(5);
         config.partitions = 1;
         config.policies = policies();
@@ -60,47 +60,54 @@ impl Machine {
         config.snapshot_log_bytes = 48 * 1024;
         config.log_segment_bytes = 64 * 1024;
         config.reserve_bytes = 1024 * 1024;
-        config.small_bytes = site.small.small_bytes;
-        if site.ages {
+        config.small_bytes = context.small.small_bytes;
+        if context.fast_maintenance {
             config.upload_limit = Duration::from_secs(8);
         }
-        let client = connect(site, &rng.lock(), Part::Operator).map_err(chain)?;
+        let client =
+            connect(context, &rng.lock(), ClientRole::Operator).map_err(boxed_with_causes)?;
         let clock = self.0.clock.clone();
-        let seams = meta::Seams {
-            disk: Arc::new(self.0.platter.boot()),
-            connector: site.connector.clone(),
+        let dependencies = meta::Seams {
+            disk: Arc::new(self.0.device.boot()),
+            connector: context.connector.clone(),
             clock: Arc::new(move || clock.micros()),
             random: Arc::new(move |buffer| rng.lock().fill(buffer)),
             stores: Arc::new(stores.clone()),
         };
-        let has = |file: &Path| self.0.platter.is_durable(file);
-        if has(BACKUP_FILE.as_ref()) && !has(&config.data_dir.join("node.json")) {
-            let origin = meta::backup::Origin::Backup(BACKUP_FILE.as_ref());
-            Box::pin(meta::backup::restore(origin, &config, &seams)).await.map_err(chain)?;
-            // The next process must find all of it on the disk.
+        let is_durable = |file: &Path| self.0.device.is_durable(file);
+        if is_durable(BACKUP_FILE.as_ref()) && !is_durable(&config.data_dir.join("node.json")) {
+            let origin = meta::backup::RestoreSource::Backup(BACKUP_FILE.as_ref());
+            Box::pin(meta::backup::restore(origin, &config, &dependencies))
+                .await
+                .map_err(boxed_with_causes)?;
+            // Exit, so that the next process must find the restored state on disk.
             return Ok(());
         }
-        let (node, mut failures) = Node::open(config, seams, Site::keys()).await.map_err(chain)?;
+        let (node, mut failures) = Node::open(config, dependencies, ClusterContext::keys())
+            .await
+            .map_err(boxed_with_causes)?;
         let health = {
             let node = node.clone();
             Arc::new(move || node.ready())
         };
-        let packer = Packer::attach(&node, client, site.small.packer.clone());
-        let routes = stragglers::intercept(Services::routes(node.clone()), site);
+        let packer = Packer::attach(&node, client, context.small.packer.clone());
+        let routes = context
+            .request_dropper
+            .intercept(delayed_puts::intercept(Services::routes(node.clone()), context));
         let app = App::new(node.gate(), with_fixed_date(routes), None, health, None);
-        let listener = SimListener::bind(PORT).await.map_err(failed)?;
+        let listener = SimListener::bind(PORT).await.map_err(boxed_message)?;
         let serving = transport::serve(listener, app, pending(), Duration::ZERO);
         let work = async {
-            node.found().await.map_err(chain)?;
+            node.bootstrap().await.map_err(boxed_with_causes)?;
             pending().await
         };
         tokio::select! {
             () = serving => Ok(()),
             () = node.run(pending()) => Ok(()),
             () = packer.run(pending()) => Ok(()),
-            ended = work => ended,
+            result = work => result,
             failure = failures.recv() => match failure {
-                Some(error) => Err(chain(error)),
+                Some(error) => Err(boxed_with_causes(error)),
                 None => Ok(()),
             },
         }
@@ -108,13 +115,13 @@ impl Machine {
 
     async fn serve_chunks(
         &self,
-        site: &Site,
+        context: &ClusterContext,
         volumes: &[PathBuf],
         rng: Arc<Mutex<Rng>>,
     ) -> Result<(), Box<dyn Display>> {
         let location = |path: &Path| {
             let volume = path.file_name().and_then(|n| n.to_str()).unwrap_or("volume");
-            format!("site.rack.{}.{volume}", self.name()).parse().map_err(failed)
+            format!("site.rack.{}.{volume}", self.name()).parse().map_err(boxed_message)
         };
         let volumes =
             volumes.iter().map(|path| Ok(VolumeConfig::disk(path.clone(), location(path)?)));
@@ -124,11 +131,12 @@ impl Machine {
             address: address(self.name()),
             cluster: None,
             format: true,
+            needs_volume: true,
             reserve_bytes: None,
         };
         let clock = self.0.clock.clone();
-        let seams = chunk::Seams {
-            disk: Arc::new(self.0.platter.boot()),
+        let dependencies = chunk::ChunkDependencies {
+            disk: Arc::new(self.0.device.boot()),
             random: Arc::new(move || {
                 let mut bytes = [0; 16];
                 rng.lock().fill(&mut bytes);
@@ -137,56 +145,63 @@ impl Machine {
             now: Arc::new(move || clock.micros() / 1000),
             indexes: Arc::new(MemoryIndexes),
         };
-        let server = ChunkServer::open_with(config, seams).await.map_err(chain)?;
-        let pool = HttpPool::new(site.connector.clone(), &Site::key());
+        let server =
+            ChunkServer::open_with(config, dependencies).await.map_err(boxed_with_causes)?;
+        let pool = HttpPool::new(context.connector.clone(), &ClusterContext::key());
         let routes = tonic::service::Routes::new(server.grpc_service(pool));
         let health = {
             let server = server.clone();
             Arc::new(move || server.health())
         };
-        let handler = Arc::new(server.http_handler(Site::keys().capabilities));
-        let app = App::new(Site::key(), with_fixed_date(routes), Some(handler), health, None);
-        let listener = SimListener::bind(PORT).await.map_err(failed)?;
-        let connector = site.connector.clone();
-        let directory = Directory::new(connector, Site::key(), site.metas.clone());
-        let directory = Arc::new(directory.serving(server.volumes().clone()));
+        let handler = Arc::new(server.http_handler(ClusterContext::keys().capabilities));
+        let app =
+            App::new(ClusterContext::key(), with_fixed_date(routes), Some(handler), health, None);
+        let listener = SimListener::bind(PORT).await.map_err(boxed_message)?;
+        let connector = context.connector.clone();
+        let directory =
+            DirectoryConnection::new(connector, ClusterContext::key(), context.metas.clone());
+        let directory = Arc::new(directory.with_volumes(server.volumes().clone()));
         tokio::select! {
             () = transport::serve(listener, app, pending(), Duration::ZERO) => Ok(()),
-            ended = server.run_heartbeats(directory, pending()) => ended.map_err(failed),
+            result = server.run_heartbeats(directory, pending()) => result.map_err(boxed_message),
         }
     }
 
     async fn serve_gateway(
         &self,
-        site: &Site,
+        context: &ClusterContext,
         rng: Arc<Mutex<Rng>>,
     ) -> Result<(), Box<dyn Display>> {
-        let client = connect(site, &rng.lock(), Part::Operator).map_err(chain)?;
-        let s3 = webhook::settings(&site.observer, rng.lock().fork("webhook"));
-        let config =
-            gateway::Config { s3: gateway::S3 { least_part_bytes: 1, ..s3 }, ..Default::default() };
+        let client =
+            connect(context, &rng.lock(), ClientRole::Operator).map_err(boxed_with_causes)?;
+        let s3 = webhook::settings(&context.observer, rng.lock().fork("webhook"));
+        let config = gateway::Config {
+            s3: gateway::S3Config { min_part_bytes: 1, ..s3 },
+            ..Default::default()
+        };
         let (clock, cluster) = (self.0.clock.clone(), client.cluster());
-        let seams = gateway::Seams {
+        let dependencies = gateway::GatewayEnv {
             clock: Arc::new(move || cluster.time(clock.micros())),
             random: Arc::new(move |buffer| rng.lock().fill(buffer)),
         };
-        let gateway = Gateway::new(config, client, Site::keys().gateway, seams);
-        let serve = |face, listener| {
-            gateway::serve(gateway.clone(), face, listener, pending(), Duration::ZERO)
+        let gateway = Gateway::new(config, client, ClusterContext::keys().gateway, dependencies);
+        let serve = |protocol, listener| {
+            gateway::serve(gateway.clone(), protocol, listener, pending(), Duration::ZERO)
         };
-        let swift = serve(Face::Swift, SimListener::bind(PORT).await.map_err(failed)?);
-        let s3 = serve(Face::S3, SimListener::bind(S3_PORT).await.map_err(failed)?);
+        let swift =
+            serve(ListenerKind::Swift, SimListener::bind(PORT).await.map_err(boxed_message)?);
+        let s3 = serve(ListenerKind::S3, SimListener::bind(S3_PORT).await.map_err(boxed_message)?);
         tokio::join!(swift, s3, gateway::run_jobs(gateway.clone()));
         Ok(())
     }
 }
 
-fn failed(error: impl Display) -> Box<dyn Display> {
+fn boxed_message(error: impl Display) -> Box<dyn Display> {
     Box::new(error.to_string())
 }
 
-/// An error with its causes.
-fn chain(error: impl std::error::Error) -> Box<dyn Display> {
+/// Formats an error with its causes.
+fn boxed_with_causes(error: impl std::error::Error) -> Box<dyn Display> {
     let mut text = error.to_string();
     let mut cause = error.source();
     while let Some(error) = cause {

@@ -1,80 +1,84 @@
-//! The life of a cluster: it comes up, clients work while things go wrong, and all is well again.
+//! The default scenario, and the steps that all scenarios share: the cluster starts, clients work under faults, and the
+//! cluster recovers.
 
+mod health;
 mod members;
 mod steps;
 mod years;
 
-use super::{Moment, Options, raise_after};
+use super::{Options, RunPhase, upgrade_delay};
 use crate::{
-    cluster::{Cluster, Size},
-    faults::Schedule,
+    cluster::{Cluster, ClusterSize},
+    faults::FaultSchedule,
     history::History,
-    invariant::{Invariant, census, claimed, converges, counters, parts},
+    invariant::{Invariant, bucket_owner, convergence, counters, orphan_parts, redundancy},
     observer::Observer,
     random::Rng,
-    small::stragglers,
-    versions::owner::Owner,
-    workload::{Part, Worker},
+    small::delayed_puts,
+    versions::owner::AccountOwner,
+    workload::{ClientRole, WorkloadClient},
 };
 use futures::future::{OptionFuture, join};
 use parking_lot::Mutex;
 use std::{sync::Arc, time::Duration};
 
-/// The client that brings a cluster up.
-const FOUNDER: &str = "founder";
+/// The client that sets up the cluster.
+const SETUP_CLIENT: &str = "founder";
 
-/// The client that looks at everything when faults have stopped.
-const LAST: &str = "last";
+/// The client that reads all objects after faults have stopped.
+const FINAL_READER: &str = "last";
 
-/// The client that has everything repaired in the end.
+/// The client that runs operator commands, such as the final repair.
 const OPERATOR: &str = "operator";
 
-/// The client that raises the level while the others work.
+/// The client that queries health.
+const WATCHER: &str = "watcher";
+
+/// The client that upgrades the feature level while the others work.
 const UPGRADER: &str = "upgrader";
 
-/// The client that delivers late PUTs.
-const COURIER: &str = "courier";
+/// The client that delivers delayed PUTs.
+const DELAYED_PUT_CLIENT: &str = "courier";
 
-/// The worker that has the key of the daemons, and so reads packs by itself.
-const TRUSTED: &str = "client-1";
+/// The workload client that has the daemons' key, and therefore reads packs directly.
+const TRUSTED_CLIENT: &str = "client-1";
 
-/// How long the cluster may take to come up.
-const START: Duration = Duration::from_secs(60);
+/// How long the cluster may take to start.
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How long clients may take to finish their requests once faults have stopped.
-const FINISH: Duration = Duration::from_secs(240);
+const FINISH_TIMEOUT: Duration = Duration::from_secs(240);
 
-/// When faults have stopped, what they held up still takes so long: an operation on a slow disk, on
-/// which the start of a server may wait.
-const CALM: Duration = Duration::from_secs(4);
+/// How long the effects of faults can linger, such as an operation on a slow disk that delays a server's start.
+const FAULT_LINGER: Duration = Duration::from_secs(4);
 
-/// How long an aimed fault waits for its stage after the clients are done: packers go on.
-const AFTERMATH: Duration = Duration::from_millis(1500);
+/// How long a targeted fault waits for its stage after the clients are done, while packers keep running.
+const TARGET_WAIT: Duration = Duration::from_millis(1500);
 
-/// How long everything may take to become quiet, when faults have stopped.
-const SETTLE: Duration = Duration::from_secs(300);
+/// How long the cluster may take to become idle after faults have stopped.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// How often the stores are read to see whether all is quiet: a multiple of a tick.
-const LOOK_MILLIS: u128 = 50;
+/// How often the state stores are polled for idleness. Must be a multiple of the tick.
+const POLL_MILLIS: u128 = 50;
 
-/// One of so many seeds has notifications. They last longer: the lease of a gateway that crashed during
-/// a delivery must end first.
-const NOTIFYING: u64 = 4;
+/// One in this many seeds has notifications. Those runs are longer: if a gateway crashes during a delivery, its lease
+/// must expire first.
+const NOTIFICATION_SEEDS: u64 = 4;
 
-/// One of so many seeds ends with PUTs that were held back for [`HELD`].
-const STRAGGLING: u64 = 5;
+/// One in this many seeds ends with PUTs that were delayed by [`PUT_DELAY`].
+const DELAYED_PUT_SEEDS: u64 = 5;
 
-/// Longer than a partition keeps its answers.
-const HELD: Duration = Duration::from_secs(11 * 60);
+/// Longer than a partition caches responses for deduplication.
+const PUT_DELAY: Duration = Duration::from_secs(11 * 60);
 
-/// While a dense run with one metadata node settles, clocks gain so much with each look. Several nodes
-/// would take that for wrong clocks, and none would lead.
-const GAIN: Duration = Duration::from_millis(400);
+/// How far clocks advance with each poll while a small-object run with one metadata node settles. Several nodes would
+/// treat such jumps as clock errors, and none would lead.
+const CLOCK_STEP: Duration = Duration::from_millis(400);
 
 /// Counts the clients that are done.
-type Flag = Arc<Mutex<u32>>;
+type DoneCounter = Arc<Mutex<u32>>;
 
-pub(super) fn live(
+pub(super) fn run_scenario(
     seed: u64,
     options: &Options,
     observer: &Observer,
@@ -82,119 +86,142 @@ pub(super) fn live(
     simulated: &mut Duration,
 ) -> Result<(), String> {
     let mut rng = Rng::new(seed);
-    let size = options.size.clone().unwrap_or_else(|| Size {
-        metas: if options.dense && !rng.one_in(3) { 1 } else { 3 },
+    let size = options.size.clone().unwrap_or_else(|| ClusterSize {
+        // Three nodes take more than twice as long to simulate as one.
+        metas: if options.small_scenario && !rng.one_in(if options.health { 6 } else { 3 }) {
+            1
+        } else {
+            3
+        },
         volumes: (0..4).map(|_| 1 + rng.below(2)).collect(),
         gateways: options.owners as usize,
     });
     let mut cluster = Cluster::new(&size, options, &rng, observer);
-    let mut life =
-        Life { cluster: &mut cluster, options, history, rng: rng.clone(), simulated, month: 0 };
-    life.start(raise_after(seed, options).is_none())?;
+    let mut runner = ScenarioRunner {
+        cluster: &mut cluster,
+        options,
+        history,
+        rng: rng.clone(),
+        simulated,
+        month: 0,
+        repaired: DoneCounter::default(),
+    };
+    runner.start(upgrade_delay(seed, options).is_none())?;
     if options.members {
-        return life.change_and_restore();
+        return runner.change_and_restore();
     }
     if options.steps {
-        return life.crash_at_each_step(seed);
+        return runner.crash_at_each_step(seed);
     }
     if options.months > 0 {
-        return life.age();
+        return runner.run_months();
     }
-    life.work(raise_after(seed, options), seed.is_multiple_of(NOTIFYING))?;
-    life.finish()?;
-    if seed % STRAGGLING == 1 {
-        life.straggle()?;
+    if options.health {
+        return runner.lose_chunks();
+    }
+    if options.enabled_faults.losses && !options.small_scenario {
+        runner.watch_health()?;
+    }
+    runner.work(upgrade_delay(seed, options), seed.is_multiple_of(NOTIFICATION_SEEDS))?;
+    runner.finish()?;
+    if seed % DELAYED_PUT_SEEDS == 1 {
+        runner.deliver_delayed_puts()?;
     }
     Ok(())
 }
 
-struct Life<'a, 'b> {
+struct ScenarioRunner<'a, 'b> {
     cluster: &'a mut Cluster<'b>,
     options: &'a Options,
     history: &'a History,
     rng: Rng,
     simulated: &'a mut Duration,
-    /// From 1 on, in a life that has months.
+    /// The current month, counted from 1, in scenarios that have months.
     month: u32,
+    /// Set when the operator has verified every chunk.
+    repaired: DoneCounter,
 }
 
-impl Life<'_, '_> {
-    /// Steps until something holds.
-    fn until(
+impl ScenarioRunner<'_, '_> {
+    /// Steps the simulation until a condition holds.
+    fn run_until(
         &mut self,
-        what: &str,
-        within: Duration,
-        schedule: &mut Option<&mut Schedule>,
-        mut holds: impl FnMut(&mut Cluster<'_>) -> bool,
+        goal: &str,
+        timeout: Duration,
+        schedule: &mut Option<&mut FaultSchedule>,
+        mut condition: impl FnMut(&mut Cluster<'_>) -> bool,
     ) -> Result<(), String> {
-        let end = self.cluster.elapsed() + within;
-        while !holds(self.cluster) {
+        let end = self.cluster.elapsed() + timeout;
+        while !condition(self.cluster) {
             if self.cluster.elapsed() > end {
-                return Err(format!("{what} did not come about within {within:?}"));
+                return Err(format!("timed out after {timeout:?} waiting for {goal}"));
             }
-            if self.options.only.is_some() && !self.cluster.site.observer.violations().is_empty() {
+            if self.options.only.is_some() && !self.cluster.context.observer.violations().is_empty()
+            {
                 return Err("the checker has fired".to_owned());
             }
             self.cluster.step().map_err(|error| error.to_string())?;
             *self.simulated = self.cluster.elapsed();
-            let gone = std::mem::take(&mut *self.cluster.site.gone.lock());
-            gone.iter().for_each(|name| self.cluster.retire(name));
-            let mut ended = std::mem::take(&mut *self.cluster.site.ended.lock());
-            ended.retain(|machine| !self.cluster.is_refused(machine));
+            let departed = std::mem::take(&mut *self.cluster.context.departed_nodes.lock());
+            departed.iter().for_each(|name| self.cluster.retire(name));
+            let mut exited = std::mem::take(&mut *self.cluster.context.exited_machines.lock());
+            exited.retain(|machine| !self.cluster.stays_off(machine));
             if let Some(schedule) = schedule {
-                for machine in ended {
-                    schedule.ended(self.cluster, &machine);
+                for machine in exited {
+                    schedule.restart_later(self.cluster, &machine);
                 }
             } else {
-                ended.iter().for_each(|machine| self.cluster.start(machine));
+                exited.iter().for_each(|machine| self.cluster.start(machine));
             }
         }
         Ok(())
     }
 
-    fn meddle(&mut self, moment: Moment) {
-        if let Some(meddle) = &self.options.meddle {
-            meddle(moment, self.cluster);
+    fn hook(&mut self, phase: RunPhase) {
+        if let Some(hook) = &self.options.hook {
+            hook(phase, self.cluster);
         }
     }
 
-    fn worker(&mut self, name: &str) -> Result<Worker, String> {
-        let part = match name {
-            FOUNDER | UPGRADER | COURIER | TRUSTED => Part::Operator,
-            LAST => Part::LastLook,
-            _ if name.starts_with(OPERATOR) => Part::Operator,
-            _ => Part::User,
+    fn new_workload_client(&mut self, name: &str) -> Result<WorkloadClient, String> {
+        let role = match name {
+            SETUP_CLIENT | WATCHER | UPGRADER | DELAYED_PUT_CLIENT | TRUSTED_CLIENT => {
+                ClientRole::Operator
+            }
+            FINAL_READER => ClientRole::FinalRead,
+            _ if name.starts_with(OPERATOR) => ClientRole::Operator,
+            _ => ClientRole::User,
         };
-        let site = self.cluster.site.clone();
-        let worker = Worker::new(
+        let context = self.cluster.context.clone();
+        let worker = WorkloadClient::new(
             name,
-            &site,
+            &context,
             self.history.clone(),
             self.rng.fork(name),
-            self.options.mischief,
-            part,
+            self.options.bugs,
+            role,
         );
         self.cluster.clients.push(name.to_owned());
         worker.map_err(|error| error.to_string())
     }
 
-    /// The owner that works on the host of the nth client, if there are so many.
-    fn owner(&self, name: &str, n: u32) -> Result<Option<Owner>, String> {
-        let new = || Owner::new(name, &self.cluster.site, &self.rng, self.options.mischief);
+    /// Creates the account owner that runs on the host of client `n`, if that client has one.
+    fn owner(&self, name: &str, n: u32) -> Result<Option<AccountOwner>, String> {
+        let new = || AccountOwner::new(name, &self.cluster.context, &self.rng, self.options.bugs);
         (n < self.options.owners).then(new).transpose().map_err(|error| error.to_string())
     }
 
-    /// Has a client do something; the flag counts those that are done.
-    fn client<F>(
+    /// Spawns a client task, which increments `done` when it finishes.
+    fn spawn_client<F>(
         &mut self,
         name: &str,
-        done: &Flag,
-        work: impl FnOnce(Worker) -> F,
+        done: &DoneCounter,
+        work: impl FnOnce(WorkloadClient) -> F,
     ) -> Result<(), String>
     where
         F: Future<Output = Result<(), client::Error>> + 'static,
     {
-        let (work, done) = (work(self.worker(name)?), done.clone());
+        let (work, done) = (work(self.new_workload_client(name)?), done.clone());
         self.cluster.sim.client(name.to_owned(), async move {
             work.await?;
             *done.lock() += 1;
@@ -203,139 +230,170 @@ impl Life<'_, '_> {
         Ok(())
     }
 
-    /// The cluster comes up, in peace.
-    fn start(&mut self, raised: bool) -> Result<(), String> {
-        let done = Flag::default();
+    /// Starts the cluster, without faults. With `upgrades_first`, also upgrades it to the highest feature level.
+    fn start(&mut self, upgrades_first: bool) -> Result<(), String> {
+        let done = DoneCounter::default();
         let volumes = self.cluster.volumes();
-        let observer = self.cluster.site.observer.clone();
-        observer.ledger().raising = raised;
-        self.client(FOUNDER, &done, |worker| async move {
-            if raised {
-                worker.raise().await;
+        let observer = self.cluster.context.observer.clone();
+        observer.ledger().upgrade_started = upgrades_first;
+        self.spawn_client(SETUP_CLIENT, &done, |worker| async move {
+            if upgrades_first {
+                worker.upgrade().await;
                 worker.create_keys(&observer).await?;
             }
             worker.prepare(volumes).await
         })?;
-        self.until("a cluster", START, &mut None, |_| *done.lock() == 1)?;
-        self.meddle(Moment::Up);
+        self.run_until("the cluster to start", START_TIMEOUT, &mut None, |_| *done.lock() == 1)?;
+        self.hook(RunPhase::Up);
         Ok(())
     }
 
-    /// Clients work, and things go wrong.
-    fn work(&mut self, raise_after: Option<Duration>, notifies: bool) -> Result<(), String> {
-        let done = Flag::default();
-        let Options { mut clients, operations, requests, script, menu, .. } = *self.options;
+    /// Spawns an operator that queries health until everything is repaired.
+    fn watch_health(&mut self) -> Result<(), String> {
+        let repaired = self.repaired.clone();
+        self.spawn_client(WATCHER, &DoneCounter::default(), |worker| async move {
+            worker.watch_health(true, 200..1500, || *repaired.lock() > 0).await;
+            Ok(())
+        })
+    }
+
+    /// Runs the workload under faults.
+    fn work(&mut self, upgrade_after: Option<Duration>, notifies: bool) -> Result<(), String> {
+        let done = DoneCounter::default();
+        let Options { mut clients, operations, requests, script, enabled_faults, .. } =
+            *self.options;
         for n in 0..clients {
             let name = format!("client-{}", self.month * self.options.clients + n);
             let owner = OptionFuture::from(
-                self.owner(&name, n)?.map(|it| it.work(script, requests, notifies)),
+                self.owner(&name, n)?.map(|owner| owner.work(script, requests, notifies)),
             );
-            self.client(&name, &done, |worker| async move {
+            self.spawn_client(&name, &done, |worker| async move {
                 join(worker.work(operations), owner).await;
                 Ok(())
             })?;
         }
-        if let Some(delay) = raise_after {
+        if let Some(delay) = upgrade_after {
             clients += 1;
-            let observer = self.cluster.site.observer.clone();
-            self.client(UPGRADER, &done, |worker| async move {
+            let observer = self.cluster.context.observer.clone();
+            self.spawn_client(UPGRADER, &done, |worker| async move {
                 tokio::time::sleep(delay).await;
-                observer.ledger().raising = true;
-                worker.raise().await;
-                observer.note(format_args!("the level is raised"));
+                observer.ledger().upgrade_started = true;
+                worker.upgrade().await;
+                observer.note(format_args!("the feature level is upgraded"));
                 worker.create_keys(&observer).await
             })?;
         }
         let now = self.cluster.elapsed();
-        let mut schedule =
-            Schedule::new(menu, &self.options.aims, self.rng.fork("faults"), self.cluster);
-        // Faults go on for as long as most of the work would take without them.
-        let chaos = now + Duration::from_millis(u64::from(operations) * 600);
-        let mut worked = now;
-        while self.cluster.elapsed() < chaos {
+        let mut schedule = FaultSchedule::new(
+            enabled_faults,
+            &self.options.targets,
+            self.rng.fork("faults"),
+            self.cluster,
+        );
+        // Faults last about as long as most of the workload would take without them.
+        let faults_end = now + Duration::from_millis(u64::from(operations) * 600);
+        let mut last_busy_at = now;
+        while self.cluster.elapsed() < faults_end {
             if *done.lock() < clients {
-                worked = self.cluster.elapsed();
-            } else if !schedule.is_aiming() || self.cluster.elapsed() > worked + AFTERMATH {
+                last_busy_at = self.cluster.elapsed();
+            } else if !schedule.has_pending_target()
+                || self.cluster.elapsed() > last_busy_at + TARGET_WAIT
+            {
                 break;
             }
             schedule.step(self.cluster);
-            self.until("a step", START, &mut Some(&mut schedule), step())?;
+            self.run_until("a step", START_TIMEOUT, &mut Some(&mut schedule), after_one_step())?;
         }
         schedule.heal(self.cluster);
-        self.cluster.site.observer.note(format_args!("faults stop"));
-        self.until("the end of the clients' work", FINISH, &mut None, |_| *done.lock() == clients)
+        self.cluster.context.observer.note(format_args!("faults stop"));
+        self.run_until("the clients to finish", FINISH_TIMEOUT, &mut None, |_| {
+            *done.lock() == clients
+        })
     }
 
-    /// Everything must be well again.
+    /// Reads and repairs everything, waits for convergence, and runs the final checks.
     fn finish(&mut self) -> Result<(), String> {
-        self.meddle(Moment::Done);
-        let calm = self.cluster.elapsed() + CALM;
-        self.until("calm", START, &mut None, |cluster| cluster.elapsed() >= calm)?;
-        self.history.last_look();
-        let done = Flag::default();
-        let owner = OptionFuture::from(self.owner(LAST, 0)?.map(Owner::look_at_all));
-        self.client(LAST, &done, |worker| async move {
-            join(worker.look_at_all(), owner).await;
+        self.hook(RunPhase::Done);
+        // The health scenario has no slow disks.
+        let recovered_at = self.cluster.elapsed()
+            + if self.options.health { FAULT_LINGER / 8 } else { FAULT_LINGER };
+        self.run_until("the faults to wear off", START_TIMEOUT, &mut None, |cluster| {
+            cluster.elapsed() >= recovered_at
+        })?;
+        self.history.begin_final_read();
+        let done = DoneCounter::default();
+        let owner = OptionFuture::from(self.owner(FINAL_READER, 0)?.map(AccountOwner::read_all));
+        self.spawn_client(FINAL_READER, &done, |worker| async move {
+            join(worker.read_all(), owner).await;
             Ok(())
         })?;
-        self.until("the last look", FINISH, &mut None, |_| *done.lock() == 1)?;
-        self.meddle(Moment::Looked);
-        let done = Flag::default();
-        // After months of care by the workers alone, no volume is left to give up.
+        self.run_until("the final read", FINISH_TIMEOUT, &mut None, |_| *done.lock() == 1)?;
+        self.hook(RunPhase::FinalReadDone);
+        let done = self.repaired.clone();
+        // After months of automatic maintenance, no lost volume is left to mark out.
         let lost =
-            if self.month == 0 { self.cluster.site.observer.lost_volumes() } else { Vec::new() };
-        let given_up = lost.clone();
-        self.client(OPERATOR, &done, |worker| async move { worker.repair_all(&given_up).await })?;
-        self.until("a look at every chunk", FINISH, &mut None, |_| *done.lock() == 1)?;
-        let unquiet = |cluster: &Cluster<'_>| converges::check(&cluster.counting(), &lost);
-        let races = self.options.dense && self.cluster.metas().len() == 1;
-        let quiet = |cluster: &mut Cluster<'_>| {
-            let looks = cluster.elapsed().as_millis().is_multiple_of(LOOK_MILLIS);
-            if looks && races {
-                cluster.advance_clocks(GAIN);
+            if self.month == 0 { self.cluster.context.observer.lost_volumes() } else { Vec::new() };
+        let marked_out = lost.clone();
+        self.spawn_client(OPERATOR, &done, |worker| async move {
+            worker.repair_all(&marked_out).await
+        })?;
+        self.run_until("the verification of all chunks", FINISH_TIMEOUT, &mut None, |_| {
+            *done.lock() == 1
+        })?;
+        let pending_work =
+            |cluster: &Cluster<'_>| convergence::check(&cluster.active_machines(), &lost);
+        let fast_clock = self.options.small_scenario && self.cluster.metas().len() == 1;
+        let is_idle = |cluster: &mut Cluster<'_>| {
+            let is_poll_tick = cluster.elapsed().as_millis().is_multiple_of(POLL_MILLIS);
+            if is_poll_tick && fast_clock {
+                cluster.advance_clocks(CLOCK_STEP);
             }
-            looks && unquiet(cluster).is_none()
+            is_poll_tick && pending_work(cluster).is_none()
         };
-        let within = if races { SETTLE / 4 } else { SETTLE };
-        let settled = self.until("quiet", within, &mut None, quiet);
-        if let Some(what) = converges::hashes(&self.cluster.counting()) {
-            self.cluster.site.observer.violated(Invariant::Replicas, what);
+        let timeout = if fast_clock { SETTLE_TIMEOUT / 4 } else { SETTLE_TIMEOUT };
+        let settled = self.run_until("convergence", timeout, &mut None, is_idle);
+        if let Some(message) = convergence::check_hashes(&self.cluster.active_machines()) {
+            self.cluster.context.observer.report_violation(Invariant::Replicas, message);
         }
         if settled.is_ok() {
-            self.meddle(Moment::Quiet);
-            let (machines, observer) = (self.cluster.counting(), &self.cluster.site.observer);
+            self.hook(RunPhase::Idle);
+            let (machines, observer) =
+                (self.cluster.active_machines(), &self.cluster.context.observer);
             let attempts = observer.ledger().attempts.clone();
             for (invariant, fault) in [
-                (Invariant::Converges, counters::check(&machines)),
-                (Invariant::Converges, census::check(&machines, observer)),
-                (Invariant::Parts, parts::check(&machines, observer)),
-                (Invariant::Claimed, claimed::check(&machines, &attempts)),
+                (Invariant::Convergence, counters::check(&machines)),
+                (Invariant::Convergence, redundancy::check(&machines, observer)),
+                (Invariant::OrphanParts, orphan_parts::check(&machines, observer)),
+                (Invariant::BucketOwner, bucket_owner::check(&machines, &attempts)),
             ] {
                 if let Some(fault) = fault {
-                    observer.violated(invariant, fault);
+                    observer.report_violation(invariant, fault);
                 }
             }
         }
-        settled.map_err(|error| format!("{error}: {}", unquiet(self.cluster).unwrap_or_default()))
+        settled
+            .map_err(|error| format!("{error}: {}", pending_work(self.cluster).unwrap_or_default()))
     }
 
-    /// Minutes pass, the partition forgets its answers, and early PUTs arrive once more.
-    fn straggle(&mut self) -> Result<(), String> {
-        self.cluster.advance_clocks(HELD);
-        let (done, site) = (Flag::default(), self.cluster.site.clone());
-        let (now, redates) =
-            (self.cluster.machines[0].clock().micros(), self.options.mischief.redates);
-        self.client(COURIER, &done, |worker| async move {
-            worker.stir().await?;
-            stragglers::deliver(&site, now, redates).await?;
+    /// Advances the clocks until the partition has dropped its cached responses, then redelivers early PUTs.
+    fn deliver_delayed_puts(&mut self) -> Result<(), String> {
+        self.cluster.advance_clocks(PUT_DELAY);
+        let (done, context) = (DoneCounter::default(), self.cluster.context.clone());
+        let (now, hides_age) =
+            (self.cluster.machines[0].clock().micros(), self.options.bugs.hides_age);
+        self.spawn_client(DELAYED_PUT_CLIENT, &done, |worker| async move {
+            worker.send_noop_commands().await?;
+            delayed_puts::deliver(&context, now, hides_age).await?;
             Ok(())
         })?;
-        self.until("an answer to late PUTs", FINISH, &mut None, |_| *done.lock() == 1)
+        self.run_until("the responses to delayed PUTs", FINISH_TIMEOUT, &mut None, |_| {
+            *done.lock() == 1
+        })
     }
 }
 
-/// Holds after one step.
-fn step() -> impl FnMut(&mut Cluster<'_>) -> bool {
+/// Returns a condition that holds after one step.
+fn after_one_step() -> impl FnMut(&mut Cluster<'_>) -> bool {
     let mut steps = 0;
     move |_| {
         steps += 1;

@@ -1,29 +1,33 @@
-//! Metadata nodes come and go while clients work under faults: one becomes three and five, a dead and a living
-//! one are replaced, and two leave. Then all are lost, and the cluster is restored from a backup whose chunks have
-//! moved. No client works between backup and restore, so everything that they were told must still hold.
+//! The membership scenario: metadata nodes join and leave while clients work under faults. One node grows to three and
+//! then five, a dead and a live node are replaced, and two leave. Then all are lost, and the cluster is restored from a
+//! backup whose chunks have since moved. The clients' history has no operation between backup and restore, so every
+//! acknowledged result must still hold.
 
-use super::{Flag, Life, OPERATOR, SETTLE, START, step};
+use super::{DoneCounter, OPERATOR, SETTLE_TIMEOUT, START_TIMEOUT, ScenarioRunner, after_one_step};
 use crate::{
-    faults::Schedule, invariant::converges::removed_volumes, machine::Site, workload::Worker,
+    faults::FaultSchedule, invariant::convergence::removed_volumes, machine::ClusterContext,
+    workload::WorkloadClient,
 };
 use parking_lot::Mutex;
 use std::{sync::Arc, time::Duration};
 
-/// How long faults go on while no client works.
-const TROUBLE: Duration = Duration::from_secs(15);
+/// How long faults are injected while no client works.
+const FAULT_PERIOD: Duration = Duration::from_secs(15);
 
-impl Life<'_, '_> {
+impl ScenarioRunner<'_, '_> {
     pub(super) fn change_and_restore(&mut self) -> Result<(), String> {
-        self.operate("periods", |worker| async move { worker.shorten_periods().await })?;
+        self.run_operator_task("shorter worker periods", |worker| async move {
+            worker.shorten_periods().await
+        })?;
         self.add_a_learner()?;
         self.grow(1, 3)?;
         self.replace_a_node(true)?;
         self.grow(2, 5)?;
         self.replace_a_node(false)?;
         let mut names = self.names_of_metas();
-        let two = [(); 2].map(|()| names.remove(self.rng.below(names.len() as u64) as usize));
-        self.meanwhile("the removal of two", |worker, site| async move {
-            worker.dismiss(&site, two.into()).await
+        let leavers = [(); 2].map(|()| names.remove(self.rng.below(names.len() as u64) as usize));
+        self.run_during_workload("the removal of two", |worker, context| async move {
+            worker.remove_nodes(&context, leavers.into()).await
         })?;
         self.lose_and_restore()?;
         self.grow(2, 3)?;
@@ -32,28 +36,35 @@ impl Life<'_, '_> {
     }
 
     pub(super) fn names_of_metas(&self) -> Vec<String> {
-        self.cluster.metas().iter().map(|it| it.name().to_owned()).collect()
+        self.cluster.metas().iter().map(|machine| machine.name().to_owned()).collect()
     }
 
-    /// A second node stops the first neither by its clock nor by its absence.
+    /// Checks that a second node cannot block the first, by a wrong clock or by being down.
     fn add_a_learner(&mut self) -> Result<(), String> {
-        let (learner, site) = (self.cluster.add_meta(&self.rng, None), self.cluster.site.clone());
-        self.operate("a learner", |worker| async move { worker.await_members(&site, 2, 1).await })?;
+        let (learner, context) =
+            (self.cluster.add_meta(&self.rng, None), self.cluster.context.clone());
+        self.run_operator_task("a learner", |worker| async move {
+            worker.await_members(&context, 2, 1).await
+        })?;
         self.cluster.machine(&learner).clock().set_ahead(60_000_000);
-        self.pass(Duration::from_secs(5), None)?;
-        self.operate("writes beside a wrong clock", |worker| async move { worker.stir().await })?;
+        self.run_for(Duration::from_secs(5), None)?;
+        self.run_operator_task("writes while the learner's clock is wrong", |worker| async move {
+            worker.send_noop_commands().await
+        })?;
         self.cluster.crash(&learner, true);
         self.cluster.start("meta-0");
-        self.operate("writes without the learner", |worker| async move { worker.stir().await })?;
+        self.run_operator_task("writes without the learner", |worker| async move {
+            worker.send_noop_commands().await
+        })?;
         self.cluster.machine(&learner).clock().set_ahead(0);
         self.cluster.start(&learner);
         Ok(())
     }
 
-    fn grow(&mut self, by: usize, to: usize) -> Result<(), String> {
-        (0..by).for_each(|_| drop(self.cluster.add_meta(&self.rng, None)));
-        self.meanwhile("more voters", |worker, site| async move {
-            worker.await_members(&site, to, to).await
+    fn grow(&mut self, new_nodes: usize, voters: usize) -> Result<(), String> {
+        (0..new_nodes).for_each(|_| drop(self.cluster.add_meta(&self.rng, None)));
+        self.run_during_workload("more voters", |worker, context| async move {
+            worker.await_members(&context, voters, voters).await
         })
     }
 
@@ -63,21 +74,21 @@ impl Life<'_, '_> {
             self.cluster.retire(&name);
         }
         self.cluster.add_meta(&self.rng, None);
-        self.cluster.site.observer.count(if is_dead {
+        self.cluster.context.observer.count(if is_dead {
             "dead nodes replaced"
         } else {
-            "living nodes replaced"
+            "live nodes replaced"
         });
-        self.meanwhile("a replacement", |worker, site| async move {
-            worker.dismiss(&site, vec![name]).await
+        self.run_during_workload("a replacement", |worker, context| async move {
+            worker.remove_nodes(&context, vec![name]).await
         })
     }
 
-    /// Has the operator do something during a round of work.
-    fn meanwhile<F>(
+    /// Runs an operator task during a round of the workload. The text of `task` seeds the round.
+    fn run_during_workload<F>(
         &mut self,
         task: &str,
-        work: impl FnOnce(Worker, Site) -> F,
+        work: impl FnOnce(WorkloadClient, ClusterContext) -> F,
     ) -> Result<(), String>
     where
         F: Future<Output = Result<(), client::Error>> + 'static,
@@ -85,16 +96,16 @@ impl Life<'_, '_> {
         if self.options.members {
             (self.month, self.rng) = (self.month + 1, self.rng.fork(task));
         }
-        let done = self.begin(work)?;
+        let done = self.spawn_operator_task(work)?;
         self.work(None, false)?;
-        self.until(task, SETTLE, &mut None, |_| *done.lock() == 1)
+        self.run_until(task, SETTLE_TIMEOUT, &mut None, |_| *done.lock() == 1)
     }
 
-    /// The same under faults alone.
-    fn troubled<T, F>(
+    /// Runs an operator task under faults, without a workload. The text of `task` seeds the faults.
+    fn run_under_faults<T, F>(
         &mut self,
         task: &str,
-        work: impl FnOnce(Worker) -> F + 'static,
+        work: impl FnOnce(WorkloadClient) -> F + 'static,
     ) -> Result<T, String>
     where
         T: Default + 'static,
@@ -102,63 +113,70 @@ impl Life<'_, '_> {
     {
         let result = Arc::<Mutex<T>>::default();
         let slot = result.clone();
-        let done = self.begin(|worker, _| async move {
-            let answer = work(worker).await;
-            *slot.lock() = answer;
+        let done = self.spawn_operator_task(|worker, _| async move {
+            let reply = work(worker).await;
+            *slot.lock() = reply;
             Ok(())
         })?;
-        let faults = Schedule::new(self.options.menu, &[], self.rng.fork(task), self.cluster);
-        self.pass(TROUBLE, Some(faults))?;
-        self.until(task, SETTLE, &mut None, |_| *done.lock() == 1)?;
+        let faults =
+            FaultSchedule::new(self.options.enabled_faults, &[], self.rng.fork(task), self.cluster);
+        self.run_for(FAULT_PERIOD, Some(faults))?;
+        self.run_until(task, SETTLE_TIMEOUT, &mut None, |_| *done.lock() == 1)?;
         Ok(std::mem::take(&mut *result.lock()))
     }
 
-    pub(super) fn begin<F>(&mut self, work: impl FnOnce(Worker, Site) -> F) -> Result<Flag, String>
+    pub(super) fn spawn_operator_task<F>(
+        &mut self,
+        work: impl FnOnce(WorkloadClient, ClusterContext) -> F,
+    ) -> Result<DoneCounter, String>
     where
         F: Future<Output = Result<(), client::Error>> + 'static,
     {
-        let (done, site) = (Flag::default(), self.cluster.site.clone());
+        let (done, context) = (DoneCounter::default(), self.cluster.context.clone());
         let name = format!("{OPERATOR}-{}", self.cluster.clients.len());
-        self.client(&name, &done, |worker| work(worker, site))?;
+        self.spawn_client(&name, &done, |worker| work(worker, context))?;
         Ok(done)
     }
 
-    pub(super) fn pass(
+    pub(super) fn run_for(
         &mut self,
         time: Duration,
-        mut faults: Option<Schedule>,
+        mut faults: Option<FaultSchedule>,
     ) -> Result<(), String> {
         let end = self.cluster.elapsed() + time;
         while self.cluster.elapsed() < end {
-            faults.iter_mut().for_each(|it| it.step(self.cluster));
-            self.until("a step", START, &mut faults.as_mut(), step())?;
+            faults.iter_mut().for_each(|schedule| schedule.step(self.cluster));
+            self.run_until("a step", START_TIMEOUT, &mut faults.as_mut(), after_one_step())?;
         }
-        faults.iter_mut().for_each(|it| it.heal(self.cluster));
+        faults.iter_mut().for_each(|schedule| schedule.heal(self.cluster));
         Ok(())
     }
 
     fn lose_and_restore(&mut self) -> Result<(), String> {
-        let backup = self.troubled("a backup", |worker| async move { worker.back_up().await })?;
-        self.operate("later objects", |worker| async move { worker.archive("later").await })?;
-        // Chunks leave a volume, and others come to it. The last drain is not waited for.
+        let backup =
+            self.run_under_faults("a backup", |worker| async move { worker.back_up().await })?;
+        self.run_operator_task("the objects after the backup", |worker| async move {
+            worker.archive("later").await
+        })?;
+        // Move chunks off volumes and onto them. The last drain is left unfinished.
         for _ in 0..3 {
             let drained = self.drain()?;
             self.settle(drained)?;
         }
         self.drain()?;
         let time = Duration::from_millis(self.rng.below(4000));
-        self.pass(time, None)?;
+        self.run_for(time, None)?;
         let removed = removed_volumes(&self.cluster.metas());
         self.names_of_metas().iter().for_each(|name| self.cluster.retire(name));
-        self.pass(Duration::from_secs(1), None)?;
+        self.run_for(Duration::from_secs(1), None)?;
 
-        let observer = self.cluster.site.observer.clone();
-        observer.restore();
+        let observer = self.cluster.context.observer.clone();
+        observer.record_restore();
         let node = self.cluster.add_meta(&self.rng, Some(&backup));
-        self.pass(Duration::from_secs(1), None)?;
+        self.run_for(Duration::from_secs(1), None)?;
         self.cluster.crash(&node, true);
         self.cluster.start(&node);
-        let adopted = self.troubled("the recovery", |worker| async move {
+        let adopted = self.run_under_faults("the recovery", |worker| async move {
             worker.finish_recovery(&removed).await
         })?;
         (0..adopted).for_each(|_| observer.count("chunks adopted"));

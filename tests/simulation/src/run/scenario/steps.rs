@@ -1,16 +1,17 @@
-//! A metadata node is replaced seven times while clients work. Each time one node crashes in the tick in which
-//! another step of the change is seen. Eight seeds in a row have each victim lose its power and its process.
+//! The replacement scenario: a metadata node is replaced seven times while clients work. Each time, one node crashes in
+//! the tick in which a different step is reached. Eight consecutive seeds cover each victim with both a power cut and a
+//! process crash.
 
-use super::{Flag, Life, SETTLE};
+use super::{DoneCounter, SETTLE_TIMEOUT, ScenarioRunner};
 use crate::replacement::{Replacement, Step, Victim};
 use std::time::Duration;
 
-impl Life<'_, '_> {
+impl ScenarioRunner<'_, '_> {
     pub(super) fn crash_at_each_step(&mut self, seed: u64) -> Result<(), String> {
-        let (victim, power) = (Victim::ALL[seed as usize % 4], seed % 8 < 4);
+        let (victim, loses_power) = (Victim::ALL[seed as usize % 4], seed % 8 < 4);
         for step in Step::ALL {
             self.rng = self.rng.fork("step");
-            self.replace_with_a_crash(step, victim, power)
+            self.replace_with_a_crash(step, victim, loses_power)
                 .map_err(|error| format!("{victim:?} at {step:?}: {error}"))?;
         }
         self.finish()
@@ -20,35 +21,39 @@ impl Life<'_, '_> {
         &mut self,
         step: Step,
         victim: Victim,
-        power: bool,
+        loses_power: bool,
     ) -> Result<(), String> {
         let leaver = self.rng.pick(&self.names_of_metas()).cloned().unwrap_or_default();
         let names = vec![leaver.clone()];
-        let changed = self.begin(|worker, site| async move {
-            worker.dismiss(&site, names).await?;
-            worker.await_members(&site, 3, 3).await
+        let replacement_done = self.spawn_operator_task(|worker, context| async move {
+            worker.remove_nodes(&context, names).await?;
+            worker.await_members(&context, 3, 3).await
         })?;
-        let (done, clients) = (Flag::default(), self.options.clients);
+        let (done, clients) = (DoneCounter::default(), self.options.clients);
         for _ in 0..clients {
-            let (name, changed) =
-                (format!("client-{}", self.cluster.clients.len()), changed.clone());
-            self.client(&name, &done, |worker| async move {
-                while *changed.lock() == 0 {
+            let (name, replacement_done) =
+                (format!("client-{}", self.cluster.clients.len()), replacement_done.clone());
+            self.spawn_client(&name, &done, |worker| async move {
+                while *replacement_done.lock() == 0 {
                     worker.work(1).await;
                 }
                 Ok(())
             })?;
         }
         let change = Replacement { joiner: self.cluster.add_meta(&self.rng, None), leaver };
-        self.until("the step", SETTLE, &mut None, |cluster| change.step(cluster) == Some(step))?;
-        let name = change.machine(victim, self.cluster).ok_or("no node has that part")?;
-        if self.cluster.crash(&name, power) {
-            self.cluster.site.observer.count(&format!("crash of {victim:?} at {step:?}"));
+        self.run_until("the step", SETTLE_TIMEOUT, &mut None, |cluster| {
+            change.step(cluster) == Some(step)
+        })?;
+        let name = change.machine(victim, self.cluster).ok_or("no node has that role")?;
+        if self.cluster.crash(&name, loses_power) {
+            self.cluster.context.observer.count(&format!("crash of {victim:?} at {step:?}"));
         }
-        // A machine stays off until after an election. A process may be back before one.
-        let millis = self.rng.within(if power { 4000..8000 } else { 100..3000 });
-        self.pass(Duration::from_millis(millis), None)?;
+        // After a power cut, the machine stays off until after an election. A crashed process may return earlier.
+        let millis = self.rng.within(if loses_power { 4000..8000 } else { 100..3000 });
+        self.run_for(Duration::from_millis(millis), None)?;
         self.cluster.start(&name);
-        self.until("the end of the change", SETTLE, &mut None, |_| *done.lock() == clients)
+        self.run_until("the replacement to finish", SETTLE_TIMEOUT, &mut None, |_| {
+            *done.lock() == clients
+        })
     }
 }
