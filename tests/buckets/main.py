@@ -1,16 +1,19 @@
-"""A server with six disks and a bucket, at each provider."""
+"""Tests a server with six disks and one remote volume against each provider."""
 
 import contextlib
 import os
 import subprocess
 import sys
 import tempfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from processes import ENVIRONMENT, Failed, Http, Server, eventually, expect
-from providers import B2, Moto, s3_client
+from providers import B2, Minio, Moto, SlowLine, s3_client
 
 CHUNKS = "cairn/chunks/"
+
+PROVIDERS = ("s3", "s3-versions", "b2", "minio", "minio-versions", "slow-line")
 
 SETTINGS = """
 [metadata]
@@ -28,7 +31,7 @@ beat = "2s"
 """
 
 
-class Trial:
+class Scenario:
     def __init__(self, binary, provider, scratch, stack):
         self.provider, self.scratch, key_file = provider, scratch, scratch / "key.toml"
         key_file.touch(0o600)
@@ -53,13 +56,13 @@ class Trial:
     def wait_until_empty(self):
         eventually("the bucket has no chunk", lambda: not self.provider.files(CHUNKS), pause=2)
 
-    def ordinary_policies_keep_out(self):
+    def ordinary_policies_avoid_the_bucket(self):
         for number in range(20):
             self.cli("object", "put", "cold", f"disk{number}", "-", "--policy", "SINGLE", data=os.urandom(20_000))
         self.cli("rebalance", "--wait", "60s")
         expect(not self.provider.files(CHUNKS), "an ordinary policy wrote to the bucket")
 
-    def large_contents_come_back_by_every_way(self):
+    def large_objects_round_trip_in_every_api(self):
         content = os.urandom(200_000_000)
         self.cli("user", "create", "default:admin", "--role", "admin", "--key", "the key of the test")
         key, token = (
@@ -82,28 +85,44 @@ class Trial:
         self.cli("object", "delete", "cold", "swift", "link")
         self.wait_until_empty()
 
-    def failures_in_an_upload_go_unnoticed(self):
+    def upload_failures_are_retried(self):
         content, upload = os.urandom(10_000_000), self.begin_upload("troubled")
         for action in ("fail-uploads?n=2", "expire-tokens", "lose-answers?n=1"):
             self.provider.control(action)
             upload.stdin.write(content)
-        expect(not (told := upload.communicate()[1]) or not upload.returncode, told)
+        expect(not (stderr := upload.communicate()[1]) or not upload.returncode, stderr)
         self.provider.control("expire-tokens")
         expect(self.read("troubled") == content * 3, "other bytes")
         self.cli("object", "delete", "cold", "troubled")
         self.wait_until_empty()
 
-    def a_capped_account_says_so(self):
+    def an_exceeded_cap_is_reported(self):
         self.cli("object", "put", "cold", "before", "-", data=b"before")
         self.provider.control("exceed-cap?kind=storage")
         self.wait_for_problem("storage_cap_exceeded")
         refused = self.store.run("object", "put", "cold", "capped", "-", "--timeout", "2s", data=b"capped")
         expect(refused.returncode and b"raise the cap" in refused.stderr, refused.stderr)
         expect(self.read("before") == b"before", "reads fail")
-        self.provider.control("exceed-cap?kind=none")
-        self.store.wait_until_healthy()
         self.cli("object", "delete", "cold", "before")
         self.wait_until_empty()
+        self.provider.control("exceed-cap?kind=none")
+        self.store.wait_until_healthy()
+
+    def a_retention_is_reported(self):
+        self.provider.retain(days=1)
+        self.wait_for_problem("deletions fail")
+        self.cli("object", "put", "cold", "retained", "-", data=b"retained")
+        self.cli("object", "delete", "cold", "retained")
+        self.provider.retain(days=0)
+        self.wait_until_empty()
+        self.store.wait_until_healthy()
+
+    def concurrent_uploads_are_all_stored(self):
+        """The slow link needs 70 s for all of them."""
+        with ThreadPoolExecutor(11) as pool:
+            content = os.urandom(4_000_000)
+            list(pool.map(lambda name: self.cli("object", "put", "cold", str(name), "-", data=content), range(11)))
+        expect(self.read("10") == content, "other bytes")
 
     def deleted_chunks_set_the_brake(self):
         tree = self.scratch / "tree"
@@ -116,12 +135,12 @@ class Trial:
             self.provider.delete(name, version)
         self.store.run("worker", "run", "comparison", "--wait", "60s")
         self.wait_for_problem("went missing in a day")
-        expect(self.cli("cluster", "status")["repairs_queued"] <= 100, "all count as lost")
+        expect(self.cli("cluster", "status")["repairs_queued"] <= 100, "the brake did not limit the repairs")
         self.cli("container", "flush", "many")
         next((self.scratch / "data/buckets").glob("*/brake")).unlink()
         self.store.wait_until_healthy()
 
-    def a_killed_server_leaves_no_half_chunk(self):
+    def a_crash_leaves_no_partial_chunk(self):
         upload = self.begin_upload("killed")
         upload.stdin.write(os.urandom(28_000_000))
         eventually("a chunk is in the bucket", lambda: self.provider.files(CHUNKS))
@@ -137,23 +156,36 @@ class Trial:
         self.cli("worker", "set", "comparison", "--period", "2s")
         self.wait_until_empty()
 
-    def nothing_tells_the_key(self):
+    def the_key_is_not_logged_or_stored(self):
         self.store.daemon.stop()
         expect(len(files := self.provider.files("cairn/")) <= 3, f"old versions are left: {files}")
         for file in [self.scratch / "data.log", *filter(Path.is_file, (self.scratch / "data").rglob("*"))]:
             expect(self.provider.key.encode() not in file.read_bytes(), f"the key is in {file}")
 
 
-def play(binary, name):
+def start_provider(name, scratch, stack):
+    if name == "b2":
+        return B2(stack)
+    if name.startswith("s3"):
+        return Moto(stack, versions=name == "s3-versions")
+    provider = Minio(stack, scratch, versions=name == "minio-versions")
+    if name == "slow-line":
+        provider.url = SlowLine(stack, provider.url, 640_000).url
+    return provider
+
+
+def run_provider(binary, name):
     with contextlib.ExitStack() as stack:
         scratch = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="cairn-buckets-")))
-        provider = B2(stack) if name == "b2" else Moto(stack, versions=name == "s3-versions")
+        provider = start_provider(name, scratch, stack)
         try:
-            trial = Trial(binary, provider, scratch, stack)
-            steps = [trial.ordinary_policies_keep_out, trial.large_contents_come_back_by_every_way]
-            steps += [trial.failures_in_an_upload_go_unnoticed, trial.a_capped_account_says_so] * (name == "b2")
-            steps += [trial.deleted_chunks_set_the_brake] * (name == "s3")
-            for step in [*steps, trial.a_killed_server_leaves_no_half_chunk, trial.nothing_tells_the_key]:
+            test = Scenario(binary, provider, scratch, stack)
+            steps = [test.ordinary_policies_avoid_the_bucket, test.large_objects_round_trip_in_every_api]
+            steps += [test.upload_failures_are_retried, test.an_exceeded_cap_is_reported] * (name == "b2")
+            steps += [test.deleted_chunks_set_the_brake] * (name == "s3")
+            steps += [test.a_retention_is_reported] * (name == "minio-versions")
+            steps += [test.a_crash_leaves_no_partial_chunk, test.the_key_is_not_logged_or_stored]
+            for step in [test.concurrent_uploads_are_all_stored] if name == "slow-line" else steps:
                 step()
                 print(f"ok  {name}: {step.__name__.replace('_', ' ')}", flush=True)
         except Failed as failure:
@@ -161,5 +193,7 @@ def play(binary, name):
 
 
 if __name__ == "__main__":
-    for provider_name in sys.argv[2:] or ("s3", "s3-versions", "b2"):
-        play(os.path.abspath(sys.argv[1]), provider_name)
+    for provider_name in sys.argv[2:] or PROVIDERS:
+        if provider_name not in PROVIDERS:
+            sys.exit(f"unknown provider {provider_name}: choose from {', '.join(PROVIDERS)}")
+        run_provider(os.path.abspath(sys.argv[1]), provider_name)

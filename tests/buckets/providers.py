@@ -1,9 +1,14 @@
-"""Simulated providers on 127.0.0.1, each with the bucket `cloud`."""
+"""A real MinIO and simulated providers on 127.0.0.1, each with the bucket `cloud`."""
 
 import base64
+import contextlib
 import json
+import os
+import socket
 import subprocess
 import sys
+import threading
+import time
 from pathlib import Path
 
 import boto3
@@ -18,34 +23,89 @@ def s3_client(url, key_id, key):
     )
 
 
-class Moto:
+class S3:
     scheme, key_id, key = "s3", "id-of-the-provider", "secret-of-the-provider"
 
-    def __init__(self, stack, versions):
-        host, port = free_addresses(1)[0].split(":")
-        command = [sys.executable, "-m", "moto.server", "-H", host, "-p", port]
-        process = stack.enter_context(subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
-        stack.callback(process.kill)
-        self.url = f"http://{host}:{port}"
+    def start(self, stack, address, command, env=None):
+        quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
+        stack.callback(stack.enter_context(subprocess.Popen(command, env=env, **quiet)).kill)
+        self.url = f"http://{address}"
         self.client = s3_client(self.url, self.key_id, self.key)
-        eventually("moto serves", self.create)
-        if versions:
-            self.client.put_bucket_versioning(Bucket="cloud", VersioningConfiguration={"Status": "Enabled"})
 
-    def create(self):
+    def responds(self, method, path):
         try:
-            return Http(self.url).ask("PUT", "/cloud").status == 200
+            return Http(self.url).ask(method, path).status == 200
         except OSError:
             return None
 
     def files(self, prefix):
-        """Name, id and length of every version and marker."""
+        """Returns the name, ID and size of every version and delete marker."""
         listed = self.client.list_object_versions(Bucket="cloud", Prefix=prefix)
         entries = listed.get("Versions", []) + listed.get("DeleteMarkers", [])
         return [(it["Key"], it["VersionId"], it.get("Size", 0)) for it in entries]
 
     def delete(self, name, version):
         self.client.delete_object(Bucket="cloud", Key=name, VersionId=version)
+
+
+class Moto(S3):
+    def __init__(self, stack, versions):
+        host, port = (address := free_addresses(1)[0]).split(":")
+        self.start(stack, address, [sys.executable, "-m", "moto.server", "-H", host, "-p", port])
+        eventually("moto serves", lambda: self.responds("PUT", "/cloud"))
+        if versions:
+            self.client.put_bucket_versioning(Bucket="cloud", VersioningConfiguration={"Status": "Enabled"})
+
+
+class Minio(S3):
+    """With `versions` the bucket has object lock too, but no retention."""
+
+    def __init__(self, stack, scratch, versions):
+        address, data = free_addresses(1)[0], scratch / "minio"
+        env = {"PATH": os.environ["PATH"], "HOME": str(scratch), "MINIO_UPDATE": "off", "MINIO_BROWSER": "off"}
+        env |= {"MINIO_ROOT_USER": self.key_id, "MINIO_ROOT_PASSWORD": self.key}
+        self.start(stack, address, [os.environ["CAIRN_MINIO"], "server", "--address", address, data], env)
+        eventually("MinIO serves", lambda: self.responds("GET", "/minio/health/cluster"))
+        self.client.create_bucket(Bucket="cloud", ObjectLockEnabledForBucket=versions)
+
+    def retain(self, days):
+        """Sets the default retention. With 0 it is removed, also from the versions that have it."""
+        rule = {"Rule": {"DefaultRetention": {"Mode": "GOVERNANCE", "Days": days}}} if days else {}
+        configuration = {"ObjectLockEnabled": "Enabled", **rule}
+        self.client.put_object_lock_configuration(Bucket="cloud", ObjectLockConfiguration=configuration)
+        for name, version, _ in [] if days else self.files(""):
+            with contextlib.suppress(self.client.exceptions.ClientError):  # Cairn deletes old versions meanwhile.
+                self.client.put_object_retention(
+                    Bucket="cloud", Key=name, VersionId=version, Retention={}, BypassGovernanceRetention=True
+                )
+
+
+class SlowLine:
+    """A relay to a provider. All its connections share one uplink."""
+
+    def __init__(self, stack, url, bytes_per_second):
+        self.port, self.rate = int(url.rpartition(":")[2]), bytes_per_second
+        self.lock, self.free_at = threading.Lock(), 0.0
+        self.listener = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
+        self.url = f"http://127.0.0.1:{self.listener.getsockname()[1]}"
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self):
+        with contextlib.suppress(OSError):
+            while True:
+                near, far = self.listener.accept()[0], socket.create_connection(("127.0.0.1", self.port))
+                for ends in ((near, far, True), (far, near, False)):
+                    threading.Thread(target=self.relay, args=ends, daemon=True).start()
+
+    def relay(self, source, target, is_uplink):
+        with contextlib.suppress(OSError):
+            while piece := source.recv(32_000):
+                if is_uplink:
+                    with self.lock:
+                        self.free_at = sent = max(self.free_at, time.monotonic()) + len(piece) / self.rate
+                    time.sleep(max(0, sent - time.monotonic()))
+                target.sendall(piece)
+            target.shutdown(socket.SHUT_WR)
 
 
 class B2:
@@ -55,16 +115,20 @@ class B2:
         command = [sys.executable, Path(__file__).with_name("b2_over_http.py")]
         process = stack.enter_context(subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL))
         stack.callback(process.kill)
-        self.url, self.key_id, self.key = json.loads(process.stdout.readline()).values()
+        self.url, *self.master_key = json.loads(process.stdout.readline()).values()
         self.bucket = self.call("create_bucket", bucketName="cloud", bucketType="allPrivate")["bucketId"]
+        rights = ["listFiles", "readFiles", "writeFiles", "deleteFiles"]
+        limits = {"bucketIds": [self.bucket], "namePrefix": None, "validDurationSeconds": None}
+        key = self.call("create_key", capabilities=rights, keyName="cairn", **limits)
+        self.key_id, self.key = key["applicationKeyId"], key["applicationKey"]
 
     def call(self, name, **arguments):
         def post(name, token, body):
-            return json.loads(Http(self.url).ok("POST", f"/b2api/v2/b2_{name}", {"authorization": token}, body)[1])
+            return json.loads(Http(self.url).ok("POST", f"/b2api/v4/b2_{name}", {"authorization": token}, body)[1])
 
-        basic = base64.b64encode(f"{self.key_id}:{self.key}".encode()).decode()
+        basic = base64.b64encode(":".join(self.master_key).encode()).decode()
         login = post("authorize_account", f"Basic {basic}", None)
-        arguments |= {"accountId": login["accountId"]} if name == "create_bucket" else {}
+        arguments |= {"accountId": login["accountId"]} if name.startswith("create_") else {}
         return post(name, login["authorizationToken"], json.dumps(arguments).encode())
 
     def control(self, action):

@@ -21,12 +21,12 @@ AXE = (resources.files("axe_playwright_python") / "axe.min.js").read_text()
 OTHER_MACHINE = "cairn.test"
 
 # A debug build on a busy machine.
-PATIENCE_MS = 60_000
+TIMEOUT_MS = 60_000
 
 
 @contextlib.contextmanager
 def chromium() -> Iterator[Browser]:
-    expect.set_options(timeout=PATIENCE_MS)
+    expect.set_options(timeout=TIMEOUT_MS)
     rules = f"MAP {OTHER_MACHINE} 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"
     with sync_playwright() as playwright:
         options = ["--no-proxy-server", "--disable-quic", f"--host-resolver-rules={rules}"]
@@ -39,7 +39,7 @@ class Tab:
     def __init__(self, browser: Browser, url: str, scripted: bool = True) -> None:
         self.url, self.complaints = url, list[str]()
         self.context = browser.new_context(java_script_enabled=scripted)
-        self.context.set_default_timeout(PATIENCE_MS)
+        self.context.set_default_timeout(TIMEOUT_MS)
         self.page = self.context.new_page()
         self.page.on("console", lambda message: self.complaints.append(message.text))
         self.page.on("pageerror", lambda error: self.complaints.append(str(error)))
@@ -86,11 +86,11 @@ class Tab:
 
     def enter(self, link: str) -> None:
         self.page.goto(link)
-        self.press("Enter")
+        self.press("Log in")
 
     def log_in(self, user: str, key: str) -> None:
         self.open("login")
-        self.page.get_by_label("Name").fill(user)
+        self.page.get_by_label("User name").fill(user)
         self.page.get_by_label("Key").fill(key)
         self.press("Log in")
 

@@ -45,23 +45,24 @@ def test_a_new_user_uploads_a_folder_looks_shares_and_deletes(new_tab, tmp_path)
         tab.page.goto(link)
         tab.says("This link logs you in as operator")
         tab.check("enter")
-        tab.press("Enter")
+        tab.press("Log in")
         tab.says("All volumes are on one disk")
+        expect(tab.page.locator(".alert")).to_have_count(0)
         tab.check("start")
 
         tab.drop(trip)
         tab.press("trip/")
-        tab.says("The container has 122 objects")
+        tab.says("The bucket has 122 objects")
         expect(tab.page.locator("tbody a")).to_have_text(["empty/", "notes.txt", "raw/"])
         tab.check("folder")
         tab.press("notes.txt")
         tab.says("a heap of stones")
-        tab.says("It survives the loss of any 2 volumes")
+        tab.says("The object survives the loss of any 2 volumes")
         tab.check("object")
 
         tab.press("Share…")
         tab.check("share")
-        tab.press("Make the link")
+        tab.press("Create the link")
         tab.check("shared")
         shared = tab.page.locator("#link").inner_text()
         assert urllib.request.urlopen(shared).read() == (trip / "notes.txt").read_bytes()
@@ -73,7 +74,7 @@ def test_a_new_user_uploads_a_folder_looks_shares_and_deletes(new_tab, tmp_path)
 
         second = new_tab(tab.url)
         second.enter(link)
-        second.says("That link was used already")
+        second.says("That link was already used")
         second.check("used-link")
 
 
@@ -95,7 +96,7 @@ def test_a_new_key_ends_a_stolen_session(new_tab, server, tab):
     tab.check("user-key")
     owner, thief = new_tab(server.url), new_tab(server.url)
     owner.log_in("default:robbed", "wrong")
-    owner.says("The name or the key is wrong")
+    owner.says("The user name or the key is wrong")
     owner.log_in("default:robbed", tab.page.locator("#secret").inner_text())
     (cookie,) = owner.context.cookies()
     assert cookie["httpOnly"] and cookie["sameSite"] == "Lax"
@@ -107,7 +108,7 @@ def test_a_new_key_ends_a_stolen_session(new_tab, server, tab):
     tab.page.get_by_text("Replace the key…").click()
     tab.check("user")
     tab.press("Replace the key")
-    tab.says("shown only now")
+    tab.says("shown only once")
     thief.open("access")
     thief.says("Your session has ended")
     thief.check("outdated")
@@ -157,7 +158,7 @@ def test_a_reader_finds_no_button_that_writes(new_tab, server):
     tab = new_tab(server.url)
     tab.log_in("default:reader", "only reads")
     expect(tab.page.locator("header nav a")).to_have_text(["Files", "Access"])
-    reading = {"Log out", "Show", "Download all", "Download as .tar"}
+    reading = {"Log out", "Filter", "Download all", "Download as .tar"}
     place = f"container={container}"
     for link in ("files", f"folder?{place}", f"object?{place}&name=a/b.txt", f"settings?{place}"):
         tab.open(link)
@@ -179,6 +180,6 @@ def test_over_tls_the_cookie_is_secure(browser, tmp_path):
     ):
         page = context.new_page()
         page.goto(server.link())
-        page.get_by_role("button", name="Enter").click()
+        page.get_by_role("button", name="Log in").click()
         expect(page.locator("main")).to_contain_text("https://127.0.0.1")
         assert [cookie["secure"] for cookie in context.cookies()] == [True]

@@ -39,7 +39,7 @@ def test_names_are_text_in_every_place(server, tab):
     tab.press(MARKUP, "Settings")
     is_text(f"Settings of {MARKUP}")
     tab.press(MARKUP, "o", "Share…")
-    tab.says("does not reach this container")
+    tab.says("cannot reach this bucket")
     tab.forgive("400")
     tab.press("Files", container, f"{MARKUP}/", "../")
     shown = [text for _, text in sorted(ODD.items())]
@@ -54,20 +54,19 @@ def test_names_are_text_in_every_place(server, tab):
         assert tab.download("Download").read_bytes() == b"<script>alert(2)</script>"
         if at in (1, 4):
             tab.check(f"odd-object-{at}")
-        tab.press("Share…", "Make the link")
+        tab.press("Share…", "Create the link")
         is_text(text)
         assert urllib.request.urlopen(tab.page.locator("#link").inner_text()).status == 200
         tab.press("..")
 
-    for box in tab.page.get_by_role("checkbox").all():
-        box.check()
+    tab.page.get_by_label("Select all on this page").check()
     with tarfile.open(tab.download("Download as .tar")) as tar:
         assert tar.getnames() == sorted(ODD)
     tab.press("Delete…")
     assert tab.page.locator(".names li").all_text_contents() == shown
     tab.check("odd-delete")
     tab.press("Delete")
-    tab.says("There are no names here")
+    tab.says("There are no files here")
     assert server.names(container) == []
 
     tab.press("Access", f"default:{MARKUP}")
@@ -84,8 +83,8 @@ def test_a_name_that_exists_is_asked_about(server, tab, tmp_path):
         (tmp_path / name).write_bytes(b"new")
     tab.open(f"folder?container={container}")
     tab.choose("Upload files", *(tmp_path / name for name in names))
-    tab.says("All 3 that exist")
-    tab.says(f"Exists already: skip {MARKUP}[U+202E]")
+    tab.says("All 3 existing files")
+    tab.says(f"Already exists: skip {MARKUP}[U+202E]")
     tab.check("exists")
     for name, choice in zip(("replace.txt", "both.txt", "skip <"), ("Replace", "Keep both", "Skip"), strict=True):
         tab.page.locator("#uploads li", has_text=name).get_by_role("button", name=choice).click()
@@ -108,12 +107,12 @@ def test_a_broken_connection_costs_one_part(new_tab, server, tmp_path):
             if stays_broken:
                 tab.says("Failed: film.mkv")
                 tab.page.reload()
-                tab.says("Uploads that are not complete")
+                tab.says("Incomplete uploads")
                 tab.forgive("net::ERR_")
                 tab.check("left-upload")
                 proxy.stays_broken, proxy.sent, proxy.cut_at = False, PART, 0
                 tab.choose("Upload files", film)
-            tab.says("Uploaded: 1 of 1 files")
+            tab.says("Uploaded: 1 of 1 file")
             assert proxy.cuts == 1 and len(content) < proxy.sent < len(content) + PART
             tab.forgive("net::ERR_")
             tab.press("film.mkv")
@@ -134,8 +133,8 @@ def test_a_folder_has_pages_and_goes_as_a_whole(server, tab, tmp_path):
     expect(tab.page.locator("tbody tr")).to_have_count(200)
     tab.press("Next page")
     expect(tab.page.locator("tbody a")).to_have_text([str(number) for number in range(200, 230)])
-    tab.page.get_by_label("Names that begin with").fill("22")
-    tab.press("Show")
+    tab.page.get_by_label("Name begins with").fill("22")
+    tab.press("Filter")
     expect(tab.page.locator("tbody tr")).to_have_count(10)
     with tarfile.open(tab.download("Download all")) as tar:
         assert len(tar.getnames()) == 230 and tar.extractfile("229").read() == b"229"
@@ -145,12 +144,40 @@ def test_a_folder_has_pages_and_goes_as_a_whole(server, tab, tmp_path):
     tab.page.get_by_label("Select many/").check()
     tab.press("Delete…", "Delete")
     expect(tab.page.locator("tbody a")).to_have_text(["many.txt"])
-    tab.press("Settings", "Delete the container…")
+    tab.press("Settings", "Delete the bucket…")
     tab.check("delete-container")
     tab.page.get_by_label("Type its name").fill(container)
     tab.press("Delete")
     expect(tab.page.locator("h1")).not_to_contain_text("Delete")
     assert server.run("container", "show", container).returncode == 5
+
+
+def test_select_all_and_the_selection_bar(server, tab, tmp_path):
+    container = server.container()
+    for name in ("a", "b", "c/d"):
+        server.put(container, name)
+    tab.open(f"folder?container={container}")
+    select_all, bar = tab.page.get_by_label("Select all on this page"), tab.page.locator(".selection-bar")
+    expect(bar).to_be_hidden()
+    select_all.check()
+    expect(bar).to_contain_text("3 selected")
+    tab.check("selection")
+    tab.page.get_by_label("Select b", exact=True).uncheck()
+    expect(bar).to_contain_text("2 selected")
+    expect(select_all).to_have_js_property("indeterminate", True)
+    select_all.check()
+    select_all.uncheck()
+    expect(bar).to_be_hidden()
+
+    # An upload replaces the table.
+    (tmp_path / "e").write_text("new")
+    tab.choose("Upload files", tmp_path / "e")
+    expect(tab.control("e")).to_be_visible()
+    select_all.check()
+    expect(bar).to_contain_text("4 selected")
+    tab.press("Delete…", "Delete")
+    tab.says("There are no files here")
+    assert server.names(container) == []
 
 
 def test_versions_tags_and_locks(server, tab):
@@ -159,9 +186,9 @@ def test_versions_tags_and_locks(server, tab):
         server.put(container, "deed", version)
     tab.open(f"object?container={container}&name=deed")
     tab.press("Delete…", "Delete")
-    tab.page.get_by_label("deleted ones too").check()
-    tab.press("Show", "deed")
-    tab.says("It is deleted")
+    tab.page.get_by_label("Show deleted").check()
+    tab.press("Filter", "deed")
+    tab.says("The object is deleted")
     tab.control("Make current").last.click()
     tab.says("first draft")
     assert server.get(container, "deed") == b"first draft"
@@ -174,7 +201,7 @@ def test_versions_tags_and_locks(server, tab):
     tab.press("Lock", "Set a legal hold")
     tab.says("cannot be deleted before 1 Jan 2099")
     tab.check("versions")
-    tab.press("Release the legal hold", "Files", container, "Settings", "Delete the container…")
+    tab.press("Release the legal hold", "Files", container, "Settings", "Delete the bucket…")
     tab.page.get_by_label("Type its name").fill(container)
     tab.press("Delete")
     tab.says("Still there: 1 object")
@@ -225,8 +252,8 @@ def test_access_keys_are_shown_once(server, tab):
     tab.press("Done")
     assert secret not in tab.page.content()
     row = tab.page.locator("li", has_text=key)
-    row.get_by_role("button", name="Turn off").click()
-    expect(row).to_contain_text("Turn on")
+    row.get_by_role("button", name="Disable").click()
+    expect(row).to_contain_text("Enable")
     row.get_by_text("Delete…").click()
     row.get_by_role("button", name="Delete the key").click()
     expect(row).to_have_count(0)
@@ -235,23 +262,28 @@ def test_access_keys_are_shown_once(server, tab):
 def test_every_page_works_without_the_script(new_tab, server, tmp_path):
     tab = new_tab(server.url, scripted=False)
     tab.page.goto(link := server.link())
-    tab.page.get_by_label("The link").fill(link)
-    tab.press("Enter")
-    tab.page.get_by_label("New container").fill("plain")
+    tab.page.get_by_label("Login link").fill(link)
+    tab.press("Log in")
+    tab.page.get_by_label("New bucket").fill("plain")
     tab.press("Create")
     files = [tmp_path / 'a "b".txt', tmp_path / "c.bin"]
     for file in files:
         file.write_bytes(os.urandom(300_000))
-    for is_replacing, words in ((False, "2 objects"), (False, "the name is taken"), (True, "2 objects")):
+    for is_replacing, words in ((False, "2 objects"), (False, "the name already exists"), (True, "2 objects")):
         tab.open("folder?container=plain")
-        tab.page.get_by_label("replace names").set_checked(is_replacing)
+        tab.page.get_by_label("Replace existing").set_checked(is_replacing)
         tab.page.locator("input[type=file]").set_input_files(files)
         tab.press("Upload")
         tab.says(words)
     tab.forgive("409")
+    expect(tab.page.get_by_label("Select all on this page")).to_be_hidden()
+    expect(tab.control("Download as .tar")).to_be_hidden()
+    tab.page.get_by_label("Select c.bin").check()
+    with tarfile.open(tab.download("Download as .tar")) as tar:
+        assert tar.getnames() == ["c.bin"]
     tab.press(files[0].name)
     assert tab.download("Download").read_bytes() == files[0].read_bytes()
-    tab.press("Share…", "Make the link")
+    tab.press("Share…", "Create the link")
     tab.says("X-Amz-Signature")
     tab.press("plain", "c.bin", "Delete…", "Delete", "Settings")
     assert server.names("plain") == [files[0].name]

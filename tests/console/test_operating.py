@@ -25,26 +25,29 @@ def test_a_dead_volume_is_shown_rebuilt_and_replaced_by_keyboard(new_tab, tmp_pa
         tab.enter(server.link())
         tab.open("")
 
-        def says_the_sentence(words):
-            expect(tab.page.locator("h1")).to_contain_text(words)
+        def shows_the_verdict(words):
+            expect(tab.page.locator("#verdict")).to_contain_text(words)
             printed = server.run("cluster", "health", "--wait", "1m").stdout.decode().splitlines()[0]
-            expect(tab.page.locator("h1")).to_have_text(printed)
+            expect(tab.page.locator("#verdict")).to_have_text(printed)
 
-        says_the_sentence("Every object is whole")
-        expect(tab.page.locator(".rack.risk")).to_have_count(2)
+        shows_the_verdict("with no known damage")
+        expect(tab.page.locator(".rack .title", has_text="must stay up")).to_have_count(2)
+        expect(tab.page.locator(".alert, .risk")).to_have_count(0)
         tab.check("health")
 
         # A selection holds the page still only for a moment.
         tab.page.locator("h1").select_text()
         shutil.rmtree(tmp_path / places[0])
         died = time.monotonic()
-        expect(tab.control("It is dead: rebuild now…")).to_be_visible(timeout=30_000)
+        expect(tab.control("The disk is dead: rebuild…")).to_be_visible(timeout=30_000)
         print(f"the dead volume was on the page after {time.monotonic() - died:.1f} s")
         tab.says(f"cairn volume rebuild {dead}")
-        says_the_sentence("lack chunks")
+        shows_the_verdict("lack chunks")
+        expect(tab.page.locator(".rack.risk")).to_have_count(2)
+        expect(tab.page.locator(".legend")).to_contain_text("down: not responding")
         tab.check("health-dead")
 
-        tab.press_by_keyboard("It is dead: rebuild now…")
+        tab.press_by_keyboard("The disk is dead: rebuild…")
         tab.says("are rebuilt on the other volumes")
         tab.check("rebuild")
         tab.press_by_keyboard("Start the rebuild")
@@ -64,11 +67,37 @@ def test_a_dead_volume_is_shown_rebuilt_and_replaced_by_keyboard(new_tab, tmp_pa
         tab.check("volume")
         tab.press_by_keyboard("Start the drain")
         tab.press_by_keyboard("Remove the volume")
-        tab.says("The disk may be pulled")
+        tab.says("You can pull the disk")
         assert server.cli("volume", "show", str(old))["load"]["chunks"] == 0
         tab.press_by_keyboard("Health")
-        says_the_sentence("Every object is whole")
+        shows_the_verdict("with no known damage")
         assert all(server.get("c", name) == content for name, content in contents.items())
+
+
+def test_a_new_store_has_one_calm_note_and_one_verdict_everywhere(new_tab, tmp_path):
+    with Console(tmp_path / "data") as server:
+        server.put("c", "o", os.urandom(200_000))
+        verdict = (
+            "All objects are readable, with no known damage. "
+            "Each survives the loss of any 2 volumes, but all volumes share one disk."
+        )
+        for command in (["health", "--wait", "1m"], ["status", "--wait", "1m"], ["lost"], ["health", "--lost"]):
+            assert server.run("cluster", *command).stdout.decode().splitlines()[0] == verdict, command
+        tab = new_tab(server.url)
+        tab.enter(server.link())
+        tab.open("health")
+        expect(tab.page.locator("#verdict")).to_have_text(verdict)
+        expect(tab.page.locator("#setup p")).to_have_count(1)
+        expect(tab.page.locator("#setup")).to_contain_text("All volumes are on one disk")
+        tab.says("Nothing needs your attention")
+        expect(tab.page.locator(".alert, .risk")).to_have_count(0)
+        tab.check("health-new")
+
+        tab.press("Volumes")
+        expect(tab.page.locator("#state")).to_have_text(verdict)
+        expect(tab.page.locator("tbody tr").first).to_contain_text("KiB")
+        tab.says("In service")
+        tab.check("volumes-new")
 
 
 def test_hosts_workers_and_policies(new_tab, tmp_path):
@@ -77,7 +106,7 @@ def test_hosts_workers_and_policies(new_tab, tmp_path):
         tab.enter(server.link())
         tab.open("health")
         tab.says("All volumes are on one disk")
-        tab.says("must not fail now")
+        tab.says("must stay up")
         tab.open("volume?volume=1")
         tab.says("EC42 needs 6 volumes, and 5 would be left")
         expect(tab.control("Start the drain")).to_have_count(0)
@@ -87,7 +116,7 @@ def test_hosts_workers_and_policies(new_tab, tmp_path):
         tab.page.locator(".crumbs a").last.click()
         tab.says("must not stop now")
         tab.check("host")
-        tab.press("Pause the host", "End the pause", "Work")
+        tab.press("Pause the host", "Resume", "Work")
 
         for button, words in (("Pause", "paused for"), ("Set the limit", "at most 20.0 MiB/s")):
             scrub = tab.page.locator("li", has_text="Change scrub")
@@ -99,7 +128,7 @@ def test_hosts_workers_and_policies(new_tab, tmp_path):
 
         tab.press("Cluster")
         tab.page.get_by_text("Add a policy").click()
-        for label, value in {"Name": "EC32", "Data chunks": "3", "Losses": "2"}.items():
+        for label, value in {"Name": "EC32", "Data chunks": "3", "Parity chunks": "2"}.items():
             tab.page.get_by_label(label).first.fill(value)
         tab.check("cluster")
         tab.press("Add the policy")
@@ -109,9 +138,9 @@ def test_hosts_workers_and_policies(new_tab, tmp_path):
         assert server.cli("object", "put", "c", "o", "-", data=bytes(100_000))["policy"] == "EC32"
 
         tab.press("Health")
-        tab.says("Scrub is paused")
+        tab.says("The scrub worker is paused")
         server.daemon.stop()
-        expect(tab.page.locator("#stale")).to_contain_text("The server does not answer")
+        expect(tab.page.locator("#stale")).to_contain_text("The server is not responding")
         tab.forgive("net::ERR_")
 
 
@@ -132,21 +161,21 @@ def test_without_a_majority_health_names_the_silent_nodes(new_tab, tmp_path):
         store.cli("user", "create", "root", "--role", "operator", "--key", "a key", *first)
         tab, stranger = new_tab(url), new_tab(url)
         tab.log_in("root", "a key")
-        tab.says("3 of 3 nodes answer")
+        tab.says("3 of 3 nodes respond")
 
         for meta in metas[1:]:
             meta.kill()
-        tab.says("Most metadata nodes do not answer")
+        tab.says("Most metadata nodes are not responding")
         for address, count in zip(addresses, (0, 1, 1), strict=True):
             expect(tab.page.locator("li", has_text=address)).to_have_count(count)
-        tab.says("Start the silent nodes")
+        tab.says("Start the missing nodes")
         stranger.log_in("root", "a key")
-        stranger.says("Most metadata nodes do not answer")
+        stranger.says("Most metadata nodes are not responding")
         assert addresses[1] not in stranger.page.content()
         stranger.forgive("503")
         stranger.check("outage")
 
         metas[1].start(BINARY)
         eventually("the node is back", metas[1].announced)
-        tab.says("2 of 3 nodes answer")
+        tab.says("2 of 3 nodes respond")
         tab.forgive("503")

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# A backup is made while objects are written; later all metadata nodes are lost.
-# Ends with 0 if the cluster serves again what it held before the backup.
+# A backup is taken during writes; later all metadata nodes are lost.
+# Passes if the restored cluster serves the objects that were written before the backup.
 . "$(dirname "$0")/lib.sh"
 cluster 3 4 0
 objects before 10 20000

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Two of three metadata nodes lose their disks; the third has everything. Then it is lost too.
-# Ends with 0 if the store is brought back from the node that is left, and then from the disks.
+# Two of three metadata nodes lose their disks; later the third does too.
+# Passes if the store is restored first from the surviving node, and then from the volumes.
 . "$(dirname "$0")/lib.sh"
 cluster 3 4 0
 objects things 10 20000

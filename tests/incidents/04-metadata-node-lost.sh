@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# One of three metadata nodes loses its disk and gets an empty one. Ends with 0 if the cluster has
-# three working metadata nodes again, so that the next loss of one is survived.
+# The disk of one of three metadata nodes is replaced with an empty one.
+# Passes if the cluster has three working metadata nodes again, and survives the loss of another.
 . "$(dirname "$0")/lib.sh"
 cluster 3 4 0
 objects things 10 20000

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# The whole cluster moves: all metadata nodes are stopped, and started with the same data at new addresses,
-# as after a restore on other machines. Ends with 0 if the store serves again.
+# The whole cluster moves: all metadata nodes are stopped, and restarted with the same data at new addresses.
+# Passes if the store serves its objects again.
 . "$(dirname "$0")/lib.sh"
 cluster 3 4 0
 objects things 10 20000

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A cluster that began with one metadata node shall get two more. Ends with 0 if it has three.
+# Two metadata nodes join a cluster that started with one. Passes if the cluster has three voters.
 . "$(dirname "$0")/lib.sh"
 cluster 1 4 0
 objects things 10 20000

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Bits flip in chunks that nobody reads for a while. Ends with 0 if that is noticed while it can still be mended.
+# Bits flip in chunks that no client reads. Passes if the corruption is found while it can still be repaired.
 . "$(dirname "$0")/lib.sh"
 META_FLAGS+=(--volume-grace 20s)
 cluster 1 4 0
 objects cold 20 100000
-"$CAIRN" worker set scrub --period 5s    # in place of 30 days
+"$CAIRN" worker set scrub --period 5s    # instead of 30 days
 rot() { # flips a byte in the chunk at a position of every object
     for o in $(seq 20); do
         name=$("$CAIRN" object locate cold "$o" --json | jq -r ".chunks[$1].chunk")

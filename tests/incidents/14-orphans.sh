@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Writers, then a gateway, are killed in the middle of uploads. Ends with 0 if the chunks that no object
-# names are gone from the disks after a while (WAIT seconds, 30).
+# Writers, then a gateway, are killed in the middle of uploads.
+# Passes if the orphaned chunks are deleted within WAIT seconds (default 30).
 . "$(dirname "$0")/lib.sh"
-META_FLAGS+=(--upload-limit 10s)    # in place of two days
+META_FLAGS+=(--upload-limit 10s)    # instead of two days
 cluster 1 4 1
 "$CAIRN" worker set comparison --period 2s
 "$CAIRN" policy set SMALL ec/algo=rs_vand,k=4,m=2 --chunk-blocks 16 --default >/dev/null    # metachunks of 4 MiB

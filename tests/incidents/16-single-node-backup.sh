@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A cluster's only metadata node makes ten backups while objects are written.
-# Ends with 0 if every one can be restored and holds what was stored before it was made.
+# Passes if each backup can be restored, and contains the objects that were written before it.
 . "$(dirname "$0")/lib.sh"
 cluster 1 4 0
 objects things 10 20000

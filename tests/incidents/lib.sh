@@ -1,7 +1,7 @@
-# Shared by the scripts here: a cluster of real processes in a directory of its own.
-# CAIRN names the binary. Everything listens on 127.0.0.1, and ends with the script.
+# Shared by the incident scripts: starts a cluster of real processes in a temporary directory.
+# CAIRN is the path of the binary. All daemons listen on 127.0.0.1, and are killed when the script exits.
 set -u
-: "${CAIRN:?say where the binary is, as in CAIRN=./cairn $0}"
+: "${CAIRN:?set CAIRN to the binary, as in CAIRN=./cairn $0}"
 CAIRN=$(readlink -f "$CAIRN")
 T=$(mktemp -d "${TMPDIR:-/tmp}/cairn-ops.XXXXXX"); mkdir "$T/log" "$T/disks"
 declare -A PID
@@ -55,11 +55,11 @@ cluster() {
     "$CAIRN" user create root --role operator --secret-file "$T/secret" --meta "$META" \
         --timeout 60s --out "$T/root.toml" >/dev/null || exit 99
     export CAIRN_CREDENTIALS=$T/root.toml
-    # `cluster status --wait` is content with the first volume.
+    # `cluster status --wait` would return as soon as the first volume is up.
     for ((i = 0; i < 300; i++)); do
         [ "$("$CAIRN" cluster status --json 2>/dev/null | jq .volumes.up)" = $((2 * CHUNKS)) ] && return; sleep 0.2
     done
-    say "the cluster does not start"; exit 99
+    say "the cluster did not start"; exit 99
 }
 # objects CONTAINER COUNT SIZE: stores files of random bytes and keeps them in $T/src/CONTAINER
 objects() {
@@ -68,15 +68,15 @@ objects() {
     for ((n = 1; n <= $2; n++)); do head -c "$3" /dev/urandom >"$T/src/$1/$n"; done
     "$CAIRN" container create "$1" >/dev/null && "$CAIRN" object put -r "$1" "$T/src/$1" >/dev/null
 }
-# same CONTAINER: whether everything that was stored comes back as it was
+# same CONTAINER: succeeds if all stored objects are read back unchanged
 same() { rm -rf "$T/back"; "$CAIRN" object get -r "$1" "$T/back" >"$T/log/get" 2>&1; diff -rq "$T/src/$1" "$T/back"; }
-problems() { "$CAIRN" cluster status 2>&1 | grep -E '^(health|problem|queues)'; }
+problems() { "$CAIRN" cluster status 2>&1 | grep -E '^(services|problem|queues)'; }
 # within SECONDS COMMAND...: waits until the command succeeds
 within() { local end=$((SECONDS + $1)); shift; until "$@"; do [ $SECONDS -lt $end ] || return 1; sleep 0.5; done; }
-# join NUMBER: starts a metadata node that joins, at the port MP[NUMBER]
+# join NUMBER: starts a new metadata node on port MP[NUMBER], and joins it to the cluster
 join() { "$CAIRN" join "$("$CAIRN" token --role meta)" --data "$T/joined$1" --listen "127.0.0.1:${MP[$1]}" >/dev/null &&
          start "meta$1" "$CAIRN" meta --config "$T/joined$1/cairn.toml"; }
-# restore FILE: makes the first metadata node anew, and waits until it has searched the volumes
+# restore FILE: restores the first metadata node from a backup, and waits until it has scanned the volumes
 restore() { rm -rf "$T/meta1"; META=127.0.0.1:${MP[1]}; export CAIRN_TAKEOVER_AFTER=5s
             "$CAIRN" restore "$1" --data "$T/meta1" --address "$META" >/dev/null && meta 1 &&
             "$CAIRN" recovery show --wait 60s; }
