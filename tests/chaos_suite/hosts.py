@@ -1,4 +1,4 @@
-"""A cluster of four hosts: each in a network namespace with disks of its own, where that is allowed."""
+"""A cluster of four hosts. With the privileges for it, each has its own network namespace and file systems."""
 
 import contextlib
 import os
@@ -8,7 +8,7 @@ from pathlib import Path
 
 from processes import Daemon, Http, Store, free_addresses
 
-# Set by tests/chaos, in the namespaces that it has made.
+# Set by tests/chaos if it could create the namespaces.
 ISOLATED = "CAIRN_CHAOS_ISOLATED" in os.environ
 
 HOSTS, METAS = 4, 3
@@ -36,11 +36,11 @@ class Disk:
         run(f"mount -o loop {self.image} {self.path}")
 
     def fail(self) -> None:
-        """The file system meets an error, and turns read-only."""
+        """Injects a file system error, which makes ext4 remount read-only."""
         device = Path(run(f"findmnt -n -o SOURCE {self.path}")).name
         Path(f"/sys/fs/ext4/{device}/trigger_fs_error").write_text("1")
 
-    def mend(self) -> None:
+    def repair(self) -> None:
         run(f"umount {self.path}")
         subprocess.run(["e2fsck", "-fy", self.image], capture_output=True, check=False)
         self.mount()
@@ -61,7 +61,7 @@ class Disk:
 class Cluster:
     def __init__(self, binary: str, scratch: Path, stack: contextlib.ExitStack) -> None:
         self.binary, self.scratch, self.stack = binary, scratch, stack
-        metas, chunks, (front, admin) = self.wire()
+        metas, chunks, (front, admin) = self.set_up_network()
         secret, peers = f"{scratch}/secret", ",".join(metas)
         self.store = Store(binary, f"{scratch}/credentials.toml", Http(f"http://{front}"))
         self.store.cli("secret", "new", secret)
@@ -86,8 +86,8 @@ class Cluster:
         self.store.cli(*line.split())
         self.store.wait_until_healthy()
 
-    def wire(self) -> tuple[list[str], list[str], list[str]]:
-        """The addresses of metadata nodes, chunk servers and gateway."""
+    def set_up_network(self) -> tuple[list[str], list[str], list[str]]:
+        """Sets up the network. Returns the addresses of the metadata nodes, the chunk servers and the gateway."""
         if not ISOLATED:
             free = free_addresses(METAS + HOSTS + 2)
             return free[:METAS], free[METAS:-2], free[-2:]

@@ -1,4 +1,4 @@
-"""Breaks a cluster for minutes under a mixed load, heals it, and verifies every object, counter and chunk."""
+"""Injects faults into a cluster under a mixed load, heals it, and verifies every object, counter and chunk."""
 
 import argparse
 import contextlib
@@ -20,14 +20,14 @@ from writers import ACCOUNT, Writer, expect_account
 
 
 class Faults:
-    """Each fault ends before the next begins. Data are destroyed only while every object is whole."""
+    """Each fault ends before the next begins. Data is destroyed only while every object has full redundancy."""
 
     def __init__(self, cluster: Cluster, seed: int) -> None:
         self.cluster, self.random, self.replaced = cluster, random.Random(seed), 0
         self.kinds = [self.kill, self.kill, self.freeze, self.flip_bits, self.remove_disk]
         self.kinds += [self.partition, self.fill_disk, self.fail_disk] * ISOLATED
 
-    def last(self) -> None:
+    def wait_a_while(self) -> None:
         time.sleep(self.random.uniform(2, 12))
 
     def daemon(self) -> Daemon:
@@ -38,38 +38,38 @@ class Faults:
         return host, self.random.choice(self.cluster.disks[host])
 
     def heal(self) -> None:
-        eventually("the scrub is asked", lambda: not self.cluster.store.run("worker", "run", "scrub").returncode)
+        eventually("a scrub starts", lambda: not self.cluster.store.run("worker", "run", "scrub").returncode)
         self.cluster.store.cli("cluster", "health", "--require-tolerance", "2", "--wait", "200s")
 
     def kill(self) -> None:
         (daemon := self.daemon()).kill()
-        self.last()
+        self.wait_a_while()
         self.cluster.restart(daemon)
         daemon.ready()
 
     def freeze(self) -> None:
         (process := self.daemon().process).send_signal(signal.SIGSTOP)
-        self.last()
+        self.wait_a_while()
         process.send_signal(signal.SIGCONT)
 
     def partition(self) -> None:
         run(f"ip link set to{(host := self.random.randrange(HOSTS))} nomaster")
-        self.last()
+        self.wait_a_while()
         run(f"ip link set to{host} master hub")
 
     def fill_disk(self) -> None:
         filler = self.disk()[1].path / "filler"
         subprocess.run(["fallocate", "-l", "1G", filler], capture_output=True, check=False)
-        self.last()
+        self.wait_a_while()
         filler.unlink()
 
     def fail_disk(self) -> None:
         self.heal()
         host, disk = self.disk()
         disk.fail()
-        self.last()
+        self.wait_a_while()
         (server := self.cluster.chunks[host]).stop()
-        disk.mend()
+        disk.repair()
         self.cluster.restart(server)
         server.ready()
 
@@ -86,7 +86,7 @@ class Faults:
         self.heal()
         host, disk = self.disk()
         disk.destroy()
-        self.last()
+        self.wait_a_while()
         self.replaced += 1
         disks = self.cluster.disks[host]
         disks[disks.index(disk)] = Disk(self.cluster.scratch / f"new{self.replaced}")
@@ -96,9 +96,9 @@ class Faults:
 
 
 def verify_chunks(cluster: Cluster, objects: list[tuple[str, str]]) -> str:
-    """Every named chunk is on its disk, the census counts just these, and the others go."""
+    """Checks that every referenced chunk is on its disk, the census counts exactly these, and orphans are deleted."""
     store = cluster.store
-    eventually("all is packed", lambda: not store.cli("cluster", "health")["waiting"], pause=1)
+    eventually("all small objects are packed", lambda: not store.cli("cluster", "health")["waiting"], pause=1)
     store.cli("worker", "set", "packs", "--pause", "1h")
     for worker in ("scrub", "comparison"):
         store.cli("worker", "run", worker, "--wait", "200s")
@@ -114,20 +114,20 @@ def verify_chunks(cluster: Cluster, objects: list[tuple[str, str]]) -> str:
     counted = Counter({volume: store.cli("volume", "show", str(volume))["load"]["chunks"] for volume in disks})
     expect(counted == Counter(volume for volume, _ in named), f"the census counts {counted} of {len(named)} chunks")
     try:
-        eventually("the garbage is gone", lambda: files() == named, pause=2)
+        eventually("all orphans are deleted", lambda: files() == named, pause=2)
     except Failed as failure:
         left, gone = sorted(files() - named), sorted(named - files())
         (cluster.scratch / "workers.json").write_text(json.dumps(store.cli("worker", "list")))
-        raise Failed(f"{failure}; {len(left)} are left: {left[:20]}, {len(gone)} went: {gone[:20]}") from None
+        raise Failed(f"{failure}; {len(left)} are left: {left[:20]}, {len(gone)} lost: {gone[:20]}") from None
     return f"{len(named)} chunks"
 
 
-def storm(binary: str, scratch: Path, seconds: float, seed: int) -> None:
+def run_chaos(binary: str, scratch: Path, seconds: float, seed: int) -> None:
     with contextlib.ExitStack() as stack:
         cluster = Cluster(binary, scratch, stack)
         store, faults, done = cluster.store, Faults(cluster, seed), Counter[str]()
         store.cli("worker", "set", "comparison", "--period", "20s")
-        store.cli("worker", "set", "backup", "--pause", "1d")  # the last check knows only the writers' chunks
+        store.cli("worker", "set", "backup", "--pause", "1d")  # the final check expects only the writers' chunks
         store.cli("account", "create", ACCOUNT)
         key = store.cli("user", "create", f"{ACCOUNT}:admin", "--role", "admin")["key"]
         token = store.swift.login(f"{ACCOUNT}:admin", key)
@@ -142,7 +142,7 @@ def storm(binary: str, scratch: Path, seconds: float, seed: int) -> None:
                 done[fault.__name__] += 1
                 fault()
         for writer in writers:
-            writer.ending.set()
+            writer.stopping.set()
         for writer in writers:
             writer.join()
         faults.heal()
@@ -154,14 +154,14 @@ def storm(binary: str, scratch: Path, seconds: float, seed: int) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser("tests/chaos", description=__doc__)
-    parser.add_argument("--binary", type=Path, help="by default it is built from this tree")
-    parser.add_argument("--minutes", type=float, default=5, help="of faults, at least (default: 5)")
-    parser.add_argument("--seed", type=int, default=random.randrange(10**6), help="of faults and contents")
+    parser.add_argument("--binary", type=Path, help="the binary to test (default: built from this tree)")
+    parser.add_argument("--minutes", type=float, default=5, help="minimum duration of the faults (default: 5)")
+    parser.add_argument("--seed", type=int, default=random.randrange(10**6), help="seeds the faults and the data")
     options = parser.parse_args()
     binary, scratch = options.binary or build(TREE, TREE / "target"), tempfile.mkdtemp(prefix="cairn-chaos-")
     print(f"seed {options.seed}", flush=True)
     try:
-        storm(str(binary.resolve()), Path(scratch), options.minutes * 60, options.seed)
+        run_chaos(str(binary.resolve()), Path(scratch), options.minutes * 60, options.seed)
     except Failed as failure:
         sys.exit(f"FAILED: {failure}\nLogs are in {scratch}")
     shutil.rmtree(scratch)

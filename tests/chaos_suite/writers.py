@@ -1,4 +1,4 @@
-"""Clients that write, overwrite, read and delete, and remember what each object may be."""
+"""Clients that write, overwrite, read and delete, and track the possible states of each object."""
 
 import hashlib
 import http.client
@@ -13,7 +13,7 @@ ACCOUNT = "chaos"
 ROOT = f"/v1/AUTH_{ACCOUNT}"
 NAMES = 1500
 
-# The digest of a content, or None for no object.
+# The digest of an object's data, or None if the object does not exist.
 State = bytes | None
 
 
@@ -27,8 +27,8 @@ class Writer(threading.Thread):
     def __init__(self, number: int, seed: int, swift: Http, token: Headers) -> None:
         super().__init__(daemon=True)
         self.container, self.swift, self.token = f"c{number}", swift, token
-        self.random, self.ending = random.Random(seed * 100 + number), threading.Event()
-        # A request without an answer may take effect at any later time.
+        self.random, self.stopping = random.Random(seed * 100 + number), threading.Event()
+        # A request without a response may take effect at any later time.
         self.acknowledged: dict[str, State] = {}
         self.unanswered: dict[str, set[State]] = {}
         self.counts: Counter[str] = Counter()
@@ -37,7 +37,7 @@ class Writer(threading.Thread):
         swift.ok("PUT", self.path, token)
 
     def run(self) -> None:
-        while not self.ending.is_set():
+        while not self.stopping.is_set():
             name, draw = str(self.random.randrange(NAMES)), self.random.random()
             if draw < 0.6:
                 self.change(name, self.random.randbytes(int(2 ** self.random.uniform(6, 19))))
@@ -46,27 +46,27 @@ class Writer(threading.Thread):
             else:
                 self.read(name)
 
-    def ask(self, method: str, name: str, body: bytes | None = None) -> tuple[int, bytes]:
+    def request(self, method: str, name: str, body: bytes | None = None) -> tuple[int, bytes]:
         try:
-            status, _, answer = self.swift.ask(method, f"{self.path}/{name}", self.token, body)
+            status, _, response = self.swift.ask(method, f"{self.path}/{name}", self.token, body)
         except (OSError, http.client.HTTPException):
-            status, answer = 503, b""
+            status, response = 503, b""
         self.counts[method if status < 500 else "failed"] += 1
         if status >= 500:
             time.sleep(0.2)
-        return status, answer
+        return status, response
 
     def change(self, name: str, content: bytes | None) -> None:
         state = None if content is None else digest(content)
-        status, _ = self.ask("DELETE" if content is None else "PUT", name, content)
+        status, _ = self.request("DELETE" if content is None else "PUT", name, content)
         if status < 300 or (status == 404 and content is None):
             self.acknowledged[name] = state
         else:
             self.unanswered.setdefault(name, set()).add(state)
 
     def read(self, name: str) -> int | None:
-        """The object's size, -1 if there is none, or None without an answer."""
-        status, content = self.ask("GET", name)
+        """Returns the object's size, -1 if it does not exist, or None if the request failed."""
+        status, content = self.request("GET", name)
         if status not in (200, 404):
             return None
         state = digest(content) if status == 200 else None
@@ -75,10 +75,10 @@ class Writer(threading.Thread):
         return len(content) if status == 200 else -1
 
     def verify(self) -> dict[str, int]:
-        """Reads every object, and compares listing and counters. Answers the objects' sizes."""
+        """Reads every object, and checks the listing and the counters. Returns the objects' sizes."""
         sizes = {name: self.read(name) for name in self.acknowledged.keys() | self.unanswered.keys()}
         expect(None not in sizes.values(), f"{self.container} has objects that cannot be read")
-        expect(not self.wrong, f"wrong answers: {self.wrong[:10]}")
+        expect(not self.wrong, f"wrong responses: {self.wrong[:10]}")
         present = {name: size for name, size in sizes.items() if size is not None and size >= 0}
         headers, listing = self.swift.ok("GET", self.path, self.token)
         expect(set(listing.decode().split()) == present.keys(), f"the listing of {self.container} differs")

@@ -1,4 +1,4 @@
-"""Contents, names and patience for the tests of both protocols."""
+"""Test data, unique names and polling, for the tests of both protocols."""
 
 import hashlib
 import itertools
@@ -8,7 +8,7 @@ import uuid
 
 
 def eventually(check, seconds=30):
-    """Asks until the answer is what it shall be: counters may be late."""
+    """Retries `check` until its assertions pass. Counters, for example, are updated asynchronously."""
     deadline = time.monotonic() + seconds
     for pause in itertools.chain([0.01, 0.05, 0.1], itertools.repeat(0.2)):
         try:
@@ -20,7 +20,7 @@ def eventually(check, seconds=30):
 
 
 def content(seed, size):
-    """Bytes that are the same for the same seed, and do not compress."""
+    """Returns incompressible bytes that depend only on the seed."""
     return random.Random(seed).randbytes(size)
 
 

@@ -1,4 +1,4 @@
-"""What the tests with real clients share: the server, its users, names nobody else uses, and patience."""
+"""Fixtures and helpers shared by the tests with real Swift clients."""
 
 import json
 import os
@@ -14,7 +14,7 @@ with open(os.path.join(HERE, "users.json")) as file:
 
 
 class Server:
-    """A server that listens: where, and who may log in."""
+    """A running server: its URLs, and its users' keys."""
 
     def __init__(self, url):
         self.url = url.rstrip("/")
@@ -35,12 +35,12 @@ class Server:
 def server():
     url = os.environ.get("CAIRN_SWIFT")
     if not url:
-        pytest.exit("which server? tests/clients/run starts one, or CAIRN_SWIFT=http://HOST:PORT", returncode=2)
+        pytest.exit("no server: use tests/clients/run, or set CAIRN_SWIFT=http://HOST:PORT", returncode=2)
     return Server(url)
 
 
 def empty(connection, container):
-    """Removes a container and all that is in it, if it is there: versions first, then objects."""
+    """Deletes a container, if it exists, with all its versions and objects."""
     try:
         connection.post_container(container, {"X-Versions-Enabled": "false", "X-Remove-Versions-Location": "x",
                                               "X-Remove-History-Location": "x"})
@@ -48,7 +48,7 @@ def empty(connection, container):
         if error.http_status == 404:
             return
         raise
-    # Not full_listing: it forgets the query.
+    # `full_listing` would drop the query string.
     for query in ("versions", None):
         rows = connection.get_container(container, query_string=query)[1]
         for row in rows:
@@ -57,12 +57,7 @@ def empty(connection, container):
             try:
                 connection.delete_object(container, row["name"], query_string=named)
             except swiftclient.ClientException as error:
-                # It ended by itself.
+                # The object may have expired meanwhile.
                 if error.http_status != 404:
                     raise
     connection.delete_container(container)
-
-
-@pytest.fixture
-def patience():
-    return eventually

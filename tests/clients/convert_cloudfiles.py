@@ -1,7 +1,7 @@
-"""Makes Python 3 of python-cloudfiles 1.7.11, which is Python 2. Usage: convert_cloudfiles.py FROM TO
+"""Converts python-cloudfiles 1.7.11 from Python 2 to Python 3. Usage: convert_cloudfiles.py FROM TO
 
-lib2to3 does most of it. The rest is told here, text by text: what was a string of bytes in Python 2 stays bytes
-where it is sent and received, and becomes text where it is a name. What the client asks and answers is as it was.
+lib2to3 does most of the work, and PATCHES the rest: a Python 2 string stays bytes where it is sent or received, and
+becomes text where it is a name. The client's requests and results do not change.
 """
 
 import os
@@ -11,10 +11,10 @@ import warnings
 warnings.simplefilter("ignore", DeprecationWarning)
 from lib2to3.refactor import RefactoringTool, get_fixers_from_package  # noqa: E402
 
-# After lib2to3: file -> (what it says, what it shall say).
+# Applied after lib2to3: file -> [(old text, new text)].
 PATCHES = {
     "utils.py": [
-        # http.client has no HTTP, and nobody here uses these two classes.
+        # http.client has no class HTTP, and the tests do not use these two classes.
         ("from http.client   import HTTPConnection, HTTPSConnection, HTTP\n",
          "from http.client   import HTTPConnection, HTTPSConnection\n"),
         ("class THTTP(HTTP):", "class THTTP(object):"),
@@ -44,7 +44,7 @@ PATCHES = {
         ('http.send("\\r\\n")', 'http.send(b"\\r\\n")'),
         ('http.send("0\\r\\n\\r\\n")', 'http.send(b"0\\r\\n\\r\\n")'),
         ("                raise StopIteration()\n", ""),
-        # The names of headers were lower case.
+        # Python 2 returned header names in lower case.
         ("self.metadata[hdr[0][14:]] = hdr[1]", "self.metadata[hdr[0].lower()[14:]] = hdr[1]"),
         ("    def __getitem__(self, key):\n        return Object(",
          "    def __getitem__(self, key):\n        if isinstance(key, slice):\n"
@@ -62,7 +62,7 @@ def main(source, target):
             text = str(tool.refactor_string(file.read() + "\n", path))
         for old, new in PATCHES.get(name, []):
             if old not in text:
-                sys.exit(f"{path} does not say what shall be replaced: {old!r}")
+                sys.exit(f"{path} does not contain the text to replace: {old!r}")
             text = text.replace(old, new)
         compile(text, path, "exec")
         with open(os.path.join(target, name), "w", encoding="utf-8") as file:

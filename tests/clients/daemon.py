@@ -1,4 +1,4 @@
-"""A `cairn server` as a process of the tests, and the command line on its store."""
+"""Runs a `cairn server` for the tests, and the command line against it."""
 
 import json
 import os
@@ -14,12 +14,18 @@ TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 # In the environment, so that a flag can replace them.
 FREE_PORTS = {name: "127.0.0.1:0" for name in ("CAIRN_LISTEN", "CAIRN_SWIFT_LISTEN", "CAIRN_S3_LISTEN")}
 
-# The longest that a debug build on a busy machine takes to start, to stop, or to run a command.
-PATIENCE_SECONDS = 120
+# The maximum time for a debug build on a busy machine to start, stop, or run a command.
+TIMEOUT_SECONDS = 120
+
+
+def in_memory():
+    """Returns a tmpfs directory if it has enough free space. On some disks, deleting a store takes ten seconds."""
+    path = "/dev/shm"
+    return path if os.access(path, os.W_OK) and shutil.disk_usage(path).free > 8 << 30 else None
 
 
 class Daemon:
-    """A `cairn server` in a directory of its own: EC42 over six volumes, as a first start makes them."""
+    """A `cairn server` in a temporary directory, with the defaults of a first start: EC42 over six volumes."""
 
     def __init__(self, binary, options=(), parent=None):
         self.binary, self.options, self.process = binary, list(options), None
@@ -37,28 +43,28 @@ class Daemon:
         return self
 
     def __exit__(self, *_):
-        self.ended = self.stop()
-        self.said = self.log()
+        self.exit_code = self.stop()
+        self.final_log = self.log()
         shutil.rmtree(self.directory, ignore_errors=True)
 
     def start(self):
-        """Returns once it serves. Each start takes other ports."""
+        """Returns once the server is ready. Each start uses new ports."""
         with open(os.path.join(self.directory, "log"), "ab") as log:
             self.process = subprocess.Popen(
                 [self.binary, *self.command, "--json", *self.options], cwd=self.directory,
                 stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log, env=FREE_PORTS | self.environment)
-        line = select.select([self.process.stdout], [], [], PATIENCE_SECONDS)[0] and self.process.stdout.readline()
+        line = select.select([self.process.stdout], [], [], TIMEOUT_SECONDS)[0] and self.process.stdout.readline()
         if not line:
             raise RuntimeError(f"the server did not start:\n{self.log()[-8000:]}")
         self.ready = json.loads(line)
 
     def stop(self):
-        """Ends it in order; its exit code."""
+        """Stops the server cleanly, and returns its exit code."""
         if not self.process:
             return None
         self.process.terminate()
         try:
-            self.process.wait(PATIENCE_SECONDS)
+            self.process.wait(TIMEOUT_SECONDS)
         except subprocess.TimeoutExpired:
             self.process.kill()
         self.process.stdout.close()
@@ -69,10 +75,10 @@ class Daemon:
             return log.read()
 
     def cairn(self, *arguments, code=0, input=b""):
-        """Runs the command line as the first operator; the bytes of its output, or of its error if `code` is one."""
+        """Runs the command line as the first operator. Returns stdout, or stderr if the expected `code` is not 0."""
         done = subprocess.run([self.binary, *map(str, arguments)], input=input, capture_output=True,
                               env=self.environment | {"CAIRN_CREDENTIALS": self.ready["credentials"]},
-                              timeout=PATIENCE_SECONDS)
+                              timeout=TIMEOUT_SECONDS)
         assert done.returncode == code, (arguments, done.returncode, done.stderr)
         return done.stderr if code else done.stdout
 
@@ -85,18 +91,18 @@ class Daemon:
         return [json.loads(line) for line in self.cairn(*arguments, "--json").splitlines()]
 
     def faults(self):
-        """After its end: its panics, and an exit code other than 0."""
-        panics = re.findall(r".*panicked.*\n?.*", self.said)[:20]
-        return panics + ([f"the server did not stop as asked: {self.ended}"] if self.ended else [])
+        """Returns the stopped server's panics, and its exit code if that is not 0."""
+        panics = re.findall(r".*panicked.*\n?.*", self.final_log)[:20]
+        return panics + ([f"the server exited with code {self.exit_code}"] if self.exit_code else [])
 
 
-def troubles(log):
+def log_errors(log):
     """The last warnings, errors and failed requests of a server's log."""
     return "\n".join(line for line in log.splitlines() if " INFO " not in line or " status=5" in line)[-4000:]
 
 
 def binary():
-    """The binary that CAIRN_BIN names, or else the one that `cargo build` makes of this tree."""
+    """Returns CAIRN_BIN if it is set, and otherwise builds the binary from this tree."""
     if named := os.environ.get("CAIRN_BIN"):
         return os.path.abspath(named)
     done = subprocess.run(["cargo", "build", "-p", "cairn", "--locked", "--message-format=json-render-diagnostics"],

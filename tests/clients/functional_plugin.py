@@ -5,7 +5,7 @@ import os
 
 
 def pytest_configure(config):
-    # Workers run at once, and the tests empty the accounts they are given.
+    # Workers run concurrently, and the tests empty their accounts.
     worker = os.environ.get("PYTEST_XDIST_WORKER")
     if worker:
         directory = os.environ["CAIRN_FUNCTIONAL"]
@@ -15,7 +15,7 @@ def pytest_configure(config):
 
 
 class Outcomes:
-    """One line of JSON for each test: what it is called, how it went and what it said."""
+    """Writes lines of JSON for each test, with its name, outcome, duration and failure message."""
 
     def __init__(self, directory):
         self.file = open(os.path.join(directory, "outcomes"), "w", buffering=1)
@@ -33,8 +33,8 @@ class Outcomes:
             self.file.write(json.dumps({"test": report.nodeid, "outcome": outcome,
                                         "seconds": round(report.duration, 2)}) + "\n")
         if report.outcome == "skipped" or report.outcome == "failed":
-            said = report.longrepr[2] if isinstance(report.longrepr, tuple) else str(report.longrepr)
-            self.file.write(json.dumps({"test": report.nodeid, "outcome": outcome, "said": said}) + "\n")
+            message = report.longrepr[2] if isinstance(report.longrepr, tuple) else str(report.longrepr)
+            self.file.write(json.dumps({"test": report.nodeid, "outcome": outcome, "message": message}) + "\n")
         elif report.when == "call":
             self.file.write(json.dumps({"test": report.nodeid, "outcome": outcome,
                                         "seconds": round(report.duration, 2)}) + "\n")

@@ -1,4 +1,4 @@
-"""Libcloud's example of many downloads at once with gevent. Usage: gevent_downloads.py PROVIDER JSON DIRECTORY"""
+"""Libcloud's example of concurrent downloads with gevent. Usage: gevent_downloads.py PROVIDER JSON DIRECTORY"""
 
 from gevent import monkey
 

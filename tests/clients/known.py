@@ -21,7 +21,7 @@ def read_known(path):
 
 
 def read_outcomes(directory, prefix):
-    """The records of `functional_plugin`: test -> {outcome, seconds, said}."""
+    """The records of `functional_plugin`: test -> {outcome, seconds, message}."""
     outcomes = {}
     with open(os.path.join(directory, "outcomes")) as file:
         for line in file:
@@ -33,12 +33,12 @@ def read_outcomes(directory, prefix):
 def write_outcomes(outcomes, path):
     with open(path, "w") as file:
         for test, one in sorted(outcomes.items()):
-            said = " ".join(one.get("said", "").split())[-200:]
-            file.write(f"{one['outcome']} {test} {one.get('seconds', 0)} {said}\n")
+            message = " ".join(one.get("message", "").split())[-200:]
+            file.write(f"{one['outcome']} {test} {one.get('seconds', 0)} {message}\n")
 
 
-def judge(name, outcomes, path, whole, seconds):
-    """Prints the differences from the list at `path`; whether there is none. `whole` says that all tests ran."""
+def compare(name, outcomes, path, whole, seconds):
+    """Prints the differences from the list at `path`, and returns True if there are none. `whole`: all tests ran."""
     expected, known = read_known(path), os.path.basename(path)
     wrong, count = [], {"passed": 0, "failed": 0, "error": 0, "skipped": 0}
     for test, one in sorted(outcomes.items()):
@@ -47,11 +47,12 @@ def judge(name, outcomes, path, whole, seconds):
         if one["outcome"] == should:
             continue
         if test not in expected:
-            wrong.append(f"{one['outcome'].upper()} {test}\n{one.get('said', '')}")
+            wrong.append(f"{one['outcome'].upper()} {test}\n{one.get('message', '')}")
         elif one["outcome"] == "passed":
             wrong.append(f"PASSED {test}\nit is on the list of {known}: {reason}")
         elif "skipped" in (should, one["outcome"]):
-            wrong.append(f"{one['outcome'].upper()} {test}\n{known} says {should}: {reason}\n{one.get('said', '')}")
+            wrong.append(f"{one['outcome'].upper()} {test}\n{known} expects {should}: {reason}\n"
+                         f"{one.get('message', '')}")
     if whole:
         wrong += [f"GONE {test}\nit is on the list, but there is no such test" for test in expected
                   if test not in outcomes]

@@ -1,4 +1,4 @@
-"""A proxy of the tests' own, between a client and the server: answers itself when told to, and speaks TLS."""
+"""A proxy between a client and the server, which can inject responses and terminate TLS."""
 
 import contextlib
 import datetime
@@ -16,14 +16,14 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
 
-class Between:
-    """Passes requests on to `url`; those for which `answers` has a (status, headers) left get that
-    instead, or a closed connection for None."""
+class Proxy:
+    """Forwards requests to `url`. The first requests get the items of `responses` instead: each is a
+    (status, headers) pair, or None to close the connection."""
 
-    def __init__(self, url, answers=(), stall=0, tls=None):
-        self.answers, self.stall, self.seen = list(answers), stall, []
+    def __init__(self, url, responses=(), stall=0, tls=None):
+        self.responses, self.stall, self.seen = list(responses), stall, []
         target = urllib.parse.urlsplit(url).netloc
-        between = self
+        proxy = self
 
         class Handler(http.server.BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
@@ -31,28 +31,28 @@ class Between:
             def log_message(self, *_):
                 pass
 
-            def answer(self):
+            def forward(self):
                 body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-                between.seen.append((self.command, self.path, time.monotonic()))
-                if between.stall:
-                    time.sleep(between.stall)
-                if between.answers:
-                    answer = between.answers.pop(0)
-                    if answer is None:
+                proxy.seen.append((self.command, self.path, time.monotonic()))
+                if proxy.stall:
+                    time.sleep(proxy.stall)
+                if proxy.responses:
+                    response = proxy.responses.pop(0)
+                    if response is None:
                         self.close_connection = True
                         return
-                    self.say(*answer, b"")
+                    self.respond(*response, b"")
                     return
                 onward = http.client.HTTPConnection(target, timeout=60)
                 onward.request(self.command, self.path, body, dict(self.headers))
-                answer = onward.getresponse()
-                data = answer.read()
-                headers = [(k, v) for k, v in answer.getheaders()
+                response = onward.getresponse()
+                data = response.read()
+                headers = [(k, v) for k, v in response.getheaders()
                            if k.lower() not in ("transfer-encoding", "connection")]
-                self.say(answer.status, headers, data)
+                self.respond(response.status, headers, data)
                 onward.close()
 
-            def say(self, status, headers, data):
+            def respond(self, status, headers, data):
                 self.send_response_only(status)
                 for name, value in headers:
                     if name.lower() != "content-length" or self.command == "HEAD":
@@ -63,7 +63,7 @@ class Between:
                 if self.command != "HEAD":
                     self.wfile.write(data)
 
-            do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = do_COPY = answer
+            do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = do_COPY = forward
 
         self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         self.server.daemon_threads = True
@@ -82,7 +82,7 @@ class Between:
 
 
 def certificates(directory):
-    """An authority and, signed by it, a server's and a client's certificate: paths to PEM files."""
+    """Creates a CA, and a server and a client certificate signed by it. Returns the paths of the PEM files."""
     now = datetime.datetime.now(datetime.UTC)
     paths = {}
 
@@ -112,11 +112,11 @@ def certificates(directory):
 
 @contextlib.contextmanager
 def tls(url, directory):
-    """A proxy that speaks TLS and wants a client's certificate, and the certificates."""
+    """Yields a TLS proxy that requires a client certificate, and the certificates' paths."""
     paths = certificates(directory)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(paths["server"], paths["server-key"])
     context.load_verify_locations(paths["authority"])
     context.verify_mode = ssl.CERT_REQUIRED
-    with Between(url, tls=context) as between:
-        yield between, paths
+    with Proxy(url, tls=context) as proxy:
+        yield proxy, paths

@@ -5,11 +5,10 @@
   tests/clients/run swift                    the three parts for Swift: clients, functional and reallife
   tests/clients/run functional --only Slo    Swift's own functional tests alone
   tests/clients/run s3 -k rclone             those of S3, which start their own servers
-  tests/clients/run --full                   with real life in full size: 5 GB, and a minute of 64 clients
+  tests/clients/run --full                   the load tests at full size: 5 GB, and a minute of 64 clients
   tests/clients/run --url http://127.0.0.1:8080   against a server that runs and has the users of users.json
 
-SERVER below has the options of the server for Swift. It is stopped, and its data removed, whatever
-happens; its log is shown if a test fails.
+The Swift tests share one server. It is always stopped and its data removed; its log is shown if a test fails.
 """
 
 import argparse
@@ -21,7 +20,7 @@ import sys
 import tempfile
 import time
 
-from daemon import Daemon, binary, troubles
+from daemon import Daemon, binary, in_memory, log_errors
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 
@@ -37,7 +36,7 @@ def make_users(server):
 
 
 def run(command, environment, directory):
-    """Runs a part in a group of its own, so that nothing of it outlives an interruption."""
+    """Runs a part in its own process group, so that none of its processes outlives an interruption."""
     process = subprocess.Popen(command, cwd=directory, env=environment, start_new_session=True)
     try:
         return process.wait()
@@ -48,7 +47,7 @@ def run(command, environment, directory):
 
 
 def parts(which, rest, url):
-    """The commands of the parts that are asked for."""
+    """Returns the commands of the selected parts."""
     clients = [sys.executable, "-m", "pytest", "-q", "-n", "2", "--dist", "loadfile", "--tb=short", *(
         rest if which == "clients" and rest else ["--ignore=test_reallife.py"])]
     functional = [sys.executable, "functional", url, *(rest if which == "functional" else [])]
@@ -61,10 +60,10 @@ def main():
     parser = argparse.ArgumentParser(prog="tests/clients/run", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--binary", help="cairn [default: CAIRN_BIN, or cargo builds it]")
-    parser.add_argument("--url", help="the address of a server that runs, instead of one of its own")
+    parser.add_argument("--url", help="use this running server instead of starting one")
     parser.add_argument("--server", action="append", default=[], metavar="OPTION",
                         help="one more option for the server; may be repeated")
-    parser.add_argument("--full", action="store_true", help="real life in full size")
+    parser.add_argument("--full", action="store_true", help="run the load tests (reallife) at full size")
     parser.add_argument("part", nargs="?", default="all",
                         choices=["all", "swift", "clients", "functional", "reallife", "s3"])
     arguments, rest = parser.parse_known_args()
@@ -75,37 +74,37 @@ def main():
     if arguments.url:
         if arguments.part == "s3":
             parser.error("the tests of S3 start their own servers: leave --url out")
-        sys.exit(any(tell(parts(arguments.part, rest, arguments.url), {"CAIRN_SWIFT": arguments.url})))
+        sys.exit(any(run_parts(parts(arguments.part, rest, arguments.url), {"CAIRN_SWIFT": arguments.url})))
     cairn = os.path.abspath(arguments.binary) if arguments.binary else binary()
     codes = [] if arguments.part == "s3" else swift(cairn, arguments, rest)
     if arguments.part in ("all", "s3"):
         chosen = rest if arguments.part == "s3" and rest else ["-n", "2", "--dist", "loadfile"]
         command = [sys.executable, "-m", "pytest", "-q", "--tb=short", *chosen]
-        codes += tell({"s3": command}, {"CAIRN_BIN": cairn}, os.path.join(HERE, "s3"))
+        codes += run_parts({"s3": command}, {"CAIRN_BIN": cairn}, os.path.join(HERE, "s3"))
     sys.exit(any(codes))
 
 
 def swift(cairn, arguments, rest):
-    """Runs the parts for Swift against one server; their exit codes."""
-    with Daemon(cairn, SERVER + arguments.server) as server:
+    """Runs the Swift parts against one server, and returns their exit codes."""
+    with Daemon(cairn, SERVER + arguments.server, None if arguments.full else in_memory()) as server:
         make_users(server)
         url = server.ready["swift"]
-        codes = tell(parts(arguments.part, rest, url),
+        codes = run_parts(parts(arguments.part, rest, url),
                      {"CAIRN_SWIFT": url, "CAIRN_SERVER_PID": str(server.process.pid)})
         if server.process.poll() is not None:
-            print(f"the server ended by itself with {server.process.returncode}")
+            print(f"the server exited unexpectedly with code {server.process.returncode}")
             codes.append(1)
     if any(codes):
         print("warnings and errors in the server's log, and requests that it failed:")
-        print(troubles(server.said))
+        print(log_errors(server.final_log))
     for fault in server.faults():
         print(fault)
         codes.append(1)
     return codes
 
 
-def tell(commands, more, directory=HERE):
-    """Runs the parts one after the other; their exit codes."""
+def run_parts(commands, more, directory=HERE):
+    """Runs the parts one after another, and returns their exit codes."""
     codes = []
     with tempfile.TemporaryDirectory(prefix="cairn-clients-") as temporary:
         environment = dict(os.environ, PYTEST_DEBUG_TEMPROOT=temporary, **more)

@@ -1,12 +1,12 @@
-"""python-cloudfiles: every method of Connection, and what containers and objects can do."""
+"""python-cloudfiles: every method of Connection, Container and Object."""
 
 import io
 import warnings
 
 import pytest
 import requests
-from between import Between
 from conftest import content, empty, eventually, md5, unique
+from proxy import Proxy
 
 with warnings.catch_warnings():
     warnings.simplefilter("ignore")
@@ -35,7 +35,7 @@ def test_logging_in(server):
     conn = cloudfiles.Connection("cloudfiles:tester", key, timeout=60, authurl=server.auth["1"], useragent="tests",
                                  debuglevel=0, servicenet=False)
     assert conn.token and "/" + conn.uri == "/v1/AUTH_cloudfiles" and conn.timeout == 60
-    # An authentication of one's own instead of name and key.
+    # An Authentication object instead of a name and a key.
     auth = cloudfiles.authentication.Authentication("cloudfiles:tester", key, authurl=server.auth["1"], timeout=60)
     assert cloudfiles.Connection(auth=auth).get_info()[0] is not None
     assert auth.authenticate()[0] == server.storage(ACCOUNT)
@@ -44,17 +44,17 @@ def test_logging_in(server):
             cloudfiles.Connection(*wrong, authurl=server.auth["1"])
     with pytest.raises(TypeError):
         cloudfiles.Connection(authurl=server.auth["1"])
-    # A token that is good no more is replaced by itself.
+    # The client replaces an invalid token automatically.
     conn.token = "AUTH_tk" + "0" * 32
     assert conn.get_info()[0] is not None
     assert conn.token != "AUTH_tk" + "0" * 32
 
 
-def test_a_time_out(server):
-    with Between(server.url, stall=3) as between:
+def test_timeout(server):
+    with Proxy(server.url, stall=3) as proxy:
         with pytest.raises(OSError):
             cloudfiles.Connection("cloudfiles:tester", server.key(ACCOUNT), timeout=0.3,
-                                  authurl=between.url + "/auth/v1.0")
+                                  authurl=proxy.url + "/auth/v1.0")
 
 
 def test_a_pool(server):
@@ -67,7 +67,7 @@ def test_a_pool(server):
 
 
 def test_account(server, conn):
-    # Nothing else works in this account meanwhile.
+    # No other test uses this account meanwhile.
     before = conn.get_info()
     names = sorted(unique("acct") for _ in range(4))
     made = [conn.create_container(name) for name in names]
@@ -138,19 +138,19 @@ def test_containers(conn):
 def test_objects(container, tmp_path):
     one = container.create_object("a b/schnee\u2603")
     one.content_type, one.metadata = "text/x-a", {"colour": "red", "Size": "1"}
-    told = []
-    one.write("hello " * 2000, callback=lambda done, size: told.append((done, size)))
+    progress = []
+    one.write("hello " * 2000, callback=lambda done, size: progress.append((done, size)))
     # The client does not count its first piece.
-    assert one.etag == md5(b"hello " * 2000) and told[-1] == (12_000 - 4_096, 12_000)
+    assert one.etag == md5(b"hello " * 2000) and progress[-1] == (12_000 - 4_096, 12_000)
     got = container.get_object("a b/schnee\u2603")
     assert (got.size, got.etag, got.content_type, got.metadata) == \
         (12_000, md5(b"hello " * 2000), "text/x-a", {"colour": "red", "size": "1"})
     assert got.last_modified.endswith("GMT")
     assert got.read() == b"hello " * 2000 and got.read(size=5) == b"hello" and got.read(6, 6) == b"hello "
     assert got.read(size=4, offset=6, hdrs={"X-Newest": "true"}) == b"hell"
-    buffer, told = io.BytesIO(), []
-    assert got.read(buffer=buffer, callback=lambda done, size: told.append((done, size))) is None
-    assert buffer.getvalue() == b"hello " * 2000 and told[-1] == (12_000, 12_000)
+    buffer, progress = io.BytesIO(), []
+    assert got.read(buffer=buffer, callback=lambda done, size: progress.append((done, size))) is None
+    assert buffer.getvalue() == b"hello " * 2000 and progress[-1] == (12_000, 12_000)
     assert b"".join(got.stream(chunksize=1_000)) == b"hello " * 2000
     assert list(got.stream(hdrs={"Range": "bytes=0-4"})) == [b"hello"]
 
@@ -225,7 +225,7 @@ def test_listings(container):
     assert [(one["name"], one["bytes"], one["hash"]) for one in infos] == \
         [("schnee\u2603", 9, md5("schnee\u2603".encode()))]
     results = container.get_objects(delimiter="/")
-    # What is folded has no name and is left out.
+    # Common prefixes have no name, so the client omits them.
     assert len(results) == 3 and [one.name for one in results] == ["a", "b", "schnee\u2603"]
     assert repr(results) == "ObjectResults: 3 objects" and results.index("b") == 1 and results.count("b") == 1
     assert [one.name for one in results[1:]] == ["b", "schnee\u2603"]
@@ -254,7 +254,7 @@ def test_static_web(server, container):
                or (_ for _ in ()).throw(AssertionError("still a site")))
 
 
-def test_older_versions_go_elsewhere(server, conn, container):
+def test_old_versions_are_archived(server, conn, container):
     older = conn.create_container(unique("older"))
     try:
         container.enable_object_versioning(older.name)
@@ -295,10 +295,10 @@ def test_public_containers(conn, container):
     assert again["a b/c.txt"].public_streaming_uri().endswith("/a%20b/c.txt")
     assert requests.get(container.public_uri() + "/none", timeout=30).status_code == 404
     assert requests.get(one.public_uri(), headers={"Range": "bytes=4-7"}, timeout=30).text == "ever"
-    # Public is not writable.
+    # A public container is read-only.
     assert requests.put(one.public_uri(), data=b"x", timeout=30).status_code in (401, 403, 405)
     assert requests.delete(one.public_uri(), timeout=30).status_code in (401, 403, 405)
-    # It is told to the content delivery network, and leaves the storage alone.
+    # Purges apply to the CDN, and do not change the stored objects.
     container.purge_from_cdn()
     container.purge_from_cdn("user@example.com")
     one.purge_from_cdn()
@@ -314,13 +314,13 @@ def test_public_containers(conn, container):
     assert not container.is_public() and not conn.get_container(name).is_public()
     assert name not in conn.list_public_containers()
     assert requests.get(uri, timeout=30).status_code in (401, 404)
-    # And once more.
+    # The container can be made public again.
     container.make_public()
     assert container.cdn_ttl == 86_400 and name in conn.list_public_containers()
     assert requests.get(one.public_uri(), timeout=30).text == "for everybody"
 
 
-def test_a_deleted_container_is_public_no_more(conn):
+def test_a_deleted_container_is_no_longer_public(conn):
     name = unique("public")
     container = conn.create_container(name)
     container.make_public()

@@ -30,11 +30,11 @@ ACCOUNT = "libcloud"
 
 
 def region(server):
-    """The region as the catalogue tells it: Libcloud looks for it in capitals."""
-    answer = requests.post(server.auth["2.0"] + "/tokens", timeout=30, json={"auth": {"passwordCredentials": {
+    """Returns the region from the service catalogue. Libcloud looks it up in upper case."""
+    response = requests.post(server.auth["2.0"] + "/tokens", timeout=30, json={"auth": {"passwordCredentials": {
         "username": f"{ACCOUNT}:tester", "password": server.key(ACCOUNT)}}})
-    assert answer.status_code == 200, answer.text
-    found = [endpoint["region"] for service in answer.json()["access"]["serviceCatalog"]
+    assert response.status_code == 200, response.text
+    found = [endpoint["region"] for service in response.json()["access"]["serviceCatalog"]
              if service["name"] == "cloudFiles" for endpoint in service["endpoints"]]
     assert found and found[0] == found[0].upper()
     return found[0].lower()
@@ -43,7 +43,7 @@ def region(server):
 def swift(server, version="1.0", **more):
     """The driver for OpenStack Swift."""
     if version == "1.0":
-        # Version 1 has no names of services: the driver must be told where the storage is.
+        # Auth v1 has no service catalogue, so the driver needs the storage URL.
         how = {"ex_force_auth_url": server.url + "/auth", "ex_force_base_url": server.storage(ACCOUNT)}
         user = f"{ACCOUNT}:tester"
     else:
@@ -81,7 +81,7 @@ def container(server, driver):
     empty(server.connection(ACCOUNT), container.name)
 
 
-def test_a_wrong_key_is_not_let_in(server):
+def test_a_wrong_key_is_rejected(server):
     user, key = f"{ACCOUNT}:tester", server.key(ACCOUNT)
     for name, secret in ((user, "wrong"), (f"{ACCOUNT}:nobody", key)):
         for provider, how in ((Provider.OPENSTACK_SWIFT, {
@@ -106,7 +106,7 @@ def test_a_token_instead_of_a_key(server):
 
 
 @pytest.mark.parametrize("path", ["", "/auth", "/auth/v1.0"])
-def test_the_login_url_as_it_is_typed(server, path):
+def test_variants_of_the_login_url(server, path):
     swift(server, ex_force_auth_url=server.url + path).list_containers()
     swift(server, "3.x_password", ex_force_auth_url=server.url + path).list_containers()
 
@@ -202,7 +202,7 @@ def test_objects(driver, container, tmp_path):
 def test_ranges(driver, container, tmp_path):
     driver.upload_object_via_stream(io.BytesIO(b"0123456789"), container, "digits")
     one = container.get_object("digits")
-    # The table of the examples, and the ends of it.
+    # The ranges from Libcloud's examples, and edge cases.
     for start, end, expected in [(0, 1, b"0"), (0, 2, b"01"), (5, 6, b"5"), (5, 10, b"56789"), (0, 5, b"01234"),
                                  (5, 9, b"5678"), (0, None, b"0123456789"), (7, None, b"789"), (9, 10, b"9"),
                                  (5, 100, b"56789")]:
@@ -242,7 +242,7 @@ def test_a_backup_streamed_by_tar(driver, tmp_path):
         container = driver.create_container(container_name=name)
     pipe = subprocess.Popen(["tar", "czpf", "-", "-C", str(tmp_path), "."], bufsize=0, stdout=subprocess.PIPE)
     try:
-        # Libcloud hashes a pipe when it has been sent, and finds nothing in it; the upload is right.
+        # Libcloud hashes the pipe after it has drained it, so it reports a mismatch although the upload is correct.
         with pytest.raises(ObjectHashMismatchError, match=hashlib.md5(b"").hexdigest()):
             container.upload_object_via_stream(iterator=pipe.stdout, object_name="backup.tar.gz")
         assert pipe.wait(timeout=30) == 0
@@ -256,8 +256,8 @@ def test_a_backup_streamed_by_tar(driver, tmp_path):
     assert container.get_object("backup.tar.gz").delete() and container.delete()
 
 
-def test_downloads_at_once_with_gevent(server, tmp_path):
-    # gevent replaces the sockets of its whole process: it has one of its own.
+def test_concurrent_downloads_with_gevent(server, tmp_path):
+    # gevent patches the sockets of the whole process, so the example runs in a subprocess.
     account = f"{ACCOUNT}2"
     settings = {"key": f"{account}:tester", "secret": server.key(account), "secure": False,
                 "ex_force_auth_version": "1.0", "ex_force_auth_url": server.url + "/auth",
@@ -275,28 +275,28 @@ def test_a_static_website(server, driver):
                            ("404error.html", "<p>Oh, noez, 404!!</p>"), ("401error.html", "<p>Oh, noez, 401!!</p>")):
             driver.upload_object_via_stream(iterator=io.BytesIO(text.encode()), container=container,
                                             object_name=name, extra={"content_type": "text/html"})
-        # Libcloud does not know that 204 is a yes.
+        # Libcloud does not treat 204 as success, so the results are not checked.
         driver.ex_enable_static_website(container=container)
         driver.ex_set_error_page(container=container, file_name="error.html")
         url = f"{server.storage(ACCOUNT)}/{container.name}/"
 
         assert requests.get(url, timeout=30).status_code == 401
-        # Everyone may read, but not list: the page for that is shown.
+        # Anyone may read but not list, so the error page for 401 is shown.
         server.connection(ACCOUNT).post_container(container.name, {"X-Container-Read": ".r:*"})
 
         def unlisted():
-            answer = requests.get(url, timeout=30)
-            assert (answer.status_code, answer.text) == (401, "<p>Oh, noez, 401!!</p>")
+            response = requests.get(url, timeout=30)
+            assert (response.status_code, response.text) == (401, "<p>Oh, noez, 401!!</p>")
 
         eventually(unlisted)
         server.connection(ACCOUNT).post_container(container.name, {"X-Container-Read": ".r:*,.rlistings"})
 
         def public():
-            answer = requests.get(url, timeout=30)
-            assert (answer.status_code, answer.text) == (200, "<p>Hello World from Libcloud!</p>")
-            assert answer.headers["Content-Type"] == "text/html"
-            answer = requests.get(url + "none", timeout=30)
-            assert (answer.status_code, answer.text) == (404, "<p>Oh, noez, 404!!</p>")
+            response = requests.get(url, timeout=30)
+            assert (response.status_code, response.text) == (200, "<p>Hello World from Libcloud!</p>")
+            assert response.headers["Content-Type"] == "text/html"
+            response = requests.get(url + "none", timeout=30)
+            assert (response.status_code, response.text) == (404, "<p>Oh, noez, 404!!</p>")
 
         eventually(public)
     finally:
@@ -317,8 +317,8 @@ def test_public_containers(server):
         assert url == container.get_cdn_url() and urllib.parse.urlsplit(url).scheme in ("http", "https")
         assert driver.get_container_cdn_url(container, ex_ssl_uri=True)
         assert driver.get_object_cdn_url(one) == one.get_cdn_url() == url + "/a.txt"
-        answer = requests.get(driver.get_object_cdn_url(one), timeout=30)
-        assert (answer.status_code, answer.text) == (200, "for everybody")
+        response = requests.get(driver.get_object_cdn_url(one), timeout=30)
+        assert (response.status_code, response.text) == (200, "for everybody")
         assert driver.ex_purge_object_from_cdn(one) is True
         assert driver.ex_purge_object_from_cdn(one, email="user@example.com") is True
         assert requests.get(url + "/a.txt", timeout=30).text == "for everybody"
@@ -329,21 +329,21 @@ def test_public_containers(server):
         empty(server.connection(ACCOUNT), container.name)
 
 
-def test_what_only_swift_has(server, driver, container, tmp_path):
-    told = driver.ex_get_meta_data()
-    assert told["container_count"] >= 1 and told["object_count"] >= 0 and told["bytes_used"] >= 0
+def test_swift_extensions(server, driver, container, tmp_path):
+    metadata = driver.ex_get_meta_data()
+    assert metadata["container_count"] >= 1 and metadata["object_count"] >= 0 and metadata["bytes_used"] >= 0
     assert driver.ex_set_account_metadata_temp_url_key("a key") is True
     eventually(lambda: driver.ex_get_meta_data()["temp_url_key"] == "a key"
                or (_ for _ in ()).throw(AssertionError("no key")))
     one = driver.upload_object_via_stream(io.BytesIO(b"temporarily"), container, "a")
     for method, code in (("GET", 200), ("PUT", 201), ("GET", 200)):
-        # It always says https, and forgets the port.
+        # Libcloud always returns https, and omits the port.
         asked = urllib.parse.urlsplit(driver.ex_get_object_temp_url(one, method=method, timeout=60))
         url = f"{server.url}{asked.path}?{asked.query}"
 
         def allowed():
-            answer = requests.request(method, url, data=b"temporarily", timeout=30)
-            assert answer.status_code == code, answer.text
+            response = requests.request(method, url, data=b"temporarily", timeout=30)
+            assert response.status_code == code, response.text
 
         eventually(allowed)
         other = "PUT" if method == "GET" else "DELETE"
@@ -352,7 +352,7 @@ def test_what_only_swift_has(server, driver, container, tmp_path):
 
     path = tmp_path / "large"
     path.write_bytes(content(3, 250_000))
-    # A manifest is hashed as its segments are: Swift says another ETag than that of nothing for it.
+    # A manifest's ETag is derived from its segments, so it does not match the hash of the empty body.
     driver.ex_multipart_upload_object(str(path), container, "large", chunk_size=100_000, verify_hash=False)
 
     def joined():

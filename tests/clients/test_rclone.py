@@ -20,7 +20,7 @@ LOGINS = {
 
 @pytest.fixture
 def rclone(server, tmp_path):
-    """Runs rclone with a remote `s:`; what it printed."""
+    """Runs rclone with a remote `s:`, and returns its output."""
     if not shutil.which("rclone"):
         pytest.fail("rclone is missing: tests/clients/prepare installs it")
 
@@ -73,7 +73,7 @@ def test_sync_and_check(rclone, container, tmp_path):
     assert len(listed) == 41 and all(one["Hashes"]["md5"] for one in listed)
     assert json.loads(rclone("size", "--json", f"s:{container}"))["count"] == 41
 
-    # What changed, came and went.
+    # Change, add and delete some files.
     (source / "d1" / "file 1.bin").write_bytes(b"changed")
     (source / "new").write_bytes(b"new")
     shutil.rmtree(source / "d2")
@@ -90,7 +90,7 @@ def test_sync_and_check(rclone, container, tmp_path):
     assert (tmp_path / "back" / "new").stat().st_mtime_ns == (source / "new").stat().st_mtime_ns
 
 
-def test_copies_inside_the_server(rclone, container, tmp_path):
+def test_server_side_copies(rclone, container, tmp_path):
     source = tree(tmp_path / "source", 10)
     rclone("copy", str(source), f"s:{container}/one")
     assert "Copied (server-side copy)" in rclone("copy", "-v", f"s:{container}/one", f"s:{container}/two")
@@ -114,6 +114,6 @@ def test_a_large_file_in_segments(rclone, container, tmp_path, name):
     assert (tmp_path / "back").read_bytes() == large.read_bytes()
     assert rclone("cat", "--offset", "2000000", "--count", "5", f"s:{container}/{name}") == \
         large.read_bytes()[2_000_000:2_000_005]
-    # Its segments go with it.
+    # Deleting the file deletes its segments.
     rclone("deletefile", f"s:{container}/{name}")
     assert rclone("lsf", "-R", "--files-only", f"s:{container}_segments") == ""

@@ -1,6 +1,6 @@
-"""What a server has to bear in real life: an object of gigabytes, a container of 100,000, many clients at once.
+"""Load tests: an object of several gigabytes, a container with 100,000 objects, and many concurrent clients.
 
-CAIRN_REALLIFE_GB, CAIRN_REALLIFE_OBJECTS and CAIRN_REALLIFE_SECONDS say how much; in full it is 5, 100000 and 60.
+CAIRN_REALLIFE_GB, CAIRN_REALLIFE_OBJECTS and CAIRN_REALLIFE_SECONDS set the sizes; `--full` uses 5, 100000 and 60.
 """
 
 import json
@@ -18,13 +18,13 @@ GIGABYTES = float(os.environ.get("CAIRN_REALLIFE_GB", "1"))
 OBJECTS = int(os.environ.get("CAIRN_REALLIFE_OBJECTS", "25000"))
 SECONDS = float(os.environ.get("CAIRN_REALLIFE_SECONDS", "20"))
 
-# Segments as people choose them, and what they are made of.
+# A typical segment size, and the size of the blocks from which segments are generated.
 SEGMENT, BLOCK = 64 << 20, 1 << 20
 
-# Slower than this is broken, even on two cores that others use, too.
+# Anything slower indicates a bug, even on two shared cores.
 BYTES_PER_SECOND, OBJECTS_PER_SECOND = 5e6, 30
 
-# Caches, 256 MiB of stripes under way, and the allocator's share; measured: see the figures that the tests print.
+# Allows for caches, 256 MiB of stripes in flight, and allocator overhead. The tests print the measured peaks.
 MEMORY_MIB = 1024
 
 pytestmark = pytest.mark.timeout(3600)
@@ -32,10 +32,10 @@ pytestmark = pytest.mark.timeout(3600)
 
 @pytest.fixture(autouse=True)
 def memory():
-    """The most memory that the server has used meanwhile."""
+    """Checks the server's peak memory during each test."""
     pid = os.environ.get("CAIRN_SERVER_PID")
     if pid:
-        # The peak is counted from now.
+        # Reset the peak.
         with open(f"/proc/{pid}/clear_refs", "w") as file:
             file.write("5")
     yield
@@ -66,12 +66,12 @@ BASE = content(1, BLOCK)
 
 
 def block(number):
-    """A mebibyte that no other is equal to."""
+    """Returns a mebibyte that is unique to `number`."""
     return number.to_bytes(8, "big") + BASE[8:]
 
 
 class Segment:
-    """A file of blocks; what was read of it is never kept."""
+    """A file object that generates its blocks on demand."""
 
     def __init__(self, first, size):
         self.first, self.size, self.at = first, size, 0
@@ -101,7 +101,7 @@ def test_an_object_of_gigabytes(server, container):
         manifest.append({"path": f"/{container}/segments/{number:08}", "etag": etag, "size_bytes": length})
     connection.put_object(container, "large", json.dumps(manifest), query_string="multipart-manifest=put")
     written = time.monotonic() - began
-    # The manifest's ETag is that of the segments', which the server has compared with its own.
+    # The server has checked the manifest's ETags against the segments. Check one against the data too.
     first = Segment(0, manifest[0]["size_bytes"])
     assert manifest[0]["etag"] == md5(b"".join(iter(lambda: first.read(BLOCK), b"")))
 
@@ -130,7 +130,7 @@ def test_an_object_of_gigabytes(server, container):
     def counted():
         head = connection.head_container(container)
         assert int(head["x-container-object-count"]) == len(manifest) + 1
-        # The manifest itself counts what is stored of it.
+        # The manifest counts with its own stored size.
         assert size <= int(head["x-container-bytes-used"]) < size + 100_000
 
     eventually(counted)
@@ -138,8 +138,8 @@ def test_an_object_of_gigabytes(server, container):
     assert connection.get_container(container)[1] == []
 
 
-def at_once(count, work):
-    """Runs it in so many threads; the first error ends all."""
+def run_concurrently(count, work):
+    """Runs `work` in `count` threads. The first error stops all of them."""
     failed, stop = [], threading.Event()
 
     def guarded(number):
@@ -165,7 +165,7 @@ def contents(name):
 def test_a_container_of_many_objects(server, container):
     names = [f"{number * 7919 % 1_000_003:07}" for number in range(OBJECTS)]
     assert len(set(names)) == OBJECTS
-    # Most are empty, as markers and directories are: this is about names.
+    # Most objects are empty, because this test is about listings.
     size = sum(len(contents(name)) for name in names)
     began = time.monotonic()
 
@@ -176,7 +176,7 @@ def test_a_container_of_many_objects(server, container):
                 return
             connection.put_object(container, name, contents(name))
 
-    at_once(8, put)
+    run_concurrently(8, put)
     written = time.monotonic() - began
     connection = server.connection(ACCOUNT, timeout=60)
     began = time.monotonic()
@@ -202,7 +202,7 @@ def test_a_container_of_many_objects(server, container):
 
     eventually(counted)
 
-    # All of them as one, in as many pages as there are: then nobody knows before how much it is.
+    # Read them as one dynamic large object. With more than one listing page, its length is not known in advance.
     manifests = unique("life")
     connection.put_container(manifests)
     connection.put_object(manifests, "all", b"", headers={"X-Object-Manifest": f"{container}/0"})
@@ -213,17 +213,17 @@ def test_a_container_of_many_objects(server, container):
     headers, data = connection.get_object(manifests, "all")
     print(f"  {len(parts)} segments, {len(whole)} bytes: read as one in {time.monotonic() - began:.2f} s")
     assert data == whole
-    for told in (headers, connection.head_object(manifests, "all")):
-        assert (told.get("content-length"), "etag" in told) == (str(len(whole)) if known else None, known)
+    for reported in (headers, connection.head_object(manifests, "all")):
+        assert (reported.get("content-length"), "etag" in reported) == (str(len(whole)) if known else None, known)
     headers, data = connection.get_object(manifests, "all", headers={"Range": "bytes=3-16"})
     assert data == whole[3:17]
     assert headers["content-range"] == f"bytes 3-16/{len(whole) if known else '*'}"
-    # The end of what has no known length is not to be had without the rest.
+    # Without a known length, a suffix range is ignored.
     assert connection.get_object(manifests, "all", headers={"Range": "bytes=-7"})[1] == (whole[-7:] if known else whole)
     empty(connection, manifests)
 
 
-def test_sixty_four_clients_at_once(server, container):
+def test_sixty_four_concurrent_clients(server, container):
     kept, done, until = [{} for _ in range(64)], [0] * 64, time.monotonic() + SECONDS
 
     def client(number, stop):
@@ -232,16 +232,16 @@ def test_sixty_four_clients_at_once(server, container):
         while time.monotonic() < until and not stop.is_set():
             name = f"{number:02}/{choose.randrange(20)}"
             done[number] += 1
-            what = choose.random()
-            if what < 0.4 or name not in mine:
+            draw = choose.random()
+            if draw < 0.4 or name not in mine:
                 size = choose.choice([0, 1, 1_000, 4_096, 65_536, 300_000])
                 data = choose.randbytes(size)
                 assert connection.put_object(container, name, data, headers={"X-Object-Meta-Size": size}) == md5(data)
                 mine[name] = data
-            elif what < 0.8:
+            elif draw < 0.8:
                 headers, data = connection.get_object(container, name)
                 assert data == mine[name] and headers["x-object-meta-size"] == str(len(data))
-            elif what < 0.9:
+            elif draw < 0.9:
                 connection.delete_object(container, name)
                 del mine[name]
                 with pytest.raises(swiftclient.ClientException) as caught:
@@ -252,7 +252,7 @@ def test_sixty_four_clients_at_once(server, container):
                 assert {row["name"]: row["hash"] for row in rows} == {n: md5(d) for n, d in mine.items()}
         connection.close()
 
-    at_once(64, client)
+    run_concurrently(64, client)
     print(f"\n  {sum(done)} requests of 64 clients in {SECONDS:.0f} s")
     assert min(done) > 0 and sum(done) > 10 * SECONDS
     connection = server.connection(ACCOUNT)
@@ -267,7 +267,7 @@ def test_sixty_four_clients_at_once(server, container):
         head, rows = connection.get_account()
         mine = [(row["count"], row["bytes"]) for row in rows if row["name"] == container]
         assert mine == [(len(every), int(size))]
-        # The account is what its containers are.
+        # The account's counters are the sums over its containers.
         assert int(head["x-account-container-count"]) == len(rows)
         assert int(head["x-account-object-count"]) == sum(row["count"] for row in rows)
         assert int(head["x-account-bytes-used"]) == sum(row["bytes"] for row in rows)

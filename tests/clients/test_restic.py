@@ -1,4 +1,4 @@
-"""restic's Swift back end: backups and their way back."""
+"""restic's Swift back end: backup and restore."""
 
 import json
 import os

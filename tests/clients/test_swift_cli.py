@@ -15,7 +15,7 @@ ACCOUNT = "cli"
 
 @pytest.fixture
 def swift(server, tmp_path):
-    """Runs the command; what it printed."""
+    """Runs the command, and returns its output."""
     environment = {key: value for key, value in os.environ.items() if not key.startswith(("OS_", "ST_"))}
     environment |= {"ST_AUTH": server.auth["1"], "ST_USER": f"{ACCOUNT}:tester", "ST_KEY": server.key(ACCOUNT)}
 
@@ -46,9 +46,9 @@ def write(path, seed, size):
 def test_segments(swift, server, container, tmp_path, slo):
     large = write(tmp_path / "large.bin", 1, 2_500_000)
     segmented = ["--segment-size", "1M", "--use-slo" if slo else "--use-dlo"]
-    told = swift("upload", container, "large.bin", *segmented, "--header", "X-Object-Meta-Kind: large",
+    output = swift("upload", container, "large.bin", *segmented, "--header", "X-Object-Meta-Kind: large",
                  "--segment-threads", "2")
-    assert "large.bin" in told
+    assert "large.bin" in output
     listed = swift("list", container + "_segments").split()
     assert len(listed) == 3
     stat = swift("stat", container, "large.bin")
@@ -57,15 +57,15 @@ def test_segments(swift, server, container, tmp_path, slo):
     assert ("x-static-large-object" in head) == slo and ("x-object-manifest" in head) != slo
     swift("download", container, "large.bin", "-o", "back.bin")
     assert (tmp_path / "back.bin").read_bytes() == large.read_bytes()
-    # What is there is not sent again.
+    # Identical data is not uploaded again.
     again = swift("upload", container, "large.bin", *segmented, "--skip-identical")
     assert sorted(swift("list", container + "_segments").split()) == sorted(listed), again
-    # The segments go with it.
+    # Deleting the object deletes its segments.
     swift("delete", container, "large.bin")
     assert swift("list", container + "_segments") == "" and swift("list", container) == ""
 
 
-def test_a_tree_up_and_down(swift, container, tmp_path):
+def test_upload_and_download_a_tree(swift, container, tmp_path):
     files = {name: write(tmp_path / "tree" / name, name, size).read_bytes() for name, size in
              (("a.txt", 10), ("b/c.bin", 100_000), ("b/schnee\u2603 und eis", 1), ("empty", 0))}
     swift("upload", container, "tree", "--object-threads", "4")
@@ -79,7 +79,7 @@ def test_a_tree_up_and_down(swift, container, tmp_path):
         assert (tmp_path / "back" / "tree" / name).read_bytes() == data
     swift("download", container, "--prefix", "tree/b", "--remove-prefix", "--output-dir", "part")
     assert sorted(os.listdir(tmp_path / "part")) == ["c.bin", "schnee\u2603 und eis"]
-    # What changed alone.
+    # Only changed files are uploaded.
     (tmp_path / "tree" / "a.txt").write_bytes(b"changed")
     before = {row["name"]: row["last_modified"] for row in rows}
     swift("upload", container, "tree", "--changed")
@@ -129,15 +129,15 @@ def test_temporary_urls(swift, server, container, tmp_path):
     path = f"/v1/AUTH_{ACCOUNT}/{container}/a b"
     for more in ([], ["--digest", "sha512"], ["--digest", "sha256"], ["--iso8601"]):
         url = swift("tempurl", "GET", "60", path, "a key", *more).strip()
-        answer = requests.get(server.url + url.replace(" ", "%20"), timeout=30)
-        assert (answer.status_code, answer.content) == (200, data), (url, answer.text)
-        assert "a%20b" in answer.headers["Content-Disposition"] or "a b" in answer.headers["Content-Disposition"]
+        response = requests.get(server.url + url.replace(" ", "%20"), timeout=30)
+        assert (response.status_code, response.content) == (200, data), (url, response.text)
+        assert "a%20b" in response.headers["Content-Disposition"] or "a b" in response.headers["Content-Disposition"]
         assert requests.delete(server.url + url.replace(" ", "%20"), timeout=30).status_code == 401
     url = swift("tempurl", "PUT", "60", path, "a key").strip().replace(" ", "%20")
     assert requests.put(server.url + url, data=b"new", timeout=30).status_code == 201
     url = swift("tempurl", "GET", "60", f"/v1/AUTH_{ACCOUNT}/{container}/a", "a key", "--prefix-based").strip()
-    answer = requests.get(server.url + url.replace(f"/{container}/a?", f"/{container}/a%20b?"), timeout=30)
-    assert answer.content == b"new"
+    response = requests.get(server.url + url.replace(f"/{container}/a?", f"/{container}/a%20b?"), timeout=30)
+    assert response.content == b"new"
     url = swift("tempurl", "GET", "60", path, "a key", "--ip-range", "127.0.0.0/8").strip().replace(" ", "%20")
     assert requests.get(server.url + url, timeout=30).content == b"new"
     url = swift("tempurl", "GET", "60", path, "a key", "--ip-range", "10.1.1.1").strip().replace(" ", "%20")
@@ -148,8 +148,8 @@ def test_temporary_urls(swift, server, container, tmp_path):
 
 
 def test_capabilities_and_logins(swift, server):
-    told = swift("capabilities")
-    assert "Core: swift" in told and "Additional middleware: slo" in told
+    output = swift("capabilities")
+    assert "Core: swift" in output and "Additional middleware: slo" in output
     assert "max_object_name_length" in json.loads(swift("capabilities", "--json"))["swift"]
     assert "OS_AUTH_TOKEN=" in swift("auth") and server.storage(ACCOUNT) in swift("auth")
     keystone = {"ST_AUTH": "", "ST_USER": "", "ST_KEY": "", "OS_USERNAME": "tester",
@@ -170,7 +170,7 @@ def test_deleting(swift, container, tmp_path):
     assert len(swift("list", container).split()) == 28
     swift("delete", container, "--prefix", "many/2")
     assert len(swift("list", container).split()) == 17
-    # By the server, in bulk.
+    # The client uses a bulk delete.
     swift("delete", container, "--object-threads", "2")
     assert container not in swift("list").split()
     assert "not found" in swift("delete", container, code=1).lower()

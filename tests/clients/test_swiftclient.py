@@ -9,8 +9,8 @@ import keystoneauth1.identity
 import keystoneauth1.session
 import pytest
 import requests
-from between import Between, tls
 from conftest import content, empty, eventually, md5, unique
+from proxy import Proxy, tls
 from swiftclient import ClientException, Connection
 
 ACCOUNT = "swiftclient"
@@ -46,7 +46,7 @@ def status(expected):
     return Failing()
 
 
-def refuse(why):
+def fail(why):
     raise AssertionError(why)
 
 
@@ -68,7 +68,7 @@ def refuse(why):
         **DOMAINS}}, id="v3-service"),
     pytest.param({"auth_version": "3", "user": "tester", "os_options": {
         "project_name": ACCOUNT, "endpoint_type": "internal", **DOMAINS}}, id="v3-internal"),
-    # As files from Horizon have it.
+    # As in the RC files that Horizon generates.
     pytest.param({"auth_version": "3", "user": "tester", "os_options": {
         "project_name": ACCOUNT, "region_name": "RegionOne", **DOMAINS}}, id="v3-region"),
     pytest.param({"auth_version": "2.0", "user": "tester", "os_options": {
@@ -95,29 +95,29 @@ def test_an_authentication_url_without_a_version(server, version):
 
 
 @pytest.mark.parametrize("version", ["2.0", "3"])
-def test_ids_that_a_login_tells_are_good_for_the_next(server, version):
+def test_ids_from_a_login_are_valid_for_the_next(server, version):
     first = Connection(authurl=server.auth[version], user="tester", key=server.key(ACCOUNT), tenant_name=ACCOUNT,
                        auth_version=version, os_options=dict(DOMAINS), retries=0)
     _, token = first.get_auth()
     if version == "3":
-        answer = requests.get(server.auth["3"] + "/auth/tokens",
+        response = requests.get(server.auth["3"] + "/auth/tokens",
                               headers={"X-Auth-Token": token, "X-Subject-Token": token}, timeout=30)
-        assert answer.status_code == 200, answer.text
-        said = answer.json()["token"]
-        assert said["project"]["name"] == ACCOUNT and said["user"]["name"] == "tester"
-        options = {"project_id": said["project"]["id"], "auth_token": token, **DOMAINS}
+        assert response.status_code == 200, response.text
+        details = response.json()["token"]
+        assert details["project"]["name"] == ACCOUNT and details["user"]["name"] == "tester"
+        options = {"project_id": details["project"]["id"], "auth_token": token, **DOMAINS}
     else:
-        answer = requests.post(server.auth["2.0"] + "/tokens", timeout=30,
+        response = requests.post(server.auth["2.0"] + "/tokens", timeout=30,
                                json={"auth": {"tenantName": ACCOUNT, "token": {"id": token}}})
-        assert answer.status_code == 200, answer.text
-        options = {"tenant_id": answer.json()["access"]["token"]["tenant"]["id"], "auth_token": token}
+        assert response.status_code == 200, response.text
+        options = {"tenant_id": response.json()["access"]["token"]["tenant"]["id"], "auth_token": token}
     again = Connection(authurl=server.auth[version], auth_version=version, os_options=options, retries=0)
     assert again.get_auth()[0] == server.storage(ACCOUNT)
     assert "x-account-container-count" in again.head_account()
 
 
 @pytest.mark.parametrize("version", ["1", "2.0", "3"])
-def test_a_wrong_key_is_not_let_in(server, version):
+def test_a_wrong_key_is_rejected(server, version):
     user = "swiftclient:tester" if version == "1" else "tester"
     for key, who in (("wrong", user), (server.key(ACCOUNT), user + "x"), ("", user)):
         conn = Connection(authurl=server.auth[version], user=who, key=key, auth_version=version, retries=0,
@@ -160,14 +160,14 @@ def test_a_session_of_keystoneauth(server, kind):
     assert session.get("/", endpoint_filter={"service_type": "object-store"}).status_code in (200, 204)
 
 
-def test_who_is_logged_in_already(server, conn, container):
+def test_preauthenticated_connections(server, conn, container):
     url, token = conn.get_auth()
     other = Connection(preauthurl=url, preauthtoken=token, retries=0)
     assert "x-container-object-count" in other.head_container(container)
-    # Without a way to log in again, a bad token is the end.
+    # Without credentials, a bad token is fatal.
     with status(401):
         Connection(preauthurl=url, preauthtoken="AUTH_tk" + "0" * 32, retries=1).head_account()
-    # With one, it is not.
+    # With credentials, the client logs in again.
     again = server.connection(ACCOUNT, preauthurl=url, preauthtoken="AUTH_tk" + "0" * 32)
     assert "x-account-container-count" in again.head_account()
     assert again.attempts == 2
@@ -182,78 +182,78 @@ def test_the_storage_url_can_be_given(server):
     assert elsewhere
 
 
-def test_the_token_of_another_account_opens_nothing(server, conn):
+def test_the_token_of_another_account_is_rejected(server, conn):
     _, token = server.connection("cli").get_auth()
     with status(403):
         Connection(preauthurl=server.storage(ACCOUNT), preauthtoken=token, retries=0).head_account()
 
 
-# What happens when it goes wrong on the way.
+# Network and server failures.
 
 
-def through(server, between, **more):
+def through(server, proxy, **more):
     """A connection that logs in at the server and works through the proxy."""
-    return server.connection(ACCOUNT, **{"os_options": {"object_storage_url": between.url + "/v1/AUTH_" + ACCOUNT},
+    return server.connection(ACCOUNT, **{"os_options": {"object_storage_url": proxy.url + "/v1/AUTH_" + ACCOUNT},
                                          "starting_backoff": 0.05, "max_backoff": 0.1, **more})
 
 
-def test_retries_and_how_long_they_wait(server, container):
-    with Between(server.url, [(503, []), (503, []), (500, [])]) as between:
-        conn = through(server, between, retries=3)
+def test_retries_and_backoff(server, container):
+    with Proxy(server.url, [(503, []), (503, []), (500, [])]) as proxy:
+        conn = through(server, proxy, retries=3)
         conn.put_object(container, "a", io.BytesIO(b"at last"), content_length=7)
-        times = [at for method, _, at in between.seen if method == "PUT"]
+        times = [at for method, _, at in proxy.seen if method == "PUT"]
         assert conn.attempts == len(times) == 4
         pauses = [b - a for a, b in itertools.pairwise(times)]
         # 0.05, then 0.1, then no more than 0.1.
         assert pauses[0] >= 0.05 and all(pause >= 0.1 for pause in pauses[1:]), pauses
         assert conn.get_object(container, "a")[1] == b"at last"
         conn.close()
-    with Between(server.url, [(503, [])] * 3) as between:
+    with Proxy(server.url, [(503, [])] * 3) as proxy:
         with status(503):
-            through(server, between, retries=1).head_container(container)
-        assert len(between.seen) == 2
+            through(server, proxy, retries=1).head_container(container)
+        assert len(proxy.seen) == 2
 
 
 @pytest.mark.parametrize("code", [498, 429])
-def test_being_told_to_slow_down(server, container, code):
-    with Between(server.url, [(code, [])] * 2) as between:
-        assert "x-trans-id" in through(server, between, retries=2, retry_on_ratelimit=True).head_container(container)
-        assert len(between.seen) == 3
-    with Between(server.url, [(code, [])] * 2) as between:
+def test_rate_limit_responses(server, container, code):
+    with Proxy(server.url, [(code, [])] * 2) as proxy:
+        assert "x-trans-id" in through(server, proxy, retries=2, retry_on_ratelimit=True).head_container(container)
+        assert len(proxy.seen) == 3
+    with Proxy(server.url, [(code, [])] * 2) as proxy:
         with status(code):
-            through(server, between, retries=2, retry_on_ratelimit=False).head_container(container)
-        assert len(between.seen) == 1
+            through(server, proxy, retries=2, retry_on_ratelimit=False).head_container(container)
+        assert len(proxy.seen) == 1
 
 
 def test_logging_in_again_after_any_error(server, container):
-    with Between(server.url) as between:
-        conn = through(server, between, retries=1, force_auth_retry=True)
+    with Proxy(server.url) as proxy:
+        conn = through(server, proxy, retries=1, force_auth_retry=True)
         conn.get_auth()
-        conn.url, conn.token = between.url + "/v1/AUTH_" + ACCOUNT, conn.get_auth()[1]
-        # The client starts from scratch, as it does not where a connection breaks and it was not told to.
-        between.answers.append(None)
+        conn.url, conn.token = proxy.url + "/v1/AUTH_" + ACCOUNT, conn.get_auth()[1]
+        # With `force_auth_retry`, the client logs in again after a broken connection.
+        proxy.responses.append(None)
         logins = conn.get_auth
         conn.get_auth = lambda: counted.append(1) or logins()
         counted = []
         assert "x-trans-id" in conn.head_container(container)
-        assert [method for method, _, _ in between.seen] == ["HEAD", "HEAD"] and counted == [1]
+        assert [method for method, _, _ in proxy.seen] == ["HEAD", "HEAD"] and counted == [1]
 
 
-def test_a_time_out(server, container):
-    with Between(server.url, stall=5) as between:
+def test_timeout(server, container):
+    with Proxy(server.url, stall=5) as proxy:
         began = time.monotonic()
         with pytest.raises(requests.exceptions.ReadTimeout):
-            through(server, between, retries=0, timeout=0.3).head_container(container)
+            through(server, proxy, retries=0, timeout=0.3).head_container(container)
         assert time.monotonic() - began < 4
     assert "x-trans-id" in server.connection(ACCOUNT, timeout=60).head_container(container)
 
 
 def test_tls(server, container, tmp_path):
-    with tls(server.url, tmp_path) as (between, paths):
+    with tls(server.url, tmp_path) as (proxy, paths):
         def secure(**more):
             return server.connection(ACCOUNT, **{
-                "authurl": between.url + "/auth/v1.0", "retries": 0,
-                "os_options": {"object_storage_url": between.url + "/v1/AUTH_" + ACCOUNT},
+                "authurl": proxy.url + "/auth/v1.0", "retries": 0,
+                "os_options": {"object_storage_url": proxy.url + "/v1/AUTH_" + ACCOUNT},
                 "cert": paths["client"], "cert_key": paths["client-key"], **more})
 
         conn = secure(cacert=paths["authority"], ssl_compression=False)
@@ -261,7 +261,7 @@ def test_tls(server, container, tmp_path):
         assert conn.get_object(container, "a")[1] == b"sealed"
         conn = secure(insecure=True, ssl_compression=True)
         assert conn.get_object(container, "a")[1] == b"sealed"
-        # Nobody vouches for the server; the client does not say who it is.
+        # First the server's certificate is not trusted; then the client has no certificate.
         for more in ({}, {"cacert": paths["authority"], "cert": None, "cert_key": None}):
             with pytest.raises(requests.exceptions.ConnectionError):
                 secure(**more).head_account()
@@ -274,7 +274,7 @@ def test_account(server, conn):
     made = sorted(unique("acct") for _ in range(5))
     for name in made:
         conn.put_container(name)
-        # A container is listed when its PUT has answered.
+        # A container is listed as soon as its PUT has returned.
         assert name in [row["name"] for row in conn.get_account(prefix=name)[1]]
     conn.put_object(made[0], "a", b"12345")
     try:
@@ -297,7 +297,7 @@ def test_account(server, conn):
         assert names(delimiter="-", limit=3) == made[:3]
         headers, rows = conn.get_account(delimiter="-")
         assert "acct-" in [row.get("subdir") for row in rows]
-        # Other ways to write it than JSON: swiftclient parses JSON only if it got it.
+        # swiftclient always requests JSON, so fetch the plain-text listing directly.
         raw = requests.get(server.storage(ACCOUNT), params={"prefix": "acct-"}, timeout=30,
                            headers={"X-Auth-Token": conn.token})
         assert raw.text.split() == made and raw.headers["Content-Type"] == "text/plain; charset=utf-8"
@@ -308,7 +308,7 @@ def test_account(server, conn):
             assert row["last_modified"]
 
         eventually(counted)
-        # The listing of another's: headers are sent.
+        # A user who may not list the account; this also covers the `headers` argument.
         with status(403):
             guest = server.connection(ACCOUNT, "guest", retries=0)
             guest.get_account(headers={"X-Whatever": "1"})
@@ -318,11 +318,11 @@ def test_account(server, conn):
     assert conn.get_account(prefix="acct-")[1] == []
 
 
-def test_what_is_known_of_an_account(conn):
+def test_account_metadata(conn):
     key, value = "X-Account-Meta-" + unique("Flower"), "Rose \u2603"
-    answer = {}
-    conn.post_account({key: value}, response_dict=answer)
-    assert answer["status"] == 204 and answer["reason"] == "No Content" and "x-trans-id" in answer["headers"]
+    response = {}
+    conn.post_account({key: value}, response_dict=response)
+    assert response["status"] == 204 and response["reason"] == "No Content" and "x-trans-id" in response["headers"]
     assert conn.head_account()[key.lower()] == value
     assert conn.get_account(limit=1)[0][key.lower()] == value
     conn.post_account({key: ""})
@@ -333,11 +333,11 @@ def test_deleting_in_bulk_by_a_post_to_the_account(conn, container):
     for name in ("a", "b/c", "schnee \u2603"):
         conn.put_object(container, name, b"")
     listed = "".join(f"/{container}/{name}\n" for name in ("a", "b/c", "schnee%20%E2%98%83", "gone"))
-    answer = {}
+    response = {}
     headers, body = conn.post_account({"Content-Type": "text/plain", "Accept": "application/json"},
-                                      response_dict=answer, query_string="bulk-delete", data=listed.encode())
+                                      response_dict=response, query_string="bulk-delete", data=listed.encode())
     result = json.loads(body)
-    assert answer["status"] == 200 and "x-trans-id" in headers
+    assert response["status"] == 200 and "x-trans-id" in headers
     assert (result["Number Deleted"], result["Number Not Found"], result["Errors"]) == (3, 1, [])
     assert result["Response Status"] == "200 OK"
     assert conn.get_container(container)[1] == []
@@ -348,35 +348,35 @@ def test_deleting_in_bulk_by_a_post_to_the_account(conn, container):
 
 def test_container(conn):
     name = unique("c")
-    answer = {}
+    response = {}
     conn.put_container(name, headers={"X-Container-Meta-Colour": "red", "X-Container-Read": ".r:*,.rlistings",
                                       "X-Container-Meta-Quota-Count": "10"},
-                       response_dict=answer, query_string="format=json")
-    assert answer["status"] == 201
-    conn.put_container(name, response_dict=answer)
-    assert answer["status"] == 202 and len(answer["response_dicts"]) == 2
+                       response_dict=response, query_string="format=json")
+    assert response["status"] == 201
+    conn.put_container(name, response_dict=response)
+    assert response["status"] == 202 and len(response["response_dicts"]) == 2
     headers = conn.head_container(name, headers={"X-Newest": "True"})
     assert headers["x-container-object-count"] == "0" and headers["x-container-bytes-used"] == "0"
     assert headers["x-container-meta-colour"] == "red" and headers["x-container-read"] == ".r:*,.rlistings"
     assert headers["x-storage-policy"] and headers["x-timestamp"]
     # Everyone may read it now.
     assert requests.get(conn.url + "/" + name, timeout=30).status_code == 204
-    answer = {}
+    response = {}
     conn.post_container(name, {"X-Container-Meta-Colour": "blue", "X-Container-Meta-Size": "big",
-                               "X-Remove-Container-Read": "x"}, response_dict=answer)
-    assert answer["status"] == 204
+                               "X-Remove-Container-Read": "x"}, response_dict=response)
+    assert response["status"] == 204
     headers = conn.head_container(name)
     assert headers["x-container-meta-colour"] == "blue" and headers["x-container-meta-size"] == "big"
     assert "x-container-read" not in headers
     assert requests.get(conn.url + "/" + name, timeout=30).status_code == 401
     conn.put_object(name, "a", b"")
-    answer = {}
+    response = {}
     with status(409):
-        conn.delete_container(name, response_dict=answer)
-    assert answer["status"] == 409
+        conn.delete_container(name, response_dict=response)
+    assert response["status"] == 409
     conn.delete_object(name, "a")
-    conn.delete_container(name, response_dict=answer, query_string="x=y", headers={"X-Whatever": "1"})
-    assert answer["status"] == 204
+    conn.delete_container(name, response_dict=response, query_string="x=y", headers={"X-Whatever": "1"})
+    assert response["status"] == 204
     for call in (conn.head_container, conn.get_container, conn.delete_container):
         with status(404):
             call(name)
@@ -427,7 +427,7 @@ def test_listings(conn, container):
     assert (row["name"], row["bytes"], row["hash"], row["content_type"]) == \
         ("schnee\u2603", len(text), md5(text), "text/x-7")
     assert row["last_modified"][10] == "T"
-    # Headers go with the request.
+    # This also covers the `headers` argument.
     with status(412):
         conn.get_container(container, headers={"X-Container-Sysmeta-X": "1"}, query_string="limit=10001")
 
@@ -437,9 +437,9 @@ def test_versions_and_their_marker(conn, container):
     assert conn.head_container(container)["x-versions-enabled"] == "True"
     ids = []
     for number in range(3):
-        answer = {}
-        conn.put_object(container, "a", str(number), response_dict=answer)
-        ids.append(answer["headers"]["x-object-version-id"])
+        response = {}
+        conn.put_object(container, "a", str(number), response_dict=response)
+        ids.append(response["headers"]["x-object-version-id"])
     conn.put_object(container, "b", "b")
     assert len(set(ids)) == 3
     rows = conn.get_container(container, query_string="versions")[1]
@@ -457,12 +457,12 @@ def test_versions_and_their_marker(conn, container):
     assert conn.get_object(container, "a", query_string="version-id=" + ids[2])[1] == b"2"
 
     def counted():
-        # What is current is counted; the bytes are those of all versions.
+        # The object count covers current versions only; the bytes cover all versions.
         headers, rows = conn.get_account(full_listing=True)
         assert {row["name"]: (row["count"], row["bytes"]) for row in rows}.get(container) == (1, 4)
-        for told in (headers, conn.head_account()):
-            assert told["x-account-object-count"] == str(sum(row["count"] for row in rows))
-            assert told["x-account-bytes-used"] == str(sum(row["bytes"] for row in rows))
+        for reported in (headers, conn.head_account()):
+            assert reported["x-account-object-count"] == str(sum(row["count"] for row in rows))
+            assert reported["x-account-bytes-used"] == str(sum(row["bytes"] for row in rows))
 
     eventually(counted)
     headers = conn.head_container(container)
@@ -475,30 +475,30 @@ def test_versions_and_their_marker(conn, container):
 
 
 def test_object(conn, container):
-    answer = {}
-    etag = conn.put_object(container, "a/b c", "Hello, World!", content_type="text/plain", response_dict=answer,
+    response = {}
+    etag = conn.put_object(container, "a/b c", "Hello, World!", content_type="text/plain", response_dict=response,
                            headers={"X-Object-Meta-Author": "J\u00f6rg", "Content-Encoding": "x-none",
                                     "Content-Disposition": "attachment"})
-    assert etag == md5(b"Hello, World!") and answer["status"] == 201
-    assert answer["headers"]["etag"] == etag and "last-modified" in answer["headers"]
+    assert etag == md5(b"Hello, World!") and response["status"] == 201
+    assert response["headers"]["etag"] == etag and "last-modified" in response["headers"]
     headers = conn.head_object(container, "a/b c", headers={"X-Newest": "true"})
     assert headers["etag"] == etag and headers["content-length"] == "13"
     assert headers["content-type"] == "text/plain" and headers["x-object-meta-author"] == "J\u00f6rg"
     assert headers["content-encoding"] == "x-none" and headers["content-disposition"] == "attachment"
     assert headers["accept-ranges"] == "bytes" and headers["x-timestamp"]
 
-    answer = {}
-    headers, body = conn.get_object(container, "a/b c", response_dict=answer)
-    assert body == b"Hello, World!" and answer["status"] == 200 and headers["etag"] == etag
+    response = {}
+    headers, body = conn.get_object(container, "a/b c", response_dict=response)
+    assert body == b"Hello, World!" and response["status"] == 200 and headers["etag"] == etag
     for how, code, expected in [
         ({"Range": "bytes=7-11"}, 206, b"World"), ({"Range": "bytes=-6"}, 206, b"World!"),
         ({"Range": "bytes=7-"}, 206, b"World!"), ({"If-Match": etag}, 200, b"Hello, World!"),
         ({"If-Match": f'"{etag}"'}, 200, b"Hello, World!"), ({"If-None-Match": "x"}, 200, b"Hello, World!"),
         ({"If-Unmodified-Since": headers["last-modified"]}, 200, b"Hello, World!"),
     ]:
-        answer = {}
-        assert conn.get_object(container, "a/b c", headers=how, response_dict=answer)[1] == expected, how
-        assert answer["status"] == code, how
+        response = {}
+        assert conn.get_object(container, "a/b c", headers=how, response_dict=response)[1] == expected, how
+        assert response["status"] == code, how
     for how, code in [({"Range": "bytes=13-"}, 416), ({"If-Match": "x"}, 412), ({"If-None-Match": etag}, 304),
                       ({"If-None-Match": "*"}, 304), ({"If-Modified-Since": headers["last-modified"]}, 304),
                       ({"If-Unmodified-Since": "Thu, 01 Jan 1998 00:00:00 GMT"}, 412)]:
@@ -507,9 +507,9 @@ def test_object(conn, container):
     with pytest.raises(ClientException):
         conn.put_object(container, "a/b c", "no", headers={"If-None-Match": "*"})
 
-    answer = {}
-    conn.delete_object(container, "a/b c", response_dict=answer, headers={"X-Whatever": "1"})
-    assert answer["status"] == 204
+    response = {}
+    conn.delete_object(container, "a/b c", response_dict=response, headers={"X-Whatever": "1"})
+    assert response["status"] == 204
     for call in (conn.head_object, conn.get_object, conn.delete_object):
         with status(404):
             call(container, "a/b c")
@@ -531,14 +531,14 @@ def test_ranges_of_one_request(conn, container):
     assert b"Content-Range: bytes 100000-100009/200000" in parts[2] and parts[-1].strip() == b"--"
 
 
-class Slow(io.RawIOBase):
-    """Gives its bytes in small pieces and remembers how much it was asked for."""
+class RecordingFile(io.RawIOBase):
+    """A file object that records the size of each read."""
 
     def __init__(self, data):
-        self.data, self.asked = io.BytesIO(data), []
+        self.data, self.read_sizes = io.BytesIO(data), []
 
     def read(self, size=-1):
-        self.asked.append(size)
+        self.read_sizes.append(size)
         return self.data.read(size)
 
     def tell(self):
@@ -549,10 +549,10 @@ class Slow(io.RawIOBase):
 
 
 @pytest.mark.parametrize("size", [0, 1, 65_535, 65_536, 65_537, 1_000_003])
-def test_what_contents_may_be(conn, container, size):
+def test_every_type_of_contents(conn, container, size):
     data = content(size, size)
     pieces = [data[i:i + 10_007] for i in range(0, size, 10_007)]
-    file = Slow(data)
+    file = RecordingFile(data)
     for name, how in {
         "bytes": {"contents": data},
         "file": {"contents": io.BytesIO(data)},
@@ -569,17 +569,17 @@ def test_what_contents_may_be(conn, container, size):
         headers, body = conn.get_object(container, name)
         assert body == data, name
         assert headers["content-length"] == str(size) and headers["etag"] == md5(data), name
-    assert set(file.asked) == {1_000}
+    assert set(file.read_sizes) == {1_000}
 
 
-def test_a_text_is_sent_as_utf8_and_nothing_is_no_bytes(conn, container):
+def test_text_is_sent_as_utf8_and_none_as_an_empty_body(conn, container):
     conn.put_object(container, "text", "schnee\u2603")
     assert conn.get_object(container, "text")[1] == "schnee\u2603".encode()
     conn.put_object(container, "none", None)
     assert conn.head_object(container, "none")["content-length"] == "0"
 
 
-def test_what_does_not_match_is_not_kept(conn, container):
+def test_an_etag_mismatch_stores_nothing(conn, container):
     conn.put_object(container, "a", b"old")
     for name in ("a", "new"):
         with status(422):
@@ -600,18 +600,18 @@ def test_reading_in_chunks(conn, container):
     _, body = conn.get_object(container, "a", resp_chunk_size=65_536)
     assert body.read(10) == data[:10] and body.read(70_000) == data[10:70_010]
     body.close()
-    # The connection is good for more.
+    # The connection can be reused.
     assert conn.get_object(container, "a", resp_chunk_size=None, headers={"Range": "bytes=-3"})[1] == data[-3:]
 
 
-def test_what_is_known_of_an_object(conn, container):
+def test_object_metadata(conn, container):
     conn.put_object(container, "a", b"a", headers={"X-Object-Meta-One": "1", "X-Object-Meta-Two": "2"})
-    answer = {}
+    response = {}
     conn.post_object(container, "a", {"X-Object-Meta-Two": "zwei", "X-Object-Meta-Drei": "\u2603",
-                                      "Content-Type": "text/css"}, response_dict=answer)
-    assert answer["status"] == 202
+                                      "Content-Type": "text/css"}, response_dict=response)
+    assert response["status"] == 202
     headers = conn.head_object(container, "a")
-    # A POST replaces all that users have set.
+    # A POST replaces all user metadata.
     assert "x-object-meta-one" not in headers
     assert (headers["x-object-meta-two"], headers["x-object-meta-drei"], headers["content-type"]) == \
         ("zwei", "\u2603", "text/css")
@@ -624,7 +624,7 @@ def test_what_is_known_of_an_object(conn, container):
     assert conn.get_object(container, "a")[1] == b"a"
 
 
-def test_objects_that_end(conn, container):
+def test_expiring_objects(conn, container):
     conn.put_object(container, "a", b"a", headers={"X-Delete-After": "8"})
     conn.put_object(container, "b", b"b", headers={"X-Delete-At": str(int(time.time()) + 1000)})
     assert int(conn.head_object(container, "a")["x-delete-at"]) <= time.time() + 9
@@ -638,8 +638,8 @@ def test_objects_that_end(conn, container):
             raise AssertionError("it is still there")
 
     eventually(gone)
-    # It is not only hidden: it is gone from the listing, and counts no more.
-    eventually(lambda: [row["name"] for row in conn.get_container(container)[1]] == ["b"] or refuse("listed"))
+    # The object is deleted, not just hidden: it also disappears from the listing.
+    eventually(lambda: [row["name"] for row in conn.get_container(container)[1]] == ["b"] or fail("listed"))
     conn.post_object(container, "b", {"X-Remove-Delete-At": "x"})
     assert "x-delete-at" not in conn.head_object(container, "b")
     with status(400):
@@ -653,11 +653,11 @@ def test_copies(conn, container):
     conn.put_object(container, "a b", data, content_type="text/plain",
                     headers={"X-Object-Meta-One": "1", "X-Object-Meta-Two": "2"})
     try:
-        answer = {}
+        response = {}
         conn.copy_object(container, "a b", f"/{other}/schnee\u2603", headers={"X-Object-Meta-Two": "zwei"},
-                         response_dict=answer)
-        assert answer["status"] == 201
-        assert answer["headers"]["x-copied-from"] == f"{container}/a b"
+                         response_dict=response)
+        assert response["status"] == 201
+        assert response["headers"]["x-copied-from"] == f"{container}/a b"
         headers, body = conn.get_object(other, "schnee\u2603")
         assert body == data and headers["content-type"] == "text/plain"
         assert (headers["x-object-meta-one"], headers["x-object-meta-two"]) == ("1", "zwei")
@@ -669,7 +669,7 @@ def test_copies(conn, container):
         conn.copy_object(container, "a b", f"/{other}/kept", fresh_metadata=False)
         assert conn.head_object(other, "kept")["x-object-meta-one"] == "1"
 
-        # Conditions are about what is copied.
+        # Conditions apply to the source.
         etag = conn.head_object(container, "a b")["etag"]
         for headers, expected in (({"If-Match": "0" * 32}, 412), ({"If-None-Match": etag}, 304),
                                   ({"If-None-Match": "*"}, 304),
@@ -678,7 +678,7 @@ def test_copies(conn, container):
                 conn.copy_object(container, "a b", f"/{other}/kept", headers=headers)
         conn.copy_object(container, "a b", f"/{other}/kept", headers={"If-Match": etag})
 
-        # Onto itself: what is known of it is added to, or replaced.
+        # A copy onto itself adds to the metadata, or replaces it.
         conn.copy_object(container, "a b", headers={"X-Object-Meta-Four": "4"})
         headers, body = conn.get_object(container, "a b")
         assert body == data and headers["x-object-meta-one"] == "1" and headers["x-object-meta-four"] == "4"
@@ -698,17 +698,17 @@ def test_copies(conn, container):
         empty(conn, other)
 
 
-def test_large_objects_of_listed_segments(conn, container):
+def test_static_large_objects(conn, container):
     segments = [content(10 + number, size) for number, size in enumerate((1_048_576, 1_048_576, 12_345))]
     manifest = []
     for number, segment in enumerate(segments):
         etag = conn.put_object(container, f"s/{number}", segment)
         manifest.append({"path": f"/{container}/s/{number}", "etag": etag, "size_bytes": len(segment)})
     whole = b"".join(segments)
-    answer = {}
+    response = {}
     conn.put_object(container, "large", json.dumps(manifest), query_string="multipart-manifest=put",
-                    headers={"X-Object-Meta-Kind": "large"}, content_type="text/x-large", response_dict=answer)
-    assert answer["status"] == 201
+                    headers={"X-Object-Meta-Kind": "large"}, content_type="text/x-large", response_dict=response)
+    assert response["status"] == 201
     headers, body = conn.get_object(container, "large")
     assert body == whole and headers["x-static-large-object"] == "True"
     assert headers["content-length"] == str(len(whole)) and headers["x-object-meta-kind"] == "large"
@@ -733,7 +733,7 @@ def test_large_objects_of_listed_segments(conn, container):
     assert conn.get_container(container)[1] == []
 
 
-def test_large_objects_of_a_prefix(conn, container):
+def test_dynamic_large_objects(conn, container):
     for number in range(3):
         conn.put_object(container, f"part/{number}", str(number) * 1000)
     conn.put_object(container, "whole", b"", headers={"X-Object-Manifest": f"{container}/part/"})
@@ -748,10 +748,10 @@ def test_large_objects_of_a_prefix(conn, container):
     assert conn.head_object(container, "whole")["content-length"] == "3000"
     assert conn.get_object(container, "whole", query_string="multipart-manifest=get")[1] == b""
     conn.put_object(container, "part/3", b"3")
-    eventually(lambda: conn.get_object(container, "whole")[1] == whole + b"3" or refuse("old"))
+    eventually(lambda: conn.get_object(container, "whole")[1] == whole + b"3" or fail("old"))
 
 
-def test_links(conn, container):
+def test_symlinks(conn, container):
     conn.put_object(container, "target", b"target")
     conn.put_object(container, "link", b"", headers={"X-Symlink-Target": f"{container}/target"},
                     content_type="application/symlink")
@@ -761,7 +761,7 @@ def test_links(conn, container):
         f"{container}/target"
 
 
-def test_archives_that_are_taken_apart(conn, container):
+def test_archive_extraction(conn, container):
     import tarfile
     archive = io.BytesIO()
     with tarfile.open(fileobj=archive, mode="w:gz") as tar:
@@ -770,16 +770,16 @@ def test_archives_that_are_taken_apart(conn, container):
             info.size = len(data)
             tar.addfile(info, io.BytesIO(data))
     archive.seek(0)
-    answer = {}
-    conn.put_object(container, "up", archive, query_string="extract-archive=tar.gz", response_dict=answer,
+    response = {}
+    conn.put_object(container, "up", archive, query_string="extract-archive=tar.gz", response_dict=response,
                     headers={"Accept": "application/json"})
-    assert answer["status"] == 200
+    assert response["status"] == 200
     assert conn.get_object(container, "up/b/c")[1] == b"22"
     assert [row["name"] for row in conn.get_container(container)[1]] == ["up/a", "up/b/c", "up/schnee\u2603"]
 
 
 @pytest.mark.parametrize("form", ["tar", "tar.gz", "tar.bz2"])
-def test_archives_that_make_containers_and_metadata(conn, form):
+def test_archive_extraction_creates_containers_and_metadata(conn, form):
     import tarfile
     container, archive = unique("c"), io.BytesIO()
     with tarfile.open(fileobj=archive, mode=f"w:{form[4:]}", format=tarfile.PAX_FORMAT) as tar:
@@ -800,21 +800,22 @@ def test_archives_that_make_containers_and_metadata(conn, form):
                             headers={"X-Auth-Token": token, "Accept": "application/json", **headers})
 
     try:
-        answer = upload(archive.getvalue(), **{"X-Object-Meta-Each": "one"}).json()
-        assert (answer["Response Status"], answer["Number Files Created"], answer["Errors"]) == ("201 Created", 2, [])
+        response = upload(archive.getvalue(), **{"X-Object-Meta-Each": "one"}).json()
+        assert response["Response Status"] == "201 Created"
+        assert (response["Number Files Created"], response["Errors"]) == (2, [])
         headers, body = conn.get_object(container, "a")
         assert body == b"1" * 100_000
         assert headers["content-type"] == "text/x-a" and headers["x-object-meta-each"] == "one"
         assert conn.head_object(container, "long/" * 40 + "b")["x-object-meta-lunch"] == "caf\u00e9"
         assert len(conn.get_container(container)[1]) == 2
         for broken in (b"no archive at all" * 100, archive.getvalue()[:len(archive.getvalue()) // 2], b""):
-            answer = upload(broken).json()
-            assert answer["Response Status"] == "400 Bad Request", answer
+            response = upload(broken).json()
+            assert response["Response Status"] == "400 Bad Request", response
     finally:
         empty(conn, container)
 
 
-def test_who_else_may(server, conn, container):
+def test_container_acls(server, conn, container):
     guest = server.connection(ACCOUNT, "guest", retries=0)
     conn.put_object(container, "a", b"for a guest")
     with status(403):
@@ -832,7 +833,7 @@ def test_who_else_may(server, conn, container):
         guest.put_container(unique("no"))
 
 
-def test_lists_in_keystones_form(server, conn, container):
+def test_keystone_style_acls(server, conn, container):
     conn.put_object(container, "a", b"for a guest")
     guest = Connection(authurl=server.auth["3"], auth_version="3", user="guest", key=server.key(ACCOUNT, "guest"),
                        os_options={"project_name": ACCOUNT, **DOMAINS}, retries=0)
@@ -856,7 +857,7 @@ def test_closing(server):
     conn = server.connection(ACCOUNT)
     conn.head_account()
     conn.close()
-    # It opens again by itself.
+    # The client reconnects automatically.
     assert "x-trans-id" in conn.head_account()
     conn.close()
 

@@ -1,4 +1,4 @@
-"""Containers that keep what was before: everything that writes and deletes does so as a PUT and a DELETE do."""
+"""Versioned containers: every operation that writes or deletes keeps versions as a plain PUT or DELETE does."""
 
 import io
 import json
@@ -19,8 +19,8 @@ def conn(server):
 
 
 @pytest.fixture
-def made(conn):
-    """Makes containers, and removes them with all that is in them."""
+def create(conn):
+    """Creates containers, and deletes them with their objects after the test."""
     names = []
 
     def make(headers=None):
@@ -35,25 +35,25 @@ def made(conn):
 
 
 @pytest.fixture
-def container(made):
-    return made({"X-Versions-Enabled": "true"})
+def container(create):
+    return create({"X-Versions-Enabled": "true"})
 
 
 def put(conn, container, name, data, query=None, **headers):
-    """Stores an object; the id of its version, if it has one."""
-    answer = {}
-    conn.put_object(container, name, data, headers=headers, query_string=query, response_dict=answer)
-    return answer["headers"].get("x-object-version-id")
+    """Stores an object, and returns its version ID, if it has one."""
+    response = {}
+    conn.put_object(container, name, data, headers=headers, query_string=query, response_dict=response)
+    return response["headers"].get("x-object-version-id")
 
 
 def versions(conn, container, **more):
-    """Name, id, whether it is current and whether it is a delete marker of each version."""
+    """Returns (name, ID, is current, is a delete marker) for each version."""
     rows = conn.get_container(container, query_string="versions", **more)[1]
     return [(row["name"], row["version_id"], row["is_latest"], "x-deleted" in row["content_type"]) for row in rows]
 
 
 def read(conn, container, name, version=None):
-    """The content of an object or a version; nothing if it is not there."""
+    """Returns the data of an object or a version, or None if it does not exist."""
     try:
         return conn.get_object(container, name, query_string=version and f"version-id={version}")[1]
     except ClientException as error:
@@ -61,8 +61,8 @@ def read(conn, container, name, version=None):
         return None
 
 
-def refused(call, *arguments, **more):
-    """The status that a call is refused with; nothing if it is not."""
+def error_status(call, *arguments, **more):
+    """Returns the HTTP status with which the call fails, or None if it succeeds."""
     try:
         call(*arguments, **more)
     except ClientException as error:
@@ -74,13 +74,13 @@ def delete(conn, container, name, version):
 
 
 def bulk_delete(conn, *paths):
-    answer = conn.post_account({"Accept": "application/json", "Content-Type": "text/plain"},
+    response = conn.post_account({"Accept": "application/json", "Content-Type": "text/plain"},
                                query_string="bulk-delete", data="\n".join(paths).encode())[1]
-    answer = json.loads(answer)
-    return answer["Number Deleted"], answer["Number Not Found"], answer["Errors"]
+    response = json.loads(response)
+    return response["Number Deleted"], response["Number Not Found"], response["Errors"]
 
 
-def test_an_older_version_is_current_again(conn, container):
+def test_an_older_version_can_be_made_current(conn, container):
     one, two, three = [put(conn, container, "a", text, **{"Content-Type": kind}) for text, kind in
                        [(b"1", "x/one"), (b"22", "x/two"), (b"333", "x/three")]]
     assert conn.get_object(container, "a", query_string="version-id=")[1] == b"333"
@@ -90,7 +90,7 @@ def test_an_older_version_is_current_again(conn, container):
     assert (data, headers["content-type"], headers["etag"], headers["x-object-version-id"]) == \
         (b"1", "x/one", md5(b"1"), one)
     assert conn.get_object(container, "a", headers={"Range": "bytes=0-0"})[1] == b"1"
-    # It is no further version: nothing is listed or counted that was not there before.
+    # Restoring creates no new version: the listing and the counters gain nothing.
     assert versions(conn, container) == [("a", three, False, False), ("a", two, False, False), ("a", one, True, False)]
     for limit in (1, 2):
         page, rows = None, []
@@ -105,11 +105,11 @@ def test_an_older_version_is_current_again(conn, container):
     assert row["symlink_path"] == f"/v1/AUTH_{ACCOUNT}/{container}/a?version-id={one}"
     head = conn.head_container(container)
     assert (head["x-container-object-count"], int(head["x-container-bytes-used"])) == ("1", used)
-    # What is said of it now is said of the version.
+    # A POST to the object changes the restored version.
     conn.post_object(container, "a", {"X-Object-Meta-Colour": "red"})
     for version in (None, f"version-id={one}"):
         assert conn.head_object(container, "a", query_string=version)["x-object-meta-colour"] == "red"
-    # Without it nothing is current, and the others are there.
+    # Once that version is deleted, no version is current, and the others remain.
     delete(conn, container, "a", one)
     assert read(conn, container, "a") is read(conn, container, "a", one) is None
     assert conn.get_container(container)[1] == []
@@ -124,22 +124,22 @@ def test_an_older_version_is_current_again(conn, container):
         put(conn, container, "a", b"", f"version-id={one}")
 
 
-def test_what_is_current_ends_and_the_version_stays(conn, container):
+def test_expiry_removes_the_current_object_but_keeps_its_version(conn, container):
     first = put(conn, container, "a", b"first")
     second = put(conn, container, "a", b"second", **{"X-Delete-After": "8"})
     other = put(conn, container, "b", b"other")
     conn.post_object(container, "b", {"X-Delete-After": "8", "X-Object-Meta-Colour": "red"})
     assert int(conn.head_object(container, "a")["x-delete-at"]) <= time.time() + 9
     assert read(conn, container, "a") == b"second"
-    # Put off, and on again.
+    # Postpone the expiry, then bring it forward again.
     conn.post_object(container, "b", {"X-Delete-After": "1000"})
     conn.post_object(container, "b", {"X-Delete-After": "8", "X-Object-Meta-Colour": "blue"})
 
-    def over():
+    def has_expired():
         assert read(conn, container, "a") is read(conn, container, "b") is None
         assert conn.get_container(container)[1] == []
 
-    eventually(over)
+    eventually(has_expired)
     assert versions(conn, container) == \
         [("a", second, False, False), ("a", first, False, False), ("b", other, False, False)]
     assert read(conn, container, "a", second) == b"second"
@@ -150,7 +150,7 @@ def test_what_is_current_ends_and_the_version_stays(conn, container):
     assert read(conn, container, "a") == b"first"
 
 
-def test_without_versions_what_ends_is_gone(conn, container):
+def test_expiry_deletes_an_unversioned_object(conn, container):
     kept = put(conn, container, "a", b"kept")
     conn.post_container(container, {"X-Versions-Enabled": "false"})
     put(conn, container, "a", b"not kept", **{"X-Delete-After": "4"})
@@ -163,18 +163,18 @@ def test_without_versions_what_ends_is_gone(conn, container):
     assert read(conn, container, "a", kept) == b"kept"
 
 
-def test_deleting_in_bulk_keeps_versions(conn, container, made):
-    plain = made()
+def test_deleting_in_bulk_keeps_versions(conn, container, create):
+    plain = create()
     first = put(conn, container, "a", b"1")
     put(conn, plain, "p", b"p")
     assert bulk_delete(conn, f"/{container}/a", f"/{plain}/p", f"/{container}/none") == (2, 1, [])
     rows = versions(conn, container)
-    # Of what was not there the deletion is noted, too.
+    # Deleting a missing object also creates a delete marker.
     assert [(name, latest, marker) for name, _, latest, marker in rows] == \
         [("a", True, True), ("a", False, False), ("none", True, True)]
     assert read(conn, container, "a") is None and read(conn, container, "a", first) == b"1"
     assert conn.get_container(plain)[1] == []
-    # Disabled: what has no version of its own goes, what has one stays.
+    # With versioning disabled, unversioned objects are deleted, and existing versions remain.
     put(conn, container, "b", b"version")
     conn.post_container(container, {"X-Versions-Enabled": "false"})
     put(conn, container, "c", b"none")
@@ -184,9 +184,9 @@ def test_deleting_in_bulk_keeps_versions(conn, container, made):
 
 
 @pytest.mark.parametrize("mode", ["X-Versions-Location", "X-History-Location"])
-def test_deleting_in_bulk_restores_and_archives(conn, made, mode):
-    archive = made()
-    container = made({mode: archive})
+def test_deleting_in_bulk_restores_and_archives(conn, create, mode):
+    archive = create()
+    container = create({mode: archive})
     for text in (b"1", b"22"):
         put(conn, container, "a", text)
     assert len(conn.get_container(archive)[1]) == 1
@@ -205,8 +205,8 @@ def test_deleting_in_bulk_restores_and_archives(conn, made, mode):
     assert read(conn, container, "b") == b"b"
 
 
-def test_large_objects_with_versions(conn, container, made):
-    segments = made()
+def test_large_objects_with_versions(conn, container, create):
+    segments = create()
     made_of = []
     for name, data in (("s1", b"one"), ("s2", b"two")):
         put(conn, segments, name, data)
@@ -214,7 +214,7 @@ def test_large_objects_with_versions(conn, container, made):
     first = put(conn, container, "large", json.dumps(made_of), "multipart-manifest=put")
     second = put(conn, container, "large", json.dumps(made_of[:1]), "multipart-manifest=put")
     assert read(conn, container, "large") == b"one" and read(conn, container, "large", first) == b"onetwo"
-    # Made current again it is a large object still.
+    # A restored version is still a large object.
     put(conn, container, "large", b"", f"version-id={first}")
     headers, data = conn.get_object(container, "large")
     assert data == b"onetwo" and headers["x-static-large-object"] == "True"
@@ -222,25 +222,25 @@ def test_large_objects_with_versions(conn, container, made):
     assert row["bytes"] == 6 and row["slo_etag"] == headers["etag"]
     assert conn.get_object(container, "large", query_string="multipart-manifest=get")[0]["etag"].strip('"') == \
         row["hash"]
-    # Of one version its segments go, and it.
-    answer = {}
+    # Deleting a specific version deletes its segments and the version.
+    response = {}
     conn.delete_object(container, "large", query_string=f"multipart-manifest=delete&version-id={second}",
-                       headers={"Accept": "application/json"}, response_dict=answer)
-    assert answer["status"] == 200
+                       headers={"Accept": "application/json"}, response_dict=response)
+    assert response["status"] == 200
     assert [row["name"] for row in conn.get_container(segments)[1]] == ["s2"]
     assert [version for _, version, _, _ in versions(conn, container)] == [first]
-    # Of the current one they go, too, and a delete marker tells.
+    # Deleting the current object also deletes the segments, and leaves a delete marker.
     conn.delete_object(container, "large", query_string="multipart-manifest=delete")
     assert conn.get_container(segments)[1] == []
     assert [(latest, marker) for _, _, latest, marker in versions(conn, container)] == [(True, True), (False, False)]
 
 
-def test_segments_that_have_versions(conn, container, made):
-    manifests = made()
+def test_segments_that_have_versions(conn, container, create):
+    manifests = create()
     put(conn, container, "s1", b"one")
     put(conn, manifests, "large", json.dumps([{"path": f"/{container}/s1"}]), "multipart-manifest=put")
     put(conn, manifests, "dynamic", b"", **{"X-Object-Manifest": f"{container}/s"})
-    # A segment that is made current again is what it was.
+    # The manifest is valid again once the original segment is restored.
     first = versions(conn, container)[0][1]
     put(conn, container, "s1", b"other")
     with pytest.raises(ClientException, match="409"):
@@ -253,7 +253,7 @@ def test_segments_that_have_versions(conn, container, made):
     assert read(conn, container, "s1", first) == b"one"
 
 
-def test_archives_copies_and_quotas(conn, container, made):
+def test_archives_copies_and_quotas(conn, container, create):
     first = put(conn, container, "d/a", b"1")
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w") as archive:
@@ -263,11 +263,11 @@ def test_archives_copies_and_quotas(conn, container, made):
     conn.put_object(container, "", packed.getvalue(), query_string="extract-archive=tar")
     assert read(conn, container, "d/a") == b"22" and read(conn, container, "d/a", first) == b"1"
     assert len(versions(conn, container)) == 2
-    # Copies are versions; what is copied can be a version, also into a container that has none.
-    plain = made()
-    answer = requests.request("COPY", f"{conn.url}/{container}/d/a", params={"version-id": first}, timeout=30,
+    # A copy creates a version. A version can be the source, even for a copy to an unversioned container.
+    plain = create()
+    response = requests.request("COPY", f"{conn.url}/{container}/d/a", params={"version-id": first}, timeout=30,
                               headers={"X-Auth-Token": conn.token, "Destination": f"{plain}/b"})
-    assert answer.status_code == 201
+    assert response.status_code == 201
     assert read(conn, plain, "b") == b"1"
     conn.copy_object(plain, "b", f"/{container}/d/a", headers={"X-Delete-After": "1000"})
     assert read(conn, container, "d/a") == b"1" and "x-delete-at" in conn.head_object(container, "d/a")
@@ -294,15 +294,15 @@ def test_a_container_is_empty_when_all_versions_are_gone(conn):
     conn.put_container(name, headers={"X-Versions-Enabled": "true"})
     one = put(conn, name, "a", b"1")
     two = put(conn, name, "a", b"2")
-    # Restored, over, deleted, restored: things that nobody sees are left by all of it.
+    # Restores, an expiry and a delete all leave hidden records, which must not keep the container alive.
     put(conn, name, "a", b"", f"version-id={one}")
     put(conn, name, "a", b"", f"version-id={two}")
     conn.post_object(name, "a", {"X-Delete-After": "4"})
 
-    def over():
+    def has_expired():
         assert read(conn, name, "a") is None
 
-    eventually(over)
+    eventually(has_expired)
     put(conn, name, "a", b"", f"version-id={two}")
     conn.delete_object(name, "a")
     put(conn, name, "a", b"", f"version-id={one}")
@@ -315,8 +315,8 @@ def test_a_container_is_empty_when_all_versions_are_gone(conn):
     conn.delete_container(name)
 
 
-def test_what_comes_back_from_an_archive_that_has_versions(conn, container, made):
-    kept = made({"X-Versions-Location": container})
+def test_restore_from_a_versioned_archive_uses_the_current_version(conn, container, create):
+    kept = create({"X-Versions-Location": container})
     put(conn, kept, "o", b"first")
     put(conn, kept, "o", b"second")
     [(name, *_)] = versions(conn, container)
@@ -324,53 +324,53 @@ def test_what_comes_back_from_an_archive_that_has_versions(conn, container, made
     before = versions(conn, container)[-1][1]
     put(conn, container, name, b"", f"version-id={before}")
     conn.delete_object(kept, "o")
-    # The one that is current, not what only says so.
+    # The restored version's data comes back, not the record that points to it.
     assert read(conn, kept, "o") == b"first"
     assert read(conn, container, name) is None
-    # It is no version here.
+    # In this container, the object has no version ID.
     conn.post_object(kept, "o", {"X-Delete-After": "1000"})
     headers, data = conn.get_object(kept, "o")
     assert data == b"first" and "x-delete-at" in headers and "x-object-version-id" not in headers
-    # Under too long a name nothing can be archived: nothing is overwritten.
+    # If the name is too long for the archive, the overwrite is rejected.
     put(conn, kept, "n" * 1010, b"1")
-    assert refused(put, conn, kept, "n" * 1010, b"2") == 412
+    assert error_status(put, conn, kept, "n" * 1010, b"2") == 412
     assert read(conn, kept, "n" * 1010) == b"1"
     conn.delete_object(kept, "n" * 1010)
 
 
-def test_a_deletion_at_a_time_is_of_what_is_to_end_then(conn, container, made):
-    for kept in (container, made({"X-Versions-Location": made()}), made()):
+def test_x_if_delete_at_must_match_the_objects_expiry(conn, container, create):
+    for kept in (container, create({"X-Versions-Location": create()}), create()):
         put(conn, kept, "o", b"1", **{"X-Delete-At": "9000000000"})
-        assert refused(conn.delete_object, kept, "o", headers={"X-If-Delete-At": "1"}) == 412
+        assert error_status(conn.delete_object, kept, "o", headers={"X-If-Delete-At": "1"}) == 412
         assert read(conn, kept, "o") == b"1"
         conn.delete_object(kept, "o", headers={"X-If-Delete-At": "9000000000"})
         assert read(conn, kept, "o") is None
-        assert refused(conn.delete_object, kept, "o", headers={"X-If-Delete-At": "9000000000"}) == 404
+        assert error_status(conn.delete_object, kept, "o", headers={"X-If-Delete-At": "9000000000"}) == 404
 
 
-def test_a_version_is_deleted_at_its_time_or_not(conn, container):
+def test_x_if_delete_at_must_match_the_versions_expiry(conn, container):
     plain, ending = put(conn, container, "o", b"1"), put(conn, container, "o", b"2", **{"X-Delete-At": "9000000000"})
     for version, at in ((plain, "9000000000"), (ending, "1")):
-        assert refused(conn.delete_object, container, "o", headers={"X-If-Delete-At": at},
-                      query_string=f"version-id={version}") == 412
+        assert error_status(conn.delete_object, container, "o", headers={"X-If-Delete-At": at},
+                            query_string=f"version-id={version}") == 412
     assert [version for _, version, *_ in versions(conn, container)] == [ending, plain]
     conn.delete_object(container, "o", headers={"X-If-Delete-At": "9000000000"}, query_string=f"version-id={ending}")
     assert [version for _, version, *_ in versions(conn, container)] == [plain]
 
 
-def test_where_something_has_expired_there_is_nothing(conn, container, made):
-    for kept in (container, made()):
+def test_an_expired_object_counts_as_absent(conn, container, create):
+    for kept in (container, create()):
         put(conn, kept, "o", b"1", **{"X-Delete-After": "6"})
-        assert refused(put, conn, kept, "o", b"2", **{"If-None-Match": "*"}) == 412
-        # At once, whether or not somebody has cleared it away.
+        assert error_status(put, conn, kept, "o", b"2", **{"If-None-Match": "*"}) == 412
+        # It counts as absent immediately, even before the background task has deleted it.
         while read(conn, kept, "o") is not None:
             time.sleep(0.01)
         put(conn, kept, "o", b"2", **{"If-None-Match": "*"})
         assert read(conn, kept, "o") == b"2"
 
 
-def test_what_a_link_leads_to_is_no_version_of_the_link(conn, container, made):
-    there = made({"X-Versions-Enabled": "true"})
+def test_a_symlinks_target_is_not_a_version_of_the_symlink(conn, container, create):
+    there = create({"X-Versions-Enabled": "true"})
     put(conn, there, "o", b"1")
     link = put(conn, container, "l", b"", **{"X-Symlink-Target": f"{there}/o"})
     for query, version in ((None, "null"), (f"version-id={link}", link)):
@@ -378,7 +378,7 @@ def test_what_a_link_leads_to_is_no_version_of_the_link(conn, container, made):
         assert (data, headers["x-object-version-id"]) == (b"1", version)
         assert headers["content-location"] == f"/v1/AUTH_{ACCOUNT}/{there}/o"
     assert conn.head_object(container, "l", query_string="symlink=get")["x-object-version-id"] == link
-    # One in the same container tells the version that it leads to.
+    # A symlink within the container reports its target's version.
     version = put(conn, container, "o", b"2")
     put(conn, container, "l", b"", **{"X-Symlink-Target": f"{container}/o"})
     headers = conn.head_object(container, "l")
@@ -386,7 +386,7 @@ def test_what_a_link_leads_to_is_no_version_of_the_link(conn, container, made):
         (version, f"/v1/AUTH_{ACCOUNT}/{container}/o")
 
 
-def test_long_media_types_and_what_ends(conn, container):
+def test_long_content_types_survive_restore_and_expiry(conn, container):
     kind = "text/" + "x" * 251
     first = put(conn, container, "o", b"1", **{"Content-Type": kind, "X-Delete-After": "1000"})
     put(conn, container, "o", b"2")
@@ -394,12 +394,12 @@ def test_long_media_types_and_what_ends(conn, container):
     conn.post_object(container, "o", {"X-Delete-After": "1000"})
     headers, data = conn.get_object(container, "o")
     assert (headers["content-type"], data) == (kind, b"1") and "x-delete-at" in headers
-    assert refused(put, conn, container, "p", b"1", **{"Content-Type": kind + "x"}) == 400
+    assert error_status(put, conn, container, "p", b"1", **{"Content-Type": kind + "x"}) == 400
     assert read(conn, container, "p") is None
 
 
-def test_what_is_made_current_ends_when_its_version_does_or_as_asked(conn, made):
-    container = made()
+def test_a_restored_version_keeps_its_expiry_unless_one_is_given(conn, create):
+    container = create()
     put(conn, container, "o", b"1", **{"X-Delete-At": "9000000000"})
     assert "x-object-version-id" not in conn.head_object(container, "o")
     conn.post_container(container, {"X-Versions-Enabled": "true"})
@@ -412,24 +412,24 @@ def test_what_is_made_current_ends_when_its_version_does_or_as_asked(conn, made)
     put(conn, container, "o", b"", f"version-id={second}", **{"X-Delete-At": "9000000001"})
     headers, data = conn.get_object(container, "o")
     assert (headers["x-delete-at"], data) == ("9000000001", b"2")
-    # To be current is no change of the version.
+    # Restoring a version does not modify it.
     assert headers["x-timestamp"] == modified
-    assert refused(put, conn, container, "o", b"", f"version-id={first}", **{"X-Delete-At": "x"}) == 400
-    assert refused(put, conn, container, "o", b"", f"version-id={first}", **{"If-None-Match": "*"}) == 412
+    assert error_status(put, conn, container, "o", b"", f"version-id={first}", **{"X-Delete-At": "x"}) == 400
+    assert error_status(put, conn, container, "o", b"", f"version-id={first}", **{"If-None-Match": "*"}) == 412
     assert read(conn, container, "o") == b"2"
 
 
-def test_delete_markers_are_told_and_keep_their_container(conn, container):
-    assert refused(conn.delete_object, container, "o") == 404
+def test_delete_markers_are_reported_and_block_container_deletion(conn, container):
+    assert error_status(conn.delete_object, container, "o") == 404
     [(_, marker, _, is_marker)] = versions(conn, container)
-    assert is_marker and refused(conn.delete_container, container) == 409
+    assert is_marker and error_status(conn.delete_container, container) == 409
     deleted, missing, [[_, why]] = bulk_delete(conn, f"/{container}")
     assert (deleted, missing) == (0, 0) and why.startswith("409")
     for method in ("GET", "HEAD"):
         place = f"{conn.url}/{container}/o?version-id={marker}"
-        answer = requests.request(method, place, headers={"X-Auth-Token": conn.token})
-        assert (answer.status_code, answer.headers["X-Object-Version-Id"]) == (404, marker)
-        assert "x-deleted" in answer.headers["Content-Type"]
+        response = requests.request(method, place, headers={"X-Auth-Token": conn.token})
+        assert (response.status_code, response.headers["X-Object-Version-Id"]) == (404, marker)
+        assert "x-deleted" in response.headers["Content-Type"]
     delete(conn, container, "o", marker)
     eventually(lambda: conn.delete_container(container))
     conn.put_container(container)

@@ -1,4 +1,4 @@
-"""Versions while several write and delete at once, and what must not be done to them at all."""
+"""Versioning under concurrent writes and deletes, and requests that must be rejected."""
 
 import concurrent.futures
 import time
@@ -6,27 +6,27 @@ import time
 import pytest
 import requests
 from conftest import eventually, unique
-from test_versions import conn, container, delete, made, put, read, refused, versions  # noqa: F401 (fixtures)
+from test_versions import conn, container, create, delete, error_status, put, read, versions  # noqa: F401 (fixtures)
 
 ACCOUNT = "cli"
 
-# Of each race. Where it was lost, it was so once in ten to twenty.
+# Rounds of each race. A bug of this kind typically shows once in ten to twenty rounds.
 ROUNDS = 40
 
 
 @pytest.fixture
-def crowd(server):
+def clients(server):
     """Three clients."""
-    clients = [server.connection(ACCOUNT) for _ in range(3)]
-    yield clients
-    for client in clients:
+    connections = [server.connection(ACCOUNT) for _ in range(3)]
+    yield connections
+    for client in connections:
         client.close()
 
 
-def race(crowd, *works):
-    """Does things at once, each by a client of its own; what they say."""
+def race(clients, *works):
+    """Runs the functions concurrently, each with its own client, and returns their results."""
     with concurrent.futures.ThreadPoolExecutor(len(works)) as pool:
-        return list(pool.map(lambda client, work: work(client), crowd, works))
+        return list(pool.map(lambda client, work: work(client), clients, works))
 
 
 def copy(conn, container, name, version):
@@ -45,7 +45,7 @@ def test_without_its_delete_marker_an_object_stays_deleted(conn, container, susp
     put(conn, container, "b", b"", None)
     conn.delete_object(container, "a")
     conn.delete_object(container, "b")
-    # Over one that was made current again, too.
+    # Also for a marker on top of a restored version.
     put(conn, container, "c", b"3")
     put(conn, container, "c", b"4")
     put(conn, container, "c", b"", f"version-id={versions(conn, container, prefix='c')[1][1]}")
@@ -55,9 +55,9 @@ def test_without_its_delete_marker_an_object_stays_deleted(conn, container, susp
     markers = {name: version for name, version, _, is_marker in versions(conn, container) if is_marker}
     assert sorted(markers) == ["a", "b", "c"]
     for name, marker in markers.items():
-        answer = {}
-        conn.delete_object(container, name, query_string=f"version-id={marker}", response_dict=answer)
-        assert answer["headers"]["x-object-current-version-id"] == "null"
+        response = {}
+        conn.delete_object(container, name, query_string=f"version-id={marker}", response_dict=response)
+        assert response["headers"]["x-object-current-version-id"] == "null"
         assert read(conn, container, name) is None
     assert listed(conn, container) == []
     assert conn.head_container(container)["x-container-object-count"] == "0"
@@ -66,33 +66,34 @@ def test_without_its_delete_marker_an_object_stays_deleted(conn, container, susp
 
 
 @pytest.mark.parametrize("headers", [{}, {"X-Versions-Enabled": "true"}, {"X-Versions-Enabled": "false"}])
-def test_nothing_is_stored_as_a_version_without_one(conn, made, headers):
-    container = made(headers)
+def test_a_put_to_the_null_version_is_rejected(conn, create, headers):
+    container = create(headers)
     put(conn, container, "a", b"precious")
-    assert refused(put, conn, container, "a", b"", "version-id=null") == 400
-    assert refused(conn.put_object, container, "a", b"", query_string="version-id=null",
-                  headers={"X-Symlink-Target": "x/y"}) == 400
-    assert refused(conn.put_object, container, "a", b"[]", query_string="version-id=null&multipart-manifest=put") == 400
+    assert error_status(put, conn, container, "a", b"", "version-id=null") == 400
+    assert error_status(conn.put_object, container, "a", b"", query_string="version-id=null",
+                        headers={"X-Symlink-Target": "x/y"}) == 400
+    assert error_status(conn.put_object, container, "a", b"[]",
+                        query_string="version-id=null&multipart-manifest=put") == 400
     assert read(conn, container, "a") == b"precious"
     assert len(versions(conn, container)) == 1
 
 
-def test_versions_are_kept_in_one_way_only(conn, made):
-    archive = made()
+def test_versioning_and_archives_are_mutually_exclusive(conn, create):
+    archive = create()
     for header in ("X-Versions-Location", "X-History-Location"):
-        assert refused(conn.put_container, unique("kept"),
-                      headers={header: archive, "X-Versions-Enabled": "true"}) == 400
-        kept, archived = made({"X-Versions-Enabled": "true"}), made({header: archive})
-        assert refused(conn.post_container, kept, {header: archive}) == 400
-        assert refused(conn.post_container, archived, {"X-Versions-Enabled": "true"}) == 400
+        assert error_status(conn.put_container, unique("kept"),
+                            headers={header: archive, "X-Versions-Enabled": "true"}) == 400
+        kept, archived = create({"X-Versions-Enabled": "true"}), create({header: archive})
+        assert error_status(conn.post_container, kept, {header: archive}) == 400
+        assert error_status(conn.post_container, archived, {"X-Versions-Enabled": "true"}) == 400
         conn.post_container(kept, {"X-Versions-Enabled": "false"})
-        assert refused(conn.post_container, kept, {header: archive}) == 400
-        # One after the other is well.
+        assert error_status(conn.post_container, kept, {header: archive}) == 400
+        # One request can switch from an archive to versioning.
         conn.post_container(archived, {header.replace("X-", "X-Remove-"): "x", "X-Versions-Enabled": "true"})
 
 
-def test_a_listing_goes_on_behind_what_has_no_version(conn, made):
-    container = made()
+def test_a_version_listing_continues_after_a_null_version(conn, create):
+    container = create()
     put(conn, container, "a", b"0")
     put(conn, container, "b", b"0")
     conn.post_container(container, {"X-Versions-Enabled": "true"})
@@ -106,7 +107,7 @@ def test_a_listing_goes_on_behind_what_has_no_version(conn, made):
                            **({"marker": rows[-1][0], "version_marker": rows[-1][1]} if rows else {})):
         rows += page
     assert rows == whole
-    assert refused(versions, conn, container, version_marker=first) == 400
+    assert error_status(versions, conn, container, version_marker=first) == 400
     assert copy(conn, container, "a", first) == 201
     assert read(conn, container, "copy") == b"1"
     conn.post_container(container, {"X-Versions-Enabled": "true"})
@@ -114,24 +115,24 @@ def test_a_listing_goes_on_behind_what_has_no_version(conn, made):
     assert copy(conn, container, "b", "null") == 404
 
 
-def test_who_removes_a_version_does_not_hide_what_is_stored_meanwhile(crowd, conn, container):
+def test_deleting_a_version_does_not_hide_a_concurrent_put(clients, conn, container):
     for number in range(ROUNDS):
         name = f"o{number}"
         put(conn, container, name, b"0")
         current = put(conn, container, name, b"1")
-        race(crowd, lambda c: delete(c, container, name, current), lambda c: put(c, container, name, b"2"))
+        race(clients, lambda c: delete(c, container, name, current), lambda c: put(c, container, name, b"2"))
         assert read(conn, container, name) == b"2"
         assert [data for _, _, data, _ in versions(conn, container, prefix=f"{name}")].count(True) == 1
     assert len(listed(conn, container)) == ROUNDS
 
 
-def test_what_is_made_current_and_removed_at_once_is_one_or_the_other(crowd, conn, container):
+def test_a_concurrent_restore_and_delete_stay_consistent(clients, conn, container):
     for number in range(ROUNDS):
         name = f"o{number}"
         version = put(conn, container, name, b"1")
         if number % 2:
             put(conn, container, name, b"2")
-        race(crowd, lambda c: refused(put, c, container, name, b"", f"version-id={version}"),
+        race(clients, lambda c: error_status(put, c, container, name, b"", f"version-id={version}"),
              lambda c: delete(c, container, name, version))
         assert read(conn, container, name, version) is None
         there = read(conn, container, name) is not None
@@ -144,15 +145,15 @@ def test_what_is_made_current_and_removed_at_once_is_one_or_the_other(crowd, con
 
 
 @pytest.mark.parametrize("header", ["X-Versions-Location", "X-History-Location"])
-def test_an_archive_has_all_that_was_overwritten_at_once(crowd, conn, made, header):
-    archive, source = made(), made()
-    container = made({header: archive})
+def test_an_archive_keeps_every_concurrently_overwritten_object(clients, conn, create, header):
+    archive, source = create(), create()
+    container = create({header: archive})
     for client in range(2):
         put(conn, source, f"s{client}", f"copy {client}".encode())
     stored = []
 
     def work(c):
-        client = crowd.index(c)
+        client = clients.index(c)
         for number in range(ROUNDS // 2):
             content = f"{client} {number}".encode()
             put(c, container, "o", content)
@@ -160,18 +161,18 @@ def test_an_archive_has_all_that_was_overwritten_at_once(crowd, conn, made, head
             if client < 2 and number % 5 == 0:
                 put(c, container, "o", b"", **{"X-Copy-From": f"{source}/s{client}"})
 
-    race(crowd, work, work, work)
+    race(clients, work, work, work)
     archived = [read(conn, archive, name) for name in listed(conn, archive)]
     kept = archived + [read(conn, container, "o")]
     assert set(stored) | {b"copy 0", b"copy 1"} == set(kept)
-    # And nothing is left where it was.
+    # No old version remains in the container itself.
     assert len(versions(conn, container)) == 1
     assert conn.head_container(container)["x-container-bytes-used"] == str(len(kept[-1]))
 
 
-def test_a_history_has_all_that_was_deleted(crowd, conn, made):
-    archive = made()
-    container = made({"X-History-Location": archive})
+def test_a_history_archive_keeps_every_deleted_object(clients, conn, create):
+    archive = create()
+    container = create({"X-History-Location": archive})
     stored = []
 
     def writes(c):
@@ -181,46 +182,47 @@ def test_a_history_has_all_that_was_deleted(crowd, conn, made):
 
     def deletes(c):
         for _ in range(ROUNDS):
-            assert refused(c.delete_object, container, "o") in (None, 404)
+            assert error_status(c.delete_object, container, "o") in (None, 404)
 
-    race(crowd, writes, deletes, deletes)
+    race(clients, writes, deletes, deletes)
     kept = {read(conn, archive, name) for name in listed(conn, archive)} | {read(conn, container, "o")}
     assert kept >= set(stored)
     put(conn, container, "o", b"last")
     conn.delete_object(container, "o")
     assert read(conn, container, "o") is None
-    # Nothing is left where it was, nor a sign of it.
+    # Neither versions nor markers remain in the container itself.
     assert versions(conn, container) == listed(conn, container) == []
     assert conn.head_container(container)["x-container-bytes-used"] == "0"
 
 
 @pytest.mark.parametrize("headers", [{}, {"X-Versions-Enabled": "true"}, "suspended", "X-Versions-Location"])
-def test_what_is_stored_meanwhile_is_not_deleted_for_another_end(crowd, conn, made, headers):
-    container = made(headers if isinstance(headers, dict) else
-                     {headers: made()} if headers != "suspended" else {"X-Versions-Enabled": "true"})
+def test_x_if_delete_at_does_not_delete_a_concurrent_put(clients, conn, create, headers):
+    container = create(headers if isinstance(headers, dict) else
+                     {headers: create()} if headers != "suspended" else {"X-Versions-Enabled": "true"})
     if headers == "suspended":
         conn.post_container(container, {"X-Versions-Enabled": "false"})
     for number in range(ROUNDS):
         name = f"o{number}"
         put(conn, container, name, b"ends", **{"X-Delete-At": "9000000000"})
-        race(crowd, lambda c: put(c, container, name, b"stays"),
-             lambda c: refused(c.delete_object, container, name, headers={"X-If-Delete-At": "9000000000"}))
+        race(clients, lambda c: put(c, container, name, b"stays"),
+             lambda c: error_status(c.delete_object, container, name, headers={"X-If-Delete-At": "9000000000"}))
         assert read(conn, container, name) == b"stays"
 
 
 @pytest.mark.parametrize("header", [None, "X-Versions-Enabled", "X-Versions-Location", "X-History-Location"])
-def test_an_object_whose_end_was_put_off_is_not_deleted_for_the_old_end(crowd, conn, made, header):
-    container = made(header and {header: "true" if header == "X-Versions-Enabled" else made()})
+def test_x_if_delete_at_does_not_delete_an_object_whose_expiry_was_postponed(clients, conn, create, header):
+    container = create(header and {header: "true" if header == "X-Versions-Enabled" else create()})
     for number in range(ROUNDS // 4):
         name = f"o{number}"
         put(conn, container, name, b"", **{"X-Delete-At": "9000000000"})
-        statuses = race(crowd, lambda c: refused(c.post_object, container, name, {"X-Delete-At": "9000000001"}),
-                        lambda c: refused(c.delete_object, container, name, headers={"X-If-Delete-At": "9000000000"}))
+        statuses = race(clients, lambda c: error_status(c.post_object, container, name, {"X-Delete-At": "9000000001"}),
+                        lambda c: error_status(c.delete_object, container, name,
+                                               headers={"X-If-Delete-At": "9000000000"}))
         assert (*statuses, read(conn, container, name)) in [(None, 412, b""), (404, None, None)]
 
 
-def slow(conn, container, name, meanwhile, **headers):
-    """Stores an object, and does something when most of it is sent: more than waits between client and server."""
+def slow_put(conn, container, name, meanwhile, **headers):
+    """Stores an object, and calls `meanwhile` after sending more than the network buffers can hold."""
     most = b"slow " * (4 << 20)
 
     def content():
@@ -234,33 +236,33 @@ def slow(conn, container, name, meanwhile, **headers):
 
 @pytest.mark.parametrize("header", ["X-Versions-Location", "X-History-Location"])
 @pytest.mark.parametrize("name", ["o", "n" * 1010])
-def test_what_is_overwritten_during_an_upload_needs_no_archive(crowd, conn, header, name):
+def test_an_object_created_during_an_upload_is_overwritten_without_an_archive(clients, conn, header, name):
     container = unique("kept")
     conn.put_container(container, headers={header: unique("nowhere")})
-    data = slow(crowd[0], container, name, lambda: put(conn, container, name, b"quick"))
+    data = slow_put(clients[0], container, name, lambda: put(conn, container, name, b"quick"))
     assert read(conn, container, name) == data
     assert conn.head_container(container)["x-container-bytes-used"] == str(len(data))
-    # What is there now does.
-    assert refused(put, conn, container, name, b"later") == 412
+    # An object that exists before the upload starts does need the archive.
+    assert error_status(put, conn, container, name, b"later") == 412
     conn.post_container(container, {header.replace("X-", "X-Remove-"): "x"})
     conn.delete_object(container, name)
     conn.delete_container(container)
 
 
 @pytest.mark.parametrize("header", ["X-Versions-Location", "X-History-Location"])
-def test_what_is_changed_during_an_upload_is_archived_as_it_was_at_last(crowd, conn, made, header):
-    archive = made()
-    container = made({header: archive})
+def test_an_object_changed_during_an_upload_is_archived_with_the_change(clients, conn, create, header):
+    archive = create()
+    container = create({header: archive})
     put(conn, container, "o", b"precious", **{"X-Delete-At": "9000000000"})
-    slow(crowd[0], container, "o", lambda: conn.post_object(container, "o", {"X-Object-Meta-K": "new"}))
+    slow_put(clients[0], container, "o", lambda: conn.post_object(container, "o", {"X-Object-Meta-K": "new"}))
     [name] = listed(conn, archive)
     headers, data = conn.get_object(archive, name)
     assert (data, headers["x-object-meta-k"]) == (b"precious", "new") and "x-delete-at" not in headers
 
 
-def test_what_is_deleted_during_an_upload_was_deleted(crowd, conn, made):
-    archive = made()
-    container = made({"X-Versions-Location": archive})
+def test_an_object_deleted_during_an_upload_is_not_archived(clients, conn, create):
+    archive = create()
+    container = create({"X-Versions-Location": archive})
     put(conn, container, "o", b"first")
     put(conn, container, "o", b"second")
 
@@ -268,15 +270,15 @@ def test_what_is_deleted_during_an_upload_was_deleted(crowd, conn, made):
         conn.delete_object(container, "o")
         assert read(conn, container, "o") == b"first" and listed(conn, archive) == []
 
-    data = slow(crowd[0], container, "o", delete_and_look)
+    data = slow_put(clients[0], container, "o", delete_and_look)
     assert read(conn, container, "o") == data
     assert [read(conn, archive, name) for name in listed(conn, archive)] == [b"first"]
     conn.delete_object(container, "o")
     assert read(conn, container, "o") == b"first" and listed(conn, archive) == []
 
 
-def test_versions_that_are_enabled_during_an_upload_are_kept(crowd, conn, made):
-    container = made({"X-Versions-Enabled": "true"})
+def test_versions_that_are_enabled_during_an_upload_are_kept(clients, conn, create):
+    container = create({"X-Versions-Enabled": "true"})
     conn.post_container(container, {"X-Versions-Enabled": "false"})
     put(conn, container, "o", b"null")
 
@@ -284,35 +286,35 @@ def test_versions_that_are_enabled_during_an_upload_are_kept(crowd, conn, made):
         conn.post_container(container, {"X-Versions-Enabled": "true"})
         put(conn, container, "o", b"second")
 
-    slow(crowd[0], container, "o", enable)
+    slow_put(clients[0], container, "o", enable)
     contents = {read(conn, container, "o", version) for _, version, is_latest, _ in versions(conn, container)
                 if not is_latest}
     assert contents == {b"null", b"second"}
 
 
 @pytest.mark.parametrize("headers", [{}, {"X-Versions-Enabled": "true"}])
-def test_what_expires_during_an_upload_is_nothing(crowd, conn, made, headers):
-    container = made(headers)
+def test_an_expired_object_does_not_block_a_slow_conditional_upload(clients, conn, create, headers):
+    container = create(headers)
     put(conn, container, "o", b"1", **{"X-Delete-After": "1"})
 
-    def over():
+    def has_expired():
         assert read(conn, container, "o") is None
 
-    eventually(over)
-    # It is cleared away meanwhile, or is not.
-    data = slow(crowd[0], container, "o", lambda: time.sleep(3), **{"If-None-Match": "*"})
+    eventually(has_expired)
+    # The background task may or may not delete the expired object during the upload.
+    data = slow_put(clients[0], container, "o", lambda: time.sleep(3), **{"If-None-Match": "*"})
     assert read(conn, container, "o") == data
 
 
-def test_what_is_to_end_is_stored_whatever_happens_to_it(crowd, conn, container):
+def test_an_expiring_put_succeeds_despite_a_concurrent_delete(clients, conn, container):
     for number in range(ROUNDS):
         name = f"o{number}"
         put(conn, container, name, b"0")
-        race(crowd, lambda c: put(c, container, name, b"1", **{"X-Delete-After": "100"}),
+        race(clients, lambda c: put(c, container, name, b"1", **{"X-Delete-After": "100"}),
              lambda c: c.delete_object(container, name))
 
 
-def test_while_versions_are_disabled_there_is_one(crowd, conn, container):
+def test_concurrent_puts_leave_one_null_version(clients, conn, container):
     kept = put(conn, container, "o", b"0")
     conn.post_container(container, {"X-Versions-Enabled": "false"})
 
@@ -320,25 +322,25 @@ def test_while_versions_are_disabled_there_is_one(crowd, conn, container):
         for number in range(ROUNDS // 2):
             put(c, container, "o", str(number).encode())
 
-    race(crowd, work, work, work)
+    race(clients, work, work, work)
     assert versions(conn, container) == [("o", "null", True, False), ("o", kept, False, False)]
 
 
-def test_a_deletion_of_what_is_not_there_is_answered_with_404(crowd, conn, container):
+def test_concurrent_deletes_of_a_missing_object_return_404(clients, conn, container):
     for number in range(ROUNDS // 2):
         name = f"o{number}"
-        deletes = [lambda c: refused(c.delete_object, container, name)] * 2
-        *deleted, seen = race(crowd, *deletes, lambda c: listed(c, container))
+        deletes = [lambda c: error_status(c.delete_object, container, name)] * 2
+        *deleted, seen = race(clients, *deletes, lambda c: listed(c, container))
         assert set(deleted) == {404}
         assert read(conn, container, name) is None
-        # What notes it is never listed.
+        # The delete markers never appear in the object listing.
         assert seen == []
-    # Each of them is noted.
+    # Each delete creates a marker.
     assert len(versions(conn, container)) == ROUNDS
 
 
-def test_copies_of_what_is_overwritten_are_served(crowd, conn, made):
-    container = made()
+def test_copies_succeed_while_the_source_is_overwritten(clients, conn, create):
+    container = create()
     put(conn, container, "o", b"0" * 1000)
     copy = {"X-Copy-From": f"{container}/o"}
 
@@ -350,6 +352,6 @@ def test_copies_of_what_is_overwritten_are_served(crowd, conn, made):
         for number in range(ROUNDS * 3):
             put(c, container, f"c{number % 5}", b"", **copy)
 
-    race(crowd, writes, copies, copies)
+    race(clients, writes, copies, copies)
     for number in range(5):
         assert len(set(read(conn, container, f"c{number}"))) == 1

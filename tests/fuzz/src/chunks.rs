@@ -1,19 +1,19 @@
-//! Bodies in `aws-chunked`: the pieces in which one comes change nothing, and signed chunks give no
-//! other data than was signed.
+//! Fuzzes `aws-chunked` bodies. The result must not depend on how the input is split, and signed chunks must yield only
+//! the data that was signed.
 
-use crate::{NOW, accepted, known, pieces};
+use crate::{NOW, accepted, constant, pieces};
 use http::HeaderMap;
 use s3::{
-    body::Decoder,
-    signature::{Chain, Framing, sign},
+    body::BodyDecoder,
+    signature::{BodyFraming, SignatureChain, sign},
 };
 use std::sync::LazyLock;
 
-/// The seeds have signed chunks with the data `abc` for this request.
-static CHAIN: LazyLock<Chain> = LazyLock::new(|| {
+/// The seeds contain chunks with the data `abc`, signed for this request.
+static CHAIN: LazyLock<SignatureChain> = LazyLock::new(|| {
     let mut head = http::Request::new(()).into_parts().0;
-    head.headers.insert("host", known("localhost"));
-    sign(&mut head, &known("access"), &known("secret-key"), NOW).expect("the URL is /")
+    head.headers.insert("host", constant("localhost"));
+    sign(&mut head, &constant("access"), &constant("secret-key"), NOW).expect("the URL is /")
 });
 
 pub fn run(input: &[u8]) -> bool {
@@ -27,19 +27,19 @@ pub fn run(input: &[u8]) -> bool {
     is_accepted
 }
 
-fn decode(input: &[u8], signed: bool, trailers: bool, whole: bool) -> Option<Vec<u8>> {
+fn decode(input: &[u8], signed: bool, trailers: bool, in_one_piece: bool) -> Option<Vec<u8>> {
     let mut headers = HeaderMap::new();
     if trailers {
-        headers.insert("x-amz-trailer", known("x-amz-checksum-crc32"));
-        headers.insert("x-amz-decoded-content-length", known("3"));
+        headers.insert("x-amz-trailer", constant("x-amz-checksum-crc32"));
+        headers.insert("x-amz-decoded-content-length", constant("3"));
     }
-    let framing = Framing::Chunks { chain: signed.then(|| Box::new(CHAIN.clone())), trailers };
-    let mut decoder = accepted(Decoder::of_content(framing, &headers, 0..=1000, None))?;
-    let mut all = Vec::new();
-    for mut piece in pieces(input, whole) {
+    let framing = BodyFraming::Chunks { chain: signed.then(|| Box::new(CHAIN.clone())), trailers };
+    let mut decoder = accepted(BodyDecoder::for_object(framing, &headers, 0..=1000, None))?;
+    let mut decoded = Vec::new();
+    for mut piece in pieces(input, in_one_piece) {
         while let Some(data) = accepted(decoder.decode(&mut piece))? {
-            all.extend_from_slice(&data);
+            decoded.extend_from_slice(&data);
         }
     }
-    accepted(decoder.end()).map(|_| all)
+    accepted(decoder.end()).map(|_| decoded)
 }

@@ -1,13 +1,12 @@
-//! Heads of requests, through route, signature and announced checksums: no signature is right by
-//! accident.
+//! Fuzzes request lines and headers: routing, signatures and declared checksums. No signature may verify by accident.
 
-use crate::{NOW, accepted, known};
+use crate::{NOW, accepted, constant};
 use http::request::Parts;
 use s3::{
-    body::Decoder,
+    body::BodyDecoder,
     query::Query,
     route::route,
-    signature::{self, Framing},
+    signature::{self, BodyFraming},
 };
 
 pub fn run(input: &[u8]) -> bool {
@@ -24,14 +23,14 @@ fn parse(text: &str) -> Option<Parts> {
     Some(request.body(()).ok()?.into_parts().0)
 }
 
-fn open(mut head: Parts) -> Option<Decoder> {
+fn open(mut head: Parts) -> Option<BodyDecoder> {
     let query = accepted(Query::parse(head.uri.query().unwrap_or_default()))?;
     let host = head.headers.get("host").and_then(|host| str::from_utf8(host.as_bytes()).ok());
-    let (host, path, domains) = (host.unwrap_or_default(), head.uri.path(), [known("s3.test")]);
+    let (host, path, domains) = (host.unwrap_or_default(), head.uri.path(), [constant("s3.test")]);
     let route = accepted(route(&head.method, host, path, &query, &head.headers, &domains))?;
     if let Some(proof) = accepted(signature::read(&mut head, &query, &route, NOW))? {
-        assert!(proof.verify(&known("secret-key")).is_err());
+        assert!(proof.verify(&constant("secret-key")).is_err());
     }
-    let framing = accepted(Framing::of(&head.headers, None))?;
-    accepted(Decoder::of_document(framing, &head.headers, route.operation))
+    let framing = accepted(BodyFraming::of(&head.headers, None))?;
+    accepted(BodyDecoder::for_xml_or_json(framing, &head.headers, route.operation))
 }

@@ -1,9 +1,9 @@
-//! Fuzz targets for the parsers of requests to S3. `tests/fuzz/run` runs them.
+//! Fuzz targets for the parsers of S3 requests. `tests/fuzz/run` runs them.
 //!
-//! Each has a file in `seeds/` with one accepted input a line, where `\r\n` stands for CRLF. This file
-//! is also the gateway's test `fuzz`, which gives the targets their seeds.
+//! Each target has a file in `seeds/` with one valid input per line, where `\r\n` stands for CRLF. This file is also
+//! the gateway's test `fuzz`, which runs the targets on their seeds.
 
-// The gateway sees the model through the client library.
+// The gateway crate reaches the model's types through the client library.
 #[cfg(test)]
 extern crate client as model;
 
@@ -13,7 +13,7 @@ mod head;
 mod policy;
 mod xml;
 
-// Two private files of the gateway, and the paths by which the second imports.
+// Two private files of the gateway, followed by stand-ins for the modules that `reader.rs` imports.
 #[path = "../../../crates/gateway/src/http/form_data.rs"]
 mod form_data;
 #[path = "../../../crates/gateway/src/s3/form/reader.rs"]
@@ -29,7 +29,7 @@ mod s3 {
     }
 }
 
-/// Tells whether an input is accepted, and panics where a parser breaks a promise.
+/// Returns whether an input is accepted. Panics if a parser violates an invariant.
 pub type Target = fn(&[u8]) -> bool;
 
 /// Every target, by its name.
@@ -44,19 +44,19 @@ pub const TARGETS: [(&str, Target); 5] = [
 /// The time of all requests: 20130524T000000Z.
 const NOW: u64 = 1_369_353_600;
 
-/// The value, unless the input is refused. No input may be taken for a fault of the server.
+/// Returns the value, or `None` if the input is rejected. No input may cause an internal server error.
 fn accepted<T>(outcome: ::s3::Result<T>) -> Option<T> {
     outcome.inspect_err(|error| assert_ne!(error.code.status(), 500, "{error}")).ok()
 }
 
-/// A constant from its text.
-fn known<T: std::str::FromStr<Err: std::fmt::Debug>>(text: &str) -> T {
+/// Parses a constant.
+fn constant<T: std::str::FromStr<Err: std::fmt::Debug>>(text: &str) -> T {
     text.parse().expect("the constant is valid")
 }
 
-/// An input as a network could deliver it: whole, or in pieces whose size follows from its length.
-fn pieces(input: &[u8], whole: bool) -> Vec<bytes::Bytes> {
-    let size = if whole { usize::MAX } else { 1 + input.len() % 23 + input.len() / 200 };
+/// Splits an input as a network might: one piece, or pieces whose size depends on the input's length.
+fn pieces(input: &[u8], in_one_piece: bool) -> Vec<bytes::Bytes> {
+    let size = if in_one_piece { usize::MAX } else { 1 + input.len() % 23 + input.len() / 200 };
     input.chunks(size).map(bytes::Bytes::copy_from_slice).collect()
 }
 
@@ -65,7 +65,7 @@ fn every_seed_is_accepted() {
     for (name, target) in TARGETS {
         let path = format!("{}/../../tests/fuzz/seeds/{name}.txt", env!("CARGO_MANIFEST_DIR"));
         let seeds = std::fs::read_to_string(path).unwrap();
-        let is_refused = |line: &&str| !target(line.replace(r"\r\n", "\r\n").as_bytes());
-        assert_eq!(seeds.lines().filter(is_refused).collect::<Vec<_>>(), [""; 0], "{name}");
+        let is_rejected = |line: &&str| !target(line.replace(r"\r\n", "\r\n").as_bytes());
+        assert_eq!(seeds.lines().filter(is_rejected).collect::<Vec<_>>(), [""; 0], "{name}");
     }
 }

@@ -1,56 +1,63 @@
-//! Policies of buckets and keys, and decisions under them: a key's policy never adds a right, and no
-//! policy takes from the owner the right to delete it.
+//! Fuzzes bucket policies, access key policies and their evaluation. A key's policy must never add a permission, and no
+//! bucket policy may prevent the owner from deleting it.
 
-use crate::{NOW, accepted, known};
+use crate::{NOW, accepted, constant};
 use http::HeaderMap;
 use model::{Role, Tags};
 use s3::{
-    access::{Caller, Context, Policy, Request, Signer, decide},
-    operation::{Operation, Setting},
+    access::{AccessRequest, ConditionContext, KeyUser, Policy, S3Caller, decide},
+    operation::{BucketSetting, Operation},
     query::Query,
-    settings::Settings,
+    settings::BucketSettings,
 };
 use std::sync::Arc;
 
 pub fn run(input: &[u8]) -> bool {
     let Ok(text) = str::from_utf8(input) else { return false };
-    let of_key = accepted(Policy::of_key(text)).map(check_of_key);
-    accepted(Policy::of_bucket(text)).map(check_of_bucket).or(of_key).is_some()
+    let key_result = accepted(Policy::parse_for_key(text)).map(check_key_policy);
+    accepted(Policy::parse_for_bucket(text)).map(check_bucket_policy).or(key_result).is_some()
 }
 
-fn check_of_key(policy: Policy) {
+fn check_key_policy(policy: Policy) {
     let reader = caller("main:reader", Role::Reader, Some(policy));
-    may(&reader, Operation::GetObject, &Settings::default());
-    assert!(!may(&reader, Operation::PutObject, &Settings::default()));
+    is_allowed(&reader, Operation::GetObject, &BucketSettings::default());
+    assert!(!is_allowed(&reader, Operation::PutObject, &BucketSettings::default()));
 }
 
-fn check_of_bucket(policy: Policy) {
-    accepted(policy.check_resources(&known("bucket")));
-    let settings = Settings { policy: Some(policy), ..Settings::default() };
+fn check_bucket_policy(policy: Policy) {
+    accepted(policy.check_for_bucket(&constant("bucket")));
+    let settings = BucketSettings { policy: Some(policy), ..BucketSettings::default() };
     settings.is_public();
-    for caller in [Caller::Anonymous, caller("other:admin", Role::Admin, None)] {
+    for caller in [S3Caller::Anonymous, caller("other:admin", Role::Admin, None)] {
         for operation in [Operation::GetObject, Operation::PutObject, Operation::ListObjects] {
-            may(&caller, operation, &settings);
+            is_allowed(&caller, operation, &settings);
         }
     }
     let owner = caller("main:admin", Role::Admin, None);
-    assert!(may(&owner, Operation::DeleteSetting(Setting::Policy), &settings));
+    assert!(is_allowed(&owner, Operation::DeleteSetting(BucketSetting::Policy), &settings));
 }
 
-fn caller(user: &str, role: Role, policy: Option<Policy>) -> Caller {
-    Caller::Signed(Arc::new(Signer { key: known("access"), user: known(user), role, policy }))
+fn caller(user: &str, role: Role, policy: Option<Policy>) -> S3Caller {
+    S3Caller::Signed(Arc::new(KeyUser {
+        key: constant("access"),
+        user: constant(user),
+        role,
+        policy,
+    }))
 }
 
-fn may(caller: &Caller, operation: Operation, settings: &Settings) -> bool {
+fn is_allowed(caller: &S3Caller, operation: Operation, settings: &BucketSettings) -> bool {
     let mut headers = HeaderMap::new();
-    headers.insert("x-amz-acl", known("private"));
-    headers.insert("x-amz-tagging", known("a=1&b=2"));
-    let (headers, source) = (&headers, Some(known("192.0.2.1")));
+    headers.insert("x-amz-acl", constant("private"));
+    headers.insert("x-amz-tagging", constant("a=1&b=2"));
+    let (headers, source) = (&headers, Some(constant("192.0.2.1")));
     let query = &Query::parse("prefix=home/&max-keys=10").unwrap_or_default();
-    let context = Context { caller, operation, headers, query, source, secure: true, now: NOW };
-    let (account, bucket, key) = (known("main"), known("bucket"), known("home/admin/é.txt"));
-    let tags = Tags::from([(known("a"), known("1"))]);
-    let mut request = Request::new(context, operation.action(false), &account, Some(&bucket));
+    let context =
+        ConditionContext { caller, operation, headers, query, source, secure: true, now: NOW };
+    let (account, bucket, key) =
+        (constant("main"), constant("bucket"), constant("home/admin/é.txt"));
+    let tags = Tags::from([(constant("a"), constant("1"))]);
+    let mut request = AccessRequest::new(context, operation.action(false), &account, Some(&bucket));
     if matches!(operation, Operation::GetObject | Operation::PutObject) {
         (request.key, request.facts.tags) = (Some(&key), Some(&tags));
     }
