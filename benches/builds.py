@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Does one build of the server cost more CPU time than another?
+"""Compares the CPU time of two builds of the server.
 
-In each round both binaries run `cairn server` over a new store, and get the same S3 requests in short alternating
-turns, so that a change in the machine's speed affects both. A PUT of 4 KiB counts until its object is packed.
-Use a quiet machine, and TMPDIR=/dev/shm: the CPU time of a disk's syncs varies by more than two builds do.
+In each round, both binaries run `cairn server` on a new data directory. They get the same S3 requests in short
+alternating turns, so that a change in the machine's speed affects both. A PUT of 4 KiB includes packing its object.
+Use an idle machine, and TMPDIR=/dev/shm: the CPU time of disk syncs varies more than two builds differ.
 """
 
 import argparse
@@ -12,7 +12,7 @@ from collections import Counter, defaultdict
 
 from subject import UNSIGNED, Subject, positive, run, started
 
-# Objects of one turn, by KiB.
+# The number of objects per turn, by size in KiB.
 OBJECTS = {4: 500, 1024: 20}
 
 # Turns of each binary in a round, for each kind of request.
@@ -20,7 +20,7 @@ TURNS = 8
 
 
 def measure(subjects: list[Subject], kib: int) -> dict[str, list[float]]:
-    """Each subject's CPU seconds for one request of each method."""
+    """Each server's CPU seconds for one request of each method."""
     size, objects = kib << 10, OBJECTS[kib]
     [bucket] = {subject.new_bucket(UNSIGNED) for subject in subjects}
     costs = {}
@@ -34,8 +34,9 @@ def measure(subjects: list[Subject], kib: int) -> dict[str, list[float]]:
                     requests[subject] += len(subject.fill(UNSIGNED, paths, size))
                 else:
                     # A HEAD is as cheap for a large object as for a small one, so it needs as many requests.
-                    asked = paths * (OBJECTS[4] // objects if method == "HEAD" else 2)
-                    calls = [subject.call(UNSIGNED, method, path, least=size * (method == "GET")) for path in asked]
+                    targets = paths * (OBJECTS[4] // objects if method == "HEAD" else 2)
+                    min_bytes = size * (method == "GET")
+                    calls = [subject.call(UNSIGNED, method, path, min_bytes=min_bytes) for path in targets]
                     requests[subject] += len(subject.send(UNSIGNED, calls))
         for subject in subjects * (method == "PUT"):
             subject.wait_for_packs()
@@ -47,7 +48,7 @@ def measure(subjects: list[Subject], kib: int) -> dict[str, list[float]]:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("old", help="the binary to compare with")
-    parser.add_argument("new", help="the binary in question")
+    parser.add_argument("new", help="the binary to measure")
     parser.add_argument("--rounds", type=positive, default=12, help="rounds, of which the median is shown (12)")
     parser.add_argument("--at-once", type=positive, default=8, help="connections (8)")
     options = parser.parse_args()

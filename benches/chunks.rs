@@ -1,17 +1,17 @@
-//! The files of chunks.
+//! Removes chunk files between the rounds of a bench.
 
 use crate::daemons::volumes;
 use std::path::Path;
 
-/// Where a volume keeps its chunks, in directories by name.
+/// The directory in which a volume stores its chunks, in subdirectories by name.
 const CHUNKS: &str = "chunks";
 
-/// Removes the files of all chunks of a cluster in a directory behind its server's back: a
-/// deletion would be the work of a later turn.
-pub fn forget(directory: &Path) -> anyhow::Result<()> {
+/// Removes all chunk files of the cluster in `directory`, bypassing the chunk server. Deleting the objects instead
+/// would add background work to a later measurement.
+pub fn remove_chunks(directory: &Path) -> anyhow::Result<()> {
     for volume in volumes(directory) {
-        for fan in std::fs::read_dir(volume.join(CHUNKS))? {
-            for chunk in std::fs::read_dir(fan?.path())? {
+        for subdirectory in std::fs::read_dir(volume.join(CHUNKS))? {
+            for chunk in std::fs::read_dir(subdirectory?.path())? {
                 std::fs::remove_file(chunk?.path())?;
             }
         }

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Does the console bear a large file and a large container?
+"""Measures the web console with a large file and with a large container.
 
-`file`: chromium uploads a file through a connection that breaks once, and downloads it again. The server's peak
-memory is shown after a small file and after the large one. TMPDIR needs 4.5 times the file.
-`container`: the first page of a container with many objects, in turns with one of a thousand.
+`file`: Chromium uploads a file through a connection that breaks once, then downloads it. The server's peak memory
+is printed after a small file and after the large one. TMPDIR needs 4.5 times the file's size.
+`container`: loads the first page of a container with many objects, alternating with a container of 1000.
 
-It needs chromium and a release build. Run it with CAIRN_BROWSER_PYTHON, which `source tests/console/prepare` sets.
+Needs Chromium and a release build. Run it with CAIRN_BROWSER_PYTHON, which `source tests/console/prepare` sets.
 """
 
 import argparse
@@ -55,14 +55,14 @@ def large_file(subject: Subject, mib: int) -> None:
             tab.press(path.name)
             back = tab.download("Download")
             marks.append((time.monotonic(), subject.server.daemon.cpu_seconds()))
-            expect(proxy.cuts == 1 and digest(back) == digest(path), "the file is not the same after one cut")
-            costs = " | ".join(f"{marks[at + 1][it] - marks[at][it]:.0f}" for at in (0, 1) for it in (0, 1))
+            expect(proxy.cuts == 1 and digest(back) == digest(path), "expected one cut and an identical file")
+            costs = " | ".join(f"{marks[at + 1][i] - marks[at][i]:.0f}" for at in (0, 1) for i in (0, 1))
             again, peak = proxy.sent // MIB - size, subject.megabytes()[1]
             print(f"| {size} MiB | {again} MiB | {costs} | {peak} MB |", flush=True)
 
 
 def large_container(subject: Subject, objects: int) -> None:
-    """Half of the names are in one folder, which the page must pass over."""
+    """Half of the names are in one folder, which the page must skip."""
     buckets = {count: subject.new_bucket() for count in (1000, objects)}
     for count, bucket in buckets.items():
         subject.fill(SWIFT, (f"{bucket}/{'folder/' * (n % 2)}object-{n:08}" for n in range(count)), 0)
@@ -77,18 +77,21 @@ def large_container(subject: Subject, objects: int) -> None:
             times[count].append(tab.page.evaluate(marks))
     print("| objects | answered, ms | shown, ms |\n|---|---|---|")
     for count, rounds in times.items():
-        print(f"| {count:,} | {' | '.join(f'{statistics.median(it):.0f}' for it in zip(*rounds, strict=True))} |")
+        print(f"| {count:,} | {' | '.join(f'{statistics.median(ms):.0f}' for ms in zip(*rounds, strict=True))} |")
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("question", choices=["file", "container"])
+    parser.add_argument("mode", choices=["file", "container"])
     parser.add_argument("binary")
     parser.add_argument("--mib", type=positive, default=5120, help="the size of the file (5120)")
     parser.add_argument("--objects", type=positive, default=1_000_000, help="objects in the container (1000000)")
-    given = parser.parse_args()
-    with started(given.binary, 64) as subject:
-        large_file(subject, given.mib) if given.question == "file" else large_container(subject, given.objects)
+    options = parser.parse_args()
+    with started(options.binary, 64) as subject:
+        if options.mode == "file":
+            large_file(subject, options.mib)
+        else:
+            large_container(subject, options.objects)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-//! The store's daemons as processes, and what processes have used.
+//! Runs Cairn's daemons as child processes, and reads their CPU and memory usage.
 
 use anyhow::{Context, ensure};
 use client::{AccessKey, Client};
@@ -11,7 +11,7 @@ use transport::Secret;
 
 const VOLUMES: usize = 9;
 
-/// A policy whose metachunks are a single block, beside those that exist from the start.
+/// Adds a policy with single-block metachunks to the built-in policies.
 const CONFIG: &str = r#"
 [[policy]]
 name = "SHORT"
@@ -19,21 +19,21 @@ method = "plain/nb_copy=1"
 chunk_blocks = 1
 "#;
 
-/// A process that ends with this.
+/// A child process that is killed on drop.
 pub struct Daemon {
     child: Child,
-    /// What it said first.
-    pub greeting: String,
+    /// The first line of its output.
+    pub first_line: String,
 }
 
 impl Daemon {
-    /// Starts a program and waits until it says a line.
+    /// Starts a program and waits for its first line of output.
     pub fn start(command: &mut Command) -> anyhow::Result<Self> {
         let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn()?;
-        let output = child.stdout.take().context("its output is piped")?;
-        let mut daemon = Self { child, greeting: String::new() };
-        BufReader::new(output).read_line(&mut daemon.greeting)?;
-        ensure!(!daemon.greeting.is_empty(), "{command:?} ended");
+        let output = child.stdout.take().context("stdout is not piped")?;
+        let mut daemon = Self { child, first_line: String::new() };
+        BufReader::new(output).read_line(&mut daemon.first_line)?;
+        ensure!(!daemon.first_line.is_empty(), "{command:?} exited without output");
         Ok(daemon)
     }
 
@@ -44,7 +44,7 @@ impl Daemon {
 
 impl Drop for Daemon {
     fn drop(&mut self) {
-        // One that has ended already needs no signal.
+        // Errors mean that the process has already exited.
         self.child.kill().ok();
         self.child.wait().ok();
     }
@@ -58,7 +58,7 @@ pub struct Cluster {
     key: AccessKey,
 }
 
-/// The daemons' program: `CAIRN_BIN`, or the one that was built with the bench.
+/// The daemons' binary: `CAIRN_BIN`, or the binary that was built with the bench.
 pub fn program() -> std::ffi::OsString {
     std::env::var_os("CAIRN_BIN").unwrap_or(env!("CARGO_BIN_EXE_cairn").into())
 }
@@ -75,7 +75,8 @@ impl Cluster {
             command.args([role, "--listen", "127.0.0.1:0", "--json", "--log", "error"]);
             command.arg("--config").arg(&config).arg("--secret").arg(&secret_file);
             command.arg("--data").arg(directory.join(role));
-            // These benches compare chunks with their floors, and remove their files between turns.
+            // Store all data as chunks: these benches compare chunk I/O with its lower bound, and remove the chunk
+            // files between rounds.
             command.env("CAIRN_SMALL_BYTES", "0");
             command
         };
@@ -103,10 +104,10 @@ impl Cluster {
         self.meta.pid()
     }
 
-    /// Says what memory the daemons have had at most.
+    /// Prints the daemons' peak resident memory.
     pub fn print_peaks(&self) -> anyhow::Result<()> {
         println!(
-            "\nPeaks of resident memory: metadata node {:.0} MB, chunk server {:.0} MB.",
+            "\nPeak resident memory: metadata node {:.0} MB, chunk server {:.0} MB.",
             peak_megabytes(self.meta_pid())?,
             peak_megabytes(self.chunk_pid())?
         );
@@ -114,45 +115,47 @@ impl Cluster {
     }
 }
 
-/// The volumes of a cluster in a directory.
+/// The volume paths of the cluster in `directory`.
 pub fn volumes(directory: &Path) -> impl Iterator<Item = PathBuf> {
     (0..VOLUMES).map(|volume| directory.join(format!("volume-{volume}")))
 }
 
 pub fn address(daemon: &Daemon) -> anyhow::Result<String> {
-    let greeting: serde_json::Value = serde_json::from_str(&daemon.greeting)?;
-    Ok(greeting["address"].as_str().context("a daemon says its address")?.to_owned())
+    let first_line: serde_json::Value = serde_json::from_str(&daemon.first_line)?;
+    Ok(first_line["address"].as_str().context("the daemon did not print its address")?.to_owned())
 }
 
-/// The most memory a process has had resident so far, in MB of 10^6 bytes.
+/// The peak resident memory of a process, in MB (10^6 bytes).
 pub fn peak_megabytes(pid: u32) -> anyhow::Result<f64> {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status"))?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
     let kibibytes: f64 = line
         .and_then(|line| line.trim().strip_suffix("kB"))
-        .context("a status has a peak")?
+        .context("/proc/PID/status has no VmHWM")?
         .trim()
         .parse()?;
     Ok(kibibytes * 1024.0 / 1e6)
 }
 
-/// CPU seconds of a process so far, in steps of 10 ms.
+/// The CPU seconds that a process has used, with a resolution of 10 ms.
 pub fn cpu_seconds(pid: u32) -> anyhow::Result<f64> {
-    /// What Linux shows times in, whatever it counts them in.
+    /// The unit of times in /proc (`USER_HZ`), whatever the kernel's tick rate.
     const TICKS_PER_SECOND: f64 = 100.0;
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat"))?;
-    // The name in parentheses may hold anything; the fields behind it are numbered from 3.
-    let (_, fields) = stat.rsplit_once(')').context("a stat line has a name")?;
+    // The name in parentheses may contain any character. The fields after it are numbered from 3.
+    let (_, fields) = stat.rsplit_once(')').context("/proc/PID/stat has no process name")?;
     let ticks: Vec<f64> = fields.split_whitespace().map(|f| f.parse().unwrap_or(0.0)).collect();
     let (user, system) = (ticks.get(11), ticks.get(12));
-    let (Some(user), Some(system)) = (user, system) else { anyhow::bail!("a short stat line") };
+    let (Some(user), Some(system)) = (user, system) else {
+        anyhow::bail!("/proc/PID/stat is too short")
+    };
     Ok((user + system) / TICKS_PER_SECOND)
 }
 
-/// What the environment says of a number, such as of rounds.
-pub fn setting(name: &str, otherwise: usize) -> anyhow::Result<usize> {
+/// Reads a number from an environment variable, or returns the default.
+pub fn setting(name: &str, default: usize) -> anyhow::Result<usize> {
     match std::env::var(name) {
         Ok(text) => text.parse().with_context(|| format!("{name} is not a number: {text:?}")),
-        Err(_) => Ok(otherwise),
+        Err(_) => Ok(default),
     }
 }

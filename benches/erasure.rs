@@ -1,11 +1,10 @@
-//! How fast the kernels are beside `reed-solomon-erasure` with its SIMD, and beside memcpy.
+//! Compares the speed of the erasure kernels with `reed-solomon-erasure` (SIMD enabled) and with memcpy.
 //!
 //! `cargo bench -p erasure --bench erasure`
 //!
-//! Rates drift with the clock and with whatever else the machine does, so what counts are ratios.
-//! Each round runs every candidate once for a fraction of a millisecond; a cell is the median over
-//! the rounds of the ratio within a round. Data is hot, as it is when a stripe is encoded just
-//! after it was hashed. Rates are of the stripe's data, whatever number of fragments is rebuilt.
+//! Rates drift with the CPU's clock and the machine's load, so only ratios matter. Each round runs every candidate once
+//! for a fraction of a millisecond. A cell is the median of the rounds' ratios. The data is in cache, as it is when a
+//! stripe is encoded right after hashing. Rates count the stripe's data bytes, however many fragments are rebuilt.
 #![allow(clippy::print_stdout)]
 
 use std::hint::black_box;
@@ -17,8 +16,8 @@ use reed_solomon_erasure::galois_8::ReedSolomon;
 const CODES: [(usize, usize); 4] = [(4, 2), (6, 3), (8, 4), (12, 4)];
 const KIB: usize = 1024;
 const ROUNDS: usize = 61;
-/// Long enough for the timer, short enough that few turns are interrupted.
-const TURN: Duration = Duration::from_micros(200);
+/// The run time of one candidate in a round: long enough for the timer, short enough to be rarely interrupted.
+const SAMPLE_TIME: Duration = Duration::from_micros(200);
 
 struct Candidate<'a> {
     name: String,
@@ -31,9 +30,8 @@ impl<'a> Candidate<'a> {
     }
 }
 
-/// Fragments in one allocation, as a caller who pools buffers has them: each on a 64-byte
-/// boundary, and a line further than its length from the one before, since streams a multiple of
-/// 4 KiB apart would compete for the same lines of the first-level cache.
+/// Fragments in one allocation, as in a buffer pool. Each is 64-byte aligned and followed by one cache line of padding,
+/// because streams that are a multiple of 4 KiB apart would compete for the same L1 cache lines.
 struct Stripe {
     bytes: Vec<u8>,
     start: usize,
@@ -43,11 +41,11 @@ struct Stripe {
 impl Stripe {
     fn new(fragments: usize, len: usize) -> Self {
         let mut state = 1u64;
-        let noise = |_| {
+        let random_bytes = |_| {
             state = state.wrapping_mul(6364136223846793005).wrapping_add(1442695040888963407);
             (state >> 56) as u8
         };
-        let bytes: Vec<u8> = (0..fragments * Self::pitch(len) + 64).map(noise).collect();
+        let bytes: Vec<u8> = (0..fragments * Self::pitch(len) + 64).map(random_bytes).collect();
         let start = bytes.as_ptr().align_offset(64);
         Self { bytes, start, len }
     }
@@ -69,49 +67,49 @@ impl Stripe {
 
 fn codecs(k: usize, m: usize) -> impl Iterator<Item = Codec> {
     let available = Kernel::ALL.into_iter().filter(|kernel| kernel.is_available());
-    available.map(move |kernel| Codec::with_kernel(k, m, kernel).expect("it is available"))
+    available.map(move |kernel| Codec::with_kernel(k, m, kernel).expect("the kernel is available"))
 }
 
 fn encode(k: usize, m: usize, len: usize) -> Cells {
     let data = Stripe::new(k, len);
     let data = data.fragments();
     let mut candidates = vec![memcpy(&data)];
-    let rival = ReedSolomon::new(k, m).expect("a legal code");
+    let baseline = ReedSolomon::new(k, m).expect("a valid code");
     let mut parity = Stripe::new(m, len);
     let inputs = data.clone();
     candidates.push(Candidate::new("rse-simd", move || {
-        rival.encode_sep(&inputs, &mut parity.fragments_mut()).expect("legal arguments");
+        baseline.encode_sep(&inputs, &mut parity.fragments_mut()).expect("valid arguments");
     }));
     for codec in codecs(k, m) {
         let mut parity = Stripe::new(m, len);
         let data = data.clone();
         candidates.push(Candidate::new(codec.kernel(), move || {
-            codec.encode(&data, &mut parity.fragments_mut()).expect("legal arguments");
+            codec.encode(&data, &mut parity.fragments_mut()).expect("valid arguments");
         }));
     }
     measure(candidates, k * len)
 }
 
-/// The first `lost` data fragments from the rest.
+/// Measures rebuilding the first `lost` data fragments from the others.
 fn reconstruct(k: usize, m: usize, lost: usize, len: usize) -> Cells {
     let stripe = Stripe::new(k + m, len);
     let stripe = stripe.fragments();
     let mut candidates = vec![memcpy(&stripe[..k])];
-    let rival = ReedSolomon::new(k, m).expect("a legal code");
-    let mut theirs = Stripe::new(k + m, len);
+    let baseline = ReedSolomon::new(k, m).expect("a valid code");
+    let mut baseline_stripe = Stripe::new(k + m, len);
     candidates.push(Candidate::new("rse-simd", move || {
-        let fragments = theirs.fragments_mut().into_iter().enumerate();
+        let fragments = baseline_stripe.fragments_mut().into_iter().enumerate();
         let mut fragments: Vec<(&mut [u8], bool)> =
             fragments.map(|(i, f)| (f, i >= lost)).collect();
-        rival.reconstruct_data(&mut fragments).expect("legal arguments");
+        baseline.reconstruct_data(&mut fragments).expect("valid arguments");
     }));
     for codec in codecs(k, m) {
         let mut rebuilt = Stripe::new(lost, len);
         let present: Vec<_> =
             stripe.iter().enumerate().map(|(i, f)| (i >= lost).then_some(*f)).collect();
         candidates.push(Candidate::new(codec.kernel(), move || {
-            let mut wanted: Vec<_> = rebuilt.fragments_mut().into_iter().enumerate().collect();
-            codec.reconstruct(&present, &mut wanted).expect("legal arguments");
+            let mut outputs: Vec<_> = rebuilt.fragments_mut().into_iter().enumerate().collect();
+            codec.reconstruct(&present, &mut outputs).expect("valid arguments");
         }));
     }
     measure(candidates, k * len)
@@ -125,7 +123,7 @@ fn memcpy<'a>(data: &[&'a [u8]]) -> Candidate<'a> {
     })
 }
 
-/// For each candidate its name, its rate in GB/s, and that rate over memcpy's and the rival's.
+/// Each candidate's name, its rate in GB/s, and that rate relative to memcpy and to `reed-solomon-erasure`.
 type Cells = Vec<(String, [f64; 3])>;
 
 fn measure(mut candidates: Vec<Candidate>, bytes: usize) -> Cells {
@@ -134,7 +132,9 @@ fn measure(mut candidates: Vec<Candidate>, bytes: usize) -> Cells {
         (candidate.run)();
         let start = Instant::now();
         (0..8).for_each(|_| (candidate.run)());
-        calls.push((TURN.as_secs_f64() / (start.elapsed().as_secs_f64() / 8.0)).ceil() as usize);
+        calls.push(
+            (SAMPLE_TIME.as_secs_f64() / (start.elapsed().as_secs_f64() / 8.0)).ceil() as usize
+        );
     }
     let mut rounds = vec![Vec::new(); candidates.len()];
     for _ in 0..ROUNDS {
@@ -169,14 +169,14 @@ fn table(title: &str, cells: impl Fn(usize, usize) -> Cells) {
     for (row, (name, _)) in columns[0].iter().enumerate() {
         print!("{name:12}");
         for column in &columns {
-            let [rate, memcpy, rival] = column[row].1;
-            print!(" | {rate:8.2}{memcpy:8.2}{rival:8.2}");
+            let [rate, memcpy, baseline] = column[row].1;
+            print!(" | {rate:8.2}{memcpy:8.2}{baseline:8.2}");
         }
         println!();
     }
 }
 
-/// What a call costs before it touches data, the rows of the loss pattern included.
+/// Measures the fixed cost of a call, including the matrix rows for the loss pattern.
 fn overhead() {
     println!("\nShortest calls, 64-byte fragments, ns");
     for (k, m) in CODES {
@@ -191,14 +191,14 @@ fn overhead() {
 }
 
 fn main() {
-    println!("Best kernel: {}", Codec::new(1, 0).expect("a legal code").kernel());
+    println!("Best kernel: {}", Codec::new(1, 0).expect("a valid code").kernel());
     table("Encode, 64 KiB fragments", |k, m| encode(k, m, 64 * KIB));
     table("Encode, 64 KiB of data", |k, m| encode(k, m, 64 * KIB / k));
-    for (len, what) in [(64 * KIB, "64 KiB fragments"), (0, "64 KiB of data")] {
+    for (len, label) in [(64 * KIB, "64 KiB fragments"), (0, "64 KiB of data")] {
         let len = |k: usize| if len == 0 { 64 * KIB / k } else { len };
-        table(&format!("Rebuild 1, {what}"), |k, m| reconstruct(k, m, 1, len(k)));
-        table(&format!("Rebuild 2, {what}"), |k, m| reconstruct(k, m, 2, len(k)));
-        table(&format!("Rebuild m, {what}"), |k, m| reconstruct(k, m, m, len(k)));
+        table(&format!("Rebuild 1, {label}"), |k, m| reconstruct(k, m, 1, len(k)));
+        table(&format!("Rebuild 2, {label}"), |k, m| reconstruct(k, m, 2, len(k)));
+        table(&format!("Rebuild m, {label}"), |k, m| reconstruct(k, m, m, len(k)));
     }
     overhead();
 }

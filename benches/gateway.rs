@@ -1,25 +1,22 @@
-//! What storing and fetching through the Swift gateway costs, beside the same through the client
-//! library alone, and beside the least that both can cost.
+//! Measures PUT and GET through the Swift gateway, through the client library alone, and their lower bound (the
+//! *floor*).
 //!
 //! `cargo bench -p cairn --bench gateway`
 //!
-//! A metadata node, a chunk server with nine volumes and a gateway run as processes of their own,
-//! over directories of one file system. Turns of a round, one after the other, in an order that
-//! alternates:
+//! A metadata node, a chunk server with nine volumes and a gateway run as separate processes on one file system. Each
+//! round measures these variants, in alternating order:
 //!
-//! - gateway: PUT or GET over HTTP, on as many kept connections as requests are under way;
-//! - library: the same by the client library in this process, PUT with an MD5 as the gateway must;
-//! - plain: PUT by the library without an MD5; what it costs less is the MD5's share;
-//! - floor: what `gateway/hop.rs` and the floors of the benches `small` (below 64 KiB) and
-//!   `transfer` describe, together.
+//! - gateway: PUT or GET over HTTP, with one persistent connection per concurrent request;
+//! - library: the same through the client library in this process. PUT computes an MD5, as the gateway must;
+//! - plain: PUT through the library without an MD5. The difference is the cost of the MD5;
+//! - floor: `gateway/hop.rs` plus the floor of the bench `small` (below 64 KiB) or `transfer`.
 //!
-//! The CPU time of the process that asks the gateway is nobody's: it is left out. `above` is what
-//! the gateway's process needs more than the library's, and `hop` what a server needs that does
-//! nothing with HTTP bodies but receive or send them; all else is of all processes. Per 1000
-//! requests below 64 KiB, otherwise per 10^9 bytes of content; medians over rounds.
+//! The CPU time of the gateway's HTTP client is not counted. `above` is the gateway's process minus the library's.
+//! `hop` is an HTTP server that only receives or sends bodies. The other columns cover all processes. Costs are per
+//! 1000 requests below 64 KiB, otherwise per 10^9 bytes of data, and are medians of the rounds.
 //!
-//! Environment: `GATEWAY_ROUNDS` (3), `GATEWAY_SCALE` (100; per cent of the requests of a turn),
-//! `GATEWAY_ONLY` (rows to measure, such as `PUT 4 KiB`), `TMPDIR` (where everything is kept).
+//! Environment: `GATEWAY_ROUNDS` (3), `GATEWAY_SCALE` (100; percentage of the default number of requests),
+//! `GATEWAY_ONLY` (rows to measure, such as `PUT 4 KiB`), `TMPDIR` (where the data is stored).
 #![allow(clippy::print_stdout)]
 
 mod chunks;
@@ -62,7 +59,7 @@ const POLICY: &str = "EC42";
 const WIDTH: (usize, usize) = (4, 2);
 const ACCOUNT: &str = "bench";
 const CONTAINER: &str = "bench";
-/// From here on costs are those of bytes.
+/// From this object size on, costs are reported per byte instead of per request.
 const LARGE: usize = 64 << 10;
 
 fn main() -> anyhow::Result<()> {
@@ -112,7 +109,12 @@ async fn run() -> anyhow::Result<()> {
     );
     for size in SIZES {
         for concurrency in CONCURRENCY {
-            let rows = [What::Put, What::Get].map(|what| Row { what, size, concurrency, scale });
+            let rows = [Operation::Put, Operation::Get].map(|operation| Row {
+                operation,
+                size,
+                concurrency,
+                scale,
+            });
             if rows.iter().any(|row| row.name().contains(&only)) {
                 bench.clone().measure(rows, rounds, &only).await?;
             }
@@ -124,14 +126,14 @@ async fn run() -> anyhow::Result<()> {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum What {
+enum Operation {
     Put,
     Get,
 }
 
-/// Who does it.
+/// The path that an operation takes. The module comment describes each variant.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Who {
+enum Variant {
     Gateway,
     Library,
     Plain,
@@ -139,12 +141,13 @@ enum Who {
     Floor,
 }
 
-const EVERYBODY: [Who; 5] = [Who::Gateway, Who::Library, Who::Plain, Who::Hop, Who::Floor];
+const VARIANTS: [Variant; 5] =
+    [Variant::Gateway, Variant::Library, Variant::Plain, Variant::Hop, Variant::Floor];
 
-/// What is measured.
+/// One row of the results: an operation, an object size and a concurrency.
 #[derive(Clone, Copy)]
 struct Row {
-    what: What,
+    operation: Operation,
     size: usize,
     concurrency: usize,
     scale: usize,
@@ -152,42 +155,44 @@ struct Row {
 
 impl Row {
     fn name(&self) -> String {
-        let what = if self.what == What::Put { "PUT" } else { "GET" };
+        let operation = if self.operation == Operation::Put { "PUT" } else { "GET" };
         match self.size {
-            size if size < 1 << 20 => format!("{what} {} KiB, {}", size >> 10, self.concurrency),
-            size => format!("{what} {} MiB, {}", size >> 20, self.concurrency),
+            size if size < 1 << 20 => {
+                format!("{operation} {} KiB, {}", size >> 10, self.concurrency)
+            }
+            size => format!("{operation} {} MiB, {}", size >> 20, self.concurrency),
         }
     }
 
-    /// Objects of a turn.
+    /// The number of objects in one sample.
     fn objects(&self) -> usize {
-        let most = match self.size {
+        let max_count = match self.size {
             size if size < LARGE => 2000,
             size => (2 << 30) / size,
         };
-        // One after the other takes longer.
-        let count = if self.concurrency == 1 { most / 4 } else { most };
+        // Sequential requests take longer, so send fewer.
+        let count = if self.concurrency == 1 { max_count / 4 } else { max_count };
         (count * self.scale / 100).max(self.concurrency)
     }
 
-    /// Requests of a turn: small objects are read more than once, as a turn of reads is short.
+    /// The number of requests in one sample. Small objects are read several times, because reads are fast.
     fn requests(&self) -> usize {
-        match (self.what, self.size < LARGE) {
-            (What::Get, true) => self.objects() * 4,
+        match (self.operation, self.size < LARGE) {
+            (Operation::Get, true) => self.objects() * 4,
             _ => self.objects(),
         }
     }
 }
 
-/// What one turn took: CPU seconds of this process, or of who serves HTTP, of what keeps chunks,
-/// and of the metadata node.
+/// The cost of one sample. `cpu` has the CPU seconds of the client or HTTP server, the chunk server, and the metadata
+/// node.
 #[derive(Clone, Copy, Default)]
-struct Turn {
+struct Sample {
     seconds: f64,
     cpu: [f64; 3],
 }
 
-impl Turn {
+impl Sample {
     fn total(&self) -> f64 {
         self.cpu.iter().sum()
     }
@@ -201,7 +206,7 @@ struct Bench {
     small: small::Floor,
     large: large::Floor,
     directory: PathBuf,
-    /// Where the gateway is, and what lets in.
+    /// The gateway's address, and a token for it.
     address: String,
     token: String,
     content: Bytes,
@@ -218,15 +223,17 @@ impl Bench {
             .policy(POLICY.parse()?)
             .await?;
         let gateway = start_gateway(&cluster, directory)?;
-        let greeting: serde_json::Value = serde_json::from_str(&gateway.greeting)?;
-        let url = greeting["swift"].as_str().context("a gateway says its address")?;
+        let first_line: serde_json::Value = serde_json::from_str(&gateway.first_line)?;
+        let url = first_line["swift"].as_str().context("the gateway did not print its address")?;
         let address = url.trim_start_matches("http://").to_owned();
         let login = Request::builder()
             .uri("/auth/v1.0")
             .header("x-auth-user", "bench:bench")
             .header("x-auth-key", key.reveal());
-        let answer = Connection::open(&address).await?.ask(login.body(Full::default())?).await?;
-        let token = answer.headers().get("x-auth-token").context("nobody was let in")?;
+        let response =
+            Connection::open(&address).await?.send_request(login.body(Full::default())?).await?;
+        let token =
+            response.headers().get("x-auth-token").context("the login returned no token")?;
         Ok(Arc::new(Self {
             token: token.to_str()?.to_owned(),
             address,
@@ -237,7 +244,7 @@ impl Bench {
             small: small::Floor::start(&directory.join("small"))?,
             large: large::Floor::start(&directory.join("large"))?,
             directory: directory.to_owned(),
-            content: large::noise(SIZES[SIZES.len() - 1]),
+            content: large::random_bytes(SIZES[SIZES.len() - 1]),
         }))
     }
 
@@ -251,21 +258,21 @@ impl Bench {
         // The first round opens connections and is not counted.
         for round in 0..=rounds {
             for (row, measured) in rows.iter().zip(&mut measured) {
-                let mut turns = [Turn::default(); EVERYBODY.len()];
-                for turn in 0..EVERYBODY.len() {
-                    let at = if round % 2 == 0 { turn } else { EVERYBODY.len() - 1 - turn };
-                    turns[at] = self.clone().turn(*row, EVERYBODY[at], round).await?;
+                let mut samples = [Sample::default(); VARIANTS.len()];
+                for sample in 0..VARIANTS.len() {
+                    let at = if round % 2 == 0 { sample } else { VARIANTS.len() - 1 - sample };
+                    samples[at] = self.clone().sample(*row, VARIANTS[at], round).await?;
                 }
                 if round > 0 {
-                    measured.push(turns);
+                    measured.push(samples);
                 }
             }
-            // A directory of ever more files would be the later rounds' burden.
-            chunks::forget(&self.directory)?;
-            self.small.forget()?;
+            // Growing directories would slow down later rounds.
+            chunks::remove_chunks(&self.directory)?;
+            self.small.remove_chunks()?;
             if rows[0].size >= LARGE {
                 let names: Vec<String> = (0..rows[0].objects()).map(|n| n.to_string()).collect();
-                self.large.forget(&names, WIDTH.0 + WIDTH.1)?;
+                self.large.remove_chunks(&names, WIDTH.0 + WIDTH.1)?;
             }
         }
         for (row, measured) in rows.iter().zip(&measured) {
@@ -276,43 +283,48 @@ impl Bench {
         Ok(())
     }
 
-    async fn turn(self: Arc<Self>, row: Row, who: Who, round: usize) -> anyhow::Result<Turn> {
-        // Reads know nothing of an MD5.
-        if who == Who::Plain && row.what == What::Get {
-            return Ok(Turn::default());
+    async fn sample(
+        self: Arc<Self>,
+        row: Row,
+        variant: Variant,
+        round: usize,
+    ) -> anyhow::Result<Sample> {
+        // Reads compute no MD5, so this variant does not apply.
+        if variant == Variant::Plain && row.operation == Operation::Get {
+            return Ok(Sample::default());
         }
         let (chunk, meta) = (Some(self.cluster.chunk_pid()), Some(self.cluster.meta_pid()));
-        let me = Some(std::process::id());
-        let processes = match who {
-            Who::Gateway => [Some(self.gateway.pid()), chunk, meta],
-            Who::Library | Who::Plain => [me, chunk, meta],
-            Who::Hop => [Some(self.hop.pid()), None, None],
-            Who::Floor if row.size < LARGE => [me, Some(self.small.pid()), None],
-            Who::Floor => [me, self.large.pid(), None],
+        let own_pid = Some(std::process::id());
+        let processes = match variant {
+            Variant::Gateway => [Some(self.gateway.pid()), chunk, meta],
+            Variant::Library | Variant::Plain => [own_pid, chunk, meta],
+            Variant::Hop => [Some(self.hop.pid()), None, None],
+            Variant::Floor if row.size < LARGE => [own_pid, Some(self.small.pid()), None],
+            Variant::Floor => [own_pid, self.large.pid(), None],
         };
-        let used = || -> anyhow::Result<Vec<f64>> {
+        let cpu_times = || -> anyhow::Result<Vec<f64>> {
             processes.iter().map(|pid| pid.map_or(Ok(0.0), cpu_seconds)).collect()
         };
-        let (before, started, next) = (used()?, Instant::now(), Arc::new(AtomicUsize::new(0)));
-        let worker = |_| tokio::spawn(self.clone().work(row, who, round, next.clone()));
-        for done in try_join_all((0..row.concurrency).map(worker)).await? {
-            done?;
+        let (before, started, next) = (cpu_times()?, Instant::now(), Arc::new(AtomicUsize::new(0)));
+        let worker = |_| tokio::spawn(self.clone().work(row, variant, round, next.clone()));
+        for result in try_join_all((0..row.concurrency).map(worker)).await? {
+            result?;
         }
-        let (seconds, after) = (started.elapsed().as_secs_f64(), used()?);
-        Ok(Turn { seconds, cpu: std::array::from_fn(|n| after[n] - before[n]) })
+        let (seconds, after) = (started.elapsed().as_secs_f64(), cpu_times()?);
+        Ok(Sample { seconds, cpu: std::array::from_fn(|n| after[n] - before[n]) })
     }
 
-    /// Does one request after the other until all of the turn are done.
+    /// Sends requests sequentially until the sample has none left.
     async fn work(
         self: Arc<Self>,
         row: Row,
-        who: Who,
+        variant: Variant,
         round: usize,
         next: Arc<AtomicUsize>,
     ) -> anyhow::Result<()> {
-        let mut connection = match who {
-            Who::Gateway => Some(Connection::open(&self.address).await?),
-            Who::Hop => Some(Connection::open(self.hop.greeting.trim()).await?),
+        let mut connection = match variant {
+            Variant::Gateway => Some(Connection::open(&self.address).await?),
+            Variant::Hop => Some(Connection::open(self.hop.first_line.trim()).await?),
             _ => None,
         };
         loop {
@@ -321,28 +333,31 @@ impl Bench {
                 return Ok(());
             }
             let n = n % row.objects();
-            let content = self.content.slice(..row.size);
+            let data = self.content.slice(..row.size);
             let name = format!("{}-{}-{round}/{n:06}", row.size, row.concurrency);
             let file = (round * SIZES.len() * 100_000 + n) as u64;
-            let work: BoxFuture<'_, anyhow::Result<()>> = match (who, row.what, &mut connection) {
-                (Who::Library | Who::Plain, ..) => Box::pin(self.library(row, who, &name, content)),
-                (Who::Floor, What::Put, _) if row.size < LARGE => {
-                    Box::pin(self.small.put(file, row.size, WIDTH))
-                }
-                (Who::Floor, What::Get, _) if row.size < LARGE => {
-                    Box::pin(self.small.get(file, row.size, WIDTH))
-                }
-                (Who::Floor, What::Put, _) => {
-                    Box::pin(self.large.object(&n.to_string(), WIDTH.0, WIDTH.1, content).put())
-                }
-                (Who::Floor, What::Get, _) => {
-                    Box::pin(self.large.object(&n.to_string(), WIDTH.0, WIDTH.1, content).get())
-                }
-                (_, _, Some(connection)) => {
-                    Box::pin(self.http(row, who, &name, content, connection))
-                }
-                (_, _, None) => anyhow::bail!("there is no connection"),
-            };
+            let work: BoxFuture<'_, anyhow::Result<()>> =
+                match (variant, row.operation, &mut connection) {
+                    (Variant::Library | Variant::Plain, ..) => {
+                        Box::pin(self.library(row, variant, &name, data))
+                    }
+                    (Variant::Floor, Operation::Put, _) if row.size < LARGE => {
+                        Box::pin(self.small.put(file, row.size, WIDTH))
+                    }
+                    (Variant::Floor, Operation::Get, _) if row.size < LARGE => {
+                        Box::pin(self.small.get(file, row.size, WIDTH))
+                    }
+                    (Variant::Floor, Operation::Put, _) => {
+                        Box::pin(self.large.object(&n.to_string(), WIDTH.0, WIDTH.1, data).put())
+                    }
+                    (Variant::Floor, Operation::Get, _) => {
+                        Box::pin(self.large.object(&n.to_string(), WIDTH.0, WIDTH.1, data).get())
+                    }
+                    (_, _, Some(connection)) => {
+                        Box::pin(self.http(row, variant, &name, data, connection))
+                    }
+                    (_, _, None) => anyhow::bail!("there is no connection"),
+                };
             work.await.with_context(|| row.name())?;
         }
     }
@@ -350,38 +365,47 @@ impl Bench {
     async fn http(
         &self,
         row: Row,
-        who: Who,
+        variant: Variant,
         name: &str,
-        content: Bytes,
+        data: Bytes,
         connection: &mut Connection,
     ) -> anyhow::Result<()> {
-        let path = match who {
-            Who::Hop => format!("/{}", row.size),
+        let path = match variant {
+            Variant::Hop => format!("/{}", row.size),
             _ => format!("/v1/AUTH_{ACCOUNT}/{CONTAINER}/gateway/{name}"),
         };
         let request = Request::builder().uri(path).header("x-auth-token", &self.token);
-        let (request, expected) = match row.what {
-            What::Put => (request.method(Method::PUT).body(Full::new(content))?, 0),
-            What::Get => (request.body(Full::default())?, row.size),
+        let (request, expected) = match row.operation {
+            Operation::Put => (request.method(Method::PUT).body(Full::new(data))?, 0),
+            Operation::Get => (request.body(Full::default())?, row.size),
         };
-        let answer = connection.ask(request).await?;
-        let (status, mut body) = (answer.status(), answer.into_body());
+        let response = connection.send_request(request).await?;
+        let (status, mut body) = (response.status(), response.into_body());
         let mut read = 0;
         while let Some(frame) = body.frame().await.transpose()? {
             read += frame.data_ref().map_or(0, Bytes::len);
         }
-        ensure!([StatusCode::OK, StatusCode::CREATED].contains(&status), "the answer is {status}");
-        ensure!(read == expected, "{read} bytes came of {expected}");
+        ensure!(
+            [StatusCode::OK, StatusCode::CREATED].contains(&status),
+            "unexpected status {status}"
+        );
+        ensure!(read == expected, "received {read} bytes, expected {expected}");
         Ok(())
     }
 
-    async fn library(&self, row: Row, who: Who, name: &str, content: Bytes) -> anyhow::Result<()> {
+    async fn library(
+        &self,
+        row: Row,
+        variant: Variant,
+        name: &str,
+        data: Bytes,
+    ) -> anyhow::Result<()> {
         let account: AccountName = ACCOUNT.parse()?;
         let container: ContainerName = CONTAINER.parse()?;
         let object: ObjectName = format!("library/{name}").parse()?;
-        if row.what == What::Put {
-            let put = self.client.put_object(&account, &container, &object, content);
-            let stored = put.md5(who == Who::Library).await?;
+        if row.operation == Operation::Put {
+            let put = self.client.put_object(&account, &container, &object, data);
+            let stored = put.md5(variant == Variant::Library).await?;
             ensure!(stored.dropped == 0, "chunks were lost: {:?}", stored.failures);
             return Ok(());
         }
@@ -390,12 +414,12 @@ impl Bench {
         while let Some(piece) = download.next().await {
             read += piece?.len();
         }
-        ensure!(read == row.size, "{read} bytes came of {}", row.size);
+        ensure!(read == row.size, "received {read} bytes, expected {}", row.size);
         Ok(())
     }
 }
 
-/// Starts a gateway that logs what it logs unless told otherwise.
+/// Starts a gateway at its default log level.
 fn start_gateway(cluster: &Cluster, directory: &Path) -> anyhow::Result<Daemon> {
     let mut command = Command::new(daemons::program());
     command.args(["gateway", "--listen", "127.0.0.1:0", "--cdn-listen", "none", "--json"]);
@@ -405,8 +429,7 @@ fn start_gateway(cluster: &Cluster, directory: &Path) -> anyhow::Result<Daemon> 
     Daemon::start(command.stderr(Stdio::null()))
 }
 
-/// Bytes that neither compress nor repeat.
-/// A connection that is kept.
+/// A persistent HTTP connection.
 struct Connection {
     sender: SendRequest<Full<Bytes>>,
     host: String,
@@ -422,7 +445,7 @@ impl Connection {
         Ok(Self { sender, host: address.to_owned() })
     }
 
-    async fn ask(
+    async fn send_request(
         &mut self,
         mut request: Request<Full<Bytes>>,
     ) -> anyhow::Result<Response<Incoming>> {
@@ -432,31 +455,31 @@ impl Connection {
     }
 }
 
-fn print_row(row: &Row, measured: &[[Turn; EVERYBODY.len()]]) {
-    let median = |value: &dyn Fn(&[Turn; EVERYBODY.len()]) -> f64| median(measured, value);
+fn print_row(row: &Row, measured: &[[Sample; VARIANTS.len()]]) {
+    let median = |value: &dyn Fn(&[Sample; VARIANTS.len()]) -> f64| median(measured, value);
     let requests = row.requests() as f64;
     let (thousands, gigabytes) = (requests / 1e3, requests * row.size as f64 / 1e9);
     let (unit, per) = if row.size < LARGE { ("1000", thousands) } else { ("GB", gigabytes) };
-    let md5 = |turns: &[Turn; EVERYBODY.len()]| match row.what {
-        What::Put => turns[1].cpu[0] - turns[2].cpu[0],
-        What::Get => 0.0,
+    let md5 = |samples: &[Sample; VARIANTS.len()]| match row.operation {
+        Operation::Put => samples[1].cpu[0] - samples[2].cpu[0],
+        Operation::Get => 0.0,
     };
-    let floor = |turns: &[Turn; EVERYBODY.len()]| turns[3].total() + turns[4].total();
+    let floor = |samples: &[Sample; VARIANTS.len()]| samples[3].total() + samples[4].total();
     println!(
         "{:15}{:8.1}{:9.1}{:9.3} | {unit:>5}{:8.3}{:8.3}{:7.3}{:7.3}{:9.3}{:7.3}{:7.3}{:7.3}{:7.3}{:7.2}",
         row.name(),
-        median(&|t| gigabytes * 1e3 / t[0].seconds),
-        median(&|t| gigabytes * 1e3 / t[1].seconds),
-        median(&|t| t[0].total() / thousands),
-        median(&|t| t[0].total() / per),
-        median(&|t| t[0].cpu[0] / per),
-        median(&|t| t[0].cpu[1] / per),
-        median(&|t| t[0].cpu[2] / per),
-        median(&|t| t[1].total() / per),
-        median(&|t| md5(t) / per),
-        median(&|t| (t[0].cpu[0] - t[1].cpu[0]) / per),
-        median(&|t| t[3].total() / per),
-        median(&|t| floor(t) / per),
-        median(&|t| (t[0].total() - md5(t)) / floor(t)),
+        median(&|round| gigabytes * 1e3 / round[0].seconds),
+        median(&|round| gigabytes * 1e3 / round[1].seconds),
+        median(&|round| round[0].total() / thousands),
+        median(&|round| round[0].total() / per),
+        median(&|round| round[0].cpu[0] / per),
+        median(&|round| round[0].cpu[1] / per),
+        median(&|round| round[0].cpu[2] / per),
+        median(&|round| round[1].total() / per),
+        median(&|round| md5(round) / per),
+        median(&|round| (round[0].cpu[0] - round[1].cpu[0]) / per),
+        median(&|round| round[3].total() / per),
+        median(&|round| floor(round) / per),
+        median(&|round| (round[0].total() - md5(round)) / floor(round)),
     );
 }

@@ -1,6 +1,6 @@
-//! What is told of several rounds.
+//! Statistics over the rounds of a bench.
 
-/// The middle of what rounds say, or the mean of the two in the middle.
+/// The median of a value over the rounds.
 pub fn median<T>(rounds: &[T], value: impl Fn(&T) -> f64) -> f64 {
     let mut values: Vec<f64> = rounds.iter().map(value).collect();
     values.sort_by(f64::total_cmp);

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""How does `cairn server` bear many small objects? Use release builds. TMPDIR says where the stores are."""
+"""Measures `cairn server` with many small objects. Use release builds. The data is stored in TMPDIR."""
 
 import argparse
 import itertools
@@ -13,8 +13,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 from subject import SWIFT, Subject, allocated, positive, run, started
 
-# A partition that has become idle cuts its log within so many seconds.
-REST = 20
+# An idle partition truncates its log within this many seconds.
+IDLE_SECONDS = 20
 
 
 def space(binary: str, kib: int, objects: int) -> None:
@@ -22,9 +22,9 @@ def space(binary: str, kib: int, objects: int) -> None:
     with started(binary, 32, small_bytes="128KiB", pack_after="5s") as subject:
         bucket, stored = subject.new_bucket(), objects * kib << 10
         subject.fill(SWIFT, (f"{bucket}/object-{n:08}" for n in range(objects)), kib << 10)
-        print(f"after the last answer: {allocated(subject.data) / stored:.3f}")
+        print(f"after the last response: {allocated(subject.data) / stored:.3f}")
         subject.wait_for_packs()
-        time.sleep(REST)
+        time.sleep(IDLE_SECONDS)
         print(f"at rest: {allocated(subject.data) / stored:.3f}, chunks alone: {subject.chunk_bytes() / stored:.3f}")
 
 
@@ -44,7 +44,7 @@ def million(binary: str, objects: int) -> None:
             begun, before = time.monotonic(), daemon.cpu_seconds()
             count = len(subject.fill(SWIFT, paths[first : first + step], 4096))
             rate, put = count / (time.monotonic() - begun), (daemon.cpu_seconds() - before) / count
-            get = subject.cost(SWIFT, "GET", random.choices(paths[: first + count], k=5000), least=4096)
+            get = subject.cost(SWIFT, "GET", random.choices(paths[: first + count], k=5000), min_bytes=4096)
             now, peak = subject.megabytes()
             print(
                 f"| {first + count:,} | {rate:.0f} | {1000 * put:.2f} | {1000 * get:.2f} | {now} | {peak} |", flush=True
@@ -59,7 +59,7 @@ def million(binary: str, objects: int) -> None:
         daemon.arguments += tuple(f"--volume={subject.data}/volumes/{n}" for n in range(2, 8))
         timed("start after a stop", subject.start_again)
         timed("repair of a volume", lambda: subject.server.cli("volume", "rebuild", "1", "--force"))
-        subject.cost(SWIFT, "GET", random.choices(paths, k=5000), least=4096)
+        subject.cost(SWIFT, "GET", random.choices(paths, k=5000), min_bytes=4096)
 
 
 def until(end: float, bucket: str) -> Iterator[str]:
@@ -75,7 +75,7 @@ def mixed_turn(subject: Subject, content: bytes, seconds: int) -> tuple[list[flo
 
 
 def mixed(binaries: list[str], rounds: int, seconds: int) -> None:
-    """uploads of 64 MiB beside 32 writers of 4 KiB, in one container"""
+    """uploads of 64 MiB concurrent with 32 writers of 4 KiB, in one container"""
     content = os.urandom(64 << 20)
     print(f"| binary | small per s | median, ms | 99 %, ms | large: median, s | longest, s |\n{'|---' * 6}|")
     for binary in binaries * rounds:
@@ -91,11 +91,11 @@ def main() -> None:
     benches = parser.add_subparsers(required=True, metavar="BENCH")
 
     def add(bench: Callable[..., None], **defaults: int) -> argparse.ArgumentParser:
-        its = benches.add_parser(bench.__name__, help=bench.__doc__)
-        its.set_defaults(bench=bench)
+        subparser = benches.add_parser(bench.__name__, help=bench.__doc__)
+        subparser.set_defaults(bench=bench)
         for name, default in defaults.items():
-            its.add_argument(f"--{name}", type=positive, default=default, help="(%(default)s)")
-        return its
+            subparser.add_argument(f"--{name}", type=positive, default=default, help="(%(default)s)")
+        return subparser
 
     add(space, kib=4, objects=80_000).add_argument("binary")
     add(million, objects=1_000_000).add_argument("binary")

@@ -1,13 +1,13 @@
-//! The cost of objects made of parts.
+//! Measures multipart objects.
 //!
 //! `cargo bench -p cairn --bench parts`
 //!
-//! A metadata node and a chunk server run as processes of their own; the client is this process. An
-//! upload of many parts of 4 KiB is completed and read, beside a plain object with the same bytes. Then
-//! objects of many empty parts are listed, beside plain ones.
+//! A metadata node and a chunk server run as separate processes; this process is the client. A multipart upload with
+//! many 4 KiB parts is completed and read, and compared with a plain object of the same bytes. Then objects with many
+//! empty parts are listed, and compared with plain objects.
 //!
-//! Environment: `PARTS` (10000), `PARTS_LISTED` (1000 objects), `PARTS_EACH` (100 parts of each),
-//! `PARTS_ROUNDS` (200), `CAIRN_BIN` (the daemons' program), `TMPDIR` (where everything is kept).
+//! Environment: `PARTS` (10000), `PARTS_LISTED` (1000 objects), `PARTS_EACH` (100 parts per object), `PARTS_ROUNDS`
+//! (200), `CAIRN_BIN` (the daemons' binary), `TMPDIR` (where the data is stored).
 #![allow(clippy::print_stdout)]
 
 mod daemons;
@@ -28,7 +28,7 @@ fn main() -> anyhow::Result<()> {
 
 async fn run() -> anyhow::Result<()> {
     let (parts, rounds) = (setting("PARTS", 10_000)?, setting("PARTS_ROUNDS", 200)?);
-    ensure!(parts >= 2 && rounds >= 1, "the bench needs two parts and one round at least");
+    ensure!(parts >= 2 && rounds >= 1, "the bench needs at least two parts and one round");
     let directory = tempfile::tempdir()?;
     let cluster = Cluster::start(directory.path())?;
     let client = cluster.client().await?;
@@ -55,32 +55,38 @@ impl Bench {
     }
 
     async fn large(&self, count: usize) -> anyhow::Result<()> {
-        let mut all = vec![0; count * PART_BYTES];
-        blake3::Hasher::new().finalize_xof().fill(&mut all);
-        let (all, parts, plain) = (Bytes::from(all), "parts".parse()?, "plain".parse()?);
-        let upload = self.upload(&parts, &all, count);
-        let complete = self.once(&format!("store {count} parts"), upload).await?;
-        self.once("complete", async { Ok(complete.await?) }).await?;
-        self.objects().put_object(&plain, all.clone()).await?;
+        let mut data = vec![0; count * PART_BYTES];
+        blake3::Hasher::new().finalize_xof().fill(&mut data);
+        let (data, parts, plain) = (Bytes::from(data), "parts".parse()?, "plain".parse()?);
+        let upload = self.upload(&parts, &data, count);
+        let complete = self.measure_once(&format!("store {count} parts"), upload).await?;
+        self.measure_once("complete", async { Ok(complete.await?) }).await?;
+        self.objects().put_object(&plain, data.clone()).await?;
         for name in [&parts, &plain] {
             let read = async |start: usize, end: usize| {
                 let get = self.objects().get_object(name).range((start as u64, end as u64 - 1));
-                ensure!(get.await?.bytes().await? == all[start..end], "other bytes were read");
+                ensure!(get.await?.bytes().await? == data[start..end], "the data read differs");
                 Ok(())
             };
-            let across = async |round| {
+            let read_across_boundary = async |round| {
                 let start = round * 7919 % (count - 1) * PART_BYTES + PART_BYTES / 2;
                 read(start, start + PART_BYTES).await
             };
-            self.repeat(&format!("{name}: read 4 KiB across a boundary"), across).await?;
-            self.once(&format!("{name}: read all"), read(0, all.len())).await?;
+            self.measure_repeatedly(
+                &format!("{name}: read 4 KiB across a boundary"),
+                read_across_boundary,
+            )
+            .await?;
+            self.measure_once(&format!("{name}: read all"), read(0, data.len())).await?;
         }
         Ok(())
     }
 
-    async fn listings(&self, objects: usize, each: usize) -> anyhow::Result<()> {
+    async fn listings(&self, objects: usize, parts_per_object: usize) -> anyhow::Result<()> {
         for n in 0..objects {
-            self.upload(&format!("parts/{n}").parse()?, &Bytes::new(), each).await?.await?;
+            self.upload(&format!("parts/{n}").parse()?, &Bytes::new(), parts_per_object)
+                .await?
+                .await?;
             self.objects().put_object(&format!("plain/{n}").parse()?, "").md5(true).await?;
         }
         for kind in ["parts", "plain"] {
@@ -92,23 +98,23 @@ impl Bench {
                 );
                 Ok(())
             };
-            self.repeat(&format!("{kind}: list {objects} objects"), list).await?;
+            self.measure_repeatedly(&format!("{kind}: list {objects} objects"), list).await?;
         }
         Ok(())
     }
 
-    /// Stores a content in `count` equal parts. Gives the completion, which is not sent yet.
+    /// Uploads data in `count` equal parts. Returns the completion request, unsent.
     async fn upload(
         &self,
         name: &ObjectName,
-        all: &Bytes,
+        data: &Bytes,
         count: usize,
     ) -> anyhow::Result<CompleteUpload> {
         let Self { client, account, container, .. } = self;
         let id = client.create_upload(account, container, name).await?;
         let upload = client.list_parts(account, container, name, id, 0, 0).await?.upload;
         let put = |n: usize| {
-            let bytes = all.slice(n * all.len() / count..(n + 1) * all.len() / count);
+            let bytes = data.slice(n * data.len() / count..(n + 1) * data.len() / count);
             client.put_part(account, container, &upload, n as u32 + 1, bytes).into_future()
         };
         let parts: Vec<_> =
@@ -116,7 +122,7 @@ impl Bench {
         Ok(client.complete_upload(account, container, name, id, &parts))
     }
 
-    async fn once<T>(
+    async fn measure_once<T>(
         &self,
         row: &str,
         work: impl Future<Output = anyhow::Result<T>>,
@@ -127,7 +133,7 @@ impl Bench {
         Ok(outcome)
     }
 
-    async fn repeat(
+    async fn measure_repeatedly(
         &self,
         row: &str,
         work: impl AsyncFn(usize) -> anyhow::Result<()>,

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Does a request of S3 cost a server more processor time than one of Swift?
+"""Compares the server's CPU time for S3 and Swift requests.
 
-The protocols take turns at the same requests to `cairn server`. S3 takes two turns: with UNSIGNED-PAYLOAD, and with
-the SHA-256 of the body in the signature. LIST gives the objects of a turn. No chunk is deleted during the run, so a
-DELETE is its metadata alone. Use a release build and a quiet machine. The stores take up to 4 GB in TMPDIR;
-on a disk, removing them can take as long as the rounds.
+The protocols take turns sending the same requests to `cairn server`. S3 runs twice: with UNSIGNED-PAYLOAD, and with
+the body's SHA-256 in the signature. LIST returns the objects of one turn. No chunk is deleted during the run, so
+DELETE measures only the metadata. Use a release build and an idle machine. The data takes up to 4 GB in TMPDIR;
+on a disk, removing it can take as long as the measurement.
 """
 
 import argparse
@@ -19,9 +19,9 @@ from subject import PROTOCOLS, SIGNED, SWIFT, UNSIGNED, Subject, positive, run, 
 MIB = 1 << 20
 
 # HEAD is repeated this often, and LIST a quarter as often, however few objects there are.
-LOOKS = 512
+HEAD_REQUESTS = 512
 
-# A turn that writes so much gets a store of its own.
+# A turn that writes at least this much gets a new server and data directory.
 OWN_STORE_BYTES = 256 * MIB
 
 
@@ -37,28 +37,28 @@ LOADS = {"4KiB": Load(4096, 128, 9), "1MiB": Load(MIB, 32, 9), "64MiB": Load(64 
 Costs = dict[str, dict[str, list[float]]]
 
 
-def turn(subject: Subject, protocol: str, content: bytes, objects: int, looks: int = LOOKS) -> dict[str, float]:
+def turn(subject: Subject, protocol: str, content: bytes, objects: int, heads: int = HEAD_REQUESTS) -> dict[str, float]:
     bucket, cost = subject.new_bucket(protocol), functools.partial(subject.cost, protocol)
     paths = [f"{bucket}/{n}" for n in range(objects)]
     costs = {"PUT": cost("PUT", paths, content)}
     if protocol != SIGNED:
         subject.wait_for_packs()
         listing = bucket + ("?format=json" if protocol == SWIFT else "?list-type=2")
-        costs["GET"] = cost("GET", paths, least=len(content))
-        costs["HEAD"] = cost("HEAD", (paths * looks)[:looks])
-        costs[f"LIST of {objects}"] = cost("GET", [listing] * (looks // 4), least=100 * objects)
+        costs["GET"] = cost("GET", paths, min_bytes=len(content))
+        costs["HEAD"] = cost("HEAD", (paths * heads)[:heads])
+        costs[f"LIST of {objects}"] = cost("GET", [listing] * (heads // 4), min_bytes=100 * objects)
         costs["DELETE"] = cost("DELETE", paths)
     return costs
 
 
 def measure(binary: str, content: bytes, objects: int, rounds: int, at_once: int) -> Costs:
-    # Each round begins with another protocol.
+    # Each round starts with a different protocol.
     turns = [protocol for n in range(rounds) for protocol in PROTOCOLS[n % 3 :] + PROTOCOLS[: n % 3]]
     costs: Costs = defaultdict(lambda: defaultdict(list))
     for protocols in [[turn] for turn in turns] if len(content) * objects >= OWN_STORE_BYTES else [turns]:
         with started(binary, at_once, delete_grace="1d", pack_after="300ms") as subject:
             for warming_up in SWIFT, UNSIGNED:
-                turn(subject, warming_up, content[:MIB], at_once, looks=4 * at_once)
+                turn(subject, warming_up, content[:MIB], at_once, heads=4 * at_once)
             for protocol in protocols:
                 for operation, cost in turn(subject, protocol, content, objects).items():
                     costs[operation][protocol].append(cost)
@@ -80,7 +80,7 @@ def main() -> None:
     parser.add_argument("binary", type=os.path.abspath, help="the binary to measure")
     parser.add_argument("--sizes", nargs="+", choices=LOADS, default=list(LOADS), help="sizes of objects (all)")
     parser.add_argument("--at-once", nargs="+", type=positive, default=[1, 8, 32], help="connections (1 8 32)")
-    parser.add_argument("--objects", type=positive, help="objects of a turn (128, 32 or 4, by size)")
+    parser.add_argument("--objects", type=positive, help="objects per turn (128, 32 or 4, by size)")
     parser.add_argument("--rounds", type=positive, help="rounds, of which the median is shown (9, 9 or 3, by size)")
     options = parser.parse_args()
     if max(options.objects or 0, *options.at_once) > 1000:

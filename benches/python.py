@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""CPU seconds of a transfer of 64 MiB from Python, beside the command line.
+"""Compares the CPU time of a 64 MiB transfer from Python with that of the command line.
 
-The interpreter that runs this must have the module `cairn`. Each transfer has a process of its own. *call* counts
-from after `import cairn`, with the client's start and login; *process* adds the interpreter's start and the import.
+The interpreter must have the module `cairn`. Each transfer runs in its own process. *call* starts after
+`import cairn`, and includes the client's setup and login; *process* adds the interpreter's startup and the import.
 """
 
 import argparse
@@ -27,7 +27,7 @@ box = cairn.Client(account="bench").container("box")
 print(time.process_time() - start)
 """
 
-# Each command is the floor of the statements behind it.
+# Each command is the baseline for the Python statements listed with it.
 ROWS = {
     "object put box a in": ['box.put("a", Path("in"), md5=True)', 'box.put("a", open("in", "rb"), md5=True)'],
     "object put box a in --no-md5": ['box.put("a", Path("in"))', 'box.put("a", open("in", "rb"))'],
@@ -56,10 +56,10 @@ def measure(binary: str, credentials: str, directory: str, rounds: int) -> None:
                 call[statement].append(float(output))
     print("| Python | command line | its seconds | call | process |\n|---|---|---|---|---|")
     for floor, statements in ROWS.items():
-        least = statistics.median(process[floor])
+        baseline = statistics.median(process[floor])
         for statement in statements:
-            ratios = " | ".join(f"{statistics.median(seconds[statement]) / least:.2f}" for seconds in (call, process))
-            print(f"| `{statement}` | `{floor}` | {least:.3f} | {ratios} |")
+            ratios = " | ".join(f"{statistics.median(costs[statement]) / baseline:.2f}" for costs in (call, process))
+            print(f"| `{statement}` | `{floor}` | {baseline:.3f} | {ratios} |")
 
 
 def main() -> None:

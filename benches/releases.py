@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Do small requests cost one binary more processor time than another?
+"""Compares the CPU time of small requests in two releases.
 
-Each binary runs `cairn server` over a new store, with `small_bytes` at 128 KiB. They take turns: the old one through
-Swift, the new one through Swift and S3. A PUT counts until its content is packed, and a GET reads from packs. A DELETE
-counts until the disks have the room back; three of four objects go first, so every pack is emptied once.
-Use release builds and a quiet machine. TMPDIR says where the stores are.
+Each binary runs `cairn server` on a new data directory, with `small_bytes` at 128 KiB. They take turns: the old one
+through Swift, the new one through Swift and S3. A PUT includes packing its object, and a GET reads from packs. A DELETE
+includes reclaiming the disk space; three quarters of the objects are deleted first, so every pack is compacted once.
+Use release builds and an idle machine. The data is stored in TMPDIR.
 """
 
 import argparse
@@ -18,7 +18,7 @@ from subject import SIGNED, SWIFT, Subject, positive, run, started
 
 SETTINGS = {"small_bytes": "128KiB", "pack_after": "2s", "delete_grace": "1s", "pack_grace": "1s"}
 
-# Objects of a turn, by KiB. The old binary gets a quarter.
+# The number of objects per turn, by size in KiB. The old binary gets a quarter.
 OBJECTS = {4: 6000, 64: 2000}
 
 
@@ -29,18 +29,18 @@ def turn(subject: Subject, protocol: str, size: int, objects: int) -> dict[str, 
     puts = [subject.call(protocol, "PUT", path, os.urandom(size)) for path in paths]
     stored = subject.spent(lambda: subject.send(protocol, puts)) + subject.spent(subject.wait_for_packs)
     random.shuffle(paths)
-    costs = {"PUT": stored / objects, "GET": cost("GET", paths, least=size), "HEAD": cost("HEAD", paths)}
-    asked = later = 0.0
+    costs = {"PUT": stored / objects, "GET": cost("GET", paths, min_bytes=size), "HEAD": cost("HEAD", paths)}
+    requests = reclaiming = 0.0
     for some, left in (paths[objects // 4 :], subject.chunk_bytes() // 3), (paths[: objects // 4], 0):
-        asked += cost("DELETE", some) * len(some)
-        later += subject.spent(functools.partial(subject.wait_for_room, left))
-    return costs | {"DELETE": (asked + later) / objects, "DELETE until its answer": asked / objects}
+        requests += cost("DELETE", some) * len(some)
+        reclaiming += subject.spent(functools.partial(subject.wait_for_chunk_bytes, left))
+    return costs | {"DELETE": (requests + reclaiming) / objects, "DELETE until its response": requests / objects}
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("old", help="the binary to compare with")
-    parser.add_argument("new", help="the binary in question")
+    parser.add_argument("new", help="the binary to measure")
     parser.add_argument("--rounds", type=positive, default=3, help="rounds, of which the median is shown (3)")
     parser.add_argument("--at-once", type=positive, default=8, help="connections (8)")
     options = parser.parse_args()

@@ -1,16 +1,15 @@
-//! What operations on small objects cost, beside the least that they can cost.
+//! Measures operations on small objects, and their lower bound (the *floor*).
 //!
 //! `cargo bench -p cairn --bench small`
 //!
-//! A metadata node and a chunk server with nine volumes run as processes of their own, over
-//! directories of one file system; the client is this process. Everything acknowledged is synced.
-//! An empty object has no chunks: its PUT is the metadata's share of any PUT. The floor of an
-//! operation is what `small/floor.rs` describes; both take turns, and the order alternates.
-//! CPU time is that of all processes, per 1000 operations.
+//! A metadata node and a chunk server with nine volumes run as separate processes on one file system; this process is
+//! the client. Every acknowledged write is synced. An empty object has no chunks, so its PUT shows the metadata cost of
+//! any PUT. `small/floor.rs` describes the floor. Cairn and the floor are measured in alternating order. CPU time
+//! covers all processes, per 1000 operations.
 //!
-//! Environment: `SMALL_OPERATIONS` (2000; operations of a turn at concurrency 8 and 64, a quarter
-//! of it at 1), `SMALL_ROUNDS` (3), `SMALL_POLICY` (EC42), `SMALL_ONLY` (rows to measure, such
-//! as `HEAD`), `TMPDIR` (where everything is kept).
+//! Environment: `SMALL_OPERATIONS` (2000; operations per sample at concurrency 8 and 64, a quarter as many at 1),
+//! `SMALL_ROUNDS` (3), `SMALL_POLICY` (EC42), `SMALL_ONLY` (rows to measure, such as `HEAD`), `TMPDIR` (where the data
+//! is stored).
 #![allow(clippy::print_stdout)]
 
 mod chunks;
@@ -23,7 +22,7 @@ use anyhow::{Context, ensure};
 use bytes::Bytes;
 use client::{AccountName, Client, ContainerName, ObjectName};
 use daemons::{Cluster, cpu_seconds, setting};
-use floor::{ANSWER_BYTES, Ask, Floor, REQUEST_BYTES};
+use floor::{Floor, FloorCommand, REQUEST_BYTES, RESPONSE_BYTES};
 use futures::{StreamExt, TryStreamExt, future::BoxFuture, stream};
 use measure::median;
 use std::{
@@ -36,12 +35,12 @@ use std::{
 
 const SIZES: [usize; 3] = [0, 4 << 10, 64 << 10];
 const CONCURRENCY: [usize; 3] = [1, 8, 64];
-/// Objects of the container that is listed, and entries of a page.
+/// The number of objects in the listed container.
 const LISTED: usize = 10_000;
 const PAGE: usize = 1000;
-/// A page on the wire.
+/// The size of a listing page on the wire.
 const PAGE_BYTES: usize = 150 * PAGE;
-/// Reads are repeated: a turn of them would be too short for the steps of the CPU's clock.
+/// How often each object is read. A single pass would be too short for the resolution of the CPU clock.
 const READS: usize = 4;
 
 fn main() -> anyhow::Result<()> {
@@ -75,46 +74,50 @@ async fn run() -> anyhow::Result<()> {
     let mut rows = Vec::new();
     for concurrency in CONCURRENCY {
         let count = if concurrency == 1 { operations / 4 } else { operations };
-        let row = |what, size, count| Row { what, size, concurrency, count };
+        let row = |kind, size, count| Row { kind, size, concurrency, count };
         for size in SIZES {
-            let all = [What::Put, What::Head, What::Get, What::Delete];
-            let mut group = all.map(|what| row(what, size, count)).to_vec();
-            // There is nothing to get of an empty one.
-            group.retain(|row| row.size > 0 || row.what != What::Get);
-            let wanted = group.iter().any(|row| row.name().contains(&only));
-            // What others work on must have been put, whoever wants to see what that costs.
-            group.retain(|row| wanted && (row.what == What::Put || row.name().contains(&only)));
+            let kinds = [Operation::Put, Operation::Head, Operation::Get, Operation::Delete];
+            let mut group = kinds.map(|kind| row(kind, size, count)).to_vec();
+            // An empty object has no data to read.
+            group.retain(|row| row.size > 0 || row.kind != Operation::Get);
+            let selected = group.iter().any(|row| row.name().contains(&only));
+            // The other operations need the objects, so PUT runs even if it was not selected.
+            group.retain(|row| {
+                selected && (row.kind == Operation::Put || row.name().contains(&only))
+            });
             rows.extend(group);
         }
-        rows.extend(Some(row(What::List, 0, count / 5)).filter(|row| row.name().contains(&only)));
+        rows.extend(
+            Some(row(Operation::List, 0, count / 5)).filter(|row| row.name().contains(&only)),
+        );
     }
-    let fill = Row { what: What::Put, size: 0, concurrency: 64, count: LISTED };
-    bench.clone().turn(&fill, "listed", false).await?;
-    let mut measured: Vec<Vec<[Turn; 2]>> = rows.iter().map(|_| Vec::new()).collect();
+    let fill = Row { kind: Operation::Put, size: 0, concurrency: 64, count: LISTED };
+    bench.clone().sample(&fill, "listed", false).await?;
+    let mut measured: Vec<Vec<[Sample; 2]>> = rows.iter().map(|_| Vec::new()).collect();
     // The first round opens connections and is not counted.
     for round in 0..=rounds {
-        for (row, turns) in rows.iter().zip(&mut measured) {
+        for (row, samples) in rows.iter().zip(&mut measured) {
             let name = format!("{}-{}-{round}", row.size, row.concurrency);
             let mut pair = [None, None];
-            for turn in 0..2 {
-                let ours = (turn + round) % 2;
-                pair[ours] = Some(bench.clone().measure(row, &name, ours == 1, &cluster).await?);
+            for sample in 0..2 {
+                let side = (sample + round) % 2;
+                pair[side] = Some(bench.clone().measure(row, &name, side == 1, &cluster).await?);
             }
-            if let ([Some(floor), Some(ours)], true) = (pair, round > 0) {
-                turns.push([ours, floor]);
+            if let ([Some(floor), Some(cairn)], true) = (pair, round > 0) {
+                samples.push([cairn, floor]);
             }
         }
-        // A directory of ever more files would be the later rounds' burden.
-        chunks::forget(directory.path())?;
-        bench.floor.forget()?;
+        // Growing directories would slow down later rounds.
+        chunks::remove_chunks(directory.path())?;
+        bench.floor.remove_chunks()?;
     }
-    for (row, turns) in rows.iter().zip(&measured) {
-        print_row(&row.name(), turns);
+    for (row, samples) in rows.iter().zip(&measured) {
+        print_row(&row.name(), samples);
     }
     cluster.print_peaks()
 }
 
-/// Data and parity fragments of a policy, as the floor writes them.
+/// The numbers of data and parity fragments that the floor writes for a policy.
 fn width(policy: &str) -> anyhow::Result<(usize, usize)> {
     Ok(match policy {
         "SINGLE" => (1, 0),
@@ -125,7 +128,7 @@ fn width(policy: &str) -> anyhow::Result<(usize, usize)> {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum What {
+enum Operation {
     Put,
     Head,
     Get,
@@ -133,10 +136,10 @@ enum What {
     List,
 }
 
-/// What is measured.
+/// One row of the results: an operation, an object size and a concurrency.
 #[derive(Clone, Copy)]
 struct Row {
-    what: What,
+    kind: Operation,
     size: usize,
     concurrency: usize,
     count: usize,
@@ -144,12 +147,12 @@ struct Row {
 
 impl Row {
     fn name(&self) -> String {
-        let operation = match self.what {
-            What::Put => "PUT",
-            What::Head => "HEAD",
-            What::Get => "GET",
-            What::Delete => "DELETE",
-            What::List => return format!("LIST {PAGE}, {}", self.concurrency),
+        let operation = match self.kind {
+            Operation::Put => "PUT",
+            Operation::Head => "HEAD",
+            Operation::Get => "GET",
+            Operation::Delete => "DELETE",
+            Operation::List => return format!("LIST {PAGE}, {}", self.concurrency),
         };
         match self.size {
             0 => format!("{operation} empty, {}", self.concurrency),
@@ -157,10 +160,10 @@ impl Row {
         }
     }
 
-    /// Operations of a turn.
+    /// The number of operations in one sample.
     fn operations(&self) -> usize {
-        match self.what {
-            What::Head | What::Get => self.count * READS,
+        match self.kind {
+            Operation::Head | Operation::Get => self.count * READS,
             _ => self.count,
         }
     }
@@ -171,19 +174,19 @@ struct Bench {
     floor: Floor,
     policy: String,
     width: (usize, usize),
-    /// Files that the floor has written.
+    /// The number of files that the floor has written.
     files: AtomicU64,
 }
 
-/// What one turn took.
+/// The cost of one sample.
 #[derive(Clone, Copy)]
-struct Turn {
+struct Sample {
     per_second: f64,
-    /// Seconds per 1000: of this process, of what keeps chunks, of the metadata node.
+    /// CPU seconds per 1000 operations: of this process, the chunk server, and the metadata node.
     cpu: [f64; 3],
 }
 
-impl Turn {
+impl Sample {
     fn total(&self) -> f64 {
         self.cpu.iter().sum()
     }
@@ -194,31 +197,31 @@ impl Bench {
         self: Arc<Self>,
         row: &Row,
         name: &str,
-        ours: bool,
+        is_cairn: bool,
         cluster: &Cluster,
-    ) -> anyhow::Result<Turn> {
+    ) -> anyhow::Result<Sample> {
         let floor = self.floor.pid();
-        let used = || -> anyhow::Result<[f64; 3]> {
+        let cpu_times = || -> anyhow::Result<[f64; 3]> {
             let client = cpu_seconds(std::process::id())?;
-            Ok(match ours {
+            Ok(match is_cairn {
                 true => {
                     [client, cpu_seconds(cluster.chunk_pid())?, cpu_seconds(cluster.meta_pid())?]
                 }
                 false => [client, cpu_seconds(floor)?, 0.0],
             })
         };
-        let (before, started) = (used()?, Instant::now());
-        self.turn(row, name, !ours).await?;
-        let (seconds, after) = (started.elapsed().as_secs_f64(), used()?);
+        let (before, started) = (cpu_times()?, Instant::now());
+        self.sample(row, name, !is_cairn).await?;
+        let (seconds, after) = (started.elapsed().as_secs_f64(), cpu_times()?);
         let thousands = row.operations() as f64 / 1000.0;
         let cpu = std::array::from_fn(|n| (after[n] - before[n]) / thousands);
-        Ok(Turn { per_second: row.operations() as f64 / seconds, cpu })
+        Ok(Sample { per_second: row.operations() as f64 / seconds, cpu })
     }
 
-    /// All operations of a turn, as many at once as the row says.
-    async fn turn(self: Arc<Self>, row: &Row, name: &str, floor: bool) -> anyhow::Result<()> {
-        let first = match row.what {
-            What::Put if floor => self.files.fetch_add(row.count as u64, Ordering::Relaxed),
+    /// Runs all operations of a sample, at the row's concurrency.
+    async fn sample(self: Arc<Self>, row: &Row, name: &str, floor: bool) -> anyhow::Result<()> {
+        let first = match row.kind {
+            Operation::Put if floor => self.files.fetch_add(row.count as u64, Ordering::Relaxed),
             _ => self.files.load(Ordering::Relaxed).saturating_sub(row.count as u64),
         };
         let name: Arc<str> = name.into();
@@ -229,42 +232,47 @@ impl Bench {
                 let name = name.clone();
                 let work: BoxFuture<'static, _> = match floor {
                     true => Box::pin(bench.floor(row, first + (n % row.count) as u64)),
-                    false => Box::pin(bench.ours(row, name, n)),
+                    false => Box::pin(bench.run_on_cairn(row, name, n)),
                 };
                 async move { tokio::spawn(work).await? }
             })
             .await
     }
 
-    async fn ours(self: Arc<Self>, row: Row, name: Arc<str>, n: usize) -> anyhow::Result<()> {
+    async fn run_on_cairn(
+        self: Arc<Self>,
+        row: Row,
+        name: Arc<str>,
+        n: usize,
+    ) -> anyhow::Result<()> {
         let container =
-            if &*name == "listed" || row.what == What::List { "listed" } else { "small" };
+            if &*name == "listed" || row.kind == Operation::List { "listed" } else { "small" };
         let account: AccountName = "bench".parse()?;
         let container: ContainerName = container.parse()?;
         let object: ObjectName = format!("{name}/{:06}", n % row.count).parse()?;
-        match row.what {
-            What::Put => {
-                let content = Bytes::from(vec![n as u8; row.size]);
-                let put = self.client.put_object(&account, &container, &object, content);
+        match row.kind {
+            Operation::Put => {
+                let data = Bytes::from(vec![n as u8; row.size]);
+                let put = self.client.put_object(&account, &container, &object, data);
                 let stored = put.policy(self.policy.parse()?).await?;
                 ensure!(stored.dropped == 0, "chunks were lost: {:?}", stored.failures);
             }
-            What::Head => {
-                let shown = self.client.show_object(&account, &container, &object).await?;
-                ensure!(shown.entry.size == row.size as u64, "another object was shown");
+            Operation::Head => {
+                let info = self.client.show_object(&account, &container, &object).await?;
+                ensure!(info.entry.size == row.size as u64, "HEAD returned the wrong size");
             }
-            What::Get => {
+            Operation::Get => {
                 let mut download = self.client.get_object(&account, &container, &object).await?;
                 let mut read = 0;
                 while let Some(piece) = download.next().await {
                     read += piece?.len();
                 }
-                ensure!(read == row.size, "{read} bytes came of {}", row.size);
+                ensure!(read == row.size, "received {read} bytes, expected {}", row.size);
             }
-            What::Delete => {
+            Operation::Delete => {
                 self.client.delete_object(&account, &container, &object).await?;
             }
-            What::List => {
+            Operation::List => {
                 let marker = format!("listed/{:06}", n * PAGE % LISTED);
                 let page = self.client.list_objects(&account, &container).marker(marker);
                 let entries = page.limit(PAGE as u32).await?.items.len();
@@ -276,28 +284,32 @@ impl Bench {
 
     async fn floor(self: Arc<Self>, row: Row, file: u64) -> anyhow::Result<()> {
         let (floor, request) = (&self.floor, [0; REQUEST_BYTES]);
-        match row.what {
-            What::Put => floor.put(file, row.size, self.width).await?,
-            What::Get => floor.get(file, row.size, self.width).await?,
-            What::Head => drop(floor.ask(Ask::Answer, 0, &request, ANSWER_BYTES).await?),
-            What::List => drop(floor.ask(Ask::Answer, 0, &request, PAGE_BYTES).await?),
-            What::Delete => drop(floor.ask(Ask::Log, 0, &request, 8).await?),
+        match row.kind {
+            Operation::Put => floor.put(file, row.size, self.width).await?,
+            Operation::Get => floor.get(file, row.size, self.width).await?,
+            Operation::Head => {
+                drop(floor.send_request(FloorCommand::Respond, 0, &request, RESPONSE_BYTES).await?)
+            }
+            Operation::List => {
+                drop(floor.send_request(FloorCommand::Respond, 0, &request, PAGE_BYTES).await?)
+            }
+            Operation::Delete => drop(floor.send_request(FloorCommand::Log, 0, &request, 8).await?),
         }
         Ok(())
     }
 }
 
-fn print_row(name: &str, turns: &[[Turn; 2]]) {
-    let median = |value: &dyn Fn(&[Turn; 2]) -> f64| median(turns, value);
+fn print_row(name: &str, samples: &[[Sample; 2]]) {
+    let median = |value: &dyn Fn(&[Sample; 2]) -> f64| median(samples, value);
     println!(
         "{name:16}{:9.0}{:9.0} | {:8.3}{:8.3}{:8.3}{:8.3}{:8.3}{:8.1}",
-        median(&|t| t[0].per_second),
-        median(&|t| t[1].per_second),
-        median(&|t| t[0].total()),
-        median(&|t| t[0].cpu[0]),
-        median(&|t| t[0].cpu[1]),
-        median(&|t| t[0].cpu[2]),
-        median(&|t| t[1].total()),
-        median(&|t| t[0].total() / t[1].total()),
+        median(&|pair| pair[0].per_second),
+        median(&|pair| pair[1].per_second),
+        median(&|pair| pair[0].total()),
+        median(&|pair| pair[0].cpu[0]),
+        median(&|pair| pair[0].cpu[1]),
+        median(&|pair| pair[0].cpu[2]),
+        median(&|pair| pair[1].total()),
+        median(&|pair| pair[0].total() / pair[1].total()),
     );
 }

@@ -1,4 +1,4 @@
-"""The `cairn server` that a bench measures, of any release, with a user of Swift and S3."""
+"""The `cairn server` that a bench measures, of any release, with a user for Swift and S3."""
 
 import argparse
 import contextlib
@@ -31,7 +31,7 @@ class Subject:
         self.token = server.swift.login(USER, KEY)
         self.key = server.cli("key", "create", USER) if self.s3 else None
 
-    def call(self, protocol: str, method: str, path: str, body: bytes = b"", least: int = 0) -> traffic.Call:
+    def call(self, protocol: str, method: str, path: str, body: bytes = b"", min_bytes: int = 0) -> traffic.Call:
         if protocol == SWIFT:
             path, headers = ROOT + path, self.token | {"host": "bench"}
         elif self.key:
@@ -42,7 +42,7 @@ class Subject:
             raise Failed(f"{self.server.binary} does not serve S3")
         lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
         return traffic.Call(
-            f"{method} {path} HTTP/1.1\r\n{lines}content-length: {len(body)}\r\n\r\n".encode(), body, least
+            f"{method} {path} HTTP/1.1\r\n{lines}content-length: {len(body)}\r\n\r\n".encode(), body, min_bytes
         )
 
     def send(self, protocol: str, calls: Iterable[traffic.Call], at_once: int = 0) -> list[float]:
@@ -54,13 +54,13 @@ class Subject:
         work()
         return self.server.daemon.cpu_seconds() - before
 
-    def cost(self, protocol: str, method: str, paths: list[str], body: bytes = b"", least: int = 0) -> float:
+    def cost(self, protocol: str, method: str, paths: list[str], body: bytes = b"", min_bytes: int = 0) -> float:
         """CPU seconds of one request."""
-        calls = [self.call(protocol, method, path, body, least) for path in paths]
+        calls = [self.call(protocol, method, path, body, min_bytes) for path in paths]
         return self.spent(lambda: self.send(protocol, calls)) / len(paths)
 
     def fill(self, protocol: str, paths: Iterable[str], size: int, at_once: int = 0) -> list[float]:
-        """Stores other random bytes at each path, so that no compression flatters the store."""
+        """Stores different random bytes at each path, so that compression cannot skew the result."""
         return self.send(protocol, (self.call(protocol, "PUT", path, os.urandom(size)) for path in paths), at_once)
 
     def new_bucket(self, protocol: str = SWIFT) -> str:
@@ -75,13 +75,13 @@ class Subject:
         return count
 
     def wait_for_packs(self) -> None:
-        eventually("all small contents are packed", lambda: not self.waiting(), pause=0.5)
+        eventually("all small objects are packed", lambda: not self.waiting(), pause=0.5)
 
     def waiting(self) -> int:
         return int((self.server.cli("cluster", "status").get("waiting") or {}).get("contents", 0))
 
-    def wait_for_room(self, most: int) -> None:
-        eventually(f"the volumes hold at most {most} bytes", lambda: self.chunk_bytes() <= most, pause=0.5)
+    def wait_for_chunk_bytes(self, limit: int) -> None:
+        eventually(f"the volumes hold at most {limit} bytes", lambda: self.chunk_bytes() <= limit, pause=0.5)
 
     def chunk_bytes(self) -> int:
         return sum(allocated(chunks, directories=False) for chunks in self.data.glob("volumes/*/chunks"))
@@ -101,7 +101,7 @@ class Subject:
 
 
 def allocated(root: Path, directories: bool = True) -> int:
-    """Bytes that the file system has given to everything below `root`."""
+    """Bytes that the file system has allocated to everything below `root`."""
     total = 0
     for directory, _, files in os.walk(root):
         for name in files + ["."] * directories:
@@ -112,7 +112,7 @@ def allocated(root: Path, directories: bool = True) -> int:
 
 @contextlib.contextmanager
 def started(binary: str, at_once: int, **settings: str) -> Iterator[Subject]:
-    """A server over a new store. Settings go by the environment, where a release ignores those that it lacks."""
+    """Starts a server with no data. Settings are environment variables, so a release ignores unknown ones."""
     with (
         tempfile.TemporaryDirectory(prefix="cairn-bench-") as scratch,
         mock.patch.dict(ENVIRONMENT, {f"CAIRN_{name.upper()}": value for name, value in settings.items()}),

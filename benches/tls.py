@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""How much processor time does TLS between machines cost?
+"""Measures the CPU cost of TLS between machines.
 
-The command line stores and fetches a large object at `cairn server`, in turns with and without the cluster's public
-key in its credentials. The time is that of both processes, per 10^9 bytes of content.
-Use a release build and a quiet machine. TMPDIR says where the store is.
+The command line uploads and downloads a large object to and from `cairn server`, alternately with and without the
+cluster's public key in its credentials. The CPU time covers both processes, per 10^9 bytes of data.
+Use a release build and an idle machine. The data is stored in TMPDIR.
 """
 
 import argparse
@@ -34,23 +34,24 @@ def main() -> None:
     parser.add_argument("binary")
     parser.add_argument("--rounds", type=positive, default=5, help="rounds, of which the median is shown (5)")
     parser.add_argument("--mib", type=positive, default=256, help="the size of the object (256)")
-    given = parser.parse_args()
-    with started(given.binary, 1, delete_grace="1s", pack_grace="1s") as subject:
+    options = parser.parse_args()
+    with started(options.binary, 1, delete_grace="1s", pack_grace="1s") as subject:
         plain, tls, file = (subject.data / name for name in ("credentials.toml", "tls.toml", "content"))
         key = subject.server.cli("secret", "status", str(subject.data / "secret"))["public_key"]
         shutil.copy(plain, tls)
         tls.write_text(f'{plain.read_text()}# public_key = "{key}"\n')
-        file.write_bytes(os.urandom(given.mib << 20))
+        file.write_bytes(os.urandom(options.mib << 20))
         costs = defaultdict[tuple[str, Path], list[float]](list)
-        for turn in range(given.rounds):
+        for turn in range(options.rounds):
             for credentials in (plain, tls) if turn % 2 else (tls, plain):
                 for verb, place in ("put", str(file)), ("get", "-"):
                     seconds = cost(subject, credentials, verb, "bench", "large", place)
-                    costs[verb, credentials].append(seconds / (given.mib << 20) * 1e9)
+                    costs[verb, credentials].append(seconds / (options.mib << 20) * 1e9)
     print("| EC42 | plain, CPU s/GB | TLS | more | ratio |\n|---|---|---|---|---|")
     for verb in ("put", "get"):
-        without, within = (statistics.median(costs[verb, it]) for it in (plain, tls))
-        print(f"| {verb.upper()} | {without:.2f} | {within:.2f} | {within - without:.2f} | {within / without:.2f} |")
+        without, with_tls = (statistics.median(costs[verb, path]) for path in (plain, tls))
+        extra, ratio = with_tls - without, with_tls / without
+        print(f"| {verb.upper()} | {without:.2f} | {with_tls:.2f} | {extra:.2f} | {ratio:.2f} |")
 
 
 if __name__ == "__main__":

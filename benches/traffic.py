@@ -12,8 +12,8 @@ from collections.abc import Iterable
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
-# The longest wait for an answer, in seconds.
-PATIENCE = 120
+# The longest wait for a response, in seconds.
+RESPONSE_TIMEOUT = 120
 
 LENGTH = re.compile(rb"\r\ncontent-length: (\d+)", re.IGNORECASE)
 
@@ -21,8 +21,8 @@ LENGTH = re.compile(rb"\r\ncontent-length: (\d+)", re.IGNORECASE)
 class Call(NamedTuple):
     head: bytes
     body: bytes
-    # The answer's body must have at least so many bytes.
-    least: int
+    # The minimum size of the response body.
+    min_bytes: int
 
 
 class Connection:
@@ -34,9 +34,9 @@ class Connection:
         self.link = link
 
     def begin(self, call: Call) -> None:
-        self.call, self.begun, self.answer = call, time.monotonic(), b""
+        self.call, self.begun, self.response = call, time.monotonic(), b""
         self.unsent = [memoryview(call.head), memoryview(call.body)]
-        # Bytes of the answer's body that are still to come, once its head is there.
+        # Bytes of the response body still to be received, once the headers have arrived.
         self.missing: int | None = None
         self.send()
 
@@ -53,18 +53,18 @@ class Connection:
         if self.missing is not None:
             self.missing -= count
             return
-        self.answer += buffer[:count]
-        if (end := self.answer.find(b"\r\n\r\n")) >= 0:
-            found = None if self.call.head.startswith(b"HEAD") else LENGTH.search(self.answer, 0, end)
+        self.response += buffer[:count]
+        if (end := self.response.find(b"\r\n\r\n")) >= 0:
+            found = None if self.call.head.startswith(b"HEAD") else LENGTH.search(self.response, 0, end)
             length = int(found[1]) if found else 0
-            if not self.answer.startswith(b"HTTP/1.1 2") or length < self.call.least:
-                raise self.failure(repr(self.answer[:600]))
-            self.missing = end + 4 + length - len(self.answer)
+            if not self.response.startswith(b"HTTP/1.1 2") or length < self.call.min_bytes:
+                raise self.failure(repr(self.response[:600]))
+            self.missing = end + 4 + length - len(self.response)
 
     def failure(self, cause: str) -> OSError:
         return OSError(f"{self.call.head.splitlines()[0].decode()}: {cause}")
 
-    def awaits(self) -> int:
+    def events(self) -> int:
         return selectors.EVENT_WRITE if self.unsent else selectors.EVENT_READ
 
 
@@ -77,10 +77,10 @@ def send(url: str, calls: Iterable[Call], at_once: int) -> list[float]:
                 stack.enter_context(socket.create_connection((address.hostname, address.port or 80)))
             )
             connection.begin(first)
-            selector.register(connection.link, connection.awaits(), connection)
+            selector.register(connection.link, connection.events(), connection)
         while selector.get_map():
-            if not (ready := selector.select(PATIENCE)):
-                raise TimeoutError(f"{url} did not answer within {PATIENCE} s")
+            if not (ready := selector.select(RESPONSE_TIMEOUT)):
+                raise TimeoutError(f"{url} did not respond within {RESPONSE_TIMEOUT} s")
             for key, _ in ready:
                 connection = key.data
                 if connection.unsent:
@@ -93,6 +93,6 @@ def send(url: str, calls: Iterable[Call], at_once: int) -> list[float]:
                         selector.unregister(connection.link)
                         continue
                     connection.begin(call)
-                if connection.awaits() != key.events:
-                    selector.modify(connection.link, connection.awaits(), connection)
+                if connection.events() != key.events:
+                    selector.modify(connection.link, connection.events(), connection)
     return times

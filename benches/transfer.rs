@@ -1,18 +1,16 @@
-//! What storing and fetching large objects costs, beside the least that the same work can cost.
+//! Measures PUT and GET of large objects, and their lower bound (the *floor*).
 //!
 //! `cargo bench -p cairn --bench transfer`
 //!
-//! A metadata node and a chunk server with nine volumes run as processes of their own, over
-//! directories of one file system; the client is this process. The floor does what nobody can
-//! leave out and nothing else: see `floor`. Both take turns within each round, the first of a
-//! round alternates, and ratios are medians over the rounds of the ratio within a round: rates
-//! drift with the machine. CPU time is that of all processes, per 10^9 bytes of content.
+//! A metadata node and a chunk server with nine volumes run as separate processes on one file system; this process is
+//! the client. The floor does only the unavoidable work: see `floor`. Each round measures both, in alternating order.
+//! Rates drift with the machine's load, so a ratio is the median of the rounds' ratios. CPU time covers all processes,
+//! per 10^9 bytes of data.
 //!
-//! The rows `MD5` are PUTs that compute the MD5 too, beside PUTs that do not.
+//! The `MD5` rows compare PUTs that also compute an MD5 with PUTs that do not.
 //!
-//! Environment: `TRANSFER_MIB` (256; the object of a single stream, several have twice as much
-//! together), `TRANSFER_ROUNDS` (3), `TRANSFER_ONLY` (rows to measure, such as `GET EC63`),
-//! `TMPDIR` (where chunks are kept).
+//! Environment: `TRANSFER_MIB` (256; the object size for a single stream; several streams total twice as much),
+//! `TRANSFER_ROUNDS` (3), `TRANSFER_ONLY` (rows to measure, such as `GET EC63`), `TMPDIR` (where chunks are stored).
 #![allow(clippy::print_stdout)]
 
 mod chunks;
@@ -25,22 +23,22 @@ use anyhow::{Context, ensure};
 use bytes::Bytes;
 use client::{AccountName, Client, ContainerName, ObjectName};
 use daemons::{Cluster, cpu_seconds, setting};
-use floor::{Floor, noise};
+use floor::{Floor, random_bytes};
 use futures::{StreamExt, future::try_join_all};
 use measure::median;
 use std::{path::PathBuf, time::Instant};
 
 const POLICIES: [(&str, usize, usize); 2] = [("EC42", 4, 2), ("EC63", 6, 3)];
 const STREAMS: [usize; 3] = [1, 8, 32];
-/// Objects are whole stripes of both policies.
+/// Object sizes are multiples of this, so that they fill whole stripes under both policies.
 const WHOLE_STRIPES: usize = 12 * floor::BLOCK;
 
-/// What is done with objects.
+/// The operation to measure.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Operation {
     Put,
     Get,
-    /// A PUT with its MD5.
+    /// A PUT that computes an MD5.
     Md5,
 }
 
@@ -63,7 +61,7 @@ async fn run() -> anyhow::Result<()> {
     let mib: usize = setting("TRANSFER_MIB", 256)?;
     let only = std::env::var("TRANSFER_ONLY").unwrap_or_default();
     ensure!(rounds > 0 && mib >= 4, "there is nothing to measure");
-    let content = noise(mib << 20);
+    let payload = random_bytes(mib << 20);
     let directory = tempfile::tempdir()?;
     let cluster = Cluster::start(directory.path())?;
     let floor = Floor::start(&directory.path().join("floor"))?;
@@ -74,7 +72,7 @@ async fn run() -> anyhow::Result<()> {
         directory: directory.path().into(),
     };
 
-    println!("Medians of {rounds} rounds; MB and GB are powers of ten of content.\n");
+    println!("Medians of {rounds} rounds; MB and GB are 10^6 and 10^9 bytes of object data.\n");
     println!(
         "{:22}{:>7}{:>7}{:>7} | {:>7}{:>8}{:>7}{:>7}{:>7}{:>8}{:>8}{:>7}",
         "",
@@ -93,18 +91,17 @@ async fn run() -> anyhow::Result<()> {
     for (policy, data, parity) in POLICIES {
         for streams in STREAMS {
             let row = Row { policy, data, parity, streams };
-            let mut wanted = Operation::ALL.to_vec();
-            wanted.retain(|operation| row.name(*operation).contains(&only));
-            if !wanted.is_empty() {
-                bench.row(&row, &content, rounds, &wanted).await?;
+            let mut selected = Operation::ALL.to_vec();
+            selected.retain(|operation| row.name(*operation).contains(&only));
+            if !selected.is_empty() {
+                bench.row(&row, &payload, rounds, &selected).await?;
             }
         }
     }
     bench.cluster.print_peaks()
 }
 
-/// Bytes that neither compress nor repeat.
-/// What is measured: a policy and a number of streams.
+/// One row of the results: a policy and a number of streams.
 struct Row {
     policy: &'static str,
     data: usize,
@@ -122,13 +119,13 @@ impl Row {
         format!("{operation} {} {}", self.policy, self.streams)
     }
 
-    /// The contents of this row's objects: different parts of one.
-    fn contents(&self, content: &Bytes) -> Vec<Bytes> {
-        let bytes = content.len().min(content.len() * 2 / self.streams);
+    /// The data of this row's objects: different slices of `payload`.
+    fn payloads(&self, payload: &Bytes) -> Vec<Bytes> {
+        let bytes = payload.len().min(payload.len() * 2 / self.streams);
         let bytes = (bytes / WHOLE_STRIPES).max(1) * WHOLE_STRIPES;
-        let most = content.len().saturating_sub(bytes);
-        let start = |n: usize| most * n / self.streams;
-        (0..self.streams).map(|n| content.slice(start(n)..start(n) + bytes)).collect()
+        let max_offset = payload.len().saturating_sub(bytes);
+        let start = |n: usize| max_offset * n / self.streams;
+        (0..self.streams).map(|n| payload.slice(start(n)..start(n) + bytes)).collect()
     }
 }
 
@@ -139,15 +136,15 @@ struct Bench {
     directory: PathBuf,
 }
 
-/// What one turn took.
+/// The cost of one sample.
 #[derive(Clone, Copy)]
-struct Turn {
+struct Sample {
     megabytes_per_second: f64,
-    /// Seconds per GB: of this process, of the server of bytes, of the metadata node.
+    /// CPU seconds per GB: of this process, the chunk server (or the floor's server), and the metadata node.
     cpu: [f64; 3],
 }
 
-impl Turn {
+impl Sample {
     fn total(&self) -> f64 {
         self.cpu.iter().sum()
     }
@@ -157,71 +154,74 @@ impl Bench {
     async fn row(
         &self,
         row: &Row,
-        content: &Bytes,
+        payload: &Bytes,
         rounds: usize,
-        wanted: &[Operation],
+        selected: &[Operation],
     ) -> anyhow::Result<()> {
-        let contents = row.contents(content);
-        let mut turns: [Vec<[Turn; 2]>; 3] = Default::default();
+        let payloads = row.payloads(payload);
+        let mut samples: [Vec<[Sample; 2]>; 3] = Default::default();
         for round in 0..=rounds {
             let name = |n: usize| format!("{}-{}-{round}-{n}", row.policy, row.streams);
             let names: Vec<String> = (0..row.streams).map(name).collect();
-            for (operation, turns) in Operation::ALL.into_iter().zip(&mut turns) {
-                // What is fetched must have been stored.
-                if operation != Operation::Put && !wanted.contains(&operation) {
+            for (operation, samples) in Operation::ALL.into_iter().zip(&mut samples) {
+                // GET needs the objects, so PUT runs even if it was not selected.
+                if operation != Operation::Put && !selected.contains(&operation) {
                     continue;
                 }
-                let [mut ours, mut floors] = [None, None];
-                for turn in 0..2 {
-                    if (turn + round) % 2 == 0 {
-                        ours = Some(self.ours(row, operation, &names, &contents).await?);
+                let [mut cairn_sample, mut baseline_sample] = [None, None];
+                for sample in 0..2 {
+                    if (sample + round) % 2 == 0 {
+                        cairn_sample =
+                            Some(self.sample_cairn(row, operation, &names, &payloads).await?);
                     } else {
-                        floors = Some(match operation {
+                        baseline_sample = Some(match operation {
                             Operation::Md5 => {
-                                self.ours(row, Operation::Put, &names, &contents).await?
+                                self.sample_cairn(row, Operation::Put, &names, &payloads).await?
                             }
-                            _ => self.floor(row, operation, &names, &contents).await?,
+                            _ => self.sample_floor(row, operation, &names, &payloads).await?,
                         });
                     }
                 }
                 // The first round opens connections and files, and is not counted.
-                if let (Some(ours), Some(floors), true) = (ours, floors, round > 0) {
-                    turns.push([ours, floors]);
+                if let (Some(cairn_sample), Some(baseline_sample), true) =
+                    (cairn_sample, baseline_sample, round > 0)
+                {
+                    samples.push([cairn_sample, baseline_sample]);
                 }
             }
             if round == 0 {
-                self.verify(&names, &contents).await?;
+                self.verify(&names, &payloads).await?;
             }
-            // Both write to memory that the system has used before: fresh pages cost more.
-            chunks::forget(&self.directory)?;
-            self.floor.forget(&names, row.data + row.parity)?;
+            // Let both sides reuse page cache memory, because fresh pages cost more.
+            chunks::remove_chunks(&self.directory)?;
+            self.floor.remove_chunks(&names, row.data + row.parity)?;
         }
-        for (operation, turns) in Operation::ALL.into_iter().zip(&turns) {
-            if wanted.contains(&operation) {
-                print_row(&row.name(operation), turns);
+        for (operation, samples) in Operation::ALL.into_iter().zip(&samples) {
+            if selected.contains(&operation) {
+                print_row(&row.name(operation), samples);
             }
         }
         Ok(())
     }
 
-    /// Stores or fetches all objects at once through the client.
-    async fn ours(
+    /// Stores or reads all objects concurrently through the client library.
+    async fn sample_cairn(
         &self,
         row: &Row,
         operation: Operation,
         names: &[String],
-        contents: &[Bytes],
-    ) -> anyhow::Result<Turn> {
+        payloads: &[Bytes],
+    ) -> anyhow::Result<Sample> {
         let servers = [Some(self.cluster.chunk_pid()), Some(self.cluster.meta_pid())];
-        measure(contents, servers, async {
-            let objects = names.iter().zip(contents);
+        measure(payloads, servers, async {
+            let objects = names.iter().zip(payloads);
             if operation == Operation::Get {
-                let get = |(name, content): (&String, &Bytes)| self.get(name, content.len());
+                let get = |(name, payload): (&String, &Bytes)| self.get(name, payload.len());
                 try_join_all(objects.map(get).map(task)).await?;
             } else {
                 let md5 = operation == Operation::Md5;
                 let put =
-                    |(name, content): (&String, &Bytes)| self.put(row, name, content.clone(), md5);
+                    |(name, payload): (&String, &Bytes)| self.put(row, name, payload.clone(), md5);
                 try_join_all(objects.map(put).map(task)).await?;
             }
             Ok(())
@@ -229,17 +229,17 @@ impl Bench {
         .await
     }
 
-    async fn floor(
+    async fn sample_floor(
         &self,
         row: &Row,
         operation: Operation,
         names: &[String],
-        contents: &[Bytes],
-    ) -> anyhow::Result<Turn> {
+        payloads: &[Bytes],
+    ) -> anyhow::Result<Sample> {
         let pid = self.floor.pid();
-        measure(contents, [pid, None], async {
-            let stream = |(name, content): (&String, &Bytes)| {
-                let object = self.floor.object(name, row.data, row.parity, content.clone());
+        measure(payloads, [pid, None], async {
+            let stream = |(name, payload): (&String, &Bytes)| {
+                let object = self.floor.object(name, row.data, row.parity, payload.clone());
                 async move {
                     match operation {
                         Operation::Get => object.get().await,
@@ -247,7 +247,7 @@ impl Bench {
                     }
                 }
             };
-            try_join_all(names.iter().zip(contents).map(stream).map(task)).await?;
+            try_join_all(names.iter().zip(payloads).map(stream).map(task)).await?;
             Ok(())
         })
         .await
@@ -257,13 +257,13 @@ impl Bench {
         &self,
         row: &Row,
         name: &str,
-        content: Bytes,
+        payload: Bytes,
         md5: bool,
     ) -> impl Future<Output = anyhow::Result<()>> + Send + use<> {
         let (client, name, policy) = (self.client.clone(), name.to_owned(), row.policy);
         async move {
-            let (account, container, object) = place(&name)?;
-            let put = client.put_object(&account, &container, &object, content);
+            let (account, container, object) = object_names(&name)?;
+            let put = client.put_object(&account, &container, &object, payload);
             let stored = put.policy(policy.parse()?).md5(md5).await?;
             ensure!(stored.dropped == 0, "chunks were lost: {:?}", stored.failures);
             Ok(())
@@ -277,28 +277,28 @@ impl Bench {
     ) -> impl Future<Output = anyhow::Result<()>> + Send + use<> {
         let (client, name) = (self.client.clone(), name.to_owned());
         async move {
-            let (account, container, object) = place(&name)?;
+            let (account, container, object) = object_names(&name)?;
             let mut download = client.get_object(&account, &container, &object).await?;
             let mut read = 0;
             while let Some(piece) = download.next().await {
                 read += piece?.len();
             }
-            ensure!(read == bytes, "{read} bytes came of {bytes}");
+            ensure!(read == bytes, "received {read} bytes, expected {bytes}");
             Ok(())
         }
     }
 
-    async fn verify(&self, names: &[String], contents: &[Bytes]) -> anyhow::Result<()> {
-        for (name, content) in names.iter().zip(contents) {
-            let (account, container, object) = place(name)?;
+    async fn verify(&self, names: &[String], payloads: &[Bytes]) -> anyhow::Result<()> {
+        for (name, payload) in names.iter().zip(payloads) {
+            let (account, container, object) = object_names(name)?;
             let fetched = self.client.get_object(&account, &container, &object).await?;
-            ensure!(fetched.bytes().await? == content, "{name} is not what was stored");
+            ensure!(fetched.bytes().await? == payload, "{name} differs from the data stored");
         }
         Ok(())
     }
 }
 
-fn place(name: &str) -> anyhow::Result<(AccountName, ContainerName, ObjectName)> {
+fn object_names(name: &str) -> anyhow::Result<(AccountName, ContainerName, ObjectName)> {
     Ok(("bench".parse()?, "transfer".parse()?, name.parse()?))
 }
 
@@ -308,34 +308,34 @@ async fn task(
     tokio::spawn(work).await?
 }
 
-/// Runs a turn; counts this process and the servers.
+/// Runs one sample, and measures this process and the servers.
 async fn measure(
-    contents: &[Bytes],
+    payloads: &[Bytes],
     servers: [Option<u32>; 2],
     work: impl Future<Output = anyhow::Result<()>>,
-) -> anyhow::Result<Turn> {
+) -> anyhow::Result<Sample> {
     let processes = [Some(std::process::id()), servers[0], servers[1]];
-    let used = || -> anyhow::Result<Vec<f64>> {
+    let cpu_times = || -> anyhow::Result<Vec<f64>> {
         processes.iter().map(|pid| pid.map_or(Ok(0.0), cpu_seconds)).collect()
     };
-    let (before, started) = (used()?, Instant::now());
+    let (before, started) = (cpu_times()?, Instant::now());
     work.await?;
-    let (seconds, after) = (started.elapsed().as_secs_f64(), used()?);
-    let bytes = contents.iter().map(Bytes::len).sum::<usize>() as f64;
+    let (seconds, after) = (started.elapsed().as_secs_f64(), cpu_times()?);
+    let bytes = payloads.iter().map(Bytes::len).sum::<usize>() as f64;
     let cpu = |n: usize| (after[n] - before[n]) / (bytes / 1e9);
-    Ok(Turn { megabytes_per_second: bytes / 1e6 / seconds, cpu: [cpu(0), cpu(1), cpu(2)] })
+    Ok(Sample { megabytes_per_second: bytes / 1e6 / seconds, cpu: [cpu(0), cpu(1), cpu(2)] })
 }
 
-fn print_row(name: &str, turns: &[[Turn; 2]]) {
-    let median = |value: &dyn Fn(&[Turn; 2]) -> f64| median(turns, value);
-    let rate = |which: usize| median(&|t| t[which].megabytes_per_second);
-    let total = |which: usize| median(&|t| t[which].total());
-    let part = |which: usize, process: usize| median(&|t| t[which].cpu[process]);
+fn print_row(name: &str, samples: &[[Sample; 2]]) {
+    let median = |value: &dyn Fn(&[Sample; 2]) -> f64| median(samples, value);
+    let rate = |which: usize| median(&|pair| pair[which].megabytes_per_second);
+    let total = |which: usize| median(&|pair| pair[which].total());
+    let part = |which: usize, process: usize| median(&|pair| pair[which].cpu[process]);
     println!(
         "{name:22}{:7.0}{:7.0}{:7.2} | {:8.2}{:8.2}{:7.2}{:7.2}{:7.2}{:8.2}{:8.2}{:7.2}",
         rate(0),
         rate(1),
-        median(&|t| t[0].megabytes_per_second / t[1].megabytes_per_second),
+        median(&|pair| pair[0].megabytes_per_second / pair[1].megabytes_per_second),
         total(0),
         part(0, 0),
         part(0, 1),
@@ -343,6 +343,6 @@ fn print_row(name: &str, turns: &[[Turn; 2]]) {
         total(1),
         part(1, 0),
         part(1, 1),
-        median(&|t| t[0].total() / t[1].total()),
+        median(&|pair| pair[0].total() / pair[1].total()),
     );
 }

@@ -1,5 +1,5 @@
-//! The least that HTTP in front of the store can cost: a server in a process of its own that
-//! receives bodies and drops them, or answers with bytes that it has.
+//! The lower bound for the cost of an HTTP hop: a server in a separate process that discards request bodies, or
+//! responds with bytes from memory.
 
 use crate::daemons::Daemon;
 use bytes::Bytes;
@@ -15,17 +15,17 @@ use transport::{Body, BoxError, full_body};
 
 /// The argument that makes this program the server.
 pub const SERVER_MODE: &str = "serve-the-hop";
-/// What a connection reads ahead, as the gateway.
+/// The read buffer of a connection, as in the gateway.
 const CONNECTION_BUFFER: usize = 256 * 1024;
-/// Bytes of a piece of an answer: a data fragment.
+/// The size of each piece of a response: one data fragment.
 const PIECE: usize = 64 * 1024;
 
-/// Starts the server; it says its address.
+/// Starts the server, which prints its address.
 pub fn start() -> anyhow::Result<Daemon> {
     Daemon::start(Command::new(std::env::current_exe()?).arg(SERVER_MODE))
 }
 
-/// Serves until it is killed: PUT takes what comes, GET `/BYTES` answers with as many.
+/// Serves until killed. PUT discards its body, and GET `/BYTES` returns that many bytes.
 pub async fn serve() -> anyhow::Result<()> {
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     println!("{}", listener.local_addr()?);
@@ -34,14 +34,14 @@ pub async fn serve() -> anyhow::Result<()> {
         let (connection, _) = listener.accept().await?;
         connection.set_nodelay(true)?;
         let piece = piece.clone();
-        let service = service_fn(move |request| answer(piece.clone(), request));
+        let service = service_fn(move |request| respond(piece.clone(), request));
         let mut builder = http1::Builder::new();
         builder.timer(TokioTimer::new()).max_buf_size(CONNECTION_BUFFER);
         tokio::spawn(builder.serve_connection(TokioIo::new(connection), service));
     }
 }
 
-async fn answer(piece: Bytes, request: Request<Incoming>) -> Result<Response<Body>, BoxError> {
+async fn respond(piece: Bytes, request: Request<Incoming>) -> Result<Response<Body>, BoxError> {
     if request.method() == Method::PUT {
         let mut body = request.into_body();
         while body.frame().await.transpose()?.is_some() {}

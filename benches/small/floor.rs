@@ -1,10 +1,9 @@
-//! The least that small operations can cost.
+//! The floor (lower bound) for the cost of small operations.
 //!
-//! A process of its own answers frames over TCP, one connection for each request under way. Every
-//! operation is one round trip that returns as much as the store's answer has. What changes
-//! something is appended to a file and synced before the answer, one sync for all that wait. A
-//! chunk is a new file that is written and synced, or one that is read. No names, HTTP, gRPC,
-//! encoding of messages, state, checks on the server, renames or syncs of directories.
+//! A separate process serves frames over TCP, with one connection per concurrent request. Each operation is one round
+//! trip whose response is as large as Cairn's. A change is appended to a log file and synced before the response, with
+//! group commit. A chunk is written to a new file and synced, or read from a file. There are no names, HTTP, gRPC,
+//! message encoding, state, server-side checks, renames or directory syncs.
 
 use crate::daemons::Daemon;
 use anyhow::Context;
@@ -27,33 +26,33 @@ use tokio::{
 
 /// The argument that makes this program the floor's server.
 pub const SERVER_MODE: &str = "serve-the-small-floor";
-/// A HEAD's request and answer on the wire.
+/// The sizes of a HEAD request and its response on the wire.
 pub const REQUEST_BYTES: usize = 64;
-pub const ANSWER_BYTES: usize = 300;
-/// The log's file, among those of chunks.
+pub const RESPONSE_BYTES: usize = 300;
+/// The name of the log file, in the same directory as the chunks.
 const LOG: &str = "log";
-/// What a change adds to the log.
+/// The size of a log record.
 const LOG_BYTES: usize = 256;
-/// Bytes of the log; written in a circle.
+/// The size of the log, which is written as a ring buffer.
 const LOG_FILE_BYTES: u64 = 64 << 20;
-/// Of a request: the operation, the bytes behind the head, those of the answer, a file's number.
-const HEAD_BYTES: usize = 1 + 4 + 4 + 8;
+/// A request header: the command, the body length, the response length, and a file number.
+const HEADER_BYTES: usize = 1 + 4 + 4 + 8;
 
-/// What the server is to do.
+/// A command for the server.
 #[derive(Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
-pub enum Ask {
-    /// Answer.
-    Answer = 0,
-    /// Append to the log, sync, answer.
+pub enum FloorCommand {
+    /// Only respond.
+    Respond = 0,
+    /// Append to the log, sync, and respond.
     Log = 1,
-    /// Write the body to a new file, sync, answer.
+    /// Write the body to a new file, sync, and respond.
     Write = 2,
-    /// Answer with a file.
+    /// Respond with the contents of a file.
     Read = 3,
 }
 
-/// Serves frames for good.
+/// Serves frames until killed.
 pub async fn serve(directory: PathBuf) -> anyhow::Result<()> {
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     println!("{}", listener.local_addr()?);
@@ -62,21 +61,21 @@ pub async fn serve(directory: PathBuf) -> anyhow::Result<()> {
     loop {
         let (connection, _) = listener.accept().await?;
         connection.set_nodelay(true)?;
-        tokio::spawn(answer(connection, directory.clone(), log.clone()));
+        tokio::spawn(respond(connection, directory.clone(), log.clone()));
     }
 }
 
-type Waiting = oneshot::Sender<()>;
+type SyncWaiter = oneshot::Sender<()>;
 
-/// A thread that appends for whoever asks, with one sync for all that wait.
-fn start_log(directory: &Path) -> anyhow::Result<mpsc::Sender<Waiting>> {
+/// Starts a thread that appends to the log, with one sync for all waiting requests.
+fn start_log(directory: &Path) -> anyhow::Result<mpsc::Sender<SyncWaiter>> {
     let file = File::create(directory.join(LOG))?;
     let zeros = vec![0; 1 << 20];
     for offset in (0..LOG_FILE_BYTES).step_by(zeros.len()) {
         file.write_all_at(&zeros, offset)?;
     }
     file.sync_all()?;
-    let (sender, receiver) = mpsc::channel::<Waiting>();
+    let (sender, receiver) = mpsc::channel::<SyncWaiter>();
     std::thread::spawn(move || -> std::io::Result<()> {
         let mut offset = 0;
         while let Ok(first) = receiver.recv() {
@@ -97,41 +96,42 @@ fn start_log(directory: &Path) -> anyhow::Result<mpsc::Sender<Waiting>> {
     Ok(sender)
 }
 
-async fn answer(
+async fn respond(
     mut connection: TcpStream,
     directory: Arc<Path>,
-    log: mpsc::Sender<Waiting>,
+    log: mpsc::Sender<SyncWaiter>,
 ) -> anyhow::Result<()> {
     let mut frame = vec![0; 1 << 20];
     loop {
-        let mut head = [0; HEAD_BYTES];
+        let mut head = [0; HEADER_BYTES];
         connection.read_exact(&mut head).await?;
         let number = |at: usize, bytes: usize| {
             head[at..at + bytes].iter().rev().fold(0u64, |n, byte| n << 8 | u64::from(*byte))
         };
-        let (body, answer, file) = (number(1, 4) as usize, number(5, 4) as usize, number(9, 8));
+        let (body, response_bytes, file) =
+            (number(1, 4) as usize, number(5, 4) as usize, number(9, 8));
         connection.read_exact(&mut frame[..body]).await?;
         let path = directory.join(file.to_string());
-        if head[0] == Ask::Log as u8 {
+        if head[0] == FloorCommand::Log as u8 {
             let (waiting, synced) = oneshot::channel();
             log.send(waiting)?;
             synced.await?;
-        } else if head[0] == Ask::Write as u8 {
-            let content = frame[..body].to_vec();
+        } else if head[0] == FloorCommand::Write as u8 {
+            let object_data = frame[..body].to_vec();
             tokio::task::spawn_blocking(move || {
                 let mut file = File::create_new(path)?;
-                file.write_all(&content)?;
+                file.write_all(&object_data)?;
                 file.sync_data()
             })
             .await??;
-        } else if head[0] == Ask::Read as u8 {
-            File::open(path)?.read_exact(&mut frame[..answer])?;
+        } else if head[0] == FloorCommand::Read as u8 {
+            File::open(path)?.read_exact(&mut frame[..response_bytes])?;
         }
-        connection.write_all(&frame[..answer]).await?;
+        connection.write_all(&frame[..response_bytes]).await?;
     }
 }
 
-/// The other side: a server in a process of its own, and connections to it.
+/// The client side: owns the server process and the connections to it.
 #[derive(Clone)]
 pub struct Floor(Arc<Inner>);
 
@@ -155,7 +155,7 @@ impl Floor {
     }
 
     /// Removes all chunks.
-    pub fn forget(&self) -> anyhow::Result<()> {
+    pub fn remove_chunks(&self) -> anyhow::Result<()> {
         for file in std::fs::read_dir(&self.0.directory)? {
             let file = file?;
             if file.file_name() != LOG {
@@ -165,48 +165,50 @@ impl Floor {
         Ok(())
     }
 
-    /// One round trip.
-    pub async fn ask(
+    /// Makes one round trip.
+    pub async fn send_request(
         &self,
-        ask: Ask,
+        command: FloorCommand,
         file: u64,
         body: &[u8],
-        answer: usize,
+        response_bytes: usize,
     ) -> anyhow::Result<Vec<u8>> {
         let idle = self.0.idle.lock().await.pop();
         let mut connection = match idle {
             Some(connection) => connection,
             None => {
-                let connection = TcpStream::connect(self.0.server.greeting.trim()).await?;
+                let connection = TcpStream::connect(self.0.server.first_line.trim()).await?;
                 connection.set_nodelay(true)?;
                 connection
             }
         };
-        let mut frame = Vec::with_capacity(HEAD_BYTES + body.len());
-        frame.push(ask as u8);
+        let mut frame = Vec::with_capacity(HEADER_BYTES + body.len());
+        frame.push(command as u8);
         frame.extend((body.len() as u32).to_le_bytes());
-        frame.extend((answer as u32).to_le_bytes());
+        frame.extend((response_bytes as u32).to_le_bytes());
         frame.extend(file.to_le_bytes());
         frame.extend(body);
         connection.write_all(&frame).await?;
-        let mut bytes = vec![0; answer];
-        connection.read_exact(&mut bytes).await.context("the floor's server is gone")?;
+        let mut bytes = vec![0; response_bytes];
+        connection
+            .read_exact(&mut bytes)
+            .await
+            .context("the floor's server closed the connection")?;
         self.0.idle.lock().await.push(connection);
         Ok(bytes)
     }
 
-    /// Stores an object of `size` bytes in data and parity fragments, as files that begin with
-    /// `file`'s number.
+    /// Stores an object of `size` bytes as data and parity fragments, in files whose numbers derive from `file`.
     pub async fn put(&self, file: u64, size: usize, width: (usize, usize)) -> anyhow::Result<()> {
-        self.ask(Ask::Answer, 0, &[0; REQUEST_BYTES], ANSWER_BYTES).await?;
+        self.send_request(FloorCommand::Respond, 0, &[0; REQUEST_BYTES], RESPONSE_BYTES).await?;
         if size > 0 {
             let (data, parity) = width;
             let fragment = size.div_ceil(data);
-            // Filled up, so that all fragments are alike.
-            let content = vec![file as u8; fragment * data];
-            black_box(blake3::hash(&content));
+            // Padded, so that all fragments have the same size.
+            let object_data = vec![file as u8; fragment * data];
+            black_box(blake3::hash(&object_data));
             let mut fragments = vec![vec![0; fragment]; parity];
-            let pieces: Vec<_> = content.chunks(fragment).collect();
+            let pieces: Vec<_> = object_data.chunks(fragment).collect();
             let mut slices: Vec<_> = fragments.iter_mut().map(|f| &mut f[..]).collect();
             if parity > 0 {
                 Codec::new(data, parity)?.encode(&pieces, &mut slices)?;
@@ -215,21 +217,33 @@ impl Floor {
             stream::iter(pieces.enumerate().map(anyhow::Ok))
                 .try_for_each_concurrent(None, |(position, piece)| async move {
                     black_box(crc32fast::hash(piece));
-                    self.ask(Ask::Write, number(file, position), piece, 8).await.map(drop)
+                    self.send_request(
+                        FloorCommand::Write,
+                        fragment_file_number(file, position),
+                        piece,
+                        8,
+                    )
+                    .await
+                    .map(drop)
                 })
                 .await?;
         }
-        self.ask(Ask::Log, 0, &[0; REQUEST_BYTES], 8).await?;
+        self.send_request(FloorCommand::Log, 0, &[0; REQUEST_BYTES], 8).await?;
         Ok(())
     }
 
-    /// Fetches what was stored.
+    /// Reads an object that `put` has stored.
     pub async fn get(&self, file: u64, size: usize, width: (usize, usize)) -> anyhow::Result<()> {
-        self.ask(Ask::Answer, 0, &[0; REQUEST_BYTES], ANSWER_BYTES).await?;
+        self.send_request(FloorCommand::Respond, 0, &[0; REQUEST_BYTES], RESPONSE_BYTES).await?;
         let (data, _) = width;
         let fragments: Vec<Vec<u8>> = stream::iter((0..data).map(anyhow::Ok))
             .map_ok(|position| {
-                self.ask(Ask::Read, number(file, position), &[], size.div_ceil(data))
+                self.send_request(
+                    FloorCommand::Read,
+                    fragment_file_number(file, position),
+                    &[],
+                    size.div_ceil(data),
+                )
             })
             .try_buffered(data)
             .try_collect()
@@ -244,7 +258,7 @@ impl Floor {
     }
 }
 
-/// The number of a fragment's file: those of an object, and the position in it.
-fn number(file: u64, position: usize) -> u64 {
+/// The file number of a fragment, from the object's number and the fragment's position.
+fn fragment_file_number(file: u64, position: usize) -> u64 {
     file * 64 + position as u64
 }

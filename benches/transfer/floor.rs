@@ -1,15 +1,14 @@
-//! The least that storing and fetching can cost.
+//! The floor (lower bound) for the cost of storing and reading large objects.
 //!
-//! PUT: BLAKE3 of the content, parity, a CRC-32 of every fragment, and the bytes of every chunk
-//! over one loopback HTTP/1.1 connection each to another process, which writes each chunk to a
-//! file and syncs it. GET: the bytes of k chunks from their files over as many connections, a
-//! CRC-32 of every fragment, and BLAKE3 of the content. No names, metadata, footers, progress,
-//! replacements or checks on the server.
+//! PUT computes the BLAKE3 of the data, the parity, and a CRC-32 per fragment. It sends each chunk over its own
+//! loopback HTTP/1.1 connection to another process, which writes the chunk to a file and syncs it. GET reads k chunks
+//! from their files over k connections, and computes a CRC-32 per fragment and the BLAKE3 of the data. There are no
+//! names, metadata, footers, progress reports, replacement volumes or server-side checks.
 
 use crate::daemons::Daemon;
 use anyhow::{Context, ensure};
 use bytes::{Buf, Bytes};
-use disk::{Disk, File, Mode, OsDisk};
+use disk::{Disk, File, OpenMode, OsDisk};
 use erasure::Codec;
 use futures::{StreamExt, future::try_join_all, stream};
 use http::{Method, Request, Response};
@@ -24,7 +23,7 @@ use std::{
     pin::Pin,
     process::Command,
     sync::{Arc, Mutex, PoisonError},
-    task::{Context as Waking, Poll},
+    task::{Context as TaskContext, Poll},
 };
 use tokio::{
     net::{TcpListener, TcpStream},
@@ -32,20 +31,20 @@ use tokio::{
 };
 use transport::{Body, BoxError, full_body};
 
-/// Bytes of a fragment.
+/// The size of a fragment.
 pub const BLOCK: usize = 64 * 1024;
 /// The argument that makes this program the floor's server.
 pub const SERVER_MODE: &str = "serve-the-floor";
-/// From one parity fragment to the next in memory.
+/// The distance between parity fragments in memory.
 const PITCH: usize = BLOCK + 64;
 /// Bytes read or written by one call.
 const BATCH: usize = 256 * 1024;
-/// What a connection reads ahead.
+/// The read buffer of a connection.
 const CONNECTION_BUFFER: usize = 512 * 1024;
-/// Stripes that wait for the connections.
+/// The number of stripes that may be queued for the connections.
 const STRIPES_AHEAD: usize = 4;
 
-/// Memory that is used again.
+/// A pool of reusable buffers.
 #[derive(Clone, Default)]
 struct Pool(Arc<Mutex<Vec<Vec<u8>>>>);
 
@@ -57,8 +56,8 @@ struct Pooled {
 
 impl Pool {
     fn take(&self, bytes: usize) -> Pooled {
-        let kept = self.0.lock().unwrap_or_else(PoisonError::into_inner).pop();
-        let mut memory = kept.unwrap_or_default();
+        let reused = self.0.lock().unwrap_or_else(PoisonError::into_inner).pop();
+        let mut memory = reused.unwrap_or_default();
         if memory.len() < bytes {
             memory.resize(bytes, 0);
         }
@@ -90,7 +89,7 @@ pub async fn serve(directory: PathBuf) -> anyhow::Result<()> {
         let (directory, pool) = (directory.clone(), pool.clone());
         let service = hyper::service::service_fn(move |request| {
             let (directory, pool) = (directory.clone(), pool.clone());
-            async move { answer(&directory, pool, request).await }
+            async move { respond(&directory, pool, request).await }
         });
         let mut builder = hyper::server::conn::http1::Builder::new();
         builder.timer(TokioTimer::new()).max_buf_size(CONNECTION_BUFFER);
@@ -98,24 +97,24 @@ pub async fn serve(directory: PathBuf) -> anyhow::Result<()> {
     }
 }
 
-async fn answer(
+async fn respond(
     directory: &Path,
     pool: Pool,
     request: Request<Incoming>,
 ) -> Result<Response<Body>, BoxError> {
     let path = directory.join(request.uri().path().trim_start_matches('/'));
     if request.method() == Method::PUT {
-        let file = OsDisk.open(&path, Mode::CreateNew)?;
+        let file = OsDisk.open(&path, OpenMode::CreateNew)?;
         receive(&file, request.into_body()).await?;
         tokio::task::spawn_blocking(move || file.sync_data()).await??;
         return Ok(Response::new(full_body(Bytes::new())));
     }
-    let file = OsDisk.open(&path, Mode::Read)?;
+    let file = OsDisk.open(&path, OpenMode::Read)?;
     let bytes = file.len()?;
     let pieces = stream::iter((0..bytes).step_by(BATCH)).map(move |offset| {
         let mut buffer = pool.take(BATCH.min((bytes - offset) as usize));
-        let wanted = buffer.bytes;
-        file.read_at(&mut buffer.memory[..wanted], offset)?;
+        let length = buffer.bytes;
+        file.read_at(&mut buffer.memory[..length], offset)?;
         Ok::<_, BoxError>(Frame::data(Bytes::from_owner(buffer)))
     });
     let mut response = Response::new(StreamBody::new(pieces).boxed_unsync());
@@ -145,7 +144,7 @@ async fn receive(file: &Arc<dyn File>, mut body: Incoming) -> Result<(), BoxErro
     }
 }
 
-/// The other side: a server in a process of its own.
+/// The client side: owns the server process.
 pub struct Floor {
     directory: PathBuf,
     server: Daemon,
@@ -166,7 +165,7 @@ impl Floor {
 
     pub fn object(&self, name: &str, data: usize, parity: usize, content: Bytes) -> Object {
         Object {
-            address: self.server.greeting.trim().to_owned(),
+            address: self.server.first_line.trim().to_owned(),
             name: name.to_owned(),
             data,
             parity,
@@ -176,7 +175,7 @@ impl Floor {
     }
 
     /// Removes the files of objects.
-    pub fn forget(&self, names: &[String], width: usize) -> anyhow::Result<()> {
+    pub fn remove_chunks(&self, names: &[String], width: usize) -> anyhow::Result<()> {
         for name in names {
             for position in 0..width {
                 std::fs::remove_file(self.directory.join(format!("{name}.{position}")))?;
@@ -186,7 +185,7 @@ impl Floor {
     }
 }
 
-/// One content, which is whole stripes, and how it is cut.
+/// An object's data, a whole number of stripes, and its erasure code.
 pub struct Object {
     address: String,
     name: String,
@@ -199,13 +198,13 @@ pub struct Object {
 impl Object {
     pub async fn put(self) -> anyhow::Result<()> {
         let codec = Codec::new(self.data, self.parity)?;
-        let (mut lanes, mut puts) = (Vec::new(), Vec::new());
+        let (mut senders, mut puts) = (Vec::new(), Vec::new());
         for position in 0..self.data + self.parity {
             let (sender, receiver) = mpsc::channel(STRIPES_AHEAD);
             let left = (self.content.len() / self.data) as u64;
-            let body = Lane { receiver, left }.boxed_unsync();
-            puts.push(tokio::spawn(self.ask(Method::PUT, position, body)));
-            lanes.push(sender);
+            let body = ChunkBody { receiver, left }.boxed_unsync();
+            puts.push(tokio::spawn(self.send_request(Method::PUT, position, body)));
+            senders.push(sender);
         }
         let mut hasher = blake3::Hasher::new();
         for start in (0..self.content.len()).step_by(self.data * BLOCK) {
@@ -222,14 +221,14 @@ impl Object {
                 None => stripe.slice(p * BLOCK..(p + 1) * BLOCK),
                 Some(p) => parity.slice(aligned + p * PITCH..aligned + p * PITCH + BLOCK),
             };
-            for (position, lane) in lanes.iter().enumerate() {
+            for (position, chunk_sender) in senders.iter().enumerate() {
                 let fragment = fragment(position);
                 black_box(crc32fast::hash(&fragment));
-                lane.send(fragment).await.context("a chunk is cut off")?;
+                chunk_sender.send(fragment).await.context("the upload of a chunk stopped early")?;
             }
         }
         black_box(hasher.finalize());
-        drop(lanes);
+        drop(senders);
         for put in puts {
             put.await??;
         }
@@ -237,22 +236,22 @@ impl Object {
     }
 
     pub async fn get(self) -> anyhow::Result<()> {
-        let get = |position| self.ask(Method::GET, position, full_body(Bytes::new()));
+        let get = |position| self.send_request(Method::GET, position, full_body(Bytes::new()));
         let mut bodies: Vec<Blocks> = try_join_all((0..self.data).map(get))
             .await?
             .into_iter()
-            .map(|response| Blocks { body: response.into_body(), held: Bytes::new() })
+            .map(|response| Blocks { body: response.into_body(), buffered: Bytes::new() })
             .collect();
         let mut hasher = blake3::Hasher::new();
         for _ in (0..self.content.len()).step_by(self.data * BLOCK) {
             for body in &mut bodies {
                 let mut sum = crc32fast::Hasher::new();
-                let mut missing = BLOCK;
-                while missing > 0 {
-                    let piece = body.next(missing).await?;
+                let mut remaining = BLOCK;
+                while remaining > 0 {
+                    let piece = body.next(remaining).await?;
                     sum.update(&piece);
                     hasher.update(&piece);
-                    missing -= piece.len();
+                    remaining -= piece.len();
                 }
                 black_box(sum.finalize());
             }
@@ -261,8 +260,8 @@ impl Object {
         Ok(())
     }
 
-    /// One request on a connection of its own.
-    fn ask(
+    /// Sends one request on a new connection.
+    fn send_request(
         &self,
         method: Method,
         position: usize,
@@ -278,27 +277,31 @@ impl Object {
             tokio::spawn(connection);
             let request = Request::builder().method(method).uri(path).header("host", address);
             let response = sender.send_request(request.body(body)?).await?;
-            ensure!(response.status().is_success(), "the floor says {}", response.status());
+            ensure!(
+                response.status().is_success(),
+                "the floor's server returned {}",
+                response.status()
+            );
             Ok(response)
         }
     }
 }
 
 /// The body of a PUT, whose length is known.
-struct Lane {
+struct ChunkBody {
     receiver: mpsc::Receiver<Bytes>,
     left: u64,
 }
 
-impl http_body::Body for Lane {
+impl http_body::Body for ChunkBody {
     type Data = Bytes;
     type Error = BoxError;
 
     fn poll_frame(
         mut self: Pin<&mut Self>,
-        waking: &mut Waking<'_>,
+        context: &mut TaskContext<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
-        self.receiver.poll_recv(waking).map(|piece| {
+        self.receiver.poll_recv(context).map(|piece| {
             let piece = piece?;
             self.left = self.left.saturating_sub(piece.len() as u64);
             Some(Ok(Frame::data(piece)))
@@ -310,26 +313,26 @@ impl http_body::Body for Lane {
     }
 }
 
-/// The body of a GET, in pieces of at most what is asked for.
+/// The body of a GET, read in pieces of a given maximum size.
 struct Blocks {
     body: Incoming,
-    held: Bytes,
+    buffered: Bytes,
 }
 
 impl Blocks {
-    async fn next(&mut self, most: usize) -> anyhow::Result<Bytes> {
-        while !self.held.has_remaining() {
-            let frame = self.body.frame().await.context("a chunk is cut short")??;
-            self.held = frame.into_data().unwrap_or_default();
+    async fn next(&mut self, max_bytes: usize) -> anyhow::Result<Bytes> {
+        while !self.buffered.has_remaining() {
+            let frame = self.body.frame().await.context("a chunk is truncated")??;
+            self.buffered = frame.into_data().unwrap_or_default();
         }
-        let most = most.min(self.held.len());
-        Ok(self.held.split_to(most))
+        let max_bytes = max_bytes.min(self.buffered.len());
+        Ok(self.buffered.split_to(max_bytes))
     }
 }
 
-/// Content that nothing makes smaller.
-pub fn noise(bytes: usize) -> Bytes {
-    let mut noise = vec![0; bytes];
-    blake3::Hasher::new().finalize_xof().fill(&mut noise);
-    noise.into()
+/// Returns incompressible data.
+pub fn random_bytes(bytes: usize) -> Bytes {
+    let mut random_bytes = vec![0; bytes];
+    blake3::Hasher::new().finalize_xof().fill(&mut random_bytes);
+    random_bytes.into()
 }

@@ -1,4 +1,4 @@
-//! The least that the rebuild of an EC63 chunk costs: six chunks are read, sent and checked, and one is
+//! The floor (lower bound) for the cost of rebuilding an EC63 chunk: six chunks are read, sent and checked, and one is
 //! decoded, hashed, written and synced.
 
 use anyhow::ensure;
@@ -12,7 +12,7 @@ use std::{
 
 const BLOCK: usize = 64 * 1024;
 
-/// Makes a chunk in `directory` out of each six files, which are equally long.
+/// Rebuilds one chunk in `directory` from each set of six files of equal length.
 pub fn rebuild(sources: &[Vec<PathBuf>], directory: &Path) -> anyhow::Result<()> {
     let (listener, codec) = (TcpListener::bind("127.0.0.1:0")?, Codec::new(6, 3)?);
     std::thread::scope(|scope| {
@@ -29,7 +29,7 @@ pub fn rebuild(sources: &[Vec<PathBuf>], directory: &Path) -> anyhow::Result<()>
                 std::io::Result::Ok(())
             });
         }
-        let (mut blocks, mut made) = (vec![vec![0; BLOCK]; 6], vec![0; BLOCK]);
+        let (mut blocks, mut rebuilt) = (vec![vec![0; BLOCK]; 6], vec![0; BLOCK]);
         for (number, files) in sources.iter().enumerate() {
             links.iter_mut().try_for_each(|link| link.write_all(&[0]))?;
             let (mut left, temporary) =
@@ -43,10 +43,10 @@ pub fn rebuild(sources: &[Vec<PathBuf>], directory: &Path) -> anyhow::Result<()>
                 }
                 let present = blocks.iter().map(|block| Some(&block[..length]));
                 let present: Vec<_> = [None].into_iter().chain(present).chain([None; 2]).collect();
-                codec.reconstruct(&present, &mut [(0, &mut made[..length])])?;
-                std::hint::black_box(crc32fast::hash(&made[..length]));
-                hash.update(&made[..length]);
-                file.write_all(&made[..length])?;
+                codec.reconstruct(&present, &mut [(0, &mut rebuilt[..length])])?;
+                std::hint::black_box(crc32fast::hash(&rebuilt[..length]));
+                hash.update(&rebuilt[..length]);
+                file.write_all(&rebuilt[..length])?;
                 left -= length;
             }
             ensure!(hash.finalize() != blake3::hash(&[]), "a chunk is empty");

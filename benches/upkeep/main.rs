@@ -1,13 +1,13 @@
-//! The cost of a cluster's background work.
+//! Measures a cluster's background maintenance.
 //!
 //! `cargo bench -p cairn --bench upkeep [-- rebuild|walk|pace]`
 //!
-//! - `rebuild`: one of twelve volumes is destroyed, and rebuilt without a command while a client reads.
-//! - `walk`: a census and a comparison of many objects.
-//! - `pace`: PUT and GET while comparison and scrub are paused, and at their usual pace.
+//! - `rebuild`: one of twelve volumes is destroyed, and rebuilt automatically while a client reads.
+//! - `walk`: a census and a reconciliation (the worker `comparison`: metadata against disks) of many objects.
+//! - `pace`: PUT and GET with reconciliation and scrub paused, and with both at their default rate.
 //!
-//! Environment: `UPKEEP_MIXED` (20000 objects of the rebuild), `UPKEEP_SMALLEST` (raises their sizes to so many
-//! bytes), `UPKEEP_WALKED` (1000000), `UPKEEP_ROUNDS` (5), `TMPDIR` (where everything is kept).
+//! Environment: `UPKEEP_MIXED` (20000 objects for the rebuild), `UPKEEP_SMALLEST` (their minimum size in bytes),
+//! `UPKEEP_WALKED` (1000000 objects for the walk), `UPKEEP_ROUNDS` (5), `TMPDIR` (where the data is stored).
 #![allow(clippy::print_stdout)]
 
 #[path = "../daemons.rs"]
@@ -26,28 +26,28 @@ use futures::{TryStreamExt, stream};
 use std::{path::PathBuf, process::Command, time::Duration};
 use transport::Secret;
 
-/// Longer than any count takes.
-const PATIENCE: Duration = Duration::from_secs(600);
+/// Longer than any census.
+const CENSUS_TIMEOUT: Duration = Duration::from_secs(600);
 
 fn main() -> anyhow::Result<()> {
-    let named: Vec<_> = std::env::args().skip(1).filter(|it| !it.starts_with('-')).collect();
-    let wanted = |part: &str| named.is_empty() || named.iter().any(|it| it == part);
+    let selected: Vec<_> = std::env::args().skip(1).filter(|arg| !arg.starts_with('-')).collect();
+    let is_selected = |part: &str| selected.is_empty() || selected.iter().any(|arg| arg == part);
     tokio::runtime::Runtime::new()?.block_on(async {
-        if wanted("rebuild") {
+        if is_selected("rebuild") {
             rebuild::run().await?;
         }
-        if wanted("pace") {
+        if is_selected("pace") {
             walk::pace().await?;
         }
-        if wanted("walk") {
+        if is_selected("walk") {
             walk::run().await?;
         }
         Ok(())
     })
 }
 
-/// A metadata node, and a chunk server for each volume: the reads of a process are those of its volume.
-struct Site {
+/// A metadata node, and one chunk server per volume, so that a process's reads are those of its volume.
+struct BenchCluster {
     client: Client,
     objects: InContainer,
     meta: Daemon,
@@ -55,7 +55,7 @@ struct Site {
     _directory: tempfile::TempDir,
 }
 
-impl Site {
+impl BenchCluster {
     async fn start(volumes: usize, flags: &str) -> anyhow::Result<Self> {
         let directory = tempfile::tempdir()?;
         let path = |name: &str| directory.path().join(name);
@@ -92,23 +92,23 @@ impl Site {
 
     /// The CPU seconds of the metadata node, and of the chunk servers.
     fn cpu(&self) -> anyhow::Result<[f64; 2]> {
-        let servers = self.servers.iter().map(|(_, it)| cpu_seconds(it.pid()));
+        let servers = self.servers.iter().map(|(_, server)| cpu_seconds(server.pid()));
         Ok([cpu_seconds(self.meta.pid())?, servers.sum::<anyhow::Result<f64>>()?])
     }
 
-    /// Stores an object for each number, which is its name.
+    /// Stores one object per number, with the number as its name.
     async fn put(
         &self,
         numbers: std::ops::Range<usize>,
-        at_once: usize,
-        content: impl Fn(usize) -> Bytes,
+        concurrency: usize,
+        data_of: impl Fn(usize) -> Bytes,
     ) -> anyhow::Result<()> {
-        let content = &content;
+        let data_of = &data_of;
         let put = |number: usize| async move {
-            self.objects.put_object(&number.to_string().parse()?, content(number)).await?;
+            self.objects.put_object(&number.to_string().parse()?, data_of(number)).await?;
             anyhow::Ok(())
         };
-        stream::iter(numbers.map(Ok)).try_for_each_concurrent(at_once, put).await
+        stream::iter(numbers.map(Ok)).try_for_each_concurrent(concurrency, put).await
     }
 
     async fn get(&self, number: usize) -> anyhow::Result<Bytes> {
@@ -116,7 +116,7 @@ impl Site {
     }
 }
 
-fn noise(length: usize) -> Bytes {
+fn random_bytes(length: usize) -> Bytes {
     let mut bytes = vec![0; length];
     blake3::Hasher::new().finalize_xof().fill(&mut bytes);
     bytes.into()

@@ -1,11 +1,11 @@
-//! The rebuild of a destroyed volume, beside its floor.
+//! Measures the rebuild of a destroyed volume against its lower bound.
 
 use crate::{
-    PATIENCE, Site,
+    BenchCluster, CENSUS_TIMEOUT,
     daemons::{cpu_seconds, setting},
     floor,
     measure::median,
-    noise,
+    random_bytes,
 };
 use anyhow::{Context, ensure};
 use client::{ChunkName, Verdict};
@@ -17,7 +17,7 @@ use std::{
 
 const LARGEST: usize = 16 << 20;
 
-/// From 4 KiB to 16 MiB: each doubling has 0.7 times as many objects.
+/// Object sizes from 4 KiB to 16 MiB. Each doubling of the size has 0.7 times as many objects.
 fn size_of(number: usize) -> usize {
     let quantile = (number as f64 * 0.618_033_988_75).fract();
     let doublings = (1.0 - quantile * (1.0 - 0.7f64.powi(12))).ln() / 0.7f64.ln();
@@ -35,13 +35,16 @@ fn chunks(volume: &Path) -> anyhow::Result<Vec<(ChunkName, PathBuf)>> {
     Ok(chunks)
 }
 
-/// For each volume: bytes that its server has read from files, and bytes of its chunks.
-fn work(site: &Site) -> anyhow::Result<Vec<[f64; 2]>> {
+/// For each volume: the bytes that its server has read from files, and the total size of its chunks.
+fn volume_io(bench_cluster: &BenchCluster) -> anyhow::Result<Vec<[f64; 2]>> {
     let mut work = Vec::new();
-    for (volume, server) in &site.servers {
+    for (volume, server) in &bench_cluster.servers {
         let io = std::fs::read_to_string(format!("/proc/{}/io", server.pid()))?;
-        let read =
-            io.split_whitespace().nth(1).context("the first count is of bytes read")?.parse()?;
+        let read = io
+            .split_whitespace()
+            .nth(1)
+            .context("/proc/PID/io has no count of bytes read")?
+            .parse()?;
         let sizes =
             chunks(volume)?.into_iter().filter_map(|(_, file)| Some(file.metadata().ok()?.len()));
         work.push([read, sizes.sum::<u64>() as f64]);
@@ -50,25 +53,31 @@ fn work(site: &Site) -> anyhow::Result<Vec<[f64; 2]>> {
 }
 
 pub async fn run() -> anyhow::Result<()> {
-    let (objects, bytes) = (setting("UPKEEP_MIXED", 20_000)?, noise(LARGEST));
+    let (objects, bytes) = (setting("UPKEEP_MIXED", 20_000)?, random_bytes(LARGEST));
     let smallest = setting("UPKEEP_SMALLEST", 0)?.min(LARGEST);
     let size_of = |number| size_of(number).max(smallest);
-    let mut site =
-        Site::start(12, "--default-policy EC63 --volume-grace 1s --pack-after 2s --pack-grace 0")
-            .await?;
-    let cluster = site.client.cluster();
-    site.put(0..objects, 16, |number| bytes.slice(..size_of(number))).await?;
-    while cluster.count(PATIENCE).await?.health().waiting > 0 {
+    let mut bench_cluster = BenchCluster::start(
+        12,
+        "--default-policy EC63 --volume-grace 1s --pack-after 2s --pack-grace 0",
+    )
+    .await?;
+    let cluster = bench_cluster.client.cluster();
+    bench_cluster.put(0..objects, 16, |number| bytes.slice(..size_of(number))).await?;
+    while cluster.count(CENSUS_TIMEOUT).await?.health().waiting > 0 {
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
-    let (volume, server) = site.servers.remove(0);
-    let mut rows = BTreeMap::<_, Vec<_>>::new();
-    for (name, file) in site.servers.iter().flat_map(|(volume, _)| chunks(volume)).flatten() {
-        rows.entry((name.blob, name.metachunk)).or_default().push(file);
+    let (volume, server) = bench_cluster.servers.remove(0);
+    let mut files_by_metachunk = BTreeMap::<_, Vec<_>>::new();
+    for (name, file) in
+        bench_cluster.servers.iter().flat_map(|(volume, _)| chunks(volume)).flatten()
+    {
+        files_by_metachunk.entry((name.blob, name.metachunk)).or_default().push(file);
     }
     let lost = chunks(&volume)?;
-    let sources: Vec<_> =
-        lost.iter().filter_map(|(it, _)| rows.remove(&(it.blob, it.metachunk))).collect();
+    let sources: Vec<_> = lost
+        .iter()
+        .filter_map(|(chunk, _)| files_by_metachunk.remove(&(chunk.blob, chunk.metachunk)))
+        .collect();
     let scratch = volume.with_extension("floor");
     let floor = || {
         std::fs::create_dir(&scratch)?;
@@ -80,39 +89,40 @@ pub async fn run() -> anyhow::Result<()> {
     };
     let mut floors = vec![floor()?, floor()?];
 
-    let before = work(&site)?;
+    let before = volume_io(&bench_cluster)?;
     drop(server);
     std::fs::remove_dir_all(&volume)?;
     let pause = || tokio::time::sleep(Duration::from_millis(500));
-    let (mut cpu, mut began, mut reads) = (site.cpu()?, Instant::now(), 0);
+    let (mut cpu, mut started, mut reads) = (bench_cluster.cpu()?, Instant::now(), 0);
     while !cluster
         .status()
         .await?
         .iter()
-        .flat_map(|it| &it.status)
-        .flat_map(|it| &it.replicas)
-        .any(|it| !it.searches.is_empty())
+        .flat_map(|node| &node.status)
+        .flat_map(|status| &status.replicas)
+        .any(|replica| !replica.searches.is_empty())
     {
-        (cpu, began) = (site.cpu()?, Instant::now());
+        (cpu, started) = (bench_cluster.cpu()?, Instant::now());
         pause().await;
     }
     while !matches!(cluster.survey().await?.health().verdict, Verdict::Whole { survives: 3 }) {
         reads += 1;
         let number = reads * 7919 % objects;
         ensure!(
-            site.get(number).await? == bytes.slice(..size_of(number)),
+            bench_cluster.get(number).await? == bytes.slice(..size_of(number)),
             "object {number} differs"
         );
         pause().await;
     }
-    let (seconds, [meta, servers]) = (began.elapsed().as_secs_f64(), site.cpu()?);
-    let (meta, servers, after) = (meta - cpu[0], servers - cpu[1], work(&site)?);
+    let (seconds, [meta, servers]) = (started.elapsed().as_secs_f64(), bench_cluster.cpu()?);
+    let (meta, servers, after) = (meta - cpu[0], servers - cpu[1], volume_io(&bench_cluster)?);
     floors.push(floor()?);
 
     let shares = [0, 1]
         .map(|kind| after.iter().zip(&before).map(|(a, b)| a[kind] - b[kind]).collect::<Vec<_>>());
     let gigabytes = shares[1].iter().sum::<f64>() / 1e9;
-    let (cost, floor) = ((meta + servers) / gigabytes, median(&floors, |it| *it) / gigabytes);
+    let (cost, floor) =
+        ((meta + servers) / gigabytes, median(&floors, |seconds| *seconds) / gigabytes);
     println!(
         "rebuild: {} chunks, {:.0} MB in {seconds:.1} s: {:.0} MB/s, {:.0} objects/s; {reads} reads meanwhile\n\
          CPU seconds per GB: {cost:.1} ({:.1} of the metadata node), floor {floor:.1}: {:.2} times",
