@@ -1,0 +1,120 @@
+"""Checks the manual: its links resolve, its index lists every page, and its `console` blocks run.
+
+  python3 tests/manual.py --binary target/debug/cairn                 everything
+  python3 tests/manual.py --binary target/debug/cairn --show PAGE     one page, with the output of its commands
+
+Each page gets a new `cairn server` and one shell, which runs the lines that begin with `$ `. They must succeed, or fail
+if they end with `# fails`. The shell has the operator's credentials and access key, and the store in ./cairn-data.
+"""
+
+import argparse
+import json
+import os
+import re
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+TREE = Path(__file__).resolve().parents[1]
+MANUAL = TREE / "deploy/docs"
+
+# The default ports that the pages use. They are replaced with the free ports of the test's server.
+PORTS = {"address": 7800, "s3": 9000, "swift": 8080}
+TIMEOUT_SECONDS = 600
+
+
+def prose(page: Path) -> str:
+    return re.sub(r"(?ms)^ *```.*?^ *```", "", page.read_text())
+
+
+def anchors(page: Path) -> set[str]:
+    headings = re.findall(r"(?m)^#+ (.*)", prose(page))
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
+def links(page: Path) -> Iterator[tuple[Path, str]]:
+    """The file and the anchor of each link within the project."""
+    for target in re.findall(r"\]\(([^)\s]+)\)", re.sub(r"`[^`\n]*`", "", prose(page))):
+        if ":" not in target:
+            path, _, anchor = target.partition("#")
+            yield ((page.parent / path).resolve() if path else page), anchor
+
+
+def broken_links() -> Iterator[str]:
+    others = ("README.md", "deploy/*.md", "crates/*.md", "crates/*/*.md", "tests/*.md", "benches/*.md")
+    for page in sorted([*MANUAL.rglob("*.md"), *(page for pattern in others for page in TREE.glob(pattern))]):
+        for path, anchor in links(page):
+            if not path.exists() or (anchor and anchor not in anchors(path)):
+                yield f"{page.relative_to(TREE)}: the link to {os.path.relpath(path, TREE)}#{anchor} is broken"
+    index = MANUAL / "README.md"
+    for page in sorted(set(MANUAL.rglob("*.md")) - {index, *(path for path, _ in links(index))}):
+        yield f"{index.relative_to(TREE)} does not list {page.relative_to(MANUAL)}"
+
+
+def commands(page: Path) -> list[str]:
+    """A command continues after a backslash, and to the end of a here-document that ends with EOF."""
+    blocks = "".join(re.findall(r"(?ms)^```console\n(.*?)^```", page.read_text()))
+    return re.findall(r"(?m)^\$ (.*<<'EOF'.*\n(?:.*\n)*?EOF$|(?:.*\\\n)*.*)", blocks)
+
+
+def script(page: Path, ready: dict[str, str]) -> str:
+    lines = ["set -o pipefail"]
+    for command in commands(page):
+        lines.append(f"cat <<'SHOWN'\n$ {command}\nSHOWN")
+        for name, port in PORTS.items():
+            command = command.replace(f"127.0.0.1:{port}", ready[name].removeprefix("http://"))
+        lines += [command, f"[ $? {'!=' if command.endswith('# fails') else '='} 0 ] || exit 1"]
+    return "\n".join(lines)
+
+
+def run_page(page: Path, binary: Path) -> "subprocess.CompletedProcess[str]":
+    with tempfile.TemporaryDirectory(prefix="cairn-manual-") as home, open(f"{home}/.log", "w") as log:
+        environment = {"HOME": home, "PATH": f"{binary.parent}:{os.environ['PATH']}", "LANG": "C.UTF-8"}
+        listeners = [f"--{name}listen=127.0.0.1:0" for name in ("", "s3-", "swift-", "cdn-", "console-")]
+        command = [str(binary), "server", "--json", *listeners]
+        with subprocess.Popen(command, cwd=home, env=environment, stdout=subprocess.PIPE, stderr=log) as server:
+            try:
+                assert server.stdout
+                if not (line := server.stdout.readline()):
+                    sys.exit(f"the server did not start:\n{Path(log.name).read_text()}")
+                create = [str(binary), "key", "create", "operator", "--json"]
+                key = json.loads(subprocess.check_output(create, cwd=home, env=environment))
+                environment |= {"AWS_ACCESS_KEY_ID": key["access_key"], "AWS_SECRET_ACCESS_KEY": key["secret_key"],
+                                "AWS_REGION": "us-east-1", "AWS_EC2_METADATA_DISABLED": "true"}
+                return subprocess.run(["bash", "-c", script(page, json.loads(line))], cwd=home, env=environment,
+                                      stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                                      text=True, errors="replace", timeout=TIMEOUT_SECONDS)
+            finally:
+                server.terminate()
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--binary", type=Path, required=True, help="the binary, which must be named cairn")
+    parser.add_argument("--show", type=Path, metavar="PAGE", help="run this page, and print the output of its commands")
+    options = parser.parse_args()
+    binary = options.binary.absolute()
+    if options.show:
+        done = run_page(options.show, binary)
+        print(done.stdout, end="")
+        sys.exit("the last command had an unexpected exit code" if done.returncode else 0)
+
+    broken = list(broken_links())
+    print(*broken, sep="\n")
+    pages = [page for page in sorted(MANUAL.rglob("*.md")) if commands(page)]
+    failed = int(bool(broken))
+    with ThreadPoolExecutor(2) as pool:
+        for page, done in zip(pages, pool.map(lambda page: run_page(page, binary), pages), strict=True):
+            if done.returncode:
+                failed += 1
+                print(f"{page.relative_to(TREE)}: the last of these commands had an unexpected exit code")
+                print(done.stdout[-3000:])
+    print(f"test result: {'FAILED' if failed else 'ok'}. {len(pages) + 1 - failed} passed; {failed} failed; 0 ignored")
+    sys.exit(failed > 0)
+
+
+if __name__ == "__main__":
+    main()
