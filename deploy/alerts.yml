@@ -7,36 +7,42 @@ groups:
         expr: up == 0 and on (job, instance) last_over_time(cairn_secret_info[7d])
         for: 5m
         labels: {severity: critical}
-        annotations: {summary: "The daemon at {{ $labels.instance }} does not answer: see `cairn cluster status`"}
+        annotations: {summary: "The daemon at {{ $labels.instance }} is not responding: run `cairn cluster status`"}
       - alert: CairnNoToleranceLeft
         expr: min by (policy) (cairn_survives) < 1 and min by (policy) (cairn_survives) < min by (policy) (cairn_survives_at_best)
+        for: 5m # a lost chunk may count twice while it awaits repair and its volume is checked
         labels: {severity: critical}
-        annotations: {summary: "Objects of {{ $labels.policy }} survive no further loss: see `cairn cluster health`"}
+        annotations: {summary: "Objects with policy {{ $labels.policy }} cannot survive another lost volume: run `cairn cluster health`"}
       - alert: CairnLessThanWhole
         expr: min by (policy) (cairn_survives) < min by (policy) (cairn_survives_at_best)
         for: 1h
         labels: {severity: warning}
-        annotations: {summary: "Objects of {{ $labels.policy }} lack chunks: see `cairn cluster health`"}
+        annotations: {summary: "Objects with policy {{ $labels.policy }} have reduced redundancy: run `cairn cluster health`"}
       - alert: CairnNotCounted
         expr: count(cairn_proof_age_seconds{kind="census"} != cairn_proof_age_seconds{kind="census"}) > 0 # NaN
         for: 1h
         labels: {severity: warning}
-        annotations: {summary: "A partition has no count, so the safety of its objects is unknown: see `cairn cluster health`"}
+        annotations: {summary: "A partition has no census, so the redundancy of its objects is unknown: run `cairn cluster health`"}
+      - alert: CairnNoBackup
+        expr: count(cairn_proof_age_seconds{kind="backup"} != cairn_proof_age_seconds{kind="backup"}) > 0 # NaN
+        for: 48h
+        labels: {severity: warning}
+        annotations: {summary: "The cluster has no metadata backup: run `cairn worker run backup`, then check `cairn worker list`"}
       - alert: CairnProofTooOld
         expr: max by (kind) (cairn_proof_age_seconds) > 2 * max by (kind) (cairn_worker_period_seconds)
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "The last {{ $labels.kind }} is older than twice its period: see `cairn worker list`"}
+        annotations: {summary: "The last {{ $labels.kind }} is older than twice its period: run `cairn worker list`"}
       - alert: CairnFinding
         expr: max by (kind) (cairn_findings{kind!~"problem|draining|volume_empty|host_paused"}) > 0
         for: 15m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.kind }}: `cairn cluster health` names the next step"}
+        annotations: {summary: "The health check reports {{ $labels.kind }}: run `cairn cluster health` for the next step"}
       - alert: CairnProblem
         expr: max by (kind) (cairn_problems) > 0
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.kind }}: see `cairn cluster status`"}
+        annotations: {summary: "The cluster reports the problem {{ $labels.kind }}: run `cairn cluster status` for details"}
       - alert: CairnDamagedSmallContent
         expr: cairn_pack_damaged_contents_total > 0
         labels: {severity: critical}
-        annotations: {summary: "A small content is damaged: the log of {{ $labels.instance }} names it"}
+        annotations: {summary: "The inline data of a small object is corrupt: see the log of {{ $labels.instance }}"}

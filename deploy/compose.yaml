@@ -1,17 +1,17 @@
 # A small cluster on one machine: three metadata nodes, three chunk servers with three volumes
-# each, and a gateway with S3 at port 9000 and Swift at 8080. To try it, from the top of the source:
+# each, and a gateway with S3 at port 9000 and Swift at 8080. To try it, from the source root:
 #
 #   docker compose --file deploy/compose.yaml up --build --detach --wait
 #   docker compose --file deploy/compose.yaml run --rm cli cluster status
-#   docker compose --file deploy/compose.yaml run --rm cli console    # prints a link for the browser
+#   docker compose --file deploy/compose.yaml run --rm cli console    # prints a login URL
 #   docker compose --file deploy/compose.yaml run --rm --volume "$PWD:/here:ro" cli \
 #       object put photos cat.jpg /here/cat.jpg
 #   docker compose --file deploy/compose.yaml run --rm cli user create demo:me --role admin
 #   docker compose --file deploy/compose.yaml run --rm cli key create demo:me
 #
-# The last two make a user, who logs in to Swift at http://localhost:8080/auth/v1.0, and its access
-# key for S3 at http://localhost:9000.
-# Stop one chunk server, and everything can still be read and written.
+# The last two commands create a user, who can log in to Swift at http://localhost:8080/auth/v1.0,
+# and an access key for S3 at http://localhost:9000.
+# With one chunk server stopped, all objects can still be read and written.
 name: cairn
 
 x-node: &node
@@ -60,7 +60,7 @@ x-chunk: &chunk
     test: *ready
 
 services:
-  # Makes the cluster's secret, once.
+  # Creates the cluster secret on the first start.
   secret:
     image: cairn
     build:
@@ -72,7 +72,7 @@ services:
         test -e /cluster/secret || cairn secret new /cluster/secret
     volumes: [cluster:/cluster]
 
-  # Makes the first operator and its credentials, once.
+  # Creates the first operator and its credentials file on the first start.
   operator:
     image: cairn
     depends_on:

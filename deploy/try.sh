@@ -1,8 +1,8 @@
 #!/bin/sh
-# Builds Cairn and starts it on this machine: one process, everything in ./cairn-data.
-# Made for a bare Debian 12 with a Rust toolchain (https://rustup.rs); what else is missing is
-# installed. Arguments go to `cairn server`. Stop it with Ctrl-C, start it again with the same
-# command: the data stays.
+# Builds Cairn and starts it on this machine as one process, with its data in ./cairn-data.
+# Needs Debian 12 and a Rust toolchain (https://rustup.rs), and installs a C compiler if there is none.
+# Arguments are passed to `cairn server`. Stop it with Ctrl-C; the same command restarts it with
+# the same data.
 set -eu
 
 root=$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)
@@ -11,10 +11,10 @@ if [ -f "${HOME:-}/.cargo/env" ]; then
     . "$HOME/.cargo/env"
 fi
 if ! command -v cargo >/dev/null; then
-    echo "error: there is no Rust toolchain; install one from https://rustup.rs" >&2
+    echo "error: no Rust toolchain found; install one from https://rustup.rs" >&2
     exit 1
 fi
-# Some crates are linked with the C compiler's driver, and a few have C of their own.
+# Rust links with the C compiler, and a few dependencies contain C code.
 if ! command -v cc >/dev/null; then
     as_root=
     if [ "$(id -u)" -ne 0 ]; then
@@ -30,5 +30,5 @@ fi
 
 cargo build --release --locked --package cairn --manifest-path "$root/Cargo.toml"
 target=${CARGO_TARGET_DIR:-$root/target}
-echo "The command line is $target/release/cairn" >&2
-exec "$target/release/cairn" server --data ./cairn-data "$@"
+echo "The cairn binary is $target/release/cairn" >&2
+exec "$target/release/cairn" server "$@"
