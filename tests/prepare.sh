@@ -1,4 +1,4 @@
-# Sourced: installs the Debian packages that a build needs, where they are missing.
+# Sourced: installs the missing Debian packages that the build and the tests need.
 
 need() {
     local missing=()
@@ -19,17 +19,17 @@ if ! command -v cargo >/dev/null; then
     exit 1
 fi
 
-# A C compiler and linker: Rust links with it, and the hash is partly C and assembly.
+# Rust links with the C compiler, and the hash function is partly C and assembly.
 need gcc libc6-dev
 
-# The tests that cut the power mount file systems on loop devices and shut them down.
+# The power-cut tests mount file systems on loop devices and shut them down.
 need mount e2fsprogs xfsprogs
 
-# Those of TLS make certificates.
+# The TLS tests create certificates.
 need openssl
 
-# The test that opens stores of earlier releases.
+# The compatibility tests open the stores of earlier releases.
 need python3
 
-# That of the packages builds them.
+# The packaging test builds the packages.
 need binutils

@@ -1,10 +1,10 @@
-"""Builds the tests, runs their programs side by side, and ends with one line of totals.
+"""Builds the tests, runs the test programs concurrently, and prints one line of totals.
 
   tests/run                     the crates' tests, and the cluster tests of tests/cluster/quick.txt
-  tests/run --rest              the other cluster tests, and the suites with real clients of S3 and Swift
+  tests/run --rest              the other cluster tests, the real clients of S3 and Swift, and the manual
   tests/run --all               both
   tests/run gateway             the tests of one crate
-  tests/run cluster front::     those of a crate, or of `cluster`, that have one of these texts in their names
+  tests/run cluster gateway::   the tests of a crate, or of `cluster`, whose names contain one of these texts
 """
 
 import argparse
@@ -29,7 +29,7 @@ QUICK = TREE / "tests/cluster/quick.txt"
 # Always the whole workspace: `cargo test -p` would select other features, and build the dependencies again.
 CARGO_TEST = ["cargo", "test", "--workspace", "--locked"]
 
-# Most tests wait more than they compute. The harness of the cluster tests has a lower bound of its own.
+# Most tests wait more than they compute. The harness of the cluster tests applies its own, lower limit.
 TEST_THREADS = {"crates": 4, "cluster": 16}
 
 # Programs that run concurrently, by the kind of their tests.
@@ -63,6 +63,8 @@ def build() -> Build:
     )
     if cargo.returncode:
         sys.exit("the tests do not compile")
+    # Writing back gigabytes of new programs would stall the tests' fsyncs for seconds, and cause elections.
+    os.sync()
     jobs, binary = [], ""
     for artifact in map(json.loads, cargo.stdout.splitlines()):
         if not (program := artifact.get("executable")):
@@ -98,6 +100,7 @@ def select(built: Build, options: argparse.Namespace) -> list[Job]:
         Job(f"clients/{part}", "clients", ["tests/clients/run", part, "--binary", built.binary])
         for part in ("s3", "swift")
     ]
+    clients.append(Job("manual", "clients", [sys.executable, "-B", "tests/manual.py", "--binary", built.binary]))
     if options.all:
         return [built.cluster, *clients, *crates]
     quick = quick_tests(built.cluster)
