@@ -1,0 +1,175 @@
+//! `cairn token` and `cairn join`.
+
+use crate::{
+    arguments::{JoinCommand, MachineRole, TokenCommand},
+    command::common::session,
+    config::VolumeSpec,
+    daemon::{DataDir, shell_quote},
+    failure::usage,
+    output::Output,
+};
+use anyhow::Context;
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use clap::ValueEnum;
+use client::{OneTimeToken, PublicKey, TokenKind};
+use serde::Serialize;
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
+use toml::{Table, Value};
+
+const PREFIX: &str = "cairn1-";
+
+/// The timeout for redeeming a token.
+const REDEEM_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// A decoded join token: public key, secret, then role and addresses as space-separated text.
+struct JoinToken {
+    token: OneTimeToken,
+    role: MachineRole,
+    addresses: Vec<String>,
+}
+
+impl JoinToken {
+    fn encode(&self) -> String {
+        let text = format!("{} {}", self.role.name(), self.addresses.join(" "));
+        let bytes = [&self.token.public_key.0[..], &self.token.secret, text.as_bytes()].concat();
+        format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(bytes))
+    }
+
+    /// Ignores whitespace, because mail and terminals break long lines.
+    fn parse(line: &str) -> Option<Self> {
+        let line: String = line.trim_start_matches('\u{feff}').split_whitespace().collect();
+        let bytes = URL_SAFE_NO_PAD.decode(line.strip_prefix(PREFIX)?).ok()?;
+        let (key, rest) = bytes.split_first_chunk()?;
+        let (secret, text) = rest.split_first_chunk()?;
+        let (role, addresses) = str::from_utf8(text).ok()?.split_once(' ')?;
+        Some(Self {
+            token: OneTimeToken { public_key: PublicKey(*key), secret: *secret },
+            role: MachineRole::from_str(role, false).ok()?,
+            addresses: addresses.split(' ').map(str::to_owned).collect(),
+        })
+    }
+}
+
+pub async fn token(command: TokenCommand, output: Output) -> anyhow::Result<()> {
+    #[derive(Serialize)]
+    struct JoinTokenView {
+        token: String,
+        role: MachineRole,
+        seconds: u64,
+    }
+    let TokenCommand { role, lifetime, access } = command;
+    let cluster = session::open(&access, output).await?.cluster();
+    let token = cluster.create_token(TokenKind::Machine, lifetime.0).await?;
+    let mut addresses: Vec<_> =
+        cluster.map().await?.nodes.iter().map(|node| node.address.clone()).collect();
+    addresses.sort();
+    addresses.dedup();
+    if addresses
+        .iter()
+        .any(|address| address.starts_with("127.") || address.starts_with("localhost:"))
+    {
+        output.note(
+            "other machines cannot reach this cluster on a loopback address: restart it with \
+         another --listen, then create a new token",
+        );
+    }
+    let view = JoinTokenView {
+        token: JoinToken { token, role, addresses }.encode(),
+        role,
+        seconds: lifetime.0.as_secs(),
+    };
+    Ok(output.show(&view, |view| view.token.clone())?)
+}
+
+pub async fn join(command: JoinCommand, output: Output) -> anyhow::Result<()> {
+    #[derive(Serialize)]
+    struct JoinView {
+        role: MachineRole,
+        config: PathBuf,
+        secret: PathBuf,
+    }
+    let invalid_token =
+        || usage!("invalid join token: copy the whole line that `cairn token` printed");
+    let join_token = JoinToken::parse(&command.token).ok_or_else(invalid_token)?;
+    // The token is single-use, so run all local checks first.
+    let data = DataDir::open(&command.data)?;
+    let (role, config, secret) =
+        (join_token.role, data.path().join("cairn.toml"), data.path().join("secret"));
+    if let Some(existing) =
+        [&config, &secret, &data.path().join("meta")].into_iter().find(|path| path.exists())
+    {
+        return Err(usage!(
+            "{} already exists: choose a new directory with --data. The token is still \
+             valid",
+            existing.display()
+        ));
+    }
+    let section = role_section(&command, &join_token, data.path())?;
+    let role_settings =
+        toml::to_string(&Table::from_iter([(role.name().to_owned(), section.into())]))?;
+    let welcome = join_token.token.redeem(&join_token.addresses, REDEEM_TIMEOUT).await?;
+    let write_result = welcome.secret.write(&secret).and_then(|()| {
+        transport::write_private(&config, &format!("{role_settings}\n{}", welcome.settings))
+    });
+    write_result.context("the token has been used: empty the directory, and create a new token")?;
+    Ok(output.show(&JoinView { role, config, secret }, |joined| {
+        format!("This machine has the cluster's secret and settings. Start it with:\n  cairn {} --config {}", role.name(), shell_quote(&joined.config))
+    })?)
+}
+
+/// Builds the section of `cairn.toml` for the joining daemon's role, such as `[chunk]`.
+fn role_section(
+    command: &JoinCommand,
+    join_token: &JoinToken,
+    dir: &Path,
+) -> anyhow::Result<Table> {
+    let (role, path) =
+        (join_token.role, |name: &str| Value::from(dir.join(name).to_string_lossy().as_ref()));
+    let has_volumes = matches!(role, MachineRole::Server | MachineRole::Chunk);
+    match (role, command.volumes.is_empty()) {
+        (MachineRole::Chunk, true) => {
+            return Err(usage!("a chunk server needs at least one --volume PATH"));
+        }
+        (_, false) if !has_volumes => {
+            return Err(usage!("the token is for a {}, which has no volumes", role.name()));
+        }
+        _ => {}
+    }
+    let is_wildcard_address =
+        ["0.0.0.0:", "[::]:"].iter().any(|prefix| command.listen.starts_with(prefix));
+    if is_wildcard_address && command.advertise.is_none() && role != MachineRole::Gateway {
+        return Err(usage!(
+            "other machines cannot connect to the wildcard address {}: set --advertise \
+         HOST:PORT",
+            command.listen
+        ));
+    }
+    let volume = |VolumeSpec { path, location, .. }: &VolumeSpec| {
+        let path =
+            ("path".to_owned(), std::path::absolute(path)?.to_string_lossy().as_ref().into());
+        let location =
+            location.as_ref().map(|location| ("location".to_owned(), location.to_string().into()));
+        anyhow::Ok(Value::Table([path].into_iter().chain(location).collect()))
+    };
+    let volumes = command.volumes.iter().map(volume).collect::<Result<Vec<_>, _>>()?;
+    let nodes = Value::from(join_token.addresses.clone());
+    let mut settings = match role {
+        MachineRole::Server => {
+            vec![("data", dir.to_string_lossy().as_ref().into()), ("join", nodes)]
+        }
+        MachineRole::Meta => {
+            vec![("data", path("meta")), ("join", nodes), ("secret", path("secret"))]
+        }
+        MachineRole::Chunk => {
+            vec![("data", path("chunk")), ("meta", nodes), ("secret", path("secret"))]
+        }
+        MachineRole::Gateway => vec![("meta", nodes), ("secret", path("secret"))],
+    };
+    settings.push(("listen", command.listen.as_str().into()));
+    settings.extend(command.advertise.as_deref().map(|address| ("advertise", address.into())));
+    settings.extend((!volumes.is_empty()).then(|| ("volumes", volumes.into())));
+    Ok(settings.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
+}

@@ -1,0 +1,110 @@
+//! `cairn policy`.
+
+use crate::{
+    arguments::{PolicyAction, PolicyCommand},
+    command::common::session,
+    failure::usage,
+    output::{Output, Table, words},
+};
+use model::{ClusterMap, Policy, SmallObjects};
+use serde::Serialize;
+
+/// A policy, for `--json`.
+#[derive(Serialize)]
+struct PolicyView<'a> {
+    #[serde(flatten)]
+    policy: &'a Policy,
+    default: bool,
+    class: Option<&'a model::Class>,
+}
+
+pub async fn run(command: PolicyCommand, output: Output) -> anyhow::Result<()> {
+    let client = session::open(&command.access, output).await?;
+    match command.action {
+        PolicyAction::List => {
+            let map = client.cluster().map().await?;
+            let default = |policy: &Policy| policy.name == map.default_policy;
+            let views: Vec<_> = map
+                .policies
+                .iter()
+                .map(|p| PolicyView {
+                    policy: p,
+                    default: default(p),
+                    class: map.classes.get(&p.name),
+                })
+                .collect();
+            output.list(&views, |views| table(views, &map))?;
+        }
+        PolicyAction::Set {
+            policy,
+            method,
+            chunk_blocks,
+            small_bytes,
+            small_policy,
+            class,
+            default,
+        } => {
+            let small = match (small_bytes, small_policy) {
+                (Some(bytes), Some(policy)) => {
+                    Some(SmallObjects { bytes: bytes.0, policy: policy.parse()? })
+                }
+                _ => None,
+            };
+            let (name, cluster) = (policy.parse()?, client.cluster());
+            let base = match method {
+                Some(method) => Policy { name, method: method.parse()?, chunk_blocks: Policy::DEFAULT_CHUNK_BLOCKS, small: None },
+                None => cluster.map().await?.policy(&name).cloned().map_err(|_| {
+                    usage!("there is no policy {name}: a new one needs a method, such as ec/algo=rs_vand,k=4,m=2")
+                })?,
+            };
+            let chunk_blocks = chunk_blocks.unwrap_or(base.chunk_blocks);
+            let policy = Policy { chunk_blocks, small: small.or(base.small), ..base }.checked()?;
+            match class
+                .map(|class| (class != "none").then(|| class.parse()).transpose())
+                .transpose()?
+            {
+                Some(class) => {
+                    cluster.set_policy_class(policy.clone(), class.as_ref(), default).await?
+                }
+                None => cluster.set_policy(policy.clone(), default).await?,
+            }
+            let map = cluster.map().await?;
+            let (default, class) =
+                (map.default_policy == policy.name, map.classes.get(&policy.name));
+            output.show(&PolicyView { policy: &policy, default, class }, |_| {
+                let policy_label = if default { "the default policy" } else { "policy" };
+                let class_suffix =
+                    class.map(|class| format!(" on volumes of class {class}")).unwrap_or_default();
+                format!("{policy_label} {} is now {}{class_suffix}", policy.name, policy.method)
+            })?;
+        }
+    }
+    Ok(())
+}
+
+fn table(views: &[PolicyView<'_>], map: &ClusterMap) -> String {
+    let mut table = Table::new(&["POLICY", "METHOD", ">CHUNK", "SMALL OBJECTS", "NOTE"]);
+    for PolicyView { policy, default, class } in views {
+        let volume_count = map.pool(*class).iter().filter(|v| v.exists()).count();
+        let chunk = u64::from(policy.chunk_blocks) * model::BLOCK_BYTES;
+        let small = policy.small.as_ref();
+        let small = small.map(|s| format!("up to {}: {}", words::format_bytes(s.bytes), s.policy));
+        let mut notes = Vec::new();
+        if *default {
+            notes.push("default".to_owned());
+        }
+        notes.extend(class.map(|class| format!("class {class}")));
+        let width = policy.method.width();
+        if width > volume_count {
+            notes.push(format!("needs {width} volumes, has {volume_count}"));
+        }
+        table.row([
+            policy.name.to_string(),
+            policy.method.to_string(),
+            words::format_bytes(chunk),
+            small.unwrap_or_default(),
+            notes.join("; "),
+        ]);
+    }
+    table.render()
+}

@@ -1,0 +1,283 @@
+//! `cairn volume rebuild` and `cairn host rebuild`.
+
+use crate::{
+    arguments::RebuildArgs,
+    failure::Exit,
+    output::{
+        Output,
+        words::{self, format_count},
+    },
+};
+use client::{Client, RepairStatus, ReplicaStatus, SearchStatus};
+use model::{Administrative, Liveness, VolumeId};
+use serde::Serialize;
+use std::time::{Duration, Instant};
+
+/// The polling interval.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The interval between progress lines.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+
+/// How long a rebuild may stall, with no repair running, before the command gives up.
+const STALL_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The minimum elapsed time for an estimate.
+const ESTIMATE_AFTER: Duration = Duration::from_secs(10);
+
+/// The progress of a rebuild.
+#[derive(Debug, Clone, Serialize)]
+struct RebuildView {
+    volume: VolumeId,
+    /// Whether all chunks found on the volume, and all other queued repairs, are rebuilt.
+    done: bool,
+    /// Thousandths of the metadata that have been searched for the volume's chunks.
+    searched: u32,
+    /// Chunks that the search has found to be on the volume.
+    found: u64,
+    /// Metachunks that are queued for repair.
+    waiting: u64,
+    active: u64,
+    repaired: u64,
+    repaired_bytes: u64,
+    bytes_per_second: u64,
+    failed: u64,
+    /// Metachunks without a target: every available volume already holds one of their chunks.
+    without_target: u64,
+    /// Metachunks of which too few chunks are left.
+    unreadable: u64,
+    /// Why repairs are paused, if they are.
+    paused: Option<String>,
+    /// The last error of a repair.
+    trouble: Option<String>,
+    /// The remaining seconds at the rate so far; null while unknown.
+    estimate: Option<u64>,
+}
+
+/// Marks all volumes out, then waits for the rebuild of each.
+pub async fn run(
+    client: &Client,
+    volumes: &[VolumeId],
+    options: &RebuildArgs,
+    output: Output,
+) -> anyhow::Result<Exit> {
+    let map = client.cluster().map().await?;
+    let known_volumes = volumes.iter().filter_map(|id| map.volume(*id));
+    let mut pending: Vec<_> =
+        known_volumes.filter(|volume| volume.administrative != Administrative::Out).collect();
+    // Only a volume that is up can be rejected. Mark those out first, so that a rejection changes nothing.
+    pending.sort_by_key(|volume| volume.liveness != Liveness::Up);
+    for volume in pending {
+        client.cluster().rebuild_volume(volume.id, options.force).await?;
+    }
+    let mut exit = Exit::Ok;
+    for &volume in volumes {
+        if wait_for_rebuild(client, volume, options.no_wait, output).await? != Exit::Ok {
+            exit = Exit::Failure;
+        }
+    }
+    Ok(exit)
+}
+
+async fn wait_for_rebuild(
+    client: &Client,
+    volume: VolumeId,
+    no_wait: bool,
+    output: Output,
+) -> anyhow::Result<Exit> {
+    let started = Instant::now();
+    let (mut initial_repaired, mut last_printed_at, mut last_progress_at) =
+        (None, None::<Instant>, Instant::now());
+    let mut previous_progress = (0, 0);
+    loop {
+        // Errors from a leader change or a node that is down are transient.
+        let mut view = match fetch_progress(client, volume).await {
+            Ok(view) => view,
+            Err(error) if started.elapsed() < STALL_TIMEOUT || !no_wait => {
+                output.note(&format!("the cluster is not responding: {error}"));
+                RebuildView::new(volume)
+            }
+            Err(error) => return Err(error.into()),
+        };
+        let initial_repaired = *initial_repaired.get_or_insert(view.repaired);
+        view.estimate = estimate(&view, initial_repaired, started.elapsed());
+        if no_wait || view.done {
+            output.show(&view, text)?;
+            return Ok(Exit::Ok);
+        }
+        let progress = (u64::from(view.searched), view.repaired);
+        if progress != previous_progress || view.active > 0 {
+            (previous_progress, last_progress_at) = (progress, Instant::now());
+        }
+        if view.is_stuck() || last_progress_at.elapsed() > STALL_TIMEOUT {
+            output.show(&view, text)?;
+            return Ok(Exit::Failure);
+        }
+        if last_printed_at.is_none_or(|at| at.elapsed() >= PROGRESS_INTERVAL) {
+            last_printed_at = Some(Instant::now());
+            output.note(&progress_line(&view));
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+impl RebuildView {
+    /// Whether none of the remaining repairs can proceed.
+    fn is_stuck(&self) -> bool {
+        let stuck = self.without_target + self.unreadable;
+        self.searched == 1000 && self.active == 0 && self.waiting > 0 && stuck >= self.waiting
+    }
+
+    /// The view of a rebuild with unknown progress.
+    fn new(volume: VolumeId) -> Self {
+        Self {
+            volume,
+            done: false,
+            searched: 0,
+            found: 0,
+            waiting: 0,
+            active: 0,
+            repaired: 0,
+            repaired_bytes: 0,
+            bytes_per_second: 0,
+            failed: 0,
+            without_target: 0,
+            unreadable: 0,
+            paused: None,
+            trouble: None,
+            estimate: None,
+        }
+    }
+}
+
+async fn fetch_progress(client: &Client, volume: VolumeId) -> Result<RebuildView, client::Error> {
+    let map = client.cluster().map().await?;
+    let reports = client.cluster().status().await?;
+    let replicas = reports.iter().filter_map(|r| r.status.as_ref().ok()).flat_map(|s| &s.replicas);
+    let is_leader = |r: &&ReplicaStatus| r.state == "leader";
+    let leaders: Vec<_> = replicas.filter(is_leader).collect();
+    let mut view = RebuildView::new(volume);
+    let (mut searched, mut done) = (0, true);
+    for partition in &map.partitions {
+        let partition_leaders = leaders.iter().filter(|r| r.partition == partition.id);
+        let Some(replica) = partition_leaders.max_by_key(|r| r.term) else {
+            done = false;
+            continue;
+        };
+        let search = replica.searches.iter().find(|s| s.volume == volume);
+        match search {
+            Some(SearchStatus { done: is_searched, permille, chunks, .. }) => {
+                done &= is_searched;
+                searched += permille;
+                view.found += chunks;
+            }
+            None => done = false,
+        }
+        view.waiting += replica.repairs_queued;
+        let repairs = replica.repairs.clone().unwrap_or_default();
+        let RepairStatus { repaired, failed, bytes, bytes_per_second, active, .. } = repairs;
+        view.repaired += repaired;
+        view.failed += failed;
+        view.without_target += repairs.without_target;
+        view.unreadable += repairs.unreadable;
+        view.repaired_bytes += bytes;
+        view.bytes_per_second += bytes_per_second;
+        view.active += active;
+        view.paused = view.paused.or(repairs.paused);
+        view.trouble = view.trouble.or(repairs.trouble);
+    }
+    view.searched = searched / map.partitions.len().max(1) as u32;
+    let still_out = map.volume(volume).is_some_and(|v| v.administrative == Administrative::Out);
+    view.done = done && view.waiting == 0 && still_out;
+    Ok(view)
+}
+
+/// The remaining seconds at the rate so far. There is no reliable estimate until the search is complete and repairs
+/// have run for a while.
+fn estimate(view: &RebuildView, initial_repaired: u64, elapsed: Duration) -> Option<u64> {
+    let repaired = view.repaired.checked_sub(initial_repaired).filter(|n| *n > 0)?;
+    if view.searched < 1000 || elapsed < ESTIMATE_AFTER || view.paused.is_some() {
+        return None;
+    }
+    let repairable = view.waiting.checked_sub(view.without_target + view.unreadable)?;
+    let seconds = elapsed.as_secs_f64() * repairable as f64 / repaired as f64;
+    Some(seconds.ceil() as u64)
+}
+
+fn progress_line(view: &RebuildView) -> String {
+    if let Some(paused) = &view.paused {
+        return paused.clone();
+    }
+    let mut line = match view.searched {
+        1000 => format!("{} found", format_count(view.found, "chunk")),
+        permille => {
+            format!(
+                "searching, {} % done: {} found",
+                permille / 10,
+                format_count(view.found, "chunk")
+            )
+        }
+    };
+    line.push_str(&format!(
+        "; {} rebuilt ({}, {}/s), {} queued",
+        view.repaired,
+        words::format_bytes(view.repaired_bytes),
+        words::format_bytes(view.bytes_per_second),
+        format_count(view.waiting, "metachunk")
+    ));
+    if let Some(seconds) = view.estimate {
+        line.push_str(&format!("; about {} left", crate::output::time::format_duration(seconds)));
+    }
+    line
+}
+
+fn text(view: &RebuildView) -> String {
+    if view.done {
+        return format!(
+            "volume {} is rebuilt: it had {}, now all on other volumes\n",
+            view.volume,
+            format_count(view.found, "chunk")
+        );
+    }
+    let mut text = format!("volume {} is out; {}\n", view.volume, progress_line(view));
+    if view.without_target > 0 {
+        text.push_str(&format!(
+            "No target volume for {}: each available volume already holds a chunk of the \
+             same metachunk. Add a volume, and the rebuild continues automatically.\n",
+            format_count(view.without_target, "metachunk")
+        ));
+    }
+    if view.unreadable > 0 {
+        text.push_str(&format!(
+            "{} cannot be rebuilt: too few chunks remain. Bring back a volume that is down \
+             (`cairn volume list`), or the affected objects are lost.\n",
+            format_count(view.unreadable, "metachunk")
+        ));
+    }
+    if let Some(trouble) = &view.trouble {
+        text.push_str(&format!("last error: {trouble}\n"));
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_estimate_needs_measured_progress() {
+        let view = RebuildView {
+            searched: 1000,
+            repaired: 30,
+            waiting: 40,
+            ..RebuildView::new(VolumeId(1))
+        };
+        assert_eq!(estimate(&view, 10, Duration::from_secs(20)), Some(40));
+        assert_eq!(estimate(&view, 30, Duration::from_secs(20)), None, "nothing was done");
+        assert_eq!(estimate(&view, 10, Duration::from_secs(2)), None, "too early");
+        let searching = RebuildView { searched: 999, ..view.clone() };
+        assert_eq!(estimate(&searching, 10, Duration::from_secs(20)), None);
+        let paused = RebuildView { paused: Some("why".into()), ..view };
+        assert_eq!(estimate(&paused, 10, Duration::from_secs(20)), None);
+    }
+}

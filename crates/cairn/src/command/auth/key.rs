@@ -1,0 +1,155 @@
+//! `cairn key`.
+
+use super::user;
+use crate::{
+    arguments::{KeyAction, KeyChange, KeyCommand, NewKey},
+    command::common::{input, session},
+    credentials,
+    failure::usage,
+    output::{Output, Table, printable, time},
+};
+use client::{AccessKeyId, AccessKeyInfo, Client, Credentials, SecretKey, UserName};
+use serde::Serialize;
+use std::{
+    fs::File,
+    io::{self, Read},
+    path::{Path, PathBuf},
+};
+
+/// Maximum bytes read from a policy file. The parser's own limit is lower.
+const MAX_FILE_BYTES: u64 = 1 << 20;
+
+/// An access key, for `--json`.
+#[derive(Serialize)]
+struct AccessKeyView<'a> {
+    access_key: &'a AccessKeyId,
+    /// Present only when the key was just created and was not written to a file.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    secret_key: Option<&'a str>,
+    user: &'a UserName,
+    created: u64,
+    enabled: bool,
+    policy: Option<&'a str>,
+}
+
+impl<'a> AccessKeyView<'a> {
+    fn of(key: &'a AccessKeyInfo) -> Self {
+        Self {
+            access_key: &key.id,
+            secret_key: None,
+            user: &key.user,
+            created: key.created,
+            enabled: key.enabled,
+            policy: key.policy.as_deref(),
+        }
+    }
+}
+
+pub async fn run(command: KeyCommand, output: Output) -> anyhow::Result<()> {
+    if command.connection.secret_file.is_none() {
+        session::wait_for_credentials(&command.connection.access).await;
+    }
+    let client = session::open_for_users(&command.connection)?.client;
+    match command.action {
+        KeyAction::Create(args) => create(&client, args, output).await?,
+        KeyAction::List { user } => {
+            let keys = client.access_keys().list(user.as_ref()).await?;
+            output.list(&keys.iter().map(AccessKeyView::of).collect::<Vec<_>>(), table)?;
+        }
+        KeyAction::Set(KeyChange { access_key, disable, enable, policy, no_policy }) => {
+            let enabled = (enable || disable).then_some(enable);
+            let policy = read_policy(policy).await?;
+            let policy = (no_policy || policy.is_some()).then_some(policy);
+            client.access_keys().update(&access_key, enabled, policy).await?;
+            report("changed", &access_key, output)?;
+        }
+        KeyAction::Delete { access_key } => {
+            client.access_keys().delete(&access_key).await?;
+            report("deleted", &access_key, output)?;
+        }
+    }
+    Ok(())
+}
+
+async fn create(client: &Client, args: NewKey, output: Output) -> anyhow::Result<()> {
+    let user = user::parse_user_name(&args.selector)?;
+    let (id, secret) = key_pair(&args, output).await?;
+    let policy = read_policy(args.policy).await?;
+    if let Some(file) = &args.save {
+        check_owner(file, &user)?;
+    }
+    let key = client.access_keys().create(&user, &id, &secret, policy).await?;
+    if let Some(file) = &args.save {
+        credentials::save_s3_key(client, &id, &secret, file).await?;
+    }
+    let view = AccessKeyView {
+        secret_key: args.save.is_none().then(|| secret.reveal()),
+        ..AccessKeyView::of(&key)
+    };
+    let secret = match &args.save {
+        Some(file) => format!("in {}", file.display()),
+        None => format!("{}\nThe secret key is shown only once.", secret.reveal()),
+    };
+    let user = printable(&user.to_string());
+    Ok(output.show(&view, |_| {
+        format!("created an access key for {user}\naccess key  {id}\nsecret key  {secret}")
+    })?)
+}
+
+/// The access key ID and secret key that the user supplied, or random ones.
+async fn key_pair(args: &NewKey, output: Output) -> anyhow::Result<(AccessKeyId, SecretKey)> {
+    match (args.access_key.clone(), &args.secret_key, args.secret_key_file.clone()) {
+        (Some(id), Some(secret), _) => Ok((id, input::text(secret, "the secret key")?.parse()?)),
+        (Some(id), _, Some(file)) => {
+            let line =
+                tokio::task::spawn_blocking(move || user::key::read_file(&file, output)).await??;
+            Ok((id, line.parse()?))
+        }
+        _ => Ok(credentials::random_s3_key()),
+    }
+}
+
+fn check_owner(file: &Path, user: &UserName) -> anyhow::Result<()> {
+    match Credentials::read(file)?.user() {
+        owner if owner == user => Ok(()),
+        owner => Err(usage!("{} has the credentials of {owner}, not of {user}", file.display())),
+    }
+}
+
+/// Reads the access key's S3 policy from a file, and validates it with the parser that gateways use.
+async fn read_policy(file: Option<PathBuf>) -> anyhow::Result<Option<String>> {
+    let Some(file) = file else { return Ok(None) };
+    let name = file.display().to_string();
+    let read = tokio::task::spawn_blocking(move || {
+        let mut bytes = Vec::new();
+        match file == Path::new("-") {
+            true => io::stdin().take(MAX_FILE_BYTES).read_to_end(&mut bytes)?,
+            false => File::open(file)?.take(MAX_FILE_BYTES).read_to_end(&mut bytes)?,
+        };
+        model::text::decode(&bytes)
+    });
+    let text = read.await?.map_err(|error| usage!("cannot read the policy {name}: {error}"))?;
+    let policy = s3::access::Policy::parse_for_key(&text)
+        .and_then(|policy| policy.check_for_key().map(|()| policy))
+        .map_err(|error| usage!("invalid policy: {}", error.message))?;
+    Ok(Some(policy.text().to_owned()))
+}
+
+fn report(verb: &str, id: &AccessKeyId, output: Output) -> io::Result<()> {
+    let json = serde_json::json!({ "access_key": id, verb: true });
+    output.show(&json, |_| format!("{verb} access key {id}"))
+}
+
+fn table(views: &[AccessKeyView<'_>]) -> String {
+    let mut table = Table::new(&["ACCESS KEY", "USER", "STATE", "POLICY", "CREATED"]);
+    for view in views {
+        table.row([
+            view.access_key.to_string(),
+            printable(&view.user.to_string()),
+            if view.enabled { "enabled" } else { "disabled" }.to_owned(),
+            if view.policy.is_some() { "yes" } else { "-" }.to_owned(),
+            time::rfc3339(view.created),
+        ]);
+    }
+    table.render()
+}

@@ -1,0 +1,227 @@
+//! `cairn user`.
+
+pub mod key;
+
+use crate::{
+    arguments::{UserAction, UserCommand, UserSelector},
+    command::common::{input, session},
+    credentials,
+    failure::{chain, usage},
+    output::{Output, Table, printable, time},
+};
+use anyhow::Context;
+use client::{Client, Credentials, Role, User, UserKey, UserName};
+use serde::Serialize;
+use std::path::{Path, PathBuf};
+
+/// A user, for `--json`.
+#[derive(Serialize)]
+struct UserView<'a> {
+    user: &'a UserName,
+    account: Option<&'a str>,
+    role: Role,
+    created: u64,
+    changed: u64,
+}
+
+impl<'a> UserView<'a> {
+    fn of(user: &'a User) -> Self {
+        Self {
+            user: &user.name,
+            account: user.name.account().map(|account| account.as_str()),
+            role: user.role,
+            created: user.created,
+            changed: user.changed,
+        }
+    }
+}
+
+/// A user that was created or changed, for `--json`.
+#[derive(Serialize)]
+struct UserChangeView<'a> {
+    user: &'a UserName,
+    account: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    role: Option<Role>,
+    /// The user's key. Present only if it was generated and not written to a file.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    file: Option<&'a Path>,
+}
+
+/// A deleted user, for `--json`.
+#[derive(Serialize)]
+struct DeletedUserView<'a> {
+    user: &'a UserName,
+    deleted: bool,
+}
+
+pub async fn run(command: UserCommand, output: Output) -> anyhow::Result<()> {
+    if command.connection.secret_file.is_none() {
+        session::wait_for_credentials(&command.connection.access).await;
+    }
+    let session::AdminSession { client, addresses, public_key } =
+        session::open_for_users(&command.connection)?;
+    let users = client.users();
+    match command.action {
+        UserAction::Create { selector, role, key, out } => {
+            let name = parse_user_name(&selector)?;
+            name.check_role(role)?;
+            let supplied = key::read(key, &name, output).await?;
+            let key = supplied.clone().unwrap_or_else(|| UserKey::generate(rand::random()));
+            if let Some(file) = &out {
+                let addresses = with_members(&client, addresses).await?;
+                let credentials =
+                    Credentials::new(&addresses, &name, &key).with_public_key(public_key);
+                create_with_file(&client, &credentials, role, file).await?;
+                if role == Role::Operator
+                    && command.connection.secret_file.is_some()
+                    && let Err(error) = credentials::add_s3_key(&client, &name, file).await
+                {
+                    output.note(&chain(&error));
+                }
+            } else {
+                users.create(&name, role, &key).await?;
+            }
+            let printed_key = (supplied.is_none() && out.is_none()).then_some(&key);
+            report("created", &name, Some(role), printed_key, out, output)?;
+        }
+        UserAction::List { account } => {
+            let account = account.as_deref().map(input::account).transpose()?;
+            let users = users.list(account.as_ref()).await?;
+            let views: Vec<_> = users.iter().map(UserView::of).collect();
+            output.list(&views, table)?;
+        }
+        UserAction::Show { selector } => {
+            let user = users.show(&parse_user_name(&selector)?).await?;
+            output.show(&UserView::of(&user), text)?;
+        }
+        UserAction::Set { selector, role, key, new_key } => {
+            let name = parse_user_name(&selector)?;
+            let generated = new_key.then(|| UserKey::generate(rand::random()));
+            let supplied = key::read(key, &name, output).await?;
+            let key = supplied.as_ref().or(generated.as_ref());
+            if role.is_none() && key.is_none() {
+                return Err(usage!("nothing to set: pass --role, --new-key or --ask-key"));
+            }
+            users.change(&name, role, key).await?;
+            report("changed", &name, role, generated.as_ref(), None, output)?;
+        }
+        UserAction::Delete { selector } => {
+            let name = parse_user_name(&selector)?;
+            users.delete(&name).await?;
+            let view = DeletedUserView { user: &name, deleted: true };
+            output.show(&view, |d| format!("deleted user {}", printable(&d.user.to_string())))?;
+        }
+    }
+    Ok(())
+}
+
+/// Adds the addresses of the other metadata nodes, so that the credentials file still works while the given nodes are
+/// down.
+async fn with_members(client: &Client, mut addresses: Vec<String>) -> anyhow::Result<Vec<String>> {
+    let map = client.cluster().cached_map().await?;
+    for node in map.nodes.iter().filter(|_| map.nodes.len() > 1) {
+        if !addresses.contains(&node.address) {
+            addresses.push(node.address.clone());
+        }
+    }
+    Ok(addresses)
+}
+
+/// Writes the credentials file before it creates the user, so that no user exists whose key is lost.
+async fn create_with_file(
+    client: &Client,
+    new_credentials: &Credentials,
+    role: Role,
+    file: &Path,
+) -> anyhow::Result<()> {
+    credentials::write(new_credentials, file)?;
+    let error =
+        match client.users().create(new_credentials.user(), role, new_credentials.key()).await {
+            Ok(()) => return Ok(()),
+            Err(error) => error,
+        };
+    let is_indeterminate = error.kind() == model::ErrorKind::Indeterminate;
+    if !is_indeterminate {
+        std::fs::remove_file(file).with_context(|| format!("cannot remove {}", file.display()))?;
+    }
+    let error = anyhow::Error::new(error);
+    Err(if is_indeterminate {
+        error
+            .context(format!("{} was kept, because the user may have been created", file.display()))
+    } else {
+        error
+    })
+}
+
+/// Parses a user's name, given either as `ACCOUNT:USER` or as separate arguments.
+pub fn parse_user_name(selector: &UserSelector) -> anyhow::Result<UserName> {
+    let account = selector.account.as_deref().map(input::account).transpose()?;
+    let supplied = selector.name.as_deref().or(selector.user.as_deref());
+    let supplied = supplied.ok_or_else(|| usage!("no user given: write ACCOUNT:USER, or USER"))?;
+    let text = input::text(supplied, "the name of a user")?;
+    match account {
+        Some(account) => Ok(UserName::new(Some(account), text)?),
+        None => Ok(text.parse()?),
+    }
+}
+
+fn report(
+    verb: &str,
+    name: &UserName,
+    role: Option<Role>,
+    key: Option<&UserKey>,
+    file: Option<PathBuf>,
+    output: Output,
+) -> anyhow::Result<()> {
+    let view = UserChangeView {
+        user: name,
+        account: name.account().map(|account| account.as_str()),
+        role,
+        key: key.map(UserKey::reveal),
+        file: file.as_deref(),
+    };
+    output.show(&view, |view| {
+        let mut text = format!("{verb} user {}", printable(&name.to_string()));
+        if let Some(role) = role {
+            text.push_str(&format!(", {role}"));
+        }
+        if let Some(key) = view.key {
+            text.push_str(&format!(
+                "\nkey  {key}\nThe key is shown only once: keep it where only "
+            ));
+            text.push_str("the user can read it.");
+        }
+        if let Some(file) = view.file {
+            text.push_str(&format!("; its credentials are in {}", file.display()));
+        }
+        text
+    })?;
+    Ok(())
+}
+
+fn table(views: &[UserView<'_>]) -> String {
+    let mut table = Table::new(&["USER", "ROLE", "CREATED", "CHANGED"]);
+    for view in views {
+        table.row([
+            printable(&view.user.to_string()),
+            view.role.to_string(),
+            time::rfc3339(view.created),
+            time::rfc3339(view.changed),
+        ]);
+    }
+    table.render()
+}
+
+fn text(view: &UserView<'_>) -> String {
+    format!(
+        "user     {}\naccount  {}\nrole     {}\ncreated  {}\nchanged  {}\n",
+        printable(&view.user.to_string()),
+        printable(view.account.unwrap_or("-")),
+        view.role,
+        time::rfc3339(view.created),
+        time::rfc3339(view.changed),
+    )
+}

@@ -1,0 +1,240 @@
+//! Opens a client for the cluster that the credentials file names.
+
+use super::input;
+use crate::{
+    arguments::{AccountArgs, ConnectionArgs, UserAccess},
+    config::ClusterTls,
+    failure::usage,
+    output::{Output, printable},
+};
+use client::{Client, Credentials};
+use model::{AccountName, ContainerId, Subject};
+use std::{
+    ffi::{OsStr, OsString},
+    io,
+    path::Path,
+    time::{Duration, UNIX_EPOCH},
+};
+use tokio::{net::TcpStream, time::Instant};
+use transport::{PublicKey, Secret};
+
+/// The account of commands that specify none.
+const DEFAULT_ACCOUNT: &str = "default";
+
+/// How long a command waits for a response before it prints a note.
+const SLOW_RESPONSE_NOTICE: Duration = Duration::from_secs(1);
+
+/// How long all addresses may refuse connections before a command gives up, unless the user set a timeout. A restarting
+/// server comes back within this time.
+const REFUSED_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The interval between connection probes.
+const PROBE_INTERVAL: Duration = Duration::from_millis(200);
+
+/// How long after the creation of its lock file a data directory counts as new.
+const NEW_DIRECTORY_AGE: Duration = Duration::from_secs(60);
+
+/// A client for commands that work in no particular account.
+pub async fn open(access: &ConnectionArgs, output: Output) -> anyhow::Result<Client> {
+    wait_for_credentials(access).await;
+    let credentials = credentials(access)?;
+    let client = connect(access, &credentials)?;
+    wait_for_map(&client, access, credentials.addresses(), output).await?;
+    Ok(client)
+}
+
+/// A client that has not contacted the cluster yet, for commands that do their own waiting.
+pub fn open_without_waiting(access: &ConnectionArgs) -> anyhow::Result<Client> {
+    connect(access, &credentials(access)?)
+}
+
+/// Reads the credentials file that the user named, or else the first that exists in the default locations.
+pub fn credentials(access: &ConnectionArgs) -> anyhow::Result<Credentials> {
+    Ok(match &access.credentials {
+        Some(path) => Credentials::read(path)?,
+        None => Credentials::from_env()?,
+    })
+}
+
+/// Waits for a server that was just started to write its first credentials file.
+pub async fn wait_for_credentials(access: &ConnectionArgs) {
+    let default_file = Path::new(Credentials::DATA).join(Credentials::FILE);
+    let (file, started) = (access.credentials.as_ref().unwrap_or(&default_file), Instant::now());
+    while !file.exists() && credentials(access).is_err() {
+        let created = file.with_file_name("lock").metadata().and_then(|lock| lock.modified());
+        let is_new = created.is_ok_and(|at| at.elapsed().unwrap_or_default() < NEW_DIRECTORY_AGE);
+        // Wait briefly even without a new lock file: right after `cairn server &`, the data directory may not exist
+        // yet.
+        let timeout = if is_new { access.request_timeout() } else { PROBE_INTERVAL };
+        if started.elapsed() >= timeout {
+            return;
+        }
+        tokio::time::sleep(PROBE_INTERVAL).await;
+    }
+}
+
+/// A client, and the account to work in.
+pub async fn open_with_account(
+    args: &AccountArgs,
+    output: Output,
+) -> anyhow::Result<(Client, AccountName)> {
+    wait_for_credentials(&args.access).await;
+    let credentials = credentials(&args.access)?;
+    let account = match (&args.account, credentials.account()) {
+        (Some(account), _) => input::account(account)?,
+        (None, Some(account)) => account.clone(),
+        (None, None) => DEFAULT_ACCOUNT.parse()?,
+    };
+    let client = connect(&args.access, &credentials)?;
+    wait_for_map(&client, &args.access, credentials.addresses(), output).await?;
+    Ok((client, account))
+}
+
+/// The cluster's time, in seconds since 1970. Objects and locks expire by the cluster's clock, and this machine's clock
+/// may be wrong.
+pub async fn now(client: &Client) -> Result<u64, client::Error> {
+    let cluster = client.cluster();
+    // Fetching the map also synchronizes the time.
+    cluster.cached_map().await?;
+    let clock = UNIX_EPOCH.elapsed().unwrap_or_default().as_micros() as u64;
+    Ok(cluster.time(clock) / 1_000_000)
+}
+
+/// Replaces the container IDs in `ids` with the containers' names. Returns their account, which must be the same for
+/// all of them.
+pub async fn resolve_container_ids(
+    client: &Client,
+    account: &AccountName,
+    ids: &mut [OsString],
+) -> anyhow::Result<AccountName> {
+    let mut common_account: Option<AccountName> = None;
+    for argument in ids {
+        let id: ContainerId = input::text(argument, "the bucket ID")?.parse()?;
+        let (account, container) = client.resolve_container(&id).await?;
+        if common_account.as_ref().is_some_and(|other| *other != account) {
+            return Err(usage!(
+                "the buckets belong to different accounts; pass buckets of one account"
+            ));
+        }
+        *argument = container.as_str().into();
+        common_account = Some(account);
+    }
+    Ok(common_account.unwrap_or_else(|| account.clone()))
+}
+
+/// Waits for the cluster map, which every command needs. Prints a note if that is slow, and gives up early if
+/// nothing listens.
+async fn wait_for_map(
+    client: &Client,
+    access: &ConnectionArgs,
+    addresses: &[String],
+    output: Output,
+) -> anyhow::Result<()> {
+    let timeout = access.request_timeout();
+    let print_slow_notice = async {
+        tokio::time::sleep(SLOW_RESPONSE_NOTICE).await;
+        let addresses = addresses.join(" or ");
+        output.note(&format!("waiting for a response from {addresses} (up to {timeout:?}) ..."));
+        std::future::pending::<()>().await;
+    };
+    let all_refused = async {
+        match access.timeout {
+            None => wait_until_all_refuse(addresses).await,
+            // The user set a timeout, so keep waiting for the cluster to start.
+            Some(_) => std::future::pending().await,
+        }
+    };
+    let cluster = client.cluster();
+    tokio::select! {
+        map = cluster.cached_map() => map.map(drop).map_err(Into::into),
+        () = print_slow_notice => Ok(()),
+        () = all_refused => Err(anyhow::Error::new(model::Error::unavailable(format!(
+            "nothing listens at {}: start the store, or wait for it with --timeout TIME",
+            addresses.join(" or ")
+        )))),
+    }
+}
+
+/// Returns once every address has refused connections for a while.
+async fn wait_until_all_refuse(addresses: &[String]) {
+    let mut refused_since = Instant::now();
+    loop {
+        tokio::time::sleep(PROBE_INTERVAL).await;
+        for address in addresses {
+            match TcpStream::connect(address).await {
+                Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {}
+                _ => refused_since = Instant::now(),
+            }
+        }
+        if refused_since.elapsed() >= REFUSED_TIMEOUT {
+            return;
+        }
+    }
+}
+
+/// Adds the container's and the account's name to a `NoSuchContainer` error, because the metadata nodes report only the
+/// ID. If the account is missing too, returns that error instead.
+pub async fn name_missing_container(
+    error: anyhow::Error,
+    client: &Client,
+    account: &AccountName,
+    container: &OsStr,
+) -> anyhow::Error {
+    let Some(client::Error::NoSuchContainer(_)) = error.downcast_ref() else { return error };
+    let lookup = client.show_account(account).await;
+    if let Err(account_error @ client::Error::NoSuchAccount(_)) = lookup {
+        return account_error.into();
+    }
+    let name = printable(&container.to_string_lossy());
+    // Scripts written for earlier releases match "no container".
+    let account = printable(account.as_str());
+    let message = format!("no such bucket: there is no container {name} in account {account}");
+    anyhow::Error::new(model::Error::not_found(Subject::Container, message))
+}
+
+/// A client, with the addresses and the public key for new credentials of its cluster.
+pub struct AdminSession {
+    pub client: Client,
+    pub addresses: Vec<String>,
+    pub public_key: Option<PublicKey>,
+}
+
+/// Connects with the credentials file, or with the cluster secret if `--secret-file` is set.
+pub fn open_for_users(command: &UserAccess) -> anyhow::Result<AdminSession> {
+    let Some(secret) = &command.secret_file else {
+        let credentials = credentials(&command.access)?;
+        let (addresses, public_key) = (credentials.addresses().to_vec(), credentials.public_key());
+        return Ok(AdminSession {
+            client: connect(&command.access, &credentials)?,
+            addresses,
+            public_key,
+        });
+    };
+    open_with_secret(command, &Secret::read(secret)?)
+}
+
+/// Connects with a daemon's rights. If credentials supply the addresses, they also determine whether to use TLS.
+pub fn open_with_secret(command: &UserAccess, secret: &Secret) -> anyhow::Result<AdminSession> {
+    let (access, mut tls) = (&command.access, command.cluster_tls);
+    let mut addresses = command.meta.clone();
+    if addresses.is_empty() {
+        let credentials = credentials(access)?;
+        addresses = credentials.addresses().to_vec();
+        tls = tls.or(credentials.public_key().map(|_| ClusterTls::Used));
+    }
+    let tls = tls.unwrap_or_default();
+    let client = Client::builder().seeds(addresses.clone()).access_key(secret.access_key());
+    let client =
+        client.connector(tls.connector(secret)).deadline(access.request_timeout()).build()?;
+    Ok(AdminSession {
+        client: access.traced(client),
+        addresses,
+        public_key: tls.public_key(secret),
+    })
+}
+
+fn connect(access: &ConnectionArgs, credentials: &Credentials) -> anyhow::Result<Client> {
+    let client =
+        Client::builder().credentials(credentials).deadline(access.request_timeout()).build()?;
+    Ok(access.traced(client))
+}

@@ -1,0 +1,304 @@
+//! Commands for whole containers: flush (delete all objects), purge (delete old versions), refresh, touch and snapshot.
+
+use crate::{
+    arguments::{ContainerAction, SnapshotArgs},
+    command::common::{batch::BatchResults, confirm, input, session, swift_properties},
+    failure::Exit,
+    output::{Output, printable, words},
+};
+use client::{Client, Flushed, Removed, Snapshot};
+use futures::TryStreamExt;
+use gateway::resolve::IndirectKind;
+use model::{AccountName, ContainerName, ObjectEntry};
+use serde::Serialize;
+use std::ffi::{OsStr, OsString};
+
+/// The versions that a command removed, for `--json`.
+#[derive(Serialize)]
+struct RemovedVersionsView<'a> {
+    account: &'a str,
+    container: &'a str,
+    #[serde(flatten)]
+    removed: Removed,
+    /// After a flush: the versions that stayed because they are locked.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    locked: Option<u64>,
+    /// After a flush: how many of `versions` only got a delete marker.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    markers_added: Option<u64>,
+}
+
+fn flush_warning(account: &AccountName, name: &ContainerName, all_versions: bool) -> String {
+    let bucket = confirm::bucket_label(account, name);
+    let objects = if all_versions {
+        format!("This permanently deletes all objects in {bucket}, with all unlocked versions.")
+    } else {
+        format!("This deletes all objects in {bucket}: permanently, unless versioning is on.")
+    };
+    format!("{objects}\nIncomplete multipart uploads that contain data are aborted.")
+}
+
+/// A container whose state was reported to its account, for `--json`.
+#[derive(Serialize)]
+struct RefreshView<'a> {
+    account: &'a str,
+    container: &'a str,
+    /// Whether there is such a container.
+    exists: bool,
+    #[serde(skip)]
+    touched: bool,
+}
+
+/// A snapshot and its source, for `--json`.
+#[derive(Serialize)]
+struct SnapshotView<'a> {
+    account: &'a str,
+    container: &'a str,
+    to_account: &'a str,
+    to_container: &'a str,
+    #[serde(flatten)]
+    snapshot: Snapshot,
+    /// Objects whose data is in other objects that the snapshot lacks; null if the check failed.
+    manifests: Option<u64>,
+}
+
+/// The client, account and output that the commands share.
+struct MaintenanceContext<'a> {
+    client: &'a Client,
+    account: &'a AccountName,
+    output: Output,
+}
+
+pub async fn run(
+    client: &Client,
+    account: &AccountName,
+    action: ContainerAction,
+    output: Output,
+) -> anyhow::Result<Exit> {
+    let context = MaintenanceContext { client, account, output };
+    match action {
+        ContainerAction::Flush { container, all_versions, fast, yes } => {
+            let name = input::container(&container)?;
+            confirm::require(flush_warning(account, &name, all_versions || fast), yes, output)
+                .await?;
+            let flush = client.flush_container(account, &name).fast(all_versions || fast);
+            let result = async {
+                let Flushed { removed, markers_added, .. } = flush.outcome().await?;
+                Ok((removed, Some(context.count_locked(&name).await?), Some(markers_added)))
+            };
+            context.report_removed(result.await, &name, &container).await?;
+        }
+        ContainerAction::Purge { container, keep, markers_older_than } => {
+            let name = input::container(&container)?;
+            let mut purge = client.purge_container(account, &name);
+            if let Some(keep) = keep {
+                purge = purge.keep(keep);
+            }
+            if let Some(age) = markers_older_than {
+                purge = purge.markers_older_than(age.0);
+            }
+            context
+                .report_removed(purge.await.map(|removed| (removed, None, None)), &name, &container)
+                .await?;
+        }
+        ContainerAction::Refresh { containers } => {
+            return context.refresh_or_touch(&containers, false).await;
+        }
+        ContainerAction::Touch { containers } => {
+            return context.refresh_or_touch(&containers, true).await;
+        }
+        ContainerAction::Snapshot(args) => context.snapshot(args).await?,
+        // The other actions are handled by the caller.
+        _ => {}
+    }
+    Ok(Exit::Ok)
+}
+
+impl MaintenanceContext<'_> {
+    async fn name_missing_container(
+        &self,
+        error: client::Error,
+        argument: &OsStr,
+    ) -> anyhow::Error {
+        session::name_missing_container(error.into(), self.client, self.account, argument).await
+    }
+
+    async fn report_removed(
+        &self,
+        result: Result<(Removed, Option<u64>, Option<u64>), client::Error>,
+        container: &ContainerName,
+        argument: &OsStr,
+    ) -> anyhow::Result<()> {
+        let (removed, locked, markers_added) = match result {
+            Ok(result) => result,
+            Err(error) => return Err(self.name_missing_container(error, argument).await),
+        };
+        let (account, container) = (self.account.as_str(), container.as_str());
+        let view = RemovedVersionsView { account, container, removed, locked, markers_added };
+        Ok(self.output.show(&view, |view| {
+            let (container, added) = (printable(view.container), view.markers_added.unwrap_or(0));
+            let versions = words::format_count(view.removed.versions - added, "version");
+            let markers = match view.removed.markers {
+                0 => String::new(),
+                markers => format!(" and {}", words::format_count(markers, "delete marker")),
+            };
+            let locked_suffix = match view.locked {
+                Some(locked @ 1..) => {
+                    format!("; kept {}", words::format_count(locked, "locked version"))
+                }
+                _ => String::new(),
+            };
+            let removed = format!("removed {versions}{markers} from {container}{locked_suffix}");
+            match added {
+                0 => removed,
+                _ => format!(
+                    "added {} and {removed}; --all-versions deletes the versions \
+                     permanently",
+                    words::format_count(added, "delete marker")
+                ),
+            }
+        })?)
+    }
+
+    /// How many versions of a container are locked now.
+    async fn count_locked(&self, container: &ContainerName) -> Result<u64, client::Error> {
+        if self.client.show_container(self.account, container).await?.lock.is_none() {
+            return Ok(0);
+        }
+        let now = session::now(self.client).await?;
+        let mut entries =
+            self.client.list_objects(self.account, container).versions(true).entries();
+        let mut count = 0;
+        while let Some(ObjectEntry { lock, .. }) = entries.try_next().await? {
+            count += u64::from(lock.hold || lock.retention.is_some_and(|r| r.until > now));
+        }
+        Ok(count)
+    }
+
+    /// Reports each container's state to its account. With `touch`, a missing container is an error.
+    async fn refresh_or_touch(&self, containers: &[OsString], touch: bool) -> anyhow::Result<Exit> {
+        let names = input::parse_all(containers, input::container)?;
+        let mut batch = BatchResults::new(self.output, names.len());
+        for (container, argument) in names.iter().zip(containers) {
+            let result = match touch {
+                true => self.client.touch_container(self.account, container).await.map(|()| true),
+                false => self.client.refresh_container(self.account, container).await,
+            };
+            batch.record(match result {
+                Err(error) => Err(self.name_missing_container(error, argument).await),
+                Ok(exists) => {
+                    let (account, container) = (self.account.as_str(), container.as_str());
+                    let view = RefreshView { account, container, exists, touched: touch };
+                    self.output.show(&view, RefreshView::text).map_err(Into::into)
+                }
+            })?;
+        }
+        Ok(batch.exit())
+    }
+
+    /// Rejects a copy into another account if some versions have their data in other objects of the source account.
+    async fn check_cross_account_copy(
+        &self,
+        container: &ContainerName,
+        to_account: &AccountName,
+    ) -> Result<(), client::Error> {
+        if self.account == to_account {
+            return Ok(());
+        }
+        let list = self.client.list_objects(self.account, container);
+        let mut entries = list.versions(true).properties(true).entries();
+        while let Some(entry) = entries.try_next().await? {
+            let properties = entry.properties.unwrap_or_default();
+            swift_properties::check_cross_account_copy(
+                &entry.name,
+                &properties,
+                (self.account, to_account),
+            )?;
+        }
+        Ok(())
+    }
+
+    /// Counts the container's objects whose data is in other objects.
+    async fn count_manifests(
+        &self,
+        account: &AccountName,
+        container: &ContainerName,
+    ) -> Result<u64, client::Error> {
+        let mut entries = self.client.list_objects(account, container).properties(true).entries();
+        let mut count = 0;
+        while let Some(entry) = entries.try_next().await? {
+            let kind = entry.properties.as_ref().and_then(IndirectKind::of_version);
+            count += u64::from(kind.is_some());
+        }
+        Ok(count)
+    }
+
+    async fn snapshot(&self, args: SnapshotArgs) -> anyhow::Result<()> {
+        let container = input::container(&args.container)?;
+        let to_container = input::container(&args.to_container)?;
+        let to_account = match &args.to_account {
+            Some(account) => input::account(account)?,
+            None => self.account.clone(),
+        };
+        if args.discard {
+            let removed = self.client.discard_snapshot(&to_account, &to_container).await?;
+            let (account, container) = (to_account.as_str(), to_container.as_str());
+            let view = RemovedVersionsView {
+                account,
+                container,
+                removed,
+                locked: None,
+                markers_added: None,
+            };
+            return Ok(self.output.show(&view, |view| {
+                let versions = words::format_count(view.removed.versions, "version");
+                format!("discarded {}: {versions}", printable(view.container))
+            })?);
+        }
+        if let Err(error) = self.check_cross_account_copy(&container, &to_account).await {
+            return Err(self.name_missing_container(error, &args.container).await);
+        }
+        let snapshot =
+            self.client.snapshot_container(self.account, &container, &to_account, &to_container);
+        let snapshot = match args.lease {
+            Some(lease) => snapshot.lease(lease.0),
+            None => snapshot,
+        };
+        let snapshot = match snapshot.await {
+            Ok(snapshot) => snapshot,
+            Err(error) => return Err(self.name_missing_container(error, &args.container).await),
+        };
+        let manifests = self.count_manifests(&to_account, &to_container).await.ok();
+        if let Some(manifests @ 1..) = manifests {
+            self.output.note(&format!(
+                "note: the snapshot contains Swift large objects or symlinks ({manifests}). \
+                 They stay readable only as long as the objects that hold their data exist"
+            ));
+        }
+        let view = SnapshotView {
+            account: self.account.as_str(),
+            container: container.as_str(),
+            to_account: to_account.as_str(),
+            to_container: to_container.as_str(),
+            snapshot,
+            manifests,
+        };
+        Ok(self.output.show(&view, |view| {
+            let objects = words::format_count(view.snapshot.objects, "object");
+            let bytes = words::format_bytes(view.snapshot.bytes);
+            let to = printable(view.to_container);
+            format!("created snapshot {to} of {}: {objects}, {bytes}", printable(view.container))
+        })?)
+    }
+}
+
+impl RefreshView<'_> {
+    fn text(&self) -> String {
+        let container = printable(self.container);
+        match (self.exists, self.touched) {
+            (true, true) => format!("touched bucket {container}"),
+            (true, false) => format!("refreshed bucket {container}"),
+            (false, _) => format!("bucket {container} does not exist, and is no longer listed"),
+        }
+    }
+}

@@ -1,0 +1,270 @@
+//! `cairn container`.
+
+mod maintenance;
+mod settings;
+
+use super::account::properties_text;
+use crate::{
+    arguments::{ContainerAction, ContainerCommand, ListArgs},
+    command::common::{batch::BatchResults, input, jobs::JobTotals, listing, locks, session},
+    failure::{Exit, usage},
+    output::{Output, printable, time, words},
+};
+use client::Client;
+use model::{
+    AccountName, Container, ContainerLock, ContainerName, Frozen, PolicyName, Properties,
+    Versioning,
+};
+use serde::Serialize;
+
+/// A deleted container, for `--json`.
+#[derive(Serialize)]
+struct DeletedContainerView<'a> {
+    account: &'a str,
+    container: &'a str,
+    deleted: bool,
+}
+
+/// A container, for `--json`.
+#[derive(Serialize)]
+struct ContainerView<'a> {
+    id: String,
+    account: &'a str,
+    container: &'a str,
+    /// Null: the cluster's default.
+    policy: Option<&'a PolicyName>,
+    /// `disabled`, `suspended` (which means off), `unlimited` or a number of versions, as text.
+    versioning: String,
+    /// Whether versioning is paused: existing versions stay, and no new ones are added. `versioning` is then
+    /// `unlimited`.
+    paused: bool,
+    /// The limit in `versioning`, if each write deletes the versions beyond it.
+    keep_newest: Option<u32>,
+    /// Null: object lock is off.
+    lock: Option<ContainerLock>,
+    quota: Option<u64>,
+    /// Bytes in the parts of incomplete multipart uploads. The quota counts them.
+    uploading: u64,
+    objects: u64,
+    bytes: u64,
+    live_objects: u64,
+    live_bytes: u64,
+    /// Whether writes are rejected: `no`, `snapshot` (until a running snapshot finishes) or `yes`.
+    frozen: &'static str,
+    /// For a snapshot, the ID of its source container.
+    snapshot_of: Option<String>,
+    created: u64,
+    modified: u64,
+    properties: &'a Properties,
+    /// Null if the container has neither lifecycle rules nor notifications.
+    jobs: Option<JobTotals>,
+}
+
+pub async fn run(command: ContainerCommand, output: Output) -> anyhow::Result<Exit> {
+    let ContainerCommand { scope, mut action } = command;
+    let (client, mut account) = session::open_with_account(&scope, output).await?;
+    if scope.cid {
+        match action {
+            ContainerAction::Create { .. } => {
+                return Err(usage!("--cid does not apply to `create`: pass the bucket's name"));
+            }
+            ContainerAction::List(_) => {
+                return Err(usage!("--cid does not apply to `list`"));
+            }
+            _ => {}
+        }
+        account =
+            session::resolve_container_ids(&client, &account, action.containers_mut()).await?;
+    }
+    match action {
+        ContainerAction::Create { containers, settings, properties } => {
+            return settings::create(&client, &account, &containers, settings, &properties, output)
+                .await;
+        }
+        ContainerAction::Show { container } => {
+            let name = input::container(&container)?;
+            if let Err(error) = show(&client, &account, &name, output).await {
+                return Err(
+                    session::name_missing_container(error, &client, &account, &container).await
+                );
+            }
+        }
+        ContainerAction::List(args) => list(&client, &account, &args, output).await?,
+        ContainerAction::Delete { containers } => {
+            let names = input::parse_all(&containers, input::container)?;
+            let mut batch = BatchResults::new(output, names.len());
+            for (container, argument) in names.iter().zip(&containers) {
+                batch.record(match client.delete_container(&account, container).await {
+                    Err(error) => Err(session::name_missing_container(
+                        error.into(),
+                        &client,
+                        &account,
+                        argument,
+                    )
+                    .await),
+                    Ok(()) => {
+                        let (account, container) = (account.as_str(), container.as_str());
+                        let view = DeletedContainerView { account, container, deleted: true };
+                        let text = |d: &DeletedContainerView| {
+                            format!("deleted bucket {}", printable(d.container))
+                        };
+                        output.show(&view, text).map_err(Into::into)
+                    }
+                })?;
+            }
+            return Ok(batch.exit());
+        }
+        ContainerAction::Flush { .. }
+        | ContainerAction::Purge { .. }
+        | ContainerAction::Refresh { .. }
+        | ContainerAction::Touch { .. }
+        | ContainerAction::Snapshot(_) => {
+            return maintenance::run(&client, &account, action, output).await;
+        }
+        ContainerAction::Set(args) => {
+            let container = args.container.clone();
+            if let Err(error) = settings::set(&client, &account, args, output).await {
+                return Err(
+                    session::name_missing_container(error, &client, &account, &container).await
+                );
+            }
+        }
+        ContainerAction::Unset(args) => {
+            let container = args.container.clone();
+            if let Err(error) = settings::unset(&client, &account, args, output).await {
+                return Err(
+                    session::name_missing_container(error, &client, &account, &container).await
+                );
+            }
+        }
+    }
+    Ok(Exit::Ok)
+}
+
+async fn show(
+    client: &Client,
+    account: &AccountName,
+    container: &ContainerName,
+    output: Output,
+) -> anyhow::Result<()> {
+    let details = client.show_container(account, container).await?;
+    let jobs = JobTotals::fetch_for_container(client, &details).await?;
+    Ok(output.show(&ContainerView::of(&details, jobs), ContainerView::text)?)
+}
+
+async fn list(
+    client: &Client,
+    account: &AccountName,
+    args: &ListArgs,
+    output: Output,
+) -> anyhow::Result<()> {
+    let mut pager = listing::ListingPager::new(args)?;
+    let mut is_first_page = true;
+    while let Some((limit, next)) = pager.next_page() {
+        let mut page = client
+            .list_containers(account)
+            .prefix(&pager.prefix)
+            .delimiter(&pager.delimiter)
+            .marker(&pager.marker)
+            .end_marker(&pager.end_marker)
+            .reverse(pager.reverse)
+            .limit(limit);
+        if let Some(next) = next {
+            page = page.resume(next);
+        }
+        let page = pager.advance(page.await?);
+        listing::show(
+            output,
+            &page,
+            &[">OBJECTS", ">BYTES", "MODIFIED", "NAME"],
+            is_first_page,
+            |entry| {
+                vec![
+                    entry.objects.to_string(),
+                    words::format_bytes(entry.bytes),
+                    time::rfc3339(entry.modified),
+                    entry.name.to_string(),
+                ]
+            },
+            |entry| serde_json::json!(entry),
+        )?;
+        is_first_page = false;
+    }
+    Ok(())
+}
+
+impl<'a> ContainerView<'a> {
+    fn of(container: &'a Container, jobs: Option<JobTotals>) -> Self {
+        Self {
+            id: container.id.to_string(),
+            account: container.account.as_str(),
+            container: container.name.as_str(),
+            policy: container.policy.as_ref(),
+            versioning: input::versioning_text(container.versioning),
+            paused: container.versioning == Versioning::Paused,
+            keep_newest: match container.versioning {
+                Versioning::Newest(versions) => Some(versions),
+                _ => None,
+            },
+            lock: container.lock,
+            quota: container.quota,
+            uploading: container.uploading,
+            objects: container.objects,
+            bytes: container.bytes,
+            live_objects: container.live_objects,
+            live_bytes: container.live_bytes,
+            frozen: match container.frozen {
+                Frozen::No => "no",
+                Frozen::Lease { .. } => "snapshot",
+                Frozen::Forever => "yes",
+            },
+            snapshot_of: container.snapshot_of.map(|id| id.to_string()),
+            created: container.created,
+            modified: container.modified,
+            properties: &container.properties,
+            jobs,
+        }
+    }
+
+    fn text(&self) -> String {
+        let policy = self.policy.map_or("(the cluster's default)", PolicyName::as_str);
+        let quota = self.quota.map_or("none".to_owned(), words::format_bytes);
+        let versioning = match self.keep_newest {
+            Some(versions) => format!("the newest {versions}"),
+            None if self.paused => "paused".to_owned(),
+            // JSON keeps the word of release 0.1, which is easily mistaken for S3's *Suspended*.
+            None if self.versioning == "suspended" => "off".to_owned(),
+            None => self.versioning.clone(),
+        };
+        let uploading = match self.uploading {
+            0 => String::new(),
+            bytes => {
+                format!(
+                    "uploading   {} in incomplete multipart uploads\n",
+                    words::format_bytes(bytes)
+                )
+            }
+        };
+        let lock = self.lock.map_or("off".to_owned(), locks::container_text);
+        format!(
+            "bucket      {}\naccount     {}\nid          {}\npolicy      {policy}\n\
+             versioning  {versioning}\nlock        {lock}\nquota       {quota}\n\
+             frozen      {}\nobjects     {}\n\
+             bytes       {} ({})\nlive        {} ({})\n{uploading}\
+             created     {}\nmodified    {}\n{}{}",
+            printable(self.container),
+            printable(self.account),
+            self.id,
+            self.frozen,
+            self.objects,
+            self.bytes,
+            words::format_bytes(self.bytes),
+            words::format_count(self.live_objects, "object"),
+            words::format_bytes(self.live_bytes),
+            time::rfc3339(self.created),
+            time::rfc3339(self.modified),
+            self.jobs.as_ref().map(JobTotals::text).unwrap_or_default(),
+            properties_text(self.properties),
+        )
+    }
+}

@@ -1,0 +1,238 @@
+//! `cairn container create`, `set` and `unset`.
+
+use super::show;
+use crate::{
+    arguments::{ContainerChange, ContainerRemoval, ContainerSettings},
+    command::{
+        common::{batch::BatchResults, input, locks, swift_properties},
+        data::account::creation_text,
+    },
+    failure::{Exit, usage},
+    output::{Output, printable},
+};
+use client::Client;
+use model::{
+    AccountName, ContainerLock, ContainerName, ErrorKind, PolicyName, Subject, Versioning,
+};
+use serde::Serialize;
+use std::ffi::OsString;
+
+/// A container that was created, or existed before.
+#[derive(Serialize)]
+struct CreatedContainerView<'a> {
+    account: &'a str,
+    container: &'a str,
+    created: bool,
+}
+
+/// The validated settings from the command line.
+struct ValidatedSettings {
+    policy: Option<PolicyName>,
+    versioning: Option<Versioning>,
+    quota: Option<u64>,
+    lock: Option<ContainerLock>,
+}
+
+impl ValidatedSettings {
+    fn of(args: ContainerSettings) -> anyhow::Result<Self> {
+        let versioning = args.versioning.as_deref().map(input::versioning).transpose()?;
+        let lock = locks::requested_container_lock(&args.lock)?;
+        if lock.is_some() && versioning.is_some_and(|versioning| !versioning.keeps_versions()) {
+            return Err(usage!(
+                "a bucket with --lock must keep versions: pass --versioning unlimited, or \
+                 --keep-newest"
+            ));
+        }
+        Ok(Self {
+            policy: args.policy.map(|policy| policy.parse()).transpose()?,
+            versioning: versioning.or(args.keep_newest.map(Versioning::Newest)),
+            quota: args.quota.map(|quota| quota.0),
+            lock,
+        })
+    }
+}
+
+pub async fn create(
+    client: &Client,
+    account: &AccountName,
+    containers: &[OsString],
+    settings: ContainerSettings,
+    properties: &[OsString],
+    output: Output,
+) -> anyhow::Result<Exit> {
+    let properties = input::properties(properties)?;
+    let ValidatedSettings { policy, versioning, quota, lock } = ValidatedSettings::of(settings)?;
+    let containers = input::parse_all(containers, input::container)?;
+    let create_one = async |container: &ContainerName| -> anyhow::Result<()> {
+        let mut create = client.create_container(account, container).properties(properties.clone());
+        if let Some(policy) = &policy {
+            create = create.policy(policy.clone());
+        }
+        if let Some(versioning) = versioning {
+            create = create.versioning(versioning);
+        }
+        if let Some(quota) = quota {
+            create = create.quota(quota);
+        }
+        if let Some(lock) = lock {
+            create = create.lock(lock);
+        }
+        let created = create.await?;
+        // An existing container keeps its settings, so do not let the user believe that it is locked.
+        if let (false, Some(lock)) = (created, lock)
+            && !has_lock(client, account, container, lock).await?
+        {
+            let message = format!(
+                "bucket {} exists without this lock: change it with `cairn bucket set \
+                 --lock`",
+                printable(container.as_str())
+            );
+            return Err(
+                model::Error::new(ErrorKind::AlreadyExists, Subject::Container, message).into()
+            );
+        }
+        let view = CreatedContainerView {
+            account: account.as_str(),
+            container: container.as_str(),
+            created,
+        };
+        Ok(output.show(&view, |view| creation_text("bucket", view.container, view.created))?)
+    };
+    let mut batch = BatchResults::new(output, containers.len());
+    for container in &containers {
+        batch.record(create_one(container).await)?;
+    }
+    if lock.is_some() {
+        warn_if_single_clock(client, output).await;
+    }
+    Ok(batch.exit())
+}
+
+pub async fn set(
+    client: &Client,
+    account: &AccountName,
+    args: ContainerChange,
+    output: Output,
+) -> anyhow::Result<()> {
+    let ContainerChange { container, settings, change, frozen, thaw } = args;
+    let properties = input::properties(&change.properties)?;
+    let ValidatedSettings { policy, versioning, quota, lock } = ValidatedSettings::of(settings)?;
+    let has_settings = policy.is_some() || versioning.is_some() || quota.is_some();
+    let needs_update = has_settings || !properties.is_empty() || change.replace;
+    if !(needs_update || lock.is_some() || frozen || thaw) {
+        return Err(usage!("nothing to set: pass --property KEY=VALUE or a setting"));
+    }
+    // The protocol reads 0 as "no quota", which the user probably does not intend.
+    if quota == Some(0) {
+        return Err(usage!(
+            "a quota must be at least 1 byte; to remove it, run `cairn bucket unset \
+             --quota`"
+        ));
+    }
+    let name = input::container(&container)?;
+    // Thaw first: a frozen container rejects all other changes.
+    if thaw {
+        client.thaw_container(account, &name).await?;
+    }
+    let mut update = client.update_container(account, &name);
+    if change.replace {
+        let current = client.show_container(account, &name).await?;
+        update =
+            swift_properties::user_keys(&current.properties).fold(update, |u, key| u.remove(key));
+    }
+    if policy.is_some() {
+        update = update.policy(policy);
+    }
+    if let Some(versioning) = versioning {
+        update = update.versioning(versioning);
+    }
+    if quota.is_some() {
+        update = update.quota(quota);
+    }
+    if needs_update {
+        update.set_all(properties).await?;
+    }
+    // Set the lock after the versioning mode, because object lock requires versioning.
+    if let Some(lock) = lock {
+        if !has_lock(client, account, &name, lock).await? {
+            client.lock_container(account, &name, lock).await?;
+        }
+        warn_if_single_clock(client, output).await;
+    }
+    if frozen {
+        client.freeze_container(account, &name).await?;
+    }
+    report_change(client, account, &name, output).await
+}
+
+pub async fn unset(
+    client: &Client,
+    account: &AccountName,
+    args: ContainerRemoval,
+    output: Output,
+) -> anyhow::Result<()> {
+    let ContainerRemoval { container, unset, policy, quota, versioning, retention } = args;
+    let mut keys = input::keys(&unset.properties)?;
+    let needs_update = !keys.is_empty() || unset.all_properties || policy || quota || versioning;
+    if !(needs_update || retention) {
+        return Err(usage!("nothing to remove: pass --property KEY or a setting"));
+    }
+    let name = input::container(&container)?;
+    let mut update = client.update_container(account, &name);
+    if unset.all_properties {
+        keys.extend(swift_properties::user_keys(
+            &client.show_container(account, &name).await?.properties,
+        ));
+    }
+    if policy {
+        update = update.policy(None);
+    }
+    if quota {
+        update = update.quota(None);
+    }
+    if versioning {
+        update = update.versioning(Versioning::Suspended);
+    }
+    if needs_update {
+        keys.into_iter().fold(update, |update, key| update.remove(key)).await?;
+    }
+    // In a container without object lock, `lock_container` would turn object lock on.
+    if retention && client.show_container(account, &name).await?.lock.is_some() {
+        client.lock_container(account, &name, ContainerLock { default: None }).await?;
+    }
+    report_change(client, account, &name, output).await
+}
+
+/// Whether object lock is on, with the default retention of `requested` if that has one.
+async fn has_lock(
+    client: &Client,
+    account: &AccountName,
+    container: &ContainerName,
+    requested: ContainerLock,
+) -> Result<bool, client::Error> {
+    let lock = client.show_container(account, container).await?.lock;
+    Ok(lock.is_some_and(|lock| requested.default.is_none() || lock == requested))
+}
+
+/// Warns if no other metadata node can correct the clock by which retentions expire.
+async fn warn_if_single_clock(client: &Client, output: Output) {
+    if client.cluster().cached_map().await.is_ok_and(|map| map.nodes.len() == 1) {
+        output.note(
+            "note: this store has only one metadata node, so nothing corrects its clock: if \
+             the clock is set ahead, retention periods expire early",
+        );
+    }
+}
+
+/// Reports that a container was changed; with `--json`, prints the updated container.
+async fn report_change(
+    client: &Client,
+    account: &AccountName,
+    container: &ContainerName,
+    output: Output,
+) -> anyhow::Result<()> {
+    if output.json {
+        return show(client, account, container, output).await;
+    }
+    Ok(output.show(&(), |()| format!("changed bucket {}", printable(container.as_str())))?)
+}

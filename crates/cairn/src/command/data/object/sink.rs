@@ -1,0 +1,126 @@
+//! The destination of a download. A file gets its final name only once it is complete.
+
+use crate::failure::usage;
+use anyhow::Context;
+use client::UnfinishedFile;
+use std::{
+    io,
+    path::{Path, PathBuf},
+};
+use tokio::{
+    fs::{File, OpenOptions},
+    io::{AsyncWriteExt, Stdout},
+};
+
+/// A destination that is being written.
+pub enum DownloadSink {
+    /// Standard output.
+    Stdout(Stdout),
+    /// An existing device or pipe, written directly.
+    Special(File),
+    /// A temporary file, and the path that it will be renamed to.
+    File(UnfinishedFile, PathBuf),
+}
+
+impl DownloadSink {
+    /// Standard output for `-`, else the file of this name.
+    pub async fn open(path: &Path) -> anyhow::Result<Self> {
+        if path.as_os_str() == "-" {
+            return Ok(Self::Stdout(tokio::io::stdout()));
+        }
+        let context = || format!("cannot write {}", path.display());
+        match tokio::fs::metadata(path).await {
+            Ok(metadata) if metadata.is_dir() => {
+                return Err(usage!("{} is a directory; pass a file name", path.display()));
+            }
+            Ok(metadata) if !metadata.is_file() => {
+                let file = OpenOptions::new().write(true).open(path).await.with_context(context)?;
+                return Ok(Self::Special(file));
+            }
+            Ok(_) => {}
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(error) => return Err(error).with_context(context),
+        }
+        let file = UnfinishedFile::beside(path).await.with_context(context)?;
+        Ok(Self::File(file, path.to_path_buf()))
+    }
+
+    /// Whether standard output carries the data, so that nothing else may be printed there.
+    pub fn is_stdout(&self) -> bool {
+        matches!(self, Self::Stdout(_))
+    }
+
+    /// Writes the next bytes.
+    pub async fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
+        match self {
+            Self::Stdout(stdout) => stdout.write_all(bytes).await,
+            Self::Special(file) => file.write_all(bytes).await,
+            Self::File(file, _) => file.write(bytes).await,
+        }
+    }
+
+    /// Flushes the output and gives a file its final name. Call it once all bytes are verified.
+    pub async fn finish(self) -> anyhow::Result<()> {
+        let context = "cannot flush the output";
+        match self {
+            Self::Stdout(mut stdout) => stdout.flush().await.context(context),
+            Self::Special(mut file) => file.flush().await.context(context),
+            Self::File(file, path) => {
+                file.finish().await.with_context(|| format!("cannot write {}", path.display()))
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn names(dir: &Path) -> Vec<String> {
+        let entries = std::fs::read_dir(dir).unwrap();
+        let mut names: Vec<_> =
+            entries.map(|e| e.unwrap().file_name().into_string().unwrap()).collect();
+        names.sort();
+        names
+    }
+
+    #[tokio::test]
+    async fn a_file_appears_whole_or_not_at_all() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("out");
+        std::fs::write(&path, "before").unwrap();
+
+        let mut sink = DownloadSink::open(&path).await.unwrap();
+        sink.write(b"half").await.unwrap();
+        assert_eq!(names(dir.path()).len(), 2);
+        drop(sink);
+        assert_eq!(names(dir.path()), ["out"], "an unfinished file is removed");
+        assert_eq!(std::fs::read(&path).unwrap(), b"before");
+
+        let mut sink = DownloadSink::open(&path).await.unwrap();
+        sink.write(b"whole").await.unwrap();
+        sink.finish().await.unwrap();
+        assert_eq!(names(dir.path()), ["out"]);
+        assert_eq!(std::fs::read(&path).unwrap(), b"whole");
+    }
+
+    #[tokio::test]
+    async fn links_stay_and_devices_are_written_in_place() {
+        let dir = tempfile::tempdir().unwrap();
+        let (target, link) = (dir.path().join("target"), dir.path().join("link"));
+        std::fs::write(&target, "before").unwrap();
+        std::os::unix::fs::symlink("target", &link).unwrap();
+        let mut sink = DownloadSink::open(&link).await.unwrap();
+        sink.write(b"after").await.unwrap();
+        sink.finish().await.unwrap();
+        assert!(std::fs::symlink_metadata(&link).unwrap().is_symlink());
+        assert_eq!(std::fs::read(&target).unwrap(), b"after");
+
+        assert!(matches!(
+            DownloadSink::open(Path::new("/dev/null")).await.unwrap(),
+            DownloadSink::Special(_)
+        ));
+        assert!(DownloadSink::open(dir.path()).await.is_err());
+        assert!(DownloadSink::open(&dir.path().join("no/such/dir")).await.is_err());
+    }
+}

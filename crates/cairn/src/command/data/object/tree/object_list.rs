@@ -1,0 +1,105 @@
+//! The objects of a container in the order of their names, page by page.
+
+use client::{Client, Error};
+use model::{AccountName, ContainerName, ListedName, ObjectEntry, Version};
+use std::collections::VecDeque;
+
+/// The maximum page size to request.
+const MAX_PAGE_SIZE: u32 = 1000;
+
+/// A cursor over a listing.
+pub struct ObjectCursor {
+    client: Client,
+    account: AccountName,
+    container: ContainerName,
+    prefix: String,
+    page: VecDeque<ObjectEntry>,
+    next: NextPage,
+}
+
+/// Where the next page begins.
+enum NextPage {
+    /// After this name.
+    After(String),
+    /// Where the page before ended.
+    At((String, Option<Version>)),
+    /// There are no more pages.
+    End,
+}
+
+impl ObjectCursor {
+    /// Lists the names with a prefix.
+    pub fn new(
+        client: &Client,
+        account: &AccountName,
+        container: &ContainerName,
+        prefix: &str,
+    ) -> Self {
+        Self {
+            client: client.clone(),
+            account: account.clone(),
+            container: container.clone(),
+            prefix: prefix.to_owned(),
+            page: VecDeque::new(),
+            next: NextPage::After(String::new()),
+        }
+    }
+
+    /// The next object.
+    pub async fn next(&mut self) -> Result<Option<ObjectEntry>, Error> {
+        while self.page.is_empty() && self.fetch_page().await? {}
+        Ok(self.page.pop_front())
+    }
+
+    /// Finds an object by name. Call it with ascending names. It skips the entries in between, so a few names
+    /// among many objects cost one page each.
+    pub async fn find(&mut self, name: &str) -> Result<Option<ObjectEntry>, Error> {
+        loop {
+            while self.page.front().is_some_and(|entry| entry.name.as_str() < name) {
+                self.page.pop_front();
+            }
+            match self.page.front() {
+                Some(entry) if entry.name.as_str() == name => return Ok(self.page.pop_front()),
+                Some(_) => return Ok(None),
+                None => {}
+            }
+            let start = just_before(name);
+            match &self.next {
+                NextPage::After(marker) | NextPage::At((marker, _)) if marker.as_str() < start => {
+                    self.next = NextPage::After(start.to_owned());
+                }
+                _ => {}
+            }
+            if !self.fetch_page().await? {
+                return Ok(None);
+            }
+        }
+    }
+
+    /// Fetches the next page. Returns `false` at the end of the listing.
+    async fn fetch_page(&mut self) -> Result<bool, Error> {
+        let mut page = self.client.list_objects(&self.account, &self.container);
+        page = page.prefix(&self.prefix).limit(MAX_PAGE_SIZE).properties(true);
+        page = match std::mem::replace(&mut self.next, NextPage::End) {
+            NextPage::After(marker) => page.marker(marker),
+            NextPage::At(next) => page.resume(next),
+            NextPage::End => return Ok(false),
+        };
+        let page = page.await?;
+        if let Some(next) = page.next {
+            self.next = NextPage::At(next);
+        }
+        self.page.extend(page.items.into_iter().filter_map(|item| match item {
+            ListedName::Entry(entry) => Some(entry),
+            ListedName::Prefix(_) => None,
+        }));
+        Ok(true)
+    }
+}
+
+/// Returns a name that sorts shortly before `name`: `name` without its last character.
+fn just_before(name: &str) -> &str {
+    let mut chars = name.chars();
+    chars.next_back();
+    chars.as_str()
+}

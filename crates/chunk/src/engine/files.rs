@@ -1,0 +1,257 @@
+//! The disk engine: one file per chunk.
+//!
+//! ```text
+//! volume.json        the volume's identity
+//! standing.json      its state: recent starts, scrub position, generation
+//! lock               held by the process that serves the volume
+//! tmp/               chunks being written; emptied at every start
+//! chunks/00 … ff/    chunks, by two digits of their blob's random bytes
+//! trash/             unreferenced chunks, until reconciliation deletes or restores them
+//! index/             the chunk index, which can be rebuilt
+//! ```
+//! A chunk exists only after it was written under `tmp/`, synced, renamed, and its directory synced. The directories
+//! are created and synced when the volume is formatted.
+
+mod changes;
+mod file_cache;
+mod inventory;
+mod reader;
+mod reconcile;
+mod temporary;
+mod trash;
+mod writer;
+
+pub use crate::paths::VolumePaths;
+pub use file_cache::CachedFileCount;
+
+use crate::{
+    ChunkDependencies, VolumeError,
+    engine::{ChunkReader, ChunkWriter, StorageEngine, TrashOperation, health::HealthMonitor},
+};
+use async_trait::async_trait;
+use bytes::Bytes;
+use disk::{Disk, DiskSpace, offload};
+use file_cache::FileCache;
+use inventory::ManagedIndex;
+use model::ChunkName;
+use parking_lot::RwLock;
+use reader::FileReader;
+use std::{
+    io,
+    ops::Bound,
+    sync::{Arc, atomic::AtomicU64},
+};
+use temporary::TemporaryChunk;
+use trash::TrashIndex;
+use writer::FileWriter;
+
+/// One volume's chunks as files.
+pub struct FileEngine {
+    shared: Arc<FileStore>,
+    index_task: tokio::task::JoinHandle<()>,
+}
+
+/// The state shared by all operations on a volume. Its methods block.
+struct FileStore {
+    disk: Arc<dyn Disk>,
+    paths: VolumePaths,
+    health: Arc<HealthMonitor>,
+    index: ManagedIndex,
+    trash: TrashIndex,
+    file_cache: FileCache,
+    next_temporary: AtomicU64,
+    /// Whether changes are still allowed. Each change holds the lock, so the index is complete when it closes.
+    open: RwLock<bool>,
+}
+
+impl FileEngine {
+    /// Opens a formatted volume: removes unfinished writes and nothing else, then opens the index or starts
+    /// rebuilding it in the background. Blocks; must be called within a tokio runtime.
+    pub fn open(
+        dependencies: &ChunkDependencies,
+        paths: VolumePaths,
+        health: Arc<HealthMonitor>,
+        cached: CachedFileCount,
+    ) -> io::Result<Self> {
+        let disk = dependencies.disk.clone();
+        let temporaries = paths.temporaries();
+        // Some backup tools skip empty directories.
+        if !disk.exists(&temporaries)? {
+            disk.create_dir_all(&temporaries)?;
+        }
+        for entry in disk.read_dir(&temporaries)? {
+            disk.remove_file(&temporaries.join(entry.name))?;
+        }
+        let trash = TrashIndex::open(&*disk, &paths.trash())?;
+        let (index, complete) = ManagedIndex::open(dependencies, &paths.index());
+        let shared = Arc::new(FileStore {
+            disk,
+            paths,
+            health,
+            index,
+            trash,
+            file_cache: FileCache::new(cached),
+            next_temporary: AtomicU64::new(0),
+            open: RwLock::new(true),
+        });
+        let index_task = tokio::spawn(inventory::maintain(shared.clone(), complete));
+        Ok(Self { shared, index_task })
+    }
+
+    async fn run<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Arc<FileStore>) -> Result<T, VolumeError> + Send + 'static,
+    ) -> Result<T, VolumeError> {
+        self.shared.health.check()?;
+        let shared = self.shared.clone();
+        offload(&*self.shared.disk, move || shared.health.catch_panic(|| work(&shared))).await
+    }
+}
+
+impl Drop for FileEngine {
+    fn drop(&mut self) {
+        self.index_task.abort();
+    }
+}
+
+#[async_trait]
+impl StorageEngine for FileEngine {
+    async fn put(
+        &self,
+        name: &ChunkName,
+        bytes: Option<u64>,
+    ) -> Result<Box<dyn ChunkWriter>, VolumeError> {
+        let name = *name;
+        let temporary = self.run(move |shared| {
+            shared.check_new(&name)?;
+            shared.check_space(&name, bytes.unwrap_or(0))?;
+            TemporaryChunk::create(shared)
+        });
+        Ok(Box::new(FileWriter::new(name, temporary.await?)))
+    }
+
+    async fn get(&self, name: &ChunkName) -> Result<Arc<dyn ChunkReader>, VolumeError> {
+        let name = *name;
+        let reader = self.run(move |shared| FileReader::open(shared, name)).await?;
+        Ok(Arc::new(reader))
+    }
+
+    async fn read_short(
+        &self,
+        name: &ChunkName,
+        offset: u64,
+        bytes: usize,
+    ) -> Result<(Bytes, u64), VolumeError> {
+        let name = *name;
+        let cached = FileReader::from_cache(&self.shared, name);
+        if let Some(reader) = &cached
+            && let Some(read) = reader.read_cached(offset, bytes)
+        {
+            return Ok((read, reader.bytes()));
+        }
+        self.run(move |shared| {
+            let reader = cached.map_or_else(|| FileReader::open_and_cache(shared, name), Ok)?;
+            let read = reader
+                .read_blocking(offset, bytes)
+                .inspect_err(|_| shared.file_cache.evict(&name))?;
+            Ok((read, reader.bytes()))
+        })
+        .await
+    }
+
+    fn close_expired_files(&self) {
+        let expired = self.shared.file_cache.take_expired();
+        if !expired.is_empty() {
+            let disk = self.shared.disk.clone();
+            tokio::spawn(async move { offload(&*disk, move || drop(expired)).await });
+        }
+    }
+
+    async fn clone_chunk(&self, from: &ChunkName, to: &ChunkName) -> Result<u64, VolumeError> {
+        let (from, to) = (*from, *to);
+        self.run(move |shared| shared.clone_chunk(&from, &to)).await
+    }
+
+    async fn delete(&self, names: Vec<ChunkName>) -> Vec<Result<bool, VolumeError>> {
+        let count = names.len();
+        match self.run(move |shared| Ok(shared.delete(&names))).await {
+            Ok(results) => results,
+            Err(_) => {
+                let volume_error = || self.shared.health.check().map(|()| false);
+                std::iter::repeat_with(volume_error).take(count).collect()
+            }
+        }
+    }
+
+    async fn list(&self, after: &str, limit: usize) -> Result<Vec<ChunkName>, VolumeError> {
+        let after = after.to_owned();
+        self.run(move |shared| {
+            shared
+                .index
+                .list(&after, limit)
+                .map_err(|reason| VolumeError::Index { path: shared.paths.root().into(), reason })
+        })
+        .await
+    }
+
+    async fn stat(&self, name: &ChunkName) -> Result<u64, VolumeError> {
+        let name = *name;
+        self.run(move |shared| Ok(FileReader::open(shared, name)?.bytes())).await
+    }
+
+    async fn index_unlisted_chunks(&self) -> Result<(), VolumeError> {
+        for n in 0..self.shared.paths.chunk_dir_count() {
+            self.run(move |shared| shared.index_directory(n).map_err(|e| shared.index_error(e)))
+                .await?;
+        }
+        Ok(())
+    }
+
+    async fn reconcile_index(&self) -> Result<Vec<ChunkName>, VolumeError> {
+        self.reconcile().await
+    }
+
+    async fn forget(&self, name: &ChunkName) -> Result<(), VolumeError> {
+        let name = *name;
+        self.run(move |shared| shared.forget(&name).map_err(|e| shared.index_error(e))).await
+    }
+
+    async fn trash(
+        &self,
+        operation: TrashOperation,
+        names: Vec<ChunkName>,
+    ) -> Result<u64, VolumeError> {
+        self.run(move |shared| shared.run_trash_operation(operation, &names)).await
+    }
+
+    fn list_trash(&self, from: Bound<ChunkName>, limit: usize) -> Vec<ChunkName> {
+        self.shared.trash.list(from, limit)
+    }
+
+    fn chunks(&self) -> u64 {
+        self.shared.index.count()
+    }
+
+    async fn space(&self) -> Result<DiskSpace, VolumeError> {
+        self.run(|shared| shared.space()).await
+    }
+
+    async fn close(&self) {
+        self.index_task.abort();
+        let shared = self.shared.clone();
+        offload(&*self.shared.disk, move || {
+            shared.file_cache.clear();
+            let mut open = shared.open.write();
+            // Close only once: the index must not change after its clean shutdown.
+            if std::mem::replace(&mut *open, false) {
+                // Never write to a failed volume: another disk may be at its path by now.
+                let is_healthy = shared.health.failed().is_none();
+                let _failed = shared.health.catch_panic(|| {
+                    shared.index.close(is_healthy);
+                    Ok(())
+                });
+            }
+        })
+        .await;
+    }
+}

@@ -1,0 +1,111 @@
+//! Reading a chunk.
+
+use super::FileStore;
+use crate::{
+    VolumeError,
+    engine::{ChunkReader, READ_BYTES},
+};
+use async_trait::async_trait;
+use bytes::Bytes;
+use disk::{File, offload};
+use model::ChunkName;
+use std::{io, sync::Arc};
+use transport::BUFFERS;
+
+/// An open chunk.
+#[derive(Clone)]
+pub(super) struct FileReader {
+    shared: Arc<FileStore>,
+    file: Arc<dyn File>,
+    name: ChunkName,
+    bytes: u64,
+}
+
+impl FileReader {
+    /// Opens a chunk; blocking.
+    pub(super) fn open(shared: &Arc<FileStore>, name: ChunkName) -> Result<Self, VolumeError> {
+        // If this call finds the file missing or replaced, short reads must not go on serving the cached one.
+        shared.file_cache.evict(&name);
+        let file = shared.open_for_reading(&name)?;
+        let bytes = file.len().map_err(|e| shared.on_read_error(name, e))?;
+        Ok(Self { shared: shared.clone(), file, name, bytes })
+    }
+
+    /// Opens a chunk and keeps it open for short reads; blocking.
+    pub(super) fn open_and_cache(
+        shared: &Arc<FileStore>,
+        name: ChunkName,
+    ) -> Result<Self, VolumeError> {
+        let epoch = shared.file_cache.epoch();
+        let reader = Self::open(shared, name)?;
+        shared.file_cache.insert(
+            name,
+            (reader.file.clone(), reader.bytes),
+            epoch,
+            shared.disk.descriptors(),
+        );
+        Ok(reader)
+    }
+
+    /// A reader for a chunk whose file is in the cache.
+    pub(super) fn from_cache(shared: &Arc<FileStore>, name: ChunkName) -> Option<Self> {
+        let (file, bytes) = shared.file_cache.get(&name)?;
+        Some(Self { shared: shared.clone(), file, name, bytes })
+    }
+
+    /// Reads exactly `bytes`, if they are in the page cache.
+    pub(super) fn read_cached(&self, offset: u64, bytes: usize) -> Option<Bytes> {
+        offset.checked_add(bytes as u64).filter(|end| *end <= self.bytes)?;
+        let mut buffer = BUFFERS.take(bytes.min(READ_BYTES));
+        self.file.read_cached(buffer.as_mut(), offset).then(|| buffer.freeze())
+    }
+
+    /// Reads; blocking.
+    pub(super) fn read_blocking(&self, offset: u64, bytes: usize) -> Result<Bytes, VolumeError> {
+        self.shared.health.check()?;
+        let remaining = usize::try_from(self.bytes.saturating_sub(offset)).unwrap_or(usize::MAX);
+        let mut buffer = BUFFERS.take(bytes.min(remaining).min(READ_BYTES));
+        let failed = |e| self.shared.on_read_error(self.name, e);
+        let expected = buffer.as_mut().len();
+        let read = self.file.read_at(buffer.as_mut(), offset).map_err(failed)?;
+        if read < expected {
+            return Err(failed(io::Error::new(
+                io::ErrorKind::UnexpectedEof,
+                format!(
+                    "the file ends at byte {}, but should have {} bytes",
+                    offset + read as u64,
+                    self.bytes
+                ),
+            )));
+        }
+        Ok(buffer.freeze())
+    }
+}
+
+#[async_trait]
+impl ChunkReader for FileReader {
+    fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    async fn uncache(&self) {
+        let file = self.file.clone();
+        if let Err(error) = offload(&*self.shared.disk, move || file.start_writeback(0, 0)).await {
+            tracing::debug!(chunk = %self.name, %error, "cannot drop a chunk from the page cache");
+        }
+    }
+
+    async fn read(&self, offset: u64, bytes: usize) -> Result<Bytes, VolumeError> {
+        let reader = self.clone();
+        let bytes = bytes.min(READ_BYTES);
+        offload(&*self.shared.disk, move || {
+            let read = reader.read_blocking(offset, bytes)?;
+            if read.len() < bytes {
+                let short = io::Error::from(io::ErrorKind::UnexpectedEof);
+                return Err(reader.shared.on_read_error(reader.name, short));
+            }
+            Ok(read)
+        })
+        .await
+    }
+}

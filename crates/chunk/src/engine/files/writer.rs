@@ -1,0 +1,52 @@
+//! Writing a chunk from asynchronous code.
+
+use super::temporary::TemporaryChunk;
+use crate::{VolumeError, engine::ChunkWriter};
+use async_trait::async_trait;
+use bytes::Bytes;
+use disk::offload;
+use model::ChunkName;
+
+pub(super) struct FileWriter {
+    name: ChunkName,
+    /// `None` during a write, and permanently after a failed one.
+    temporary: Option<TemporaryChunk>,
+}
+
+impl FileWriter {
+    pub(super) fn new(name: ChunkName, temporary: TemporaryChunk) -> Self {
+        Self { name, temporary: Some(temporary) }
+    }
+
+    /// Runs blocking work on the temporary file. If this future is dropped, the work still finishes and then
+    /// drops the file.
+    async fn with_temporary<T: Send + 'static>(
+        &mut self,
+        work: impl FnOnce(TemporaryChunk) -> Result<T, VolumeError> + Send + 'static,
+    ) -> Result<T, VolumeError> {
+        let Some(temporary) = self.temporary.take() else {
+            // A caller that continues after an error gets `NotFound`.
+            return Err(VolumeError::NotFound(self.name));
+        };
+        let (disk, health) = (temporary.shared().disk.clone(), temporary.shared().health.clone());
+        offload(&*disk, move || health.catch_panic(|| work(temporary))).await
+    }
+}
+
+#[async_trait]
+impl ChunkWriter for FileWriter {
+    async fn write(&mut self, slices: Vec<Bytes>) -> Result<(), VolumeError> {
+        if slices.is_empty() {
+            return Ok(());
+        }
+        let work =
+            move |mut temporary: TemporaryChunk| temporary.append(&slices).map(|()| temporary);
+        self.temporary = Some(self.with_temporary(work).await?);
+        Ok(())
+    }
+
+    async fn commit(mut self: Box<Self>) -> Result<(), VolumeError> {
+        let name = self.name;
+        self.with_temporary(move |temporary| temporary.commit(&name)).await
+    }
+}

@@ -1,0 +1,71 @@
+//! `standing.json`, a volume's state file. `volume.json` cannot get new fields, because older releases
+//! reject them.
+
+use disk::{Disk, read_file, replace_file};
+use model::ChunkName;
+use serde::{Deserialize, Serialize};
+use std::{collections::VecDeque, io, path::Path};
+
+/// The number of starts remembered. After more starts than this without a registration, the metadata nodes take the
+/// volume for an older copy of itself, and reconcile it.
+const MAX_STARTS: usize = 16;
+
+/// A sanity limit; the file is far smaller.
+const MAX_FILE_BYTES: u64 = 1 << 20;
+
+/// The content of the file. Times are microseconds since 1970.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct VolumeStateFile {
+    /// A random number for each of the last starts, the newest last.
+    pub(crate) starts: Vec<u64>,
+    /// When the file was created.
+    pub(crate) created: u64,
+    /// The scrub pass in progress.
+    pub(crate) pass: Option<ScrubPass>,
+    /// The last complete scrub pass.
+    pub(crate) last: Option<ScrubPass>,
+    /// Chunks found damaged or missing, until their partitions' leaders acknowledge them.
+    pub(crate) damaged: VecDeque<ChunkName>,
+    /// The volume's generation (stored as `era`), and the addresses of that generation's metadata nodes.
+    pub(crate) era: u64,
+    pub(crate) nodes: Vec<String>,
+}
+
+/// A pass of the scrub.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct ScrubPass {
+    pub(crate) began: u64,
+    /// The epoch of the cluster map in which an operator last requested a scrub, as of the start of this pass.
+    pub(crate) requested: u64,
+    /// The last chunk that the pass has read.
+    pub(crate) after: Option<ChunkName>,
+    pub(crate) chunks: u64,
+    pub(crate) damaged: u64,
+}
+
+impl VolumeStateFile {
+    /// Reads the file, and records a start. A lost or damaged file is recreated, and the volume is then
+    /// reconciled and scrubbed again.
+    pub(crate) fn start(disk: &dyn Disk, path: &Path, start_number: u64, now: u64) -> Self {
+        let bytes = read_file(disk, path, MAX_FILE_BYTES).unwrap_or_default();
+        let before =
+            serde_json::from_slice(&bytes).unwrap_or(Self { created: now, ..Self::default() });
+        let mut started = before.clone();
+        started.starts.push(start_number);
+        started.starts.drain(..started.starts.len().saturating_sub(MAX_STARTS));
+        match started.write(disk, path) {
+            Ok(()) => started,
+            // Return the old state: the metadata nodes must not learn a start number that is not on the disk.
+            Err(error) => {
+                tracing::warn!(path = %path.display(), %error, "cannot record the volume's start in its state file");
+                before
+            }
+        }
+    }
+
+    pub(crate) fn write(&self, disk: &dyn Disk, path: &Path) -> io::Result<()> {
+        replace_file(disk, path, &serde_json::to_vec(self)?)
+    }
+}

@@ -1,0 +1,42 @@
+//! Verification of a whole chunk from disk.
+
+use crate::{
+    VolumeError,
+    engine::{ChunkReader, READ_BYTES},
+    error::VerifyFailure,
+    volume::Volume,
+};
+use model::ChunkName;
+use stripe::{ChunkVerifier, MAX_FOOTER_BYTES, StoredFooter};
+
+/// Reads a chunk, verifies every block and the footer, and returns the footer. The origin is taken from the
+/// footer; readers check it against the metadata.
+pub(crate) async fn verify(
+    volume: &Volume,
+    name: &ChunkName,
+) -> Result<StoredFooter, VerifyFailure> {
+    let damaged = |error: &dyn std::fmt::Display| VerifyFailure::Damaged(error.to_string());
+    let engine = volume.engine()?;
+    let reader = engine.get(name).await?;
+    reader.uncache().await;
+    let footer = read_footer(&*reader).await?;
+    let (footer, _) = StoredFooter::parse(&footer).map_err(|e| damaged(&e))?;
+    let mut verifier = ChunkVerifier::new(name, footer.origin);
+    let mut at = 0;
+    while at < reader.bytes() {
+        let bytes = (reader.bytes() - at).min(READ_BYTES as u64) as usize;
+        let piece = reader.read(at, bytes).await?;
+        at += piece.len() as u64;
+        verifier.push(piece).map_err(|e| damaged(&e))?;
+    }
+    verifier.finish().map_err(|e| damaged(&e))?;
+
+    metrics::counter!("cairn_chunk_verifications_total").increment(1);
+    Ok(footer)
+}
+
+/// Reads the last bytes of a chunk, which include its footer.
+pub(crate) async fn read_footer(reader: &dyn ChunkReader) -> Result<bytes::Bytes, VolumeError> {
+    let bytes = reader.bytes().min(MAX_FOOTER_BYTES as u64);
+    reader.read(reader.bytes() - bytes, bytes as usize).await
+}

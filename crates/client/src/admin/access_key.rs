@@ -1,0 +1,239 @@
+//! S3 access keys, and the master key that encrypts (seals) their secrets.
+
+use crate::{
+    Client, Error,
+    rpc::metadata::{DIRECTORY, MetadataRpc, call},
+};
+use boxed::boxed;
+use model::{AccessKey, AccessKeyId, Sealed, SecretKey, UserName, level};
+use proto::v1::{self, keys_client::KeysClient, update_access_key_request::Policy};
+use std::sync::Arc;
+use transport::SealingKey;
+
+/// The access key API, from [`Client::access_keys`]. Users manage their own keys; operators manage all.
+#[derive(Clone)]
+pub struct AccessKeys {
+    metadata: Arc<MetadataRpc>,
+}
+
+impl Client {
+    /// The API for the keys with which S3 clients sign requests.
+    pub fn access_keys(&self) -> AccessKeys {
+        AccessKeys { metadata: self.inner.metadata.clone() }
+    }
+}
+
+impl AccessKeys {
+    /// Creates a key with its user's permissions, restricted by `policy` (at most 20 KiB; only gateways parse it).
+    ///
+    /// # Errors
+    /// [`Error::AlreadyExists`] if the ID is in use, [`Error::Exhausted`] if the user has 100 keys,
+    /// [`Error::Conflict`] if the cluster secret does not decrypt the master key.
+    #[boxed]
+    pub async fn create(
+        &self,
+        user: &UserName,
+        id: &AccessKeyId,
+        secret: &SecretKey,
+        policy: Option<String>,
+    ) -> Result<AccessKey, Error> {
+        let request = v1::CreateAccessKeyRequest {
+            request_id: self.metadata.request_id(),
+            id: id.to_string(),
+            user: user.to_string(),
+            secret: secret.reveal().to_owned(),
+            policy,
+        };
+        let key = call!(
+            self.metadata,
+            DIRECTORY,
+            Write,
+            KeysClient::create_access_key,
+            request,
+            level::ACCESS_KEYS
+        );
+        Ok(key.await?.try_into()?)
+    }
+
+    /// Lists the keys of one user, or all keys visible to the caller, sorted by user and ID.
+    #[boxed]
+    pub async fn list(&self, user: Option<&UserName>) -> Result<Vec<AccessKey>, Error> {
+        let mut keys: Vec<AccessKey> = Vec::new();
+        loop {
+            let request = v1::ListAccessKeysRequest {
+                user: user.map(ToString::to_string),
+                after: keys.last().cloned().map(Into::into),
+            };
+            let page = call!(
+                self.metadata,
+                DIRECTORY,
+                Read,
+                KeysClient::list_access_keys,
+                request,
+                level::ACCESS_KEYS
+            )
+            .await?;
+            let has_more = page.truncated && !page.keys.is_empty();
+            for key in page.keys {
+                keys.push(key.try_into()?);
+            }
+            if !has_more {
+                return Ok(keys);
+            }
+        }
+    }
+
+    /// Changes a key. `None` leaves a field as it is; `Some(None)` removes the policy.
+    #[boxed]
+    pub async fn update(
+        &self,
+        id: &AccessKeyId,
+        enabled: Option<bool>,
+        policy: Option<Option<String>>,
+    ) -> Result<(), Error> {
+        let request = v1::UpdateAccessKeyRequest {
+            request_id: self.metadata.request_id(),
+            id: id.to_string(),
+            enabled,
+            policy: policy.map(|text| Policy { text }),
+        };
+        call!(
+            self.metadata,
+            DIRECTORY,
+            Write,
+            KeysClient::update_access_key,
+            request,
+            level::ACCESS_KEYS
+        )
+        .await?;
+        Ok(())
+    }
+
+    /// Deletes a key. Gateways may cache it for a few more seconds.
+    #[boxed]
+    pub async fn delete(&self, id: &AccessKeyId) -> Result<(), Error> {
+        let request_id = self.metadata.request_id();
+        let request = v1::DeleteAccessKeyRequest { request_id, id: id.to_string() };
+        call!(
+            self.metadata,
+            DIRECTORY,
+            Write,
+            KeysClient::delete_access_key,
+            request,
+            level::ACCESS_KEYS
+        )
+        .await?;
+        Ok(())
+    }
+
+    /// Returns a key, enabled or not, with its decrypted secret. For daemons. Returns `None` if the key does not exist,
+    /// or was created before [`reset_master_key`](Self::reset_master_key), so that its secret cannot be decrypted.
+    #[boxed]
+    pub async fn open(
+        &self,
+        id: &AccessKeyId,
+        master: &SealingKey,
+    ) -> Result<Option<(AccessKey, SecretKey)>, Error> {
+        let request = v1::FindAccessKeyRequest { id: id.to_string() };
+        let response = call!(
+            self.metadata,
+            DIRECTORY,
+            Read,
+            KeysClient::find_access_key,
+            request,
+            level::ACCESS_KEYS
+        )
+        .await?;
+        let Some(key) = response.key.map(AccessKey::try_from).transpose()? else { return Ok(None) };
+        let secret = master.open_secret(id, &key.user, &Sealed(response.sealed_secret));
+        if secret.is_none() {
+            tracing::warn!(%id, "an access key is encrypted with a master key that was lost: delete the key and \
+             create a new one");
+        }
+        Ok(Some(key).zip(secret))
+    }
+
+    /// Returns the master key, decrypted with the sealing key that derives from the cluster secret.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if the master key was encrypted with a different secret.
+    #[boxed]
+    pub async fn master_key(&self, secret: &SealingKey) -> Result<SealingKey, Error> {
+        Ok(secret.open_master(&self.fetch_sealed_master_keys().await?)?)
+    }
+
+    /// Encrypts the master key with both the old and a new cluster secret, so that the cluster can run with either.
+    #[boxed]
+    pub async fn change_secret(&self, old: &SealingKey, new: &SealingKey) -> Result<(), Error> {
+        let current_seals = self.fetch_sealed_master_keys().await?;
+        let master = old.open_master(&current_seals).map_err(|_| {
+            Error::invalid(
+                "the old secret does not decrypt the master key: specify the cluster's previous \
+             secret",
+            )
+        })?;
+        let seal = |secret: &SealingKey| secret.seal_master(self.metadata.random_bytes(), &master);
+        self.replace_sealed_master_keys(&current_seals, &[seal(old), seal(new)]).await
+    }
+
+    /// Removes the copy of the master key that is encrypted with the old secret. Returns whether that copy existed.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] while the metadata nodes run with the old secret.
+    #[boxed]
+    pub async fn drop_old_secret(&self) -> Result<bool, Error> {
+        let current_seals = self.fetch_sealed_master_keys().await?;
+        if current_seals.len() < 2 {
+            return Ok(false);
+        }
+        self.replace_sealed_master_keys(&current_seals, &current_seals[1..]).await.map(|()| true)
+    }
+
+    /// Replaces a master key whose secret is lost. All access keys stop working, and objects that were encrypted with
+    /// the old master key can never be read again.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if the cluster secret decrypts the current master key, or if `secret` does not derive from
+    /// the cluster secret.
+    #[boxed]
+    pub async fn reset_master_key(&self, secret: &SealingKey) -> Result<(), Error> {
+        let master = SealingKey::new(self.metadata.random_bytes());
+        let seal = secret.seal_master(self.metadata.random_bytes(), &master);
+        self.replace_sealed_master_keys(&self.fetch_sealed_master_keys().await?, &[seal]).await
+    }
+
+    async fn fetch_sealed_master_keys(&self) -> Result<Vec<Sealed>, Error> {
+        let key = call!(
+            self.metadata,
+            DIRECTORY,
+            Read,
+            KeysClient::get_master_key,
+            v1::Empty {},
+            level::ACCESS_KEYS
+        );
+        Ok(key.await?.seals.into_iter().map(Sealed).collect())
+    }
+
+    async fn replace_sealed_master_keys(
+        &self,
+        expected: &[Sealed],
+        seals: &[Sealed],
+    ) -> Result<(), Error> {
+        let bytes = |seals: &[Sealed]| seals.iter().map(|seal| seal.0.clone()).collect();
+        let request = v1::PutMasterKeyRequest {
+            request_id: self.metadata.request_id(),
+            expected: bytes(expected),
+            seals: bytes(seals),
+        };
+        call!(
+            self.metadata,
+            DIRECTORY,
+            Write,
+            KeysClient::put_master_key,
+            request,
+            level::ACCESS_KEYS
+        )
+        .await?;
+        Ok(())
+    }
+}

@@ -1,0 +1,351 @@
+//! Cluster administration: the cluster map, volumes, policies and node status.
+
+use crate::{
+    Client, Error,
+    rpc::metadata::{CallRoute, DIRECTORY, MAX_MESSAGE_BYTES, MetadataRpc, call},
+};
+use boxed::boxed;
+use diagnosis::{
+    DiskStatus, NodeStatus, Problem, RepairStatus, ReplicaStatus, SearchStatus, WaitingStatus,
+};
+use futures::{StreamExt, stream};
+use model::{
+    AccountName, Administrative, ClusterMap, ContainerName, Node, NodeId, ObjectName, PartitionId,
+    Policy, Version, Volume, VolumeId, level,
+};
+use proto::v1::{self, directory_client::DirectoryClient};
+use serde::Serialize;
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use tokio::time::Instant;
+
+impl Client {
+    /// Returns the API for administering the cluster. Most of its calls are for operators.
+    pub fn cluster(&self) -> Cluster {
+        Cluster { metadata: self.inner.metadata.clone() }
+    }
+}
+
+/// The cluster administration API, from [`Client::cluster`].
+#[derive(Clone)]
+pub struct Cluster {
+    pub(crate) metadata: Arc<MetadataRpc>,
+}
+
+/// A node's status, or the reason why there is none.
+#[derive(Debug)]
+pub struct NodeReport {
+    /// The node.
+    pub node: Node,
+    /// The node's status.
+    pub status: Result<NodeStatus, Error>,
+}
+
+/// Returns all problems that the cluster map and the nodes' reports reveal.
+pub fn problems(map: &ClusterMap, reports: &[NodeReport]) -> Vec<Problem> {
+    let reports = reports.iter().map(|report| diagnosis::StatusResponse {
+        node: report.node.id,
+        status: report.status.as_ref().map_err(ToString::to_string),
+    });
+    diagnosis::problems(map, &reports.collect::<Vec<_>>())
+}
+
+/// An object version that is unreadable because too few of its chunks remain.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub struct LostObject {
+    /// The account.
+    pub account: AccountName,
+    /// The container.
+    pub container: ContainerName,
+    /// The object's name.
+    pub object: ObjectName,
+    /// The version.
+    pub version: Version,
+}
+
+/// Timeout of a status request. A healthy node responds from memory.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Maximum number of nodes queried concurrently.
+pub(crate) const MAX_CONCURRENT_NODES: usize = 16;
+
+impl Cluster {
+    /// Fetches the current map from the leader of the directory partition.
+    #[boxed]
+    pub async fn map(&self) -> Result<Arc<ClusterMap>, Error> {
+        let (request, sent_at) = (v1::GetMapRequest { leader: true }, Instant::now());
+        let response =
+            call!(self.metadata, DIRECTORY, Read, DirectoryClient::get_map, request).await?;
+        self.metadata.cache_map(response, sent_at)
+    }
+
+    /// Returns the client's cached map, which may come from any node and be about ten seconds old.
+    #[boxed]
+    pub async fn cached_map(&self) -> Result<Arc<ClusterMap>, Error> {
+        self.metadata.map().await
+    }
+
+    /// Converts the local time `clock` to the cluster time, which governs the expiry of objects, tokens and
+    /// signatures. Both are in microseconds since 1970. Returns `clock` unchanged unless the timestamp in the
+    /// cluster map showed a skew of more than 5 s.
+    pub fn time(&self, clock: u64) -> u64 {
+        self.metadata.time.correct(clock)
+    }
+
+    /// Returns the volumes, sorted by ID.
+    #[boxed]
+    pub async fn volumes(&self) -> Result<Vec<Volume>, Error> {
+        Ok(self.map().await?.volumes.clone())
+    }
+
+    /// Fetches the status of every metadata node.
+    ///
+    /// # Errors
+    /// Fails if the map is unavailable or the caller lacks permission.
+    #[boxed]
+    pub async fn status(&self) -> Result<Vec<NodeReport>, Error> {
+        let nodes = self.metadata.map().await?.nodes.clone();
+        let requests = nodes.into_iter().map(|node| async move {
+            NodeReport { status: self.fetch_node_status(&node).await, node }
+        });
+        let mut reports: Vec<NodeReport> =
+            stream::iter(requests).buffered(MAX_CONCURRENT_NODES).collect().await;
+        let is_denied = |report: &NodeReport| matches!(report.status, Err(Error::Denied(_)));
+        match reports.iter().position(is_denied).map(|at| reports.swap_remove(at).status) {
+            Some(Err(error)) => Err(error),
+            _ => Ok(reports),
+        }
+    }
+
+    pub(crate) fn status_deadline(&self) -> Instant {
+        self.metadata.call_deadline().min(Instant::now() + STATUS_TIMEOUT)
+    }
+
+    async fn fetch_node_status(&self, node: &Node) -> Result<NodeStatus, Error> {
+        let send = |channel| async move {
+            DirectoryClient::new(channel)
+                .max_decoding_message_size(MAX_MESSAGE_BYTES)
+                .get_status(v1::GetStatusRequest {})
+                .await
+        };
+        let response = self.metadata.attempt(&node.address, self.status_deadline(), &send).await;
+        let response = response.map_err(|failure| match failure.retryable {
+            true => Error::unavailable(format!(
+                "metadata node {} does not respond ({}): check that it is running and \
+                 reachable, and restart it if it hangs; if it is lost, replace it with `cairn \
+                 member replace`",
+                node.id, failure.error
+            )),
+            false => failure.error.into(),
+        })?;
+        if response.id != node.id.0 {
+            return Err(Error::unavailable(format!(
+                "metadata node {} does not respond: node {} listens at {}. If that node is \
+                 its replacement, run `cairn member replace {2}`",
+                node.id, response.id, node.address
+            )));
+        }
+        Ok(node_status(response))
+    }
+
+    /// Returns the objects that repair found unreadable: too few chunks remain, unless a volume that is down returns.
+    /// After a leader change, a partition needs some minutes to find its lost objects again.
+    #[boxed]
+    pub async fn lost_objects(&self) -> Result<Vec<LostObject>, Error> {
+        self.list_lost_objects(false).await
+    }
+
+    /// Returns the objects that the last census (redundancy scan) found unreadable, including those that no repair has
+    /// attempted yet.
+    #[boxed]
+    pub async fn unreadable_objects(&self) -> Result<Vec<LostObject>, Error> {
+        self.list_lost_objects(true).await
+    }
+
+    /// Lists the objects that the census found unreadable if `from_census`, and otherwise those that repair did.
+    async fn list_lost_objects(&self, from_census: bool) -> Result<Vec<LostObject>, Error> {
+        let mut lost_objects = BTreeSet::new();
+        for partition in &self.map().await?.partitions {
+            let mut after = None;
+            loop {
+                let request = v1::ListLostObjectsRequest {
+                    partition: partition.id.0,
+                    after,
+                    counted: from_census,
+                };
+                let route = CallRoute::Partition(partition.id);
+                let page =
+                    call!(self.metadata, route, Read, DirectoryClient::list_lost_objects, request)
+                        .await?;
+                for object in page.objects {
+                    lost_objects.insert(LostObject {
+                        account: object.account.parse()?,
+                        container: object.container.parse()?,
+                        object: object.object.parse()?,
+                        version: Version(object.version),
+                    });
+                }
+                after = page.next;
+                if after.is_none() {
+                    break;
+                }
+            }
+        }
+        Ok(lost_objects.into_iter().collect())
+    }
+
+    /// Sets a volume's administrative state.
+    #[boxed]
+    pub async fn set_volume(
+        &self,
+        volume: VolumeId,
+        administrative: Administrative,
+    ) -> Result<(), Error> {
+        self.change_volume(volume, administrative, false).await
+    }
+
+    /// Marks a volume out, so that its chunks are rebuilt elsewhere. Fails with a conflict if the volume is up,
+    /// unless `force` is set.
+    #[boxed]
+    pub async fn rebuild_volume(&self, volume: VolumeId, force: bool) -> Result<(), Error> {
+        self.change_volume(volume, Administrative::Out, force).await
+    }
+
+    async fn change_volume(
+        &self,
+        volume: VolumeId,
+        administrative: Administrative,
+        force: bool,
+    ) -> Result<(), Error> {
+        let request = v1::SetVolumeRequest {
+            request_id: self.metadata.request_id(),
+            id: volume.0,
+            administrative: v1::Administrative::from(administrative).into(),
+            force,
+        };
+        call!(self.metadata, DIRECTORY, Write, DirectoryClient::set_volume, request).await?;
+        Ok(())
+    }
+
+    /// Stops the placement of new chunks on a volume.
+    #[boxed]
+    pub async fn lock_volume(&self, volume: VolumeId) -> Result<(), Error> {
+        self.set_volume(volume, Administrative::Locked).await
+    }
+
+    /// Allows new chunks on a volume again.
+    #[boxed]
+    pub async fn unlock_volume(&self, volume: VolumeId) -> Result<(), Error> {
+        self.set_volume(volume, Administrative::In).await
+    }
+
+    /// Adds a storage policy, or replaces the policy with the same name. `make_default` makes it the cluster's default.
+    #[boxed]
+    pub async fn set_policy(&self, policy: Policy, make_default: bool) -> Result<(), Error> {
+        let request = v1::SetPolicyRequest {
+            request_id: self.metadata.request_id(),
+            policy: Some(policy.checked()?.into()),
+            make_default,
+        };
+        call!(self.metadata, DIRECTORY, Write, DirectoryClient::set_policy, request).await?;
+        Ok(())
+    }
+
+    /// Like `set_policy`, and also sets or clears the policy's volume class. Existing objects are not moved.
+    #[boxed]
+    pub async fn set_policy_class(
+        &self,
+        policy: Policy,
+        class: Option<&model::Class>,
+        make_default: bool,
+    ) -> Result<(), Error> {
+        let (request_id, policy) = (self.metadata.request_id(), Some(policy.checked()?.into()));
+        let policy = Some(v1::SetPolicyRequest { request_id, policy, make_default });
+        let request = v1::SetPolicyClassRequest { policy, class: class.map(ToString::to_string) };
+        call!(
+            self.metadata,
+            DIRECTORY,
+            Write,
+            DirectoryClient::set_policy_class,
+            request,
+            level::MEMBERS
+        )
+        .await?;
+        Ok(())
+    }
+}
+
+fn node_status(message: v1::NodeStatus) -> NodeStatus {
+    let disk = |disk: v1::node_status::Disk| DiskStatus {
+        free: disk.free,
+        reserve: disk.reserve,
+        low: disk.low,
+        hangs: disk.hangs,
+    };
+    NodeStatus {
+        id: NodeId(message.id),
+        version: message.version,
+        replicas: message.replicas.into_iter().map(replica_status).collect(),
+        unheard: message.unheard.into_iter().map(VolumeId).collect(),
+        left_out: message.left_out,
+        highest_level: message.highest_level,
+        recovering: message.recovering,
+        trouble: (!message.trouble.is_empty()).then_some(message.trouble),
+        disk: message.disk.map(disk),
+    }
+}
+
+fn replica_status(replica: v1::node_status::Replica) -> ReplicaStatus {
+    let search = |message: v1::node_status::Search| SearchStatus {
+        volume: VolumeId(message.volume),
+        done: message.done,
+        permille: message.permille,
+        versions: message.versions,
+        chunks: message.chunks,
+        left: message.left.unwrap_or(0),
+        // An older release does not report `left`, the volume's chunks that are still queued for repair. Any entry in
+        // the repair queue may then belong to this volume.
+        more: message.left.map_or(replica.repairs_queued > 0, |_| message.more),
+    };
+    ReplicaStatus {
+        partition: PartitionId(replica.partition),
+        state: replica.state,
+        leader: replica.leader.map(NodeId),
+        term: replica.term,
+        last_log: replica.last_log,
+        applied: replica.applied,
+        snapshot: replica.snapshot,
+        deletions_queued: replica.deletions_queued,
+        repairs_queued: replica.repairs_queued,
+        repairs: replica.repairs.map(repair_status),
+        searches: replica.searches.into_iter().map(search).collect(),
+        level: replica.level,
+        waiting: replica.waiting.map(waiting_status),
+        policies: replica.policies.iter().filter_map(|name| name.parse().ok()).collect(),
+    }
+}
+
+fn waiting_status(message: v1::node_status::Waiting) -> WaitingStatus {
+    let v1::node_status::Waiting { contents, bytes, oldest_seconds, trouble } = message;
+    WaitingStatus {
+        contents,
+        bytes,
+        oldest_seconds,
+        trouble: (!trouble.is_empty()).then_some(trouble),
+    }
+}
+
+fn repair_status(message: v1::node_status::Repairs) -> RepairStatus {
+    let non_empty = |text: String| (!text.is_empty()).then_some(text);
+    RepairStatus {
+        repaired: message.repaired,
+        failed: message.failed,
+        bytes: message.bytes,
+        bytes_per_second: message.bytes_per_second,
+        active: message.active,
+        postponed: message.postponed,
+        paused: non_empty(message.paused),
+        trouble: non_empty(message.trouble),
+        without_target: message.without_target,
+        unreadable: message.unreadable,
+    }
+}

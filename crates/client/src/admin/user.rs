@@ -1,0 +1,124 @@
+//! User management, for operators and for gateways that authenticate users.
+
+use crate::{
+    Client, Error,
+    rpc::{
+        metadata::{DIRECTORY, MetadataRpc, call},
+        session::log_in,
+    },
+};
+use boxed::boxed;
+use model::{AccountName, Role, User, UserKey, UserName};
+use proto::{
+    convert::role_to,
+    v1::{self, users_client::UsersClient},
+};
+use std::sync::Arc;
+
+/// Page size of the user listing.
+const PAGE_SIZE: u32 = 1000;
+
+/// The user management API, from [`Client::users`].
+#[derive(Clone)]
+pub struct Users {
+    metadata: Arc<MetadataRpc>,
+}
+
+impl Client {
+    /// Returns the API for managing users.
+    pub fn users(&self) -> Users {
+        Users { metadata: self.inner.metadata.clone() }
+    }
+}
+
+impl Users {
+    /// Creates a user, or fails with [`Error::AlreadyExists`]. The key is stored as a hash and cannot be read back.
+    #[boxed]
+    pub async fn create(&self, user: &UserName, role: Role, key: &UserKey) -> Result<(), Error> {
+        self.put(user, Some(role), Some(key), true).await
+    }
+
+    /// Changes a user's role or key. This invalidates the user's sessions: its clients must log in again, with the new
+    /// key.
+    #[boxed]
+    pub async fn change(
+        &self,
+        user: &UserName,
+        role: Option<Role>,
+        key: Option<&UserKey>,
+    ) -> Result<(), Error> {
+        self.put(user, role, key, false).await
+    }
+
+    async fn put(
+        &self,
+        user: &UserName,
+        role: Option<Role>,
+        key: Option<&UserKey>,
+        create: bool,
+    ) -> Result<(), Error> {
+        let request = v1::PutUserRequest {
+            request_id: self.metadata.request_id(),
+            name: user.to_string(),
+            role: role_to(role).into(),
+            key: key.map(|key| key.reveal().to_owned()),
+            create,
+        };
+        call!(self.metadata, DIRECTORY, Write, UsersClient::put_user, request).await?;
+        Ok(())
+    }
+
+    /// Verifies a user's key, and returns the user with its role. For programs that authenticate users themselves. Any
+    /// caller may use it, and the client's own identity does not change.
+    ///
+    /// # Errors
+    /// [`Error::Denied`] if the key is wrong or the user does not exist. Message and timing are the same in both cases.
+    #[boxed]
+    pub async fn authenticate(&self, user: &UserName, key: &UserKey) -> Result<User, Error> {
+        let response = log_in(&self.metadata, user, key, self.metadata.call_deadline()).await?;
+        let missing_user_error =
+            || Error::internal("the login response does not identify the user");
+        Ok(response.user.ok_or_else(missing_user_error)?.try_into()?)
+    }
+
+    /// Returns a user.
+    #[boxed]
+    pub async fn show(&self, user: &UserName) -> Result<User, Error> {
+        let request = v1::UserRequest { name: user.to_string() };
+        let user = call!(self.metadata, DIRECTORY, Read, UsersClient::show_user, request).await?;
+        Ok(user.try_into()?)
+    }
+
+    /// Lists the users of one account, or all users: those without an account first, then by account and name.
+    #[boxed]
+    pub async fn list(&self, account: Option<&AccountName>) -> Result<Vec<User>, Error> {
+        let mut users: Vec<User> = Vec::new();
+        loop {
+            let request = v1::ListUsersRequest {
+                account: account.map(ToString::to_string),
+                after: users.last().map(|user| user.name.to_string()),
+                limit: PAGE_SIZE,
+            };
+            let page =
+                call!(self.metadata, DIRECTORY, Read, UsersClient::list_users, request).await?;
+            let has_more = page.truncated && !page.users.is_empty();
+            for user in page.users {
+                users.push(user.try_into()?);
+            }
+            if !has_more {
+                return Ok(users);
+            }
+        }
+    }
+
+    /// Deletes a user. Tokens that were already issued stay valid until they expire.
+    #[boxed]
+    pub async fn delete(&self, user: &UserName) -> Result<(), Error> {
+        let request = v1::DeleteUserRequest {
+            request_id: self.metadata.request_id(),
+            name: user.to_string(),
+        };
+        call!(self.metadata, DIRECTORY, Write, UsersClient::delete_user, request).await?;
+        Ok(())
+    }
+}

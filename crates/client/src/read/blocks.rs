@@ -1,0 +1,121 @@
+//! Streams the blocks of one chunk from its server and verifies each on arrival.
+
+use crate::{VolumeRef, rpc::chunk_servers::ChunkClient};
+use http_body_util::BodyExt;
+use model::{BlobId, ChunkName};
+use std::{ops::Range, sync::Arc, time::Duration};
+use stripe::read::{BlockBuffer, ChunkLoss, Fragment};
+use stripe::{BlockSeed, Stripe};
+use tokio::time::{Instant, timeout};
+
+/// Idle timeout of a chunk read.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A chunk to read from.
+#[derive(Debug, Clone)]
+pub(crate) struct ChunkSource {
+    pub(crate) volume: VolumeRef,
+    pub(crate) name: ChunkName,
+}
+
+/// One GET of a chunk, with the blocks that were received but not yet consumed.
+pub(crate) struct BlockStream {
+    servers: Arc<ChunkClient>,
+    source: ChunkSource,
+    /// The byte range of the chunk that is still to be received.
+    remaining: Range<u64>,
+    body: Option<transport::Body>,
+    blocks: BlockBuffer,
+    /// The stripe at which the current GET started.
+    first_stripe: u32,
+    next_stripe: u32,
+    /// One past the last stripe to read.
+    end_stripe: u32,
+}
+
+impl BlockStream {
+    /// Prepares to read the blocks of the stripes `first` to `last`.
+    pub(crate) fn new(
+        servers: Arc<ChunkClient>,
+        source: ChunkSource,
+        origin: BlobId,
+        first: &Stripe,
+        last: &Stripe,
+    ) -> Self {
+        let seed = BlockSeed::of(&source.name, origin);
+        Self {
+            servers,
+            source,
+            remaining: first.block().start..last.block().end,
+            body: None,
+            blocks: BlockBuffer::new(seed),
+            first_stripe: first.number(),
+            next_stripe: first.number(),
+            end_stripe: last.number() + 1,
+        }
+    }
+
+    /// Restarts at `stripe`. Returns whether the previous GET had delivered blocks, which makes a retry worthwhile.
+    pub(crate) fn reopen(&mut self, stripe: &Stripe) -> bool {
+        let first = self.first_stripe == stripe.number();
+        self.body = None;
+        self.blocks.clear();
+        self.first_stripe = stripe.number();
+        self.next_stripe = stripe.number();
+        self.remaining.start = stripe.block().start;
+        !first
+    }
+
+    /// Whether the next block belongs to this stripe.
+    pub(crate) fn is_at(&self, stripe: u32) -> bool {
+        self.next_stripe == stripe && stripe < self.end_stripe
+    }
+
+    /// Reads and verifies the next block, which must belong to `stripe`.
+    pub(crate) async fn next(&mut self, stripe: &Stripe) -> Result<Fragment, ChunkLoss> {
+        let result = self.read_block(stripe).await;
+        if let Err(ChunkLoss::Slow | ChunkLoss::Unreachable(_)) = &result {
+            self.servers.health.record_failure(self.source.volume.id);
+        }
+        result
+    }
+
+    fn idle_timeout(&self) -> Duration {
+        if self.source.volume.remote { IDLE_TIMEOUT * 4 } else { IDLE_TIMEOUT }
+    }
+
+    async fn read_block(&mut self, stripe: &Stripe) -> Result<Fragment, ChunkLoss> {
+        if self.body.is_none() {
+            let sent_at = Instant::now();
+            let get = self.servers.get(&self.source.volume, &self.source.name, &self.remaining);
+            self.body =
+                Some(timeout(self.idle_timeout(), get).await.map_err(|_| ChunkLoss::Slow)??);
+            self.servers.health.record_latency(self.source.volume.id, sent_at.elapsed());
+        }
+        while !self.blocks.has_block(stripe) {
+            self.receive().await?;
+        }
+        self.next_stripe += 1;
+        self.blocks.take(stripe)
+    }
+
+    async fn receive(&mut self) -> Result<(), ChunkLoss> {
+        let idle_timeout = self.idle_timeout();
+        let Some(body) = &mut self.body else { return Err(ChunkLoss::Slow) };
+        let frame = timeout(idle_timeout, body.frame()).await.map_err(|_| ChunkLoss::Slow)?;
+        let frame = match frame {
+            Some(Ok(frame)) => frame,
+            Some(Err(error)) => {
+                return Err(ChunkLoss::Unreachable(format!(
+                    "the transfer was interrupted: {error}"
+                )));
+            }
+            None => return Err(ChunkLoss::Corrupt("the chunk is truncated".to_owned())),
+        };
+        // Ignore trailers.
+        let Ok(data) = frame.into_data() else { return Ok(()) };
+        self.remaining.start += data.len() as u64;
+        self.blocks.push(data);
+        Ok(())
+    }
+}

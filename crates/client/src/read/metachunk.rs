@@ -1,0 +1,309 @@
+//! Reads a range of one metachunk: runs a [`StripeReader`] over HTTP GETs.
+
+use crate::{
+    Error, VolumeRef,
+    counters::Counters,
+    read::{
+        blocks::{BlockStream, ChunkSource},
+        reader::{ChunkLocations, ReadContext, ReaderSink},
+    },
+};
+use bytes::Bytes;
+use model::{BlobId, Extent, Metachunk, Method};
+use std::ops::Range;
+use stripe::read::{
+    ChunkLoss, ChunkSources, ChunkStream, Fragment, PositionMask, StripeData, StripeReader, has,
+};
+use stripe::{Stripe, StripeGeometry, StripeHasher, StripeRange};
+use tokio::time::sleep;
+
+/// Reads one metachunk, stripe by stripe.
+pub(crate) struct MetachunkReader<'a> {
+    context: &'a ReadContext,
+    locations: &'a mut ChunkLocations,
+    extent_index: usize,
+    number: u32,
+    method: Method,
+    origin: BlobId,
+    length: u64,
+    losses: Vec<(usize, ChunkLoss)>,
+    /// Positions whose volume is down, or has failed recently.
+    degraded: PositionMask,
+    /// The last stripe of the range. Each GET requests the blocks up to this stripe.
+    last_stripe: Option<Stripe>,
+    /// Whether the chunk locations were already refreshed for this metachunk.
+    relocated: bool,
+}
+
+impl<'a> MetachunkReader<'a> {
+    pub(crate) fn new(
+        context: &'a ReadContext,
+        locations: &'a mut ChunkLocations,
+        extent_index: usize,
+        number: u32,
+    ) -> Result<Self, Error> {
+        let (extent, metachunk) = find_metachunk(locations, extent_index, number)?;
+        let (method, origin, length) = (extent.method, extent.origin, metachunk.length);
+        let width = method.width();
+        if metachunk.volumes.len() != width {
+            return Err(Error::corrupt(format!(
+                "metachunk {number} has {} positions, but its method {method} needs {width}",
+                metachunk.volumes.len()
+            )));
+        }
+        Ok(Self {
+            context,
+            locations,
+            extent_index,
+            number,
+            method,
+            origin,
+            length,
+            losses: Vec::new(),
+            degraded: 0,
+            last_stripe: None,
+            relocated: false,
+        })
+    }
+
+    /// Reads a range of the metachunk into the sink.
+    pub(crate) async fn read(
+        mut self,
+        range: Range<u64>,
+        sink: &mut ReaderSink,
+    ) -> Result<(), Error> {
+        self.degraded = self.find_degraded();
+        let volumes = self.metachunk()?.1.volumes.iter().enumerate();
+        let absent = volumes.filter(|(_, v)| v.is_none()).fold(0, |mask, (p, _)| mask | 1 << p);
+        let mut reader = StripeReader::new(self.method, self.preferred_order(), absent)?;
+        let stripe_ranges: Vec<StripeRange> =
+            StripeGeometry::new(self.method).range(self.length, range).collect();
+        self.last_stripe = stripe_ranges.last().map(|stripe_range| stripe_range.stripe);
+        for stripe_range in &stripe_ranges {
+            let slices = self.read_stripe(&mut reader, stripe_range).await?;
+            sink.push(slices).await?;
+        }
+        Ok(())
+    }
+
+    fn metachunk(&self) -> Result<(&Extent, &Metachunk), Error> {
+        find_metachunk(self.locations, self.extent_index, self.number)
+    }
+
+    /// The chunk at a position, if the chunk map has one.
+    fn source(&self, position: usize) -> Option<ChunkSource> {
+        let (extent, metachunk) = self.metachunk().ok()?;
+        let id = (*metachunk.volumes.get(position)?)?;
+        let name = extent.chunk_name(self.number, position as u8)?;
+        let unknown = || VolumeRef::unknown(id);
+        let volume = self.locations.volumes.get(&id).cloned().unwrap_or_else(unknown);
+        Some(ChunkSource { volume, name })
+    }
+
+    /// Positions in order of preference: data before parity, then healthy volumes first, by latency and score.
+    fn preferred_order(&self) -> Vec<usize> {
+        let data = match self.method {
+            Method::Copies { .. } => 0,
+            Method::Erasure { data, .. } => data.into(),
+        };
+        let health = &self.context.servers.health;
+        let mut order: Vec<usize> = (0..self.method.width()).collect();
+        order.sort_by_cached_key(|position| {
+            let volume = self.source(*position).map(|s| s.volume);
+            let rank = volume.map(|v| {
+                let degraded = !v.up || health.failed_recently(v.id);
+                (degraded, health.latency(v.id).as_millis(), std::cmp::Reverse(v.score))
+            });
+            (*position >= data, rank.is_none(), rank, *position)
+        });
+        order
+    }
+
+    fn find_degraded(&self) -> PositionMask {
+        let health = &self.context.servers.health;
+        let is_degraded = |p: &usize| {
+            let volume = self.source(*p).map(|s| s.volume);
+            volume.is_some_and(|v| !v.up || health.failed_recently(v.id))
+        };
+        (0..self.method.width()).filter(is_degraded).fold(0, |mask, p| mask | 1 << p)
+    }
+
+    /// Reads the requested range of a stripe.
+    async fn read_stripe(
+        &mut self,
+        reader: &mut StripeReader<BlockStream>,
+        stripe_range: &StripeRange,
+    ) -> Result<Vec<Bytes>, Error> {
+        let is_replicated = matches!(self.method, Method::Copies { .. });
+        let needed = if is_replicated {
+            1
+        } else {
+            stripe_range.fragments().fold(0, |mask, (j, _)| mask | 1 << j)
+        };
+        let (context, avoid) = (self.context, self.degraded);
+        let delay = context
+            .servers
+            .health
+            .hedge_delay(self.metachunk()?.1.volumes.iter().flatten().copied());
+        let (data, slow) =
+            reader.read(self, stripe_range.stripe, needed, avoid, move || sleep(delay)).await?;
+        // The fetches from the `slow` positions were cancelled. Try their volumes last for a while.
+        for source in
+            (0..self.method.width()).filter(|p| has(slow, *p)).filter_map(|p| self.source(p))
+        {
+            context.servers.health.record_failure(source.volume.id);
+        }
+        let mut slices = Vec::new();
+        match data {
+            StripeData::Direct(copy) if is_replicated => {
+                reader.fragment(copy)?.append_range(stripe_range.range.clone(), &mut slices)
+            }
+            StripeData::Direct(_) => {
+                for (j, range) in stripe_range.fragments() {
+                    reader.fragment(j)?.append_range(range, &mut slices);
+                }
+                self.check_stripe_checksums(&stripe_range.stripe, reader.fragments());
+            }
+            StripeData::Decoded(data, _) => {
+                Counters::add(&context.counters.stripes_decoded, 1);
+                slices.extend(stripe_range.fragments().map(|(j, range)| data[j].slice(range)));
+            }
+        }
+        Ok(slices)
+    }
+
+    /// Records damage for fragments whose data is intact but whose stored stripe checksum is wrong: they can be read
+    /// directly, but not used for decoding. Checks only if all data fragments are present and their stripe checksums
+    /// differ.
+    fn check_stripe_checksums(&self, stripe: &Stripe, fragments: &[Option<Fragment>]) {
+        let k = self.method.data();
+        let data: Vec<_> = fragments.iter().take(k).flatten().collect();
+        let checksums_agree = data.windows(2).all(|pair| pair[0].stripe_crc == pair[1].stripe_crc);
+        if checksums_agree || data.len() < k {
+            return;
+        }
+        let mut hasher = StripeHasher::new(stripe.fragment_bytes());
+        for (j, fragment) in data.iter().enumerate() {
+            hasher.push(&fragment.contiguous()[..stripe.fragment(j).len()]);
+        }
+        let stripe_crc = hasher.finish();
+        for (position, fragment) in fragments.iter().enumerate().take(k) {
+            let stored = fragment.as_ref().map(|f| f.stripe_crc);
+            if let (Some(stored), Some(source)) = (stored, self.source(position))
+                && stored != stripe_crc
+            {
+                let reason = format!(
+                    "block {} has the stripe checksum {stored:08x}, but the data has {stripe_crc:08x}",
+                    stripe.number()
+                );
+                self.context.damages.record(
+                    source.name,
+                    source.volume.id,
+                    &ChunkLoss::Corrupt(reason),
+                );
+            }
+        }
+    }
+}
+
+impl ChunkSources<BlockStream> for MetachunkReader<'_> {
+    type Error = Error;
+
+    fn open(&mut self, position: usize, stripe: &Stripe) -> Option<BlockStream> {
+        let source = self.source(position)?;
+        self.context.servers.health.earn_hedge();
+        let last = self.last_stripe.unwrap_or(*stripe);
+        Some(BlockStream::new(self.context.servers.clone(), source, self.origin, stripe, &last))
+    }
+
+    fn record_loss(&mut self, position: usize, loss: ChunkLoss) {
+        if let Some(source) = self.source(position) {
+            tracing::debug!(chunk = %source.name, volume = %source.volume.id, %loss, "cannot read a chunk");
+            self.context.damages.record(source.name, source.volume.id, &loss);
+        }
+        self.losses.push((position, loss));
+        self.degraded = self.find_degraded();
+    }
+
+    fn hedge(&mut self, start: impl FnOnce() -> usize) {
+        if self.context.servers.health.take_hedge() {
+            Counters::add(&self.context.counters.fetches_hedged, start() as u64);
+        }
+    }
+
+    /// Refreshes the chunk locations at most once per metachunk.
+    async fn relocate(&mut self) -> Result<PositionMask, Error> {
+        if std::mem::replace(&mut self.relocated, true) {
+            return Ok(0);
+        }
+        let before: Vec<_> = (0..self.method.width()).map(|p| self.source(p)).collect();
+        // If the capabilities were stale, the servers may have rejected them, so all positions are worth retrying.
+        let stale = self.locations.is_stale();
+        let (object, volumes) = self.context.metadata.locate().await?;
+        *self.locations = ChunkLocations::new(object, volumes);
+        let (extent, metachunk) = self.metachunk()?;
+        if extent.origin != self.origin
+            || extent.method != self.method
+            || metachunk.length != self.length
+        {
+            return Err(Error::unavailable("the object was replaced while it was read"));
+        }
+        let location = |s: &ChunkSource| (s.name, s.volume.id, s.volume.address.clone());
+        let is_worth_retrying = |p: &usize| {
+            let current = self.source(*p);
+            current.is_some()
+                && (stale || current.as_ref().map(location) != before[*p].as_ref().map(location))
+        };
+        Ok((0..self.method.width()).filter(is_worth_retrying).fold(0, |mask, p| mask | 1 << p))
+    }
+
+    fn unreadable_error(&self, stripe: &Stripe) -> Error {
+        let reasons: Vec<_> = self
+            .losses
+            .iter()
+            .map(|(position, loss)| match self.source(*position) {
+                Some(s) => format!("position {position} on volume {}: {loss}", s.volume.id),
+                None => format!("position {position}: {loss}"),
+            })
+            .collect();
+        let message = format!(
+            "stripe {} of metachunk {} cannot be read: fewer than {} intact fragments remain; {}",
+            stripe.number(),
+            self.number,
+            self.method.data(),
+            reasons.join("; ")
+        );
+        if self.losses.iter().any(|(_, loss)| loss.is_transient()) {
+            Error::unavailable(message)
+        } else {
+            Error::corrupt(message)
+        }
+    }
+}
+
+impl ChunkStream for BlockStream {
+    fn is_at(&self, stripe: u32) -> bool {
+        BlockStream::is_at(self, stripe)
+    }
+
+    /// Reconnects once if the stream breaks after it has delivered blocks: servers close the connection of a reader
+    /// that pauses for long.
+    async fn read(&mut self, stripe: &Stripe) -> Result<Fragment, ChunkLoss> {
+        let mut result = self.next(stripe).await;
+        if matches!(result, Err(ChunkLoss::Unreachable(_))) && self.reopen(stripe) {
+            result = self.next(stripe).await;
+        }
+        result
+    }
+}
+
+fn find_metachunk(
+    locations: &ChunkLocations,
+    extent_index: usize,
+    number: u32,
+) -> Result<(&Extent, &Metachunk), Error> {
+    let extent = locations.object.extents().get(extent_index);
+    let metachunk =
+        extent.and_then(|extent| Some((extent, extent.metachunks.get(number as usize)?)));
+    metachunk.ok_or_else(|| Error::unavailable("the object was replaced while it was read"))
+}

@@ -1,0 +1,179 @@
+//! The queue that feeds the PUT body of one chunk position.
+//!
+//! The queue needs no bound of its own: every stripe in it holds a slot in its transfer's window.
+
+use bytes::Bytes;
+use http_body::Frame;
+use parking_lot::Mutex;
+use std::{
+    collections::VecDeque,
+    pin::Pin,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
+    task::{Context, Poll, Waker},
+};
+use transport::BoxError;
+
+#[derive(Default)]
+struct BodyQueueState {
+    queue: VecDeque<Bytes>,
+    /// No more data will be pushed.
+    ended: bool,
+    /// The server is ready for the body.
+    is_server_ready: bool,
+    /// The position was dropped.
+    is_dropped: bool,
+    /// The current attempt. The bodies of earlier attempts fail.
+    attempt: u32,
+    waker: Option<Waker>,
+}
+
+/// A buffer in flight, counted as sent when the connection drops it. A connection buffers a whole window even
+/// while its server is stalled, so handing a buffer over is no evidence of progress.
+struct InFlightBuffer {
+    piece: Bytes,
+    bytes_sent: Arc<AtomicU64>,
+}
+
+impl AsRef<[u8]> for InFlightBuffer {
+    fn as_ref(&self) -> &[u8] {
+        &self.piece
+    }
+}
+
+impl Drop for InFlightBuffer {
+    fn drop(&mut self) {
+        self.bytes_sent.fetch_add(self.piece.len() as u64, Relaxed);
+    }
+}
+
+/// The queue of one position. Cheap to clone.
+#[derive(Clone, Default)]
+pub(crate) struct BodyQueue {
+    state: Arc<Mutex<BodyQueueState>>,
+    sent: Arc<AtomicU64>,
+}
+
+impl BodyQueue {
+    fn change(&self, change: impl FnOnce(&mut BodyQueueState)) {
+        let waker = {
+            let mut state = self.state.lock();
+            change(&mut state);
+            state.waker.take()
+        };
+        if let Some(waker) = waker {
+            waker.wake();
+        }
+    }
+
+    /// Appends data, unless the position was dropped.
+    pub(crate) fn push(&self, pieces: impl IntoIterator<Item = Bytes>) {
+        self.change(|state| {
+            if !state.is_dropped {
+                state.queue.extend(pieces.into_iter().filter(|p| !p.is_empty()));
+            }
+        });
+    }
+
+    /// Marks the end of the data.
+    pub(crate) fn end(&self) {
+        self.change(|state| state.ended = true);
+    }
+
+    /// Drops the position: frees the queued data and fails the body.
+    pub(crate) fn close(&self) {
+        self.change(|state| {
+            state.is_dropped = true;
+            state.queue.clear();
+        });
+    }
+
+    /// Lets data flow into the body of this attempt.
+    pub(crate) fn open(&self, attempt: u32) {
+        self.change(|state| state.is_server_ready |= state.attempt == attempt);
+    }
+
+    /// The number of bytes that the connection has finished sending.
+    pub(crate) fn bytes_sent(&self) -> u64 {
+        self.sent.load(Relaxed)
+    }
+
+    /// Whether the end of the data was marked.
+    pub(crate) fn is_ended(&self) -> bool {
+        self.state.lock().ended
+    }
+
+    /// Whether the body has consumed all data.
+    pub(crate) fn is_drained(&self) -> bool {
+        let state = self.state.lock();
+        state.ended && state.queue.is_empty()
+    }
+
+    /// Returns the body for a new attempt. Valid only before any data was sent, since sent data is not retained.
+    pub(crate) fn body(&self) -> (u32, QueuedBody) {
+        let mut attempt = 0;
+        self.change(|state| {
+            state.attempt += 1;
+            state.is_server_ready = false;
+            attempt = state.attempt;
+        });
+        (attempt, QueuedBody { queue: self.clone(), attempt })
+    }
+}
+
+/// The body of a PUT. It ends with the footer, or fails.
+pub(crate) struct QueuedBody {
+    queue: BodyQueue,
+    attempt: u32,
+}
+
+impl http_body::Body for QueuedBody {
+    type Data = Bytes;
+    type Error = BoxError;
+
+    fn poll_frame(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
+        let mut state = self.queue.state.lock();
+        if state.is_dropped || state.attempt != self.attempt {
+            return Poll::Ready(Some(Err("the upload dropped this chunk".into())));
+        }
+        if state.is_server_ready {
+            if let Some(piece) = state.queue.pop_front() {
+                let sent = InFlightBuffer { piece, bytes_sent: self.queue.sent.clone() };
+                return Poll::Ready(Some(Ok(Frame::data(Bytes::from_owner(sent)))));
+            }
+            if state.ended {
+                return Poll::Ready(None);
+            }
+        }
+        state.waker = Some(cx.waker().clone());
+        Poll::Pending
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::FutureExt;
+    use http_body_util::BodyExt;
+
+    #[test]
+    fn bytes_buffered_by_the_connection_do_not_count_as_sent() {
+        let queue = BodyQueue::default();
+        let (attempt, mut body) = queue.body();
+        queue.open(attempt);
+        queue.push([Bytes::from_static(b"stripe"), Bytes::from_static(b"tail")]);
+        let mut next = || body.frame().now_or_never().flatten().unwrap().unwrap();
+        let buffered = [next(), next()];
+        assert_eq!(queue.bytes_sent(), 0, "buffered, not sent");
+        let [first, second] = buffered;
+        drop(first);
+        assert_eq!(queue.bytes_sent(), 6);
+        drop(second);
+        assert_eq!(queue.bytes_sent(), 10);
+    }
+}

@@ -1,0 +1,475 @@
+//! Routing and retries of metadata calls.
+//!
+//! A call is sent to the partition's last known leader, follows leader hints, and is retried on other servers
+//! until the deadline. A server that is silent for a second may be hung or just busy, so the others are tried
+//! concurrently and the first response wins. A retried mutation keeps its request ID and is applied only once.
+
+mod failover;
+mod inline_limits;
+mod map_cache;
+mod rejection;
+
+pub(crate) use rejection::{AttemptError, explain_older_release};
+
+use crate::{Error, random::RandomSource, rpc::session::AuthSession};
+use failover::{CallFailure, HEDGE_DELAY, MAX_BACKOFF};
+use futures::{FutureExt, TryFutureExt, future::BoxFuture};
+use map_cache::CachedMap;
+use model::{ClusterMap, ErrorKind, PartitionId, Slot, TraceId};
+use parking_lot::Mutex;
+use std::{
+    any::Any,
+    collections::{BTreeMap, BTreeSet},
+    future::Future,
+    pin::pin,
+    sync::Arc,
+    time::Duration,
+};
+use tokio::time::{Instant, timeout_at};
+use tonic::{Request, Response, Status, service::interceptor::InterceptedService};
+use transport::{AuthInterceptor, ClusterTime, Connect};
+
+/// A connection to one metadata node.
+pub(crate) type NodeChannel = InterceptedService<transport::Channel, AuthInterceptor>;
+
+/// The type-erased response of any call.
+type AnyResponse = Box<dyn Any + Send>;
+
+/// Sends a call to one node.
+type SendFn<'a> =
+    &'a (dyn Fn(NodeChannel) -> BoxFuture<'a, Result<Response<AnyResponse>, Status>> + Sync);
+
+/// A listing page has up to 8 MiB of entries, and a chunk map can be as large.
+pub(crate) const MAX_MESSAGE_BYTES: usize = 16 << 20;
+
+/// Selects the partition whose leader receives a call.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum CallRoute {
+    /// The partition that owns the slot.
+    Slot(Slot),
+    /// This partition.
+    Partition(PartitionId),
+}
+
+impl CallRoute {
+    fn partition(self, map: &ClusterMap) -> PartitionId {
+        match self {
+            Self::Slot(slot) => map.slots.partition_of(slot),
+            Self::Partition(partition) => partition,
+        }
+    }
+}
+
+/// The route to the leader of the directory partition.
+pub(crate) const DIRECTORY: CallRoute = CallRoute::Partition(PartitionId::DIRECTORY);
+
+/// Whether a call changes state, which matters when its outcome is unknown.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum CallEffect {
+    /// The call only reads.
+    Read,
+    /// The call changes state, at most once per request ID.
+    Write,
+}
+
+/// Sends a metadata RPC with routing and retries: `call!(metadata, route, effect, Client::method, request)`. For a
+/// request unknown to release 0.1, pass the feature level that it needs as the last argument.
+macro_rules! call {
+    ($metadata:expr, $route:expr, $effect:ident, $client:ident :: $method:ident, $request:expr
+     $(, $level:expr)?) => {{
+        let request = $request;
+        $metadata.call($route, $crate::rpc::metadata::CallEffect::$effect, move |channel| {
+            let request = $crate::rpc::metadata::with_level(request.clone());
+            async move {
+                $client::new(channel)
+                    .max_decoding_message_size($crate::rpc::metadata::MAX_MESSAGE_BYTES)
+                    .max_encoding_message_size($crate::rpc::metadata::MAX_MESSAGE_BYTES)
+                    .$method(request)
+                    .await
+                    $(.map_err(|status| $crate::rpc::metadata::explain_older_release(status, $level)))?
+            }
+        })
+    }};
+}
+pub(crate) use call;
+
+/// Adds the feature level header, which distinguishes this client from release 0.1.
+pub(crate) fn with_level<T>(message: T) -> Request<T> {
+    let mut request = Request::new(message);
+    request.metadata_mut().insert(proto::LEVEL_HEADER, model::level::HIGHEST.into());
+    request
+}
+
+/// The client for the metadata nodes of a cluster.
+pub(crate) struct MetadataRpc {
+    shared: Arc<MetadataConnections>,
+    session: Arc<AuthSession>,
+    /// The trace ID sent with all calls, if set.
+    trace: Option<TraceId>,
+    /// An absolute deadline for all calls, in addition to each call's timeout.
+    absolute_deadline: Option<Instant>,
+    /// Whether account quotas apply to the calls, regardless of the caller's role.
+    within_quotas: bool,
+}
+
+impl std::ops::Deref for MetadataRpc {
+    type Target = MetadataConnections;
+    fn deref(&self) -> &MetadataConnections {
+        &self.shared
+    }
+}
+
+/// The state that a client shares with the clients derived from it. A gateway derives a client for each request.
+pub(crate) struct MetadataConnections {
+    connector: Arc<dyn Connect>,
+    seeds: Arc<[String]>,
+    call_timeout: Duration,
+    random: RandomSource,
+    channels: Mutex<BTreeMap<String, transport::Channel>>,
+    leaders: Mutex<BTreeMap<PartitionId, String>>,
+    /// Servers that did not respond to their last call within the hedge delay. They are tried last.
+    unresponsive: Mutex<BTreeSet<String>>,
+    map: Mutex<CachedMap>,
+    /// The cluster time, from the timestamps in cluster maps.
+    pub(crate) time: ClusterTime,
+}
+
+impl MetadataRpc {
+    pub(crate) fn new(
+        connector: Arc<dyn Connect>,
+        session: Arc<AuthSession>,
+        seeds: Vec<String>,
+        deadline: Duration,
+        random: RandomSource,
+    ) -> Self {
+        let shared = MetadataConnections {
+            connector,
+            seeds: seeds.into(),
+            call_timeout: deadline,
+            random,
+            channels: Mutex::default(),
+            leaders: Mutex::default(),
+            unresponsive: Mutex::default(),
+            map: Mutex::default(),
+            time: ClusterTime::default(),
+        };
+        Self {
+            shared: Arc::new(shared),
+            session,
+            trace: None,
+            absolute_deadline: None,
+            within_quotas: false,
+        }
+    }
+
+    /// All known metadata nodes, rotated to a random start.
+    pub(crate) fn known_servers(&self) -> Vec<String> {
+        let cached_map = self.known_map();
+        let nodes = cached_map.iter().flat_map(|map| map.nodes.iter().map(|n| n.address.clone()));
+        let mut addresses: Vec<String> = nodes.chain(self.seeds.iter().cloned()).collect();
+        let turn = self.random.below(addresses.len().max(1) as u64) as usize;
+        addresses.rotate_left(turn);
+        addresses
+    }
+
+    /// Adds jitter to a delay.
+    pub(crate) fn jitter(&self, pause: Duration) -> Duration {
+        self.random.jitter(pause)
+    }
+
+    /// Returns a handle whose calls must finish by `deadline`.
+    pub(crate) fn until(&self, deadline: Instant) -> Self {
+        self.with_deadline(Some(
+            self.absolute_deadline.map_or(deadline, |earlier| earlier.min(deadline)),
+        ))
+    }
+
+    /// Returns a handle without the absolute deadline, to determine an outcome after that deadline has passed.
+    pub(crate) fn without_deadline(&self) -> Arc<Self> {
+        Arc::new(self.with_deadline(None))
+    }
+
+    /// Returns a handle that sends this trace ID with all calls.
+    pub(crate) fn traced(&self, trace: &TraceId) -> Self {
+        Self { trace: Some(trace.clone()), ..self.with_deadline(self.absolute_deadline) }
+    }
+
+    /// Returns a handle that authenticates with another session.
+    pub(crate) fn with_session(&self, session: AuthSession) -> Self {
+        Self { session: Arc::new(session), ..self.with_deadline(self.absolute_deadline) }
+    }
+
+    /// Returns a handle whose calls are subject to account quotas.
+    pub(crate) fn within_quotas(&self) -> Self {
+        Self { within_quotas: true, ..self.with_deadline(self.absolute_deadline) }
+    }
+
+    fn with_deadline(&self, deadline: Option<Instant>) -> Self {
+        let (shared, session) = (self.shared.clone(), self.session.clone());
+        Self {
+            shared,
+            session,
+            trace: self.trace.clone(),
+            absolute_deadline: deadline,
+            within_quotas: self.within_quotas,
+        }
+    }
+
+    /// The absolute deadline, if set.
+    pub(crate) fn absolute_deadline(&self) -> Option<Instant> {
+        self.absolute_deadline
+    }
+
+    /// Whether the absolute deadline has passed.
+    pub(crate) fn is_past_deadline(&self) -> bool {
+        self.absolute_deadline.is_some_and(|deadline| deadline <= Instant::now())
+    }
+
+    /// Converts a failure embedded in a response.
+    pub(crate) fn embedded_error(&self, failure: proto::v1::Failure) -> Error {
+        Error::from(model::Error::from(failure)).traced(self.trace.as_ref())
+    }
+
+    /// The deadline of a call that starts now.
+    pub(crate) fn call_deadline(&self) -> Instant {
+        let deadline = Instant::now() + self.call_timeout;
+        self.absolute_deadline.map_or(deadline, |earlier| earlier.min(deadline))
+    }
+
+    /// Generates a request ID.
+    pub(crate) fn request_id(&self) -> Vec<u8> {
+        self.random.bytes::<16>().to_vec()
+    }
+
+    /// Generates random bytes, for an ID or a key.
+    pub(crate) fn random_bytes<const N: usize>(&self) -> [u8; N] {
+        self.random.bytes()
+    }
+
+    /// Retries a call until it gets a definite response or the deadline passes.
+    pub(crate) async fn call<T, F, Fut>(
+        self: &Arc<Self>,
+        route: CallRoute,
+        effect: CallEffect,
+        send: F,
+    ) -> Result<T, Error>
+    where
+        T: Send + 'static,
+        F: Fn(NodeChannel) -> Fut + Sync,
+        Fut: Future<Output = Result<Response<T>, Status>> + Send,
+    {
+        let erase = |response: Response<T>| response.map(|reply| Box::new(reply) as AnyResponse);
+        let reply =
+            self.call_erased(route, effect, &|channel| send(channel).map_ok(erase).boxed()).await?;
+        Ok(*reply.downcast().expect("the response has the type that `send` returns"))
+    }
+
+    /// The retry logic of `call`. It is not generic, so it is compiled once: a copy for each call and crate added over
+    /// 8 MB to the binary.
+    #[inline(never)]
+    fn call_erased<'a>(
+        self: &'a Arc<Self>,
+        route: CallRoute,
+        effect: CallEffect,
+        send: SendFn<'a>,
+    ) -> BoxFuture<'a, Result<AnyResponse, Error>> {
+        let response = self.call_with_retries(route, effect, send);
+        response.map_err(|error| error.traced(self.trace.as_ref())).boxed()
+    }
+
+    async fn call_with_retries(
+        self: &Arc<Self>,
+        route: CallRoute,
+        effect: CallEffect,
+        send: SendFn<'_>,
+    ) -> Result<AnyResponse, Error> {
+        let deadline = self.call_deadline();
+        if deadline <= Instant::now() {
+            // A call past its deadline must fail even if the server is fast.
+            return Err(Error::unavailable("the deadline had passed before the call"));
+        }
+        let initial_map = self.map_with_deadline(deadline).await?;
+        // The map may change during the call.
+        let current_route = || {
+            let map = self.known_map().unwrap_or_else(|| initial_map.clone());
+            let partition = route.partition(&map);
+            (map, partition)
+        };
+        let start = self.random.below(1 << 16) as usize;
+        let servers = |turn| {
+            if turn > 0 {
+                self.refresh_in_background();
+            }
+            let (map, partition) = current_route();
+            self.servers(&map, partition, start)
+        };
+        let (current_route, send) = (&current_route, &send);
+        let try_server = |address: String| async move {
+            let response = self.attempt(&address, deadline, send).await;
+            let leader = match &response {
+                Ok(_) => Some(address),
+                Err(failure) if failure.retryable => {
+                    failure.leader.clone().filter(|leader| *leader != address)
+                }
+                Err(_) => return response,
+            };
+            self.record_leader(current_route().1, leader);
+            response
+        };
+        let CallFailure { last_error: failure, may_be_applied } =
+            match self.call_with_failover(deadline, servers, try_server).await {
+                Ok((_, response)) => return Ok(response),
+                Err(call_failure) => call_failure,
+            };
+        // A write that was sent without a response may still be applied, even if other servers reject it.
+        let may_be_applied = may_be_applied && effect == CallEffect::Write;
+        if failure.retryable {
+            return Err(self.gave_up_error(failure.error, may_be_applied));
+        }
+        let is_final = failure.is_partition_verdict();
+        let error = Error::from(failure.error);
+        Err(match may_be_applied && !is_final {
+            true => Error::indeterminate(format!("an earlier attempt got no response; {error}")),
+            false => error,
+        })
+    }
+
+    /// Calls one server as this client's user. Retries once if the token is rejected.
+    pub(crate) async fn attempt<T, F, Fut>(
+        &self,
+        address: &str,
+        deadline: Instant,
+        send: &F,
+    ) -> Result<T, AttemptError>
+    where
+        F: Fn(NodeChannel) -> Fut,
+        Fut: Future<Output = Result<Response<T>, Status>>,
+    {
+        let mut may_retry = true;
+        loop {
+            let token_number =
+                self.session.ensure_token(self, deadline).await.map_err(AttemptError::not_sent)?;
+            let response = self.call_server(address, deadline, send).await;
+            match &response {
+                Err(failure)
+                    if may_retry
+                        && failure.error.kind == ErrorKind::Unauthenticated
+                        && self.session.invalidate(token_number) =>
+                {
+                    may_retry = false;
+                }
+                _ => return response,
+            }
+        }
+    }
+
+    /// Calls one server with the current token, without logging in.
+    pub(crate) async fn call_server<T, F, Fut>(
+        &self,
+        address: &str,
+        deadline: Instant,
+        send: &F,
+    ) -> Result<T, AttemptError>
+    where
+        F: Fn(NodeChannel) -> Fut,
+        Fut: Future<Output = Result<Response<T>, Status>>,
+    {
+        let channel = self.channel(address).map_err(|error| AttemptError {
+            error,
+            retryable: true,
+            may_be_applied: false,
+            leader: None,
+        })?;
+        let mut sent = pin!(send(channel));
+        let reply = match timeout_at(deadline.min(Instant::now() + HEDGE_DELAY), &mut sent).await {
+            Ok(reply) => {
+                self.unresponsive.lock().remove(address);
+                Ok(reply)
+            }
+            Err(_) => {
+                self.unresponsive.lock().insert(address.to_owned());
+                timeout_at(deadline, sent).await
+            }
+        };
+        match reply {
+            Ok(Ok(response)) => Ok(response.into_inner()),
+            Ok(Err(status)) => {
+                let mut failure = AttemptError::from_status(&status);
+                if failure.retryable {
+                    failure.error.message = format!("{address}: {}", failure.error.message);
+                }
+                Err(failure)
+            }
+            Err(_) => Err(self.timeout_error(address)),
+        }
+    }
+
+    /// The error of an attempt that got no response before its deadline.
+    fn timeout_error(&self, address: &str) -> AttemptError {
+        let connected = self.channels.lock().get(address).is_some_and(|c| c.has_connected());
+        let error = match connected {
+            true => model::Error::indeterminate(format!(
+                "{address} did not respond before the deadline"
+            )),
+            false => model::Error::unavailable(format!(
+                "cannot connect to {address} before the deadline"
+            )),
+        };
+        AttemptError { error, retryable: true, may_be_applied: connected, leader: None }
+    }
+
+    fn gave_up_error(&self, last_error: model::Error, indeterminate: bool) -> Error {
+        let message = match self.absolute_deadline {
+            Some(deadline) if deadline <= Instant::now() + MAX_BACKOFF => {
+                format!("gave up at the deadline; last attempt: {last_error}")
+            }
+            _ => format!("gave up after {:?}; last attempt: {last_error}", self.call_timeout),
+        };
+        if indeterminate { Error::indeterminate(message) } else { Error::unavailable(message) }
+    }
+
+    pub(crate) fn record_leader(&self, partition: PartitionId, leader: Option<String>) {
+        let mut leaders = self.leaders.lock();
+        match leader {
+            Some(leader) => leaders.insert(partition, leader),
+            None => leaders.remove(&partition),
+        };
+    }
+
+    /// The servers to try, in order: the last known leader, then the members, rotated by `start`.
+    fn servers(&self, map: &ClusterMap, partition: PartitionId, start: usize) -> Vec<String> {
+        let members = map.partitions.iter().find(|p| p.id == partition).map(|p| &p.members);
+        let mut addresses: Vec<&str> = match members {
+            Some(members) => {
+                members.iter().filter_map(|id| map.node(*id)).map(|n| n.address.as_str()).collect()
+            }
+            None => map.nodes.iter().map(|n| n.address.as_str()).collect(),
+        };
+        if addresses.is_empty() {
+            addresses = self.seeds.iter().map(String::as_str).collect();
+        }
+        let start = start % addresses.len().max(1);
+        addresses.rotate_left(start);
+        let leader = self.leaders.lock().get(&partition).cloned();
+        leader.into_iter().chain(addresses.into_iter().map(str::to_owned)).collect()
+    }
+
+    pub(crate) fn channel(&self, address: &str) -> Result<NodeChannel, model::Error> {
+        let mut channels = self.channels.lock();
+        let channel = match channels.get(address) {
+            Some(channel) => channel.clone(),
+            None => {
+                let new_channel = transport::Channel::for_address(
+                    self.connector.clone(),
+                    address,
+                    self.call_timeout,
+                )?;
+                channels.insert(address.to_owned(), new_channel.clone());
+                new_channel
+            }
+        };
+        let bearer = self.session.bearer().clone();
+        let credentials = AuthInterceptor::new(bearer, self.trace.as_ref(), self.within_quotas);
+        Ok(InterceptedService::new(channel, credentials))
+    }
+}

@@ -1,0 +1,113 @@
+//! Writes the chunks of one prepared blob.
+
+use crate::{
+    Error,
+    rpc::{container_handle::ContainerHandle, context::ClientContext},
+    write::{
+        metachunk::WriteContext,
+        orphans::OrphanGuard,
+        prepare::{MetadataPlacer, PreparedBlob},
+        source::Source,
+        writer::{MetachunkPlacer, ObjectWriter, SOURCE_STALL_TIMEOUT, WriteSpec, WrittenData},
+    },
+};
+use model::{BlobId, ObjectName};
+use std::sync::Arc;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+/// The write of a source to a prepared blob.
+pub(crate) struct BlobWrite<'a> {
+    pub(crate) client: &'a Arc<ClientContext>,
+    pub(crate) handle: &'a ContainerHandle,
+    pub(crate) object: &'a ObjectName,
+    pub(crate) prepared: &'a PreparedBlob,
+    /// The value of the `content` field in the chunks' footers.
+    pub(crate) content: BlobId,
+    pub(crate) orphans: &'a Arc<OrphanGuard>,
+    /// Whether the write replaces more data than it adds, as in a truncation. Quotas then do not apply.
+    pub(crate) shrinks: bool,
+}
+
+impl BlobWrite<'_> {
+    /// Writes the whole source. After an error, none of the chunks is usable.
+    pub(crate) async fn run(self, source: Source, md5: bool) -> Result<WrittenData, Error> {
+        let prepared = self.prepared;
+        let placer = MetadataPlacer {
+            // Pin the policy: a size that has become known must not select another one in the middle of the object.
+            policy: Some(prepared.policy.name.clone()),
+            blob: prepared.blob.0.to_vec(),
+            upload_token: prepared.upload_token.clone(),
+            shrinks: self.shrinks,
+            ..MetadataPlacer::new(self.handle)
+        };
+        self.writer(Arc::new(placer), source.size, md5)?.write(source).await
+    }
+
+    /// Creates a writer that calls `placer` once the prepared placements are used up.
+    pub(crate) fn writer(
+        &self,
+        placer: Arc<dyn MetachunkPlacer>,
+        length: Option<u64>,
+        md5: bool,
+    ) -> Result<ObjectWriter, Error> {
+        let prepared = self.prepared;
+        let spec = WriteSpec {
+            account: self.handle.account.clone(),
+            container: self.handle.container.clone(),
+            object: self.object.clone(),
+            content: self.content,
+            policy: prepared.policy.clone(),
+            md5: md5.then(|| self.client.hashers().md5()),
+            length,
+            stall_timeout: SOURCE_STALL_TIMEOUT,
+        };
+        let context = WriteContext {
+            servers: self.client.chunk_servers.for_account(&self.handle.account),
+            counters: self.client.counters.clone(),
+            orphans: self.orphans.clone(),
+            blob: prepared.blob,
+            quorum: prepared.policy.method.quorum(),
+            failed: CancellationToken::new(),
+            error: Default::default(),
+        };
+        let memory = self.client.memory.clone();
+        let placed = prepared.placements.clone();
+        ObjectWriter::new(spec, Arc::new(context), placer, memory, placed)
+    }
+}
+
+impl ContainerHandle {
+    /// Runs one stage of a write, and fails with [`Error::DeadlineReached`] if the deadline passes.
+    pub(crate) async fn within_deadline<T>(
+        &self,
+        stage: &'static str,
+        work: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Error> {
+        let Some(deadline) = self.metadata.absolute_deadline() else { return work.await };
+        let deadline_error = || Error::DeadlineReached { stage };
+        match tokio::time::timeout_at(deadline, work).await {
+            Ok(Err(Error::Unavailable(_))) if Instant::now() >= deadline => Err(deadline_error()),
+            Ok(outcome) => outcome,
+            Err(_) => Err(deadline_error()),
+        }
+    }
+
+    /// Makes the first call of a write. With `autocreate`, creates a missing container and retries.
+    pub(crate) async fn with_autocreate<T, Fut>(
+        &self,
+        autocreate: bool,
+        call: impl Fn() -> Fut,
+    ) -> Result<T, Error>
+    where
+        Fut: Future<Output = Result<T, Error>>,
+    {
+        match call().await {
+            Err(Error::NoSuchContainer(_) | Error::NoSuchAccount(_)) if autocreate => {
+                self.create_container().await?;
+                call().await
+            }
+            other => other,
+        }
+    }
+}

@@ -1,0 +1,369 @@
+//! Writes one metachunk by executing a [`WritePlan`] with HTTP PUTs.
+
+use crate::{
+    Error, VolumeFailure, VolumeRef,
+    counters::Counters,
+    rpc::{
+        body_queue::BodyQueue,
+        chunk_servers::{ChunkClient, ChunkPutError},
+    },
+    write::{
+        encoder::BlockSlices,
+        orphans::OrphanGuard,
+        plan::{WriteCommand, WriteEvent, WritePlan},
+    },
+};
+use bytes::Bytes;
+use futures::{
+    StreamExt,
+    future::{AbortHandle, Abortable, Aborted, BoxFuture},
+    stream::FuturesUnordered,
+};
+use model::{BlobId, ChunkName, VolumeId, WriteId};
+use parking_lot::Mutex;
+use std::{
+    collections::BTreeMap,
+    ops::ControlFlow,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
+    time::Duration,
+};
+use tokio::{
+    sync::mpsc,
+    time::{Instant, MissedTickBehavior, interval},
+};
+use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
+
+/// The interval between progress checks.
+const TICK: Duration = Duration::from_millis(500);
+
+/// The placement of a metachunk.
+#[derive(Debug, Clone)]
+pub(crate) struct MetachunkPlacement {
+    /// The write ID of the chunks.
+    pub(crate) write_id: WriteId,
+    /// The volume of each position; `None` if too few volumes were writable.
+    pub(crate) volumes: Vec<Option<VolumeRef>>,
+    /// Fallback volumes.
+    pub(crate) spares: Vec<VolumeRef>,
+}
+
+impl MetachunkPlacement {
+    /// Whether the placement's capabilities need renewal.
+    pub(crate) fn is_stale(&self) -> bool {
+        self.volumes.iter().flatten().chain(&self.spares).any(|v| v.capabilities.is_stale())
+    }
+}
+
+/// State shared by all metachunks of an upload.
+pub(crate) struct WriteContext {
+    pub(crate) servers: Arc<ChunkClient>,
+    pub(crate) counters: Arc<Counters>,
+    pub(crate) orphans: Arc<OrphanGuard>,
+    pub(crate) blob: BlobId,
+    pub(crate) quorum: usize,
+    /// Cancelled when any metachunk fails.
+    pub(crate) failed: CancellationToken,
+    /// The error of the first failed metachunk.
+    pub(crate) error: Mutex<Option<Error>>,
+}
+
+impl WriteContext {
+    fn fail(&self, error: Error) {
+        self.error.lock().get_or_insert(error);
+        self.failed.cancel();
+    }
+
+    /// Removes and returns the error of the first failed metachunk.
+    pub(crate) fn take_error(&self) -> Error {
+        let error = self.error.lock().take();
+        error.unwrap_or_else(|| Error::internal("the write of a metachunk failed without an error"))
+    }
+}
+
+/// The result of writing a metachunk.
+pub(crate) struct MetachunkOutcome {
+    /// The volume of each position whose chunk is durable.
+    pub(crate) volumes: Vec<Option<VolumeId>>,
+    /// Volume failures that the write tolerated.
+    pub(crate) failures: Vec<VolumeFailure>,
+}
+
+/// A metachunk that is being written. Dropping it cancels its requests.
+pub(crate) struct MetachunkWriter {
+    context: Arc<WriteContext>,
+    queues: Vec<BodyQueue>,
+    /// The number of bytes queued for each position so far.
+    bytes_queued: Arc<AtomicU64>,
+    task: AbortOnDropHandle<Option<MetachunkOutcome>>,
+}
+
+impl MetachunkWriter {
+    /// Starts the PUT of every position.
+    pub(crate) fn open(
+        context: Arc<WriteContext>,
+        number: u32,
+        placement: &MetachunkPlacement,
+    ) -> Self {
+        let queues: Vec<BodyQueue> =
+            placement.volumes.iter().map(|_| BodyQueue::default()).collect();
+        let bytes_queued = Arc::new(AtomicU64::new(0));
+        let driver = WritePlanDriver::new(
+            context.clone(),
+            number,
+            placement,
+            queues.clone(),
+            bytes_queued.clone(),
+        );
+        let task = AbortOnDropHandle::new(tokio::spawn(driver.run(placement.clone())));
+        Self { context, queues, bytes_queued, task }
+    }
+
+    /// Queues a stripe's blocks for their positions.
+    pub(crate) fn push(&self, pieces: Vec<BlockSlices>) {
+        let bytes = pieces.first().map_or(0, |p| p.iter().map(Bytes::len).sum());
+        for (queue, pieces) in self.queues.iter().zip(pieces) {
+            queue.push(pieces);
+        }
+        self.bytes_queued.fetch_add(bytes as u64, Relaxed);
+    }
+
+    /// Queues the footers, and marks the end of the data.
+    pub(crate) fn end(&self, footers: impl IntoIterator<Item = Bytes>) {
+        let mut bytes = 0;
+        for (queue, footer) in self.queues.iter().zip(footers) {
+            bytes = footer.len();
+            queue.push([footer]);
+            queue.end();
+        }
+        self.bytes_queued.fetch_add(bytes as u64, Relaxed);
+    }
+
+    /// Waits until every position is acknowledged or dropped.
+    pub(crate) async fn wait(&mut self) -> Result<MetachunkOutcome, Error> {
+        match (&mut self.task).await {
+            Ok(outcome) => outcome.ok_or_else(|| self.context.take_error()),
+            Err(error) => {
+                Err(Error::internal(format!("the task that writes a metachunk failed: {error}")))
+            }
+        }
+    }
+}
+
+/// The result of a PUT: position, attempt and outcome.
+type PutResult = (usize, u32, Result<(), ChunkPutError>);
+
+struct WritePlanDriver {
+    context: Arc<WriteContext>,
+    number: u32,
+    write_id: WriteId,
+    volumes: BTreeMap<VolumeId, VolumeRef>,
+    queues: Vec<BodyQueue>,
+    bytes_queued: Arc<AtomicU64>,
+    started: Instant,
+    /// Each position's current attempt: volume, attempt number and abort handle.
+    attempts: Vec<Option<(VolumeId, u32, AbortHandle)>>,
+    puts: FuturesUnordered<Abortable<BoxFuture<'static, PutResult>>>,
+    /// The positions and attempts whose server is ready for the body. Bounded in practice: one message per
+    /// attempt, and attempts are limited by positions and spares.
+    ready_rx: mpsc::UnboundedReceiver<(usize, u32)>,
+    ready_tx: mpsc::UnboundedSender<(usize, u32)>,
+    failures: Vec<VolumeFailure>,
+    /// Every chunk whose PUT was started, with its volume.
+    started_chunks: Vec<(VolumeRef, ChunkName)>,
+}
+
+impl WritePlanDriver {
+    fn new(
+        context: Arc<WriteContext>,
+        number: u32,
+        placement: &MetachunkPlacement,
+        queues: Vec<BodyQueue>,
+        bytes_queued: Arc<AtomicU64>,
+    ) -> Self {
+        let (ready_tx, ready_rx) = mpsc::unbounded_channel();
+        let all_volumes = placement.volumes.iter().flatten().chain(&placement.spares);
+        Self {
+            context,
+            number,
+            write_id: placement.write_id,
+            volumes: all_volumes.map(|v| (v.id, v.clone())).collect(),
+            attempts: queues.iter().map(|_| None).collect(),
+            queues,
+            bytes_queued,
+            started: Instant::now(),
+            puts: FuturesUnordered::new(),
+            ready_rx,
+            ready_tx,
+            failures: Vec::new(),
+            started_chunks: Vec::new(),
+        }
+    }
+
+    /// Runs the write to completion. Returns `None` if it failed.
+    async fn run(mut self, placement: MetachunkPlacement) -> Option<MetachunkOutcome> {
+        let volumes: Vec<_> = placement.volumes.iter().map(|v| v.as_ref().map(|v| v.id)).collect();
+        let spares = placement.spares.iter().map(|v| v.id);
+        let (mut plan, mut commands) =
+            WritePlan::new(self.context.quorum, &volumes, spares, Duration::ZERO);
+        plan.remote = placement.volumes.iter().flatten().any(|volume| volume.remote);
+        let mut ticks = interval(TICK);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            for command in commands {
+                match self.execute(command, &plan) {
+                    ControlFlow::Continue(()) => {}
+                    ControlFlow::Break(outcome) => return outcome,
+                }
+            }
+            let event = self.next_event(&mut ticks).await;
+            commands = match event {
+                Some(event) => plan.handle(self.started.elapsed(), event),
+                None => Vec::new(),
+            };
+        }
+    }
+
+    async fn next_event(&mut self, ticks: &mut tokio::time::Interval) -> Option<WriteEvent> {
+        tokio::select! {
+            // Order matters: a server's request for the body must be handled before the PUT's result.
+            biased;
+            Some((position, attempt)) = self.ready_rx.recv() => {
+                self.is_current(position, attempt).then_some(WriteEvent::Connected(position))
+            }
+            Some(response) = self.puts.next() => match response {
+                Ok((position, attempt, result)) => self.on_response(position, attempt, result),
+                Err(Aborted) => None,
+            },
+            _ = ticks.tick() => {
+                let ended = self.queues.iter().all(BodyQueue::is_ended);
+                let bytes_queued = self.bytes_queued.load(Relaxed);
+                let bytes_sent = self.queues.iter().map(BodyQueue::bytes_sent).collect();
+                Some(WriteEvent::Progress { bytes_queued, ended, bytes_sent })
+            }
+        }
+    }
+
+    fn is_current(&self, position: usize, attempt: u32) -> bool {
+        matches!(self.attempts.get(position), Some(Some((_, current, _))) if *current == attempt)
+    }
+
+    fn on_response(
+        &mut self,
+        position: usize,
+        attempt: u32,
+        result: Result<(), ChunkPutError>,
+    ) -> Option<WriteEvent> {
+        if !self.is_current(position, attempt) {
+            return None;
+        }
+        let drained = self.queues.get(position).is_some_and(BodyQueue::is_drained);
+        match result {
+            Ok(()) if drained => Some(WriteEvent::Acknowledged(position)),
+            Ok(()) => {
+                self.record_failure(
+                    position,
+                    ChunkPutError::new("the server responded before the chunk was complete"),
+                );
+                Some(WriteEvent::Failed(position))
+            }
+            Err(reason) => {
+                self.record_failure(position, reason);
+                Some(WriteEvent::Failed(position))
+            }
+        }
+    }
+
+    fn record_failure(&mut self, position: usize, cause: ChunkPutError) {
+        let ChunkPutError { reason, full } = cause;
+        let Some(Some((volume, ..))) = self.attempts.get(position) else { return };
+        let address = self.volumes.get(volume).map_or("", |v| &v.address).to_owned();
+        tracing::debug!(%volume, address, reason, metachunk = self.number, "cannot write a chunk");
+        self.context.servers.health.record_failure(*volume);
+        self.failures.push(VolumeFailure { volume: *volume, address, reason, full });
+    }
+
+    fn execute(
+        &mut self,
+        command: WriteCommand,
+        plan: &WritePlan,
+    ) -> ControlFlow<Option<MetachunkOutcome>> {
+        match command {
+            WriteCommand::Open { position, volume } => {
+                self.cancel(position, "the server did not accept the chunk in time");
+                self.open(position, volume);
+            }
+            WriteCommand::Drop { position, stalled } => {
+                if stalled {
+                    self.cancel(position, "the transfer stalled");
+                }
+                self.attempts[position] = None;
+                self.queues[position].close();
+                Counters::add(&self.context.counters.positions_dropped, 1);
+            }
+            WriteCommand::Succeed(volumes) => {
+                let opened = std::mem::take(&mut self.started_chunks).into_iter();
+                let is_unreferenced = |(volume, chunk): &(VolumeRef, ChunkName)| {
+                    volumes.get(usize::from(chunk.position)).copied().flatten() != Some(volume.id)
+                };
+                self.context.orphans.mark_unreferenced(opened.filter(is_unreferenced));
+                let failures = std::mem::take(&mut self.failures);
+                return ControlFlow::Break(Some(MetachunkOutcome { volumes, failures }));
+            }
+            WriteCommand::Fail => {
+                self.queues.iter().for_each(BodyQueue::close);
+                let error = Error::BelowQuorum {
+                    metachunk: self.number,
+                    durable: plan.durable(),
+                    needed: self.context.quorum,
+                    failures: std::mem::take(&mut self.failures),
+                };
+                self.context.fail(error.traced(self.context.servers.trace.as_ref()));
+                return ControlFlow::Break(None);
+            }
+        }
+        ControlFlow::Continue(())
+    }
+
+    /// Cancels a position's current attempt, and records the reason unless the volume has already failed.
+    fn cancel(&mut self, position: usize, cause: &str) {
+        let Some(Some((_, _, abort))) = self.attempts.get(position) else { return };
+        abort.abort();
+        if !self.failures.iter().any(|f| Some(f.volume) == self.volume_of(position)) {
+            self.record_failure(position, ChunkPutError::new(cause));
+        }
+    }
+
+    fn volume_of(&self, position: usize) -> Option<VolumeId> {
+        self.attempts.get(position)?.as_ref().map(|(volume, ..)| *volume)
+    }
+
+    fn open(&mut self, position: usize, volume: VolumeId) {
+        let Some(volume) = self.volumes.get(&volume).cloned() else { return };
+        let chunk = ChunkName {
+            blob: self.context.blob,
+            metachunk: self.number,
+            position: position as u8,
+            write: self.write_id,
+        };
+        self.context.orphans.add(volume.clone(), chunk);
+        self.started_chunks.push((volume.clone(), chunk));
+        let queue = self.queues[position].clone();
+        let (attempt, body) = queue.body();
+        let (abort, registration) = AbortHandle::new_pair();
+        self.attempts[position] = Some((volume.id, attempt, abort));
+        let events = self.ready_tx.clone();
+        let on_ready = move || {
+            queue.open(attempt);
+            // The receiver is gone if the metachunk has finished.
+            events.send((position, attempt)).ok();
+        };
+        let (servers, blob) = (self.context.servers.clone(), self.context.blob);
+        let put = async move {
+            (position, attempt, servers.put(&volume, &chunk, blob, body, on_ready).await)
+        };
+        self.puts.push(Abortable::new(Box::pin(put), registration));
+    }
+}

@@ -1,0 +1,270 @@
+//! The write of one metachunk as a pure state machine. It decides which positions to open on which volumes, when to
+//! drop a position, and whether enough chunks are durable.
+//!
+//! All positions open concurrently. A position that fails before its server requests the body is reopened on a spare;
+//! after that it is dropped. A position counts as failed after five seconds without progress while others advance. The
+//! limit is two seconds if a spare can replace it or a quorum is already durable, unless the others were slow too.
+//!
+//! The plan waits for every position. It succeeds if a quorum acknowledged, and fails as soon as a quorum is
+//! impossible.
+
+use model::VolumeId;
+use std::{collections::VecDeque, time::Duration};
+
+/// How long a position may stall while others advance.
+pub(crate) const STALL_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The shorter limit for a position that is cheap to drop. It is extended to `SLOWDOWN_FACTOR` times the time that the
+/// slowest other position took: on busy disks, dropping a chunk costs more than waiting.
+const MIN_STALL_TIMEOUT: Duration = Duration::from_secs(2);
+const SLOWDOWN_FACTOR: u32 = 4;
+
+/// How long all positions may stall together while data is queued.
+pub(crate) const ALL_STALLED_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How long a position on a remote volume may stall.
+const REMOTE_STALL_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The limit once a remote volume's chunk server has received a whole chunk that the quorum needs. That server queues
+/// the chunk and uploads it to the provider before it responds; its own timeout is shorter than this.
+const REMOTE_UPLOAD_TIMEOUT: Duration = Duration::from_secs(15 * 60);
+
+/// An input of the state machine.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum WriteEvent {
+    /// A position's server requested the body.
+    Connected(usize),
+    /// The chunk of a position is durable.
+    Acknowledged(usize),
+    /// A position's write failed on its current volume.
+    Failed(usize),
+    /// A progress report: the bytes queued for each position, whether that is all data, and the bytes that each
+    /// position has sent.
+    Progress { bytes_queued: u64, ended: bool, bytes_sent: Vec<u64> },
+}
+
+/// An output of the state machine.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum WriteCommand {
+    /// Start writing a position to a volume, replacing any earlier attempt.
+    Open { position: usize, volume: VolumeId },
+    /// Drop a position.
+    Drop { position: usize, stalled: bool },
+    /// Every position is acknowledged or dropped, and a quorum is durable on these volumes.
+    Succeed(Vec<Option<VolumeId>>),
+    /// A quorum is no longer possible.
+    Fail,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum PositionState {
+    Opening,
+    Streaming,
+    Acknowledged,
+    Dropped,
+}
+
+#[derive(Debug)]
+struct PositionProgress {
+    volume: VolumeId,
+    state: PositionState,
+    bytes_sent: u64,
+    /// Whether the position has sent its last byte.
+    is_sent: bool,
+    /// When the position last made progress, or last had nothing to send.
+    last_progress: Duration,
+}
+
+/// The state of one metachunk's write.
+#[derive(Debug)]
+pub(crate) struct WritePlan {
+    quorum: usize,
+    positions: Vec<PositionProgress>,
+    spares: VecDeque<VolumeId>,
+    /// The longest time that a position took to open, or to be acknowledged after its last byte.
+    slowest_step: Duration,
+    finished: bool,
+    /// Whether the volumes are remote.
+    pub(crate) remote: bool,
+}
+
+impl WritePlan {
+    /// Returns the plan and its first commands. A position without a volume is dropped immediately: too few volumes
+    /// were writable when it was placed.
+    pub(crate) fn new(
+        quorum: usize,
+        volumes: &[Option<VolumeId>],
+        spares: impl IntoIterator<Item = VolumeId>,
+        now: Duration,
+    ) -> (Self, Vec<WriteCommand>) {
+        let position = |volume: &Option<VolumeId>| PositionProgress {
+            volume: volume.unwrap_or_default(),
+            state: if volume.is_some() { PositionState::Opening } else { PositionState::Dropped },
+            bytes_sent: 0,
+            is_sent: false,
+            last_progress: now,
+        };
+        let positions: Vec<_> = volumes.iter().map(position).collect();
+        let opens = volumes.iter().enumerate();
+        let first_command = |(position, &volume): (usize, &Option<VolumeId>)| match volume {
+            Some(volume) => WriteCommand::Open { position, volume },
+            None => WriteCommand::Drop { position, stalled: false },
+        };
+        let opens = opens.map(first_command).collect();
+        let (spares, slowest) = (spares.into_iter().collect(), Duration::ZERO);
+        (
+            Self {
+                quorum,
+                positions,
+                spares,
+                slowest_step: slowest,
+                finished: false,
+                remote: false,
+            },
+            opens,
+        )
+    }
+
+    /// The number of acknowledged chunks.
+    pub(crate) fn durable(&self) -> usize {
+        self.positions.iter().filter(|p| p.state == PositionState::Acknowledged).count()
+    }
+
+    /// Handles an event, and returns the commands to execute.
+    pub(crate) fn handle(&mut self, now: Duration, event: WriteEvent) -> Vec<WriteCommand> {
+        let mut commands = Vec::new();
+        if self.finished {
+            return commands;
+        }
+        match event {
+            WriteEvent::Connected(index) => self.advance(now, index, PositionState::Streaming),
+            WriteEvent::Acknowledged(index) => {
+                self.advance(now, index, PositionState::Acknowledged)
+            }
+            WriteEvent::Failed(index) => self.fail(now, index, false, &mut commands),
+            WriteEvent::Progress { bytes_queued, ended, bytes_sent } => {
+                self.record_progress(now, bytes_queued, ended, &bytes_sent);
+                for index in 0..self.positions.len() {
+                    if self.is_stalled(now, index) {
+                        self.fail(now, index, true, &mut commands);
+                    }
+                }
+            }
+        }
+        self.settle(&mut commands);
+        commands
+    }
+
+    /// Advances a position's state. A position never moves backwards, and stays dropped.
+    fn advance(&mut self, now: Duration, index: usize, to: PositionState) {
+        let Some(position) = self.positions.get_mut(index) else { return };
+        match (position.state, to) {
+            (PositionState::Opening, _)
+            | (PositionState::Streaming, PositionState::Acknowledged) => {
+                self.slowest_step =
+                    self.slowest_step.max(now.saturating_sub(position.last_progress));
+                position.state = to;
+                position.last_progress = now;
+            }
+            _ => {}
+        }
+    }
+
+    /// A position that fails before the body was requested moves to a spare. A later failure drops it.
+    fn fail(
+        &mut self,
+        now: Duration,
+        index: usize,
+        stalled: bool,
+        commands: &mut Vec<WriteCommand>,
+    ) {
+        let Some(position) = self.positions.get_mut(index) else { return };
+        match position.state {
+            PositionState::Opening => match self.spares.pop_front() {
+                Some(volume) => {
+                    position.volume = volume;
+                    position.last_progress = now;
+                    commands.push(WriteCommand::Open { position: index, volume });
+                }
+                None => {
+                    position.state = PositionState::Dropped;
+                    commands.push(WriteCommand::Drop { position: index, stalled });
+                }
+            },
+            PositionState::Streaming => {
+                position.state = PositionState::Dropped;
+                commands.push(WriteCommand::Drop { position: index, stalled });
+            }
+            PositionState::Acknowledged | PositionState::Dropped => {}
+        }
+    }
+
+    fn record_progress(
+        &mut self,
+        now: Duration,
+        bytes_queued: u64,
+        ended: bool,
+        bytes_sent: &[u64],
+    ) {
+        for (position, &bytes_sent) in self.positions.iter_mut().zip(bytes_sent) {
+            let idle =
+                position.state == PositionState::Streaming && bytes_sent >= bytes_queued && !ended;
+            position.is_sent =
+                position.state == PositionState::Streaming && bytes_sent >= bytes_queued && ended;
+            if bytes_sent > position.bytes_sent || idle {
+                position.bytes_sent = bytes_sent;
+                position.last_progress = now;
+            }
+        }
+    }
+
+    fn is_stalled(&self, now: Duration, index: usize) -> bool {
+        let Some(position) = self.positions.get(index) else { return false };
+        if !matches!(position.state, PositionState::Opening | PositionState::Streaming) {
+            return false;
+        }
+        let is_ahead = |other: &PositionProgress| match (position.state, other.state) {
+            (_, PositionState::Acknowledged) => true,
+            (PositionState::Opening, PositionState::Streaming) => true,
+            (PositionState::Streaming, PositionState::Streaming) => {
+                other.bytes_sent > position.bytes_sent
+            }
+            _ => false,
+        };
+        let replaceable = position.state == PositionState::Opening && !self.spares.is_empty();
+        let timeout = match self.positions.iter().any(is_ahead) {
+            _ if self.remote && position.is_sent && self.durable() < self.quorum => {
+                REMOTE_UPLOAD_TIMEOUT
+            }
+            _ if self.remote => REMOTE_STALL_TIMEOUT,
+            false => ALL_STALLED_TIMEOUT,
+            true if replaceable || self.durable() >= self.quorum => {
+                (self.slowest_step * SLOWDOWN_FACTOR).clamp(MIN_STALL_TIMEOUT, STALL_TIMEOUT)
+            }
+            true => STALL_TIMEOUT,
+        };
+        now.saturating_sub(position.last_progress) >= timeout
+    }
+
+    /// Emits `Fail` or `Succeed` once the outcome is decided.
+    fn settle(&mut self, commands: &mut Vec<WriteCommand>) {
+        let is_alive = |p: &&PositionProgress| p.state != PositionState::Dropped;
+        if self.positions.iter().filter(is_alive).count() < self.quorum {
+            self.finished = true;
+            commands.push(WriteCommand::Fail);
+            return;
+        }
+        let is_settled = |p: &PositionProgress| {
+            matches!(p.state, PositionState::Acknowledged | PositionState::Dropped)
+        };
+        if self.positions.iter().all(is_settled) {
+            self.finished = true;
+            let durable =
+                |p: &PositionProgress| (p.state == PositionState::Acknowledged).then_some(p.volume);
+            commands.push(WriteCommand::Succeed(self.positions.iter().map(durable).collect()));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,355 @@
+//! The rules that find problems.
+
+use crate::{
+    DiskStatus, Kind, Leaders, NodeStatus, Problem, RebuildProgress, RepairStatus, ReplicaStatus,
+    leaders,
+    words::{format_count, format_metachunks},
+};
+use model::{
+    Administrative, ClusterMap, Liveness, NodeId, PartitionId, Policy, PolicyName, Volume,
+};
+use std::collections::BTreeSet;
+
+/// A metadata node's response to a status request.
+#[derive(Debug, Clone)]
+pub struct StatusResponse<'a> {
+    /// The node.
+    pub node: NodeId,
+    /// Its status, or an error message that includes the node's name.
+    pub status: Result<&'a NodeStatus, String>,
+}
+
+/// Finds all problems of a cluster that the nodes in `reports` know of. With only one node's report, the result has the
+/// problems of the cluster map and of the partitions which that node leads.
+pub fn problems(map: &ClusterMap, reports: &[StatusResponse<'_>]) -> Vec<Problem> {
+    let nodes: Vec<&NodeStatus> =
+        reports.iter().filter_map(|report| report.status.as_ref().ok().copied()).collect();
+    let mut finder = ProblemFinder {
+        map,
+        leaders: leaders(nodes.iter().copied()),
+        nodes,
+        queried: reports.iter().map(|report| report.node).collect(),
+        problems: Vec::new(),
+    };
+    for report in reports {
+        if let Err(why) = &report.status {
+            finder.report(Kind::NodeSilent, why.clone());
+        }
+    }
+    finder.check_nodes();
+    finder.check_node_disks();
+    finder.check_leaders();
+    finder.check_volumes();
+    finder.check_unserved_volumes();
+    finder.check_policies();
+    finder.check_repairs();
+    finder.problems.extend(crate::packing::problem(&finder.leaders));
+    finder.problems
+}
+
+/// The problems that block writes, as far as the cluster map alone shows them.
+pub fn write_problems(map: &ClusterMap) -> Vec<Problem> {
+    let (nodes, queried, problems) = (Vec::new(), BTreeSet::new(), Vec::new());
+    let mut finder = ProblemFinder { map, nodes, queried, leaders: Leaders::new(), problems };
+    finder.check_policies();
+    finder.problems
+}
+
+struct ProblemFinder<'a> {
+    map: &'a ClusterMap,
+    /// The nodes that responded.
+    nodes: Vec<&'a NodeStatus>,
+    /// All nodes that were queried.
+    queried: BTreeSet<NodeId>,
+    leaders: Leaders<'a>,
+    problems: Vec<Problem>,
+}
+
+impl ProblemFinder<'_> {
+    fn report(&mut self, kind: Kind, text: String) {
+        self.problems.push(Problem { kind, text });
+    }
+
+    /// Finds metadata nodes that cannot serve, and an unfinished recovery.
+    fn check_nodes(&mut self) {
+        if self.nodes.iter().any(|node| node.recovering) {
+            let text = "the cluster was restored, and neither deletes chunks nor makes backups until \
+             you run `cairn recovery finish`: see `cairn recovery show`";
+            self.report(Kind::Recovering, text.to_owned());
+        }
+        for node in self.nodes.clone() {
+            let Some(why) = &node.trouble else { continue };
+            let address = self.map.node(node.id).map_or("", |n| &n.address);
+            let text = format!("metadata node {} ({address}) is not ready: {why}", node.id);
+            self.report(Kind::NodeNotReady, text);
+        }
+    }
+
+    /// Finds metadata nodes whose disk hangs or is nearly full.
+    fn check_node_disks(&mut self) {
+        for node in self.nodes.clone() {
+            let Some(disk) = node.disk else { continue };
+            let address = self.map.node(node.id).map_or("", |n| &n.address);
+            if disk.hangs {
+                self.report(
+                    Kind::NodeDiskHangs,
+                    format!(
+                        "the disk of metadata node {} ({address}) hangs: a write to the \
+                         node's log has not completed, and the node accepts no changes until \
+                         the disk responds",
+                        node.id
+                    ),
+                );
+            }
+            if !disk.low {
+                continue;
+            }
+            let resume = DiskStatus::resumes_at(disk.reserve);
+            let [free_mib, reserve, resume_mib] =
+                [disk.free, disk.reserve, resume].map(|bytes| bytes >> 20);
+            let why = match disk.free < resume {
+                true => format!(
+                    "{free_mib} MiB are free, the reserve is {reserve} MiB, and the node \
+                     accepts only deletes until {resume_mib} MiB are free"
+                ),
+                false => format!(
+                    "{free_mib} MiB are free, but the disk is low on inodes (`df -i`) or a \
+                     quota is used up, so the node accepts only deletes"
+                ),
+            };
+            self.report(
+                Kind::NodeDiskLow,
+                format!(
+                    "the disk of metadata node {} ({address}) is nearly full: {why}; free \
+                     some space on it",
+                    node.id
+                ),
+            );
+        }
+    }
+
+    /// Finds partitions without a leader. If the leader's node was not queried, a replica that follows it is proof
+    /// enough.
+    fn check_leaders(&mut self) {
+        let ids = self.map.partitions.iter().map(|p| p.id);
+        for id in [PartitionId::DIRECTORY].into_iter().chain(ids) {
+            let mut replicas = self.nodes.iter().flat_map(|n| &n.replicas);
+            let has_unqueried_leader = replicas
+                .any(|r| r.partition == id && r.leader.is_some_and(|l| !self.queried.contains(&l)));
+            if self.leaders.contains_key(&id) || has_unqueried_leader {
+                continue;
+            }
+            let name = match id {
+                PartitionId::DIRECTORY => "the cluster partition (partition 0)".to_owned(),
+                PartitionId(number) => format!("partition {number}"),
+            };
+            self.report(Kind::NoLeader, format!("{name} has no leader"));
+        }
+    }
+
+    fn check_volumes(&mut self) {
+        let map = self.map;
+        for volume in map.volumes.iter().filter(|volume| volume.exists()) {
+            match (volume.administrative, volume.liveness) {
+                (Administrative::Out, _) => self.check_out_volume(volume),
+                (_, Liveness::Down) => {
+                    let why =
+                        volume.trouble.as_ref().map_or(String::new(), |why| format!(": {why}"));
+                    self.report(Kind::VolumeDown, format!("{} is down{why}", volume_label(volume)));
+                }
+                (_, Liveness::Up) => self.check_up_volume(volume),
+            }
+        }
+    }
+
+    /// Finds configured volumes that their chunk server does not serve ("left out", unrelated to the state "out").
+    fn check_unserved_volumes(&mut self) {
+        let reported = self.nodes.iter().flat_map(|n| n.left_out.iter().cloned());
+        for why in reported.collect::<BTreeSet<String>>() {
+            self.report(Kind::VolumeLeftOut, why);
+        }
+    }
+
+    /// Reports an out volume that still has chunks to rebuild elsewhere.
+    fn check_out_volume(&mut self, volume: &Volume) {
+        let partitions: Vec<_> =
+            self.leaders.keys().copied().filter(|id| *id != PartitionId::DIRECTORY).collect();
+        let rebuild = RebuildProgress::of(volume.id, &partitions, &self.leaders);
+        if rebuild.is_done() {
+            return;
+        }
+        let mut text = format!("{} is out and not empty yet: ", volume_label(volume));
+        if rebuild.searching > 0 {
+            let (searching, total) = (rebuild.searching, partitions.len());
+            text.push_str(&format!(
+                "{searching} of {total} partitions are searching for its chunks, and "
+            ));
+        }
+        let left = rebuild.left_text();
+        text.push_str(&format!("{left} chunks found so far remain to be rebuilt elsewhere"));
+        self.report(Kind::VolumeNotEmpty, text);
+    }
+
+    fn check_up_volume(&mut self, volume: &Volume) {
+        let unheard = self.nodes.iter().filter(|n| n.unheard.contains(&volume.id)).count();
+        if unheard > 0 {
+            let (name, total) = (volume_label(volume), self.nodes.len());
+            self.report(
+                Kind::VolumeUnheard,
+                format!(
+                    "{unheard} of {total} metadata nodes have had no heartbeat from {name} yet"
+                ),
+            );
+        } else if let Some(why) = &volume.vitals.trouble {
+            let state = if volume.score == 0 { "accepts no new chunks" } else { "has a problem" };
+            // The name refers to the provider's bucket behind a remote volume, not to a user's bucket.
+            self.report(Kind::BucketTrouble, format!("{} {state}: {why}", volume_label(volume)));
+        } else if volume.score == 0 && volume.administrative == Administrative::In {
+            let why = volume.vitals.shortage.as_deref().unwrap_or("it accepts no new chunks");
+            self.report(Kind::VolumeFull, format!("{} is full: {why}", volume_label(volume)));
+        }
+    }
+
+    /// Checks that the policies in use are writable: the default, the containers' policies, and their
+    /// small-object policies.
+    fn check_policies(&mut self) {
+        let map = self.map;
+        if map.volumes.iter().all(|v| v.administrative == Administrative::Out) {
+            self.report(Kind::NoVolumes, "there are no volumes".to_owned());
+            return;
+        }
+        if map.is_full() {
+            self.report(
+                Kind::StoreFull,
+                "the store is full and accepts only deletes: delete objects, or add volumes"
+                    .to_owned(),
+            );
+            return;
+        }
+        // On a disk that it shares with volumes, a metadata node may reach its reserve first.
+        let low = self.nodes.iter().filter(|node| node.disk.is_some_and(|disk| disk.low)).count();
+        if low > 0 && low == map.nodes.len() {
+            let text = "the store is full and accepts only deletes: delete objects, or free space on \
+             the disks of the metadata nodes";
+            self.report(Kind::StoreFull, text.to_owned());
+        }
+        let Ok(default) = map.policy(&map.default_policy) else { return };
+        let leaders: Vec<&ReplicaStatus> = self.leaders.values().map(|(_, r)| *r).collect();
+        let used: BTreeSet<&PolicyName> = leaders.iter().flat_map(|r| &r.policies).collect();
+        let used = used.into_iter().filter_map(|name| map.policy(name).ok());
+        let mut checked = BTreeSet::new();
+        for policy in [default].into_iter().chain(used) {
+            let (role, alternative) = match policy.name == default.name {
+                true => ("the default policy", "choose another default with `cairn policy set`"),
+                false => ("a bucket's policy", "choose another with `cairn bucket set --policy`"),
+            };
+            let small = policy.small.as_ref().and_then(|small| map.policy(&small.policy).ok());
+            let small = small.map(|small| ("the small-object policy", small));
+            for (role, policy) in [(role, policy)].into_iter().chain(small) {
+                if checked.insert(&policy.name)
+                    && let Some(why) = unwritable_reason(policy, &map.pool_of(&policy.name))
+                {
+                    self.report(Kind::PolicyUnwritable, format!("{role} {why}, or {alternative}"));
+                }
+            }
+        }
+    }
+
+    /// Reports pending repairs, and running searches for lost chunks.
+    fn check_repairs(&mut self) {
+        let replicas: Vec<&ReplicaStatus> = self.leaders.values().map(|(_, r)| *r).collect();
+        let queued: u64 = replicas.iter().map(|r| r.repairs_queued).sum();
+        if queued > 0 {
+            self.report(
+                Kind::RepairsWaiting,
+                format!("the lost chunks of {} wait for repair", format_metachunks(queued)),
+            );
+        }
+        let repairs: Vec<&RepairStatus> =
+            replicas.iter().filter_map(|r| r.repairs.as_ref()).collect();
+        let without_target: u64 = repairs.iter().map(|r| r.without_target).sum();
+        if without_target > 0 {
+            let text = format!(
+                "the repair of {} needs another volume: every writable volume already holds one of their chunks",
+                format_count(without_target, "metachunk")
+            );
+            self.report(Kind::RepairsWithoutVolume, text);
+        }
+        let unreadable: u64 = repairs.iter().map(|r| r.unreadable).sum();
+        if unreadable > 0 {
+            let text = format!(
+                "too few chunks remain of {}: their objects are lost unless a volume that is down comes \
+                 back; `cairn cluster lost` lists them",
+                format_count(unreadable, "metachunk")
+            );
+            self.report(Kind::ObjectsLost, text);
+        }
+        let map = self.map;
+        let suspects: Vec<_> = volumes_being_checked(map, &self.leaders).collect();
+        for volume in &suspects {
+            let text = format!(
+                "{} has lost a chunk: its other chunks count as unavailable until Cairn has \
+                 checked them",
+                volume_label(volume)
+            );
+            self.report(Kind::Searching, text);
+        }
+        // Volumes that are out, or being checked for further lost chunks, were reported above.
+        let is_not_reported_yet = |id| {
+            map.volume(id).is_none_or(|v| v.administrative != Administrative::Out)
+                && suspects.iter().all(|suspect| suspect.id != id)
+        };
+        let searches = |r: &&&ReplicaStatus| {
+            r.searches.iter().any(|s| !s.done && is_not_reported_yet(s.volume))
+        };
+        let searching = replicas.iter().filter(searches).count() as u64;
+        if searching > 0 {
+            let text = format!(
+                "a search for lost chunks is running in {}",
+                format_count(searching, "partition")
+            );
+            self.report(Kind::Searching, text);
+        }
+        if let Some(why) = repairs.iter().find_map(|r| r.paused.clone()) {
+            self.report(Kind::RepairsPaused, why);
+        }
+    }
+}
+
+/// The volumes that are up and not out, and that a partition is checking for lost chunks.
+pub(crate) fn volumes_being_checked<'a>(
+    map: &'a ClusterMap,
+    leaders: &Leaders<'_>,
+) -> impl Iterator<Item = &'a Volume> + use<'a> {
+    let searches = leaders.values().flat_map(|(_, replica)| &replica.searches);
+    let searched: BTreeSet<_> =
+        searches.filter(|search| !search.done).map(|search| search.volume).collect();
+    map.volumes.iter().filter(move |volume| {
+        volume.liveness == Liveness::Up
+            && volume.administrative != Administrative::Out
+            && searched.contains(&volume.id)
+    })
+}
+
+fn volume_label(volume: &Volume) -> String {
+    format!("volume {} ({})", volume.id, volume.location)
+}
+
+/// Why a policy is unwritable, if it is. A write needs at least as many volumes as the policy's width, and a
+/// write quorum of them must accept chunks.
+pub(crate) fn unwritable_reason(policy: &Policy, volumes: &[Volume]) -> Option<String> {
+    let (name, method) = (&policy.name, policy.method);
+    let existing = volumes.iter().filter(|v| v.exists()).count();
+    let writable = volumes.iter().filter(|v| v.takes_chunks()).count();
+    let needed = if existing < method.width() {
+        format!("{}, and has {existing}", format_count(method.width() as u64, "volume"))
+    } else if writable < method.quorum() {
+        let quorum = format_count(method.quorum() as u64, "writable volume");
+        format!("{quorum}, and has {writable} of {existing}")
+    } else {
+        return None;
+    };
+    Some(format!(
+        "{name} cannot be written: it needs {needed}; add volumes or bring back those that are down"
+    ))
+}

@@ -1,0 +1,93 @@
+//! Cached look-ups of bucket name reservations and bucket configurations, which authorization needs.
+
+use crate::objects::{
+    error::Error,
+    gateway::Gateway,
+    shared::caches::{CachedLookup, ParsedConfigs},
+};
+use client::{AccountName, Container, ContainerName, DocumentKind};
+use futures::future::try_join_all;
+use s3::settings::BucketSettings;
+use std::sync::{Arc, LazyLock};
+use tokio::time::Instant;
+
+static DEFAULT_SETTINGS: LazyLock<Arc<BucketSettings>> = LazyLock::new(Arc::default);
+
+impl Gateway {
+    /// Resolves a global bucket name to its container, through the cache.
+    pub(crate) async fn bucket_by_name(
+        &self,
+        name: &ContainerName,
+    ) -> Result<Option<Arc<Container>>, Error> {
+        if let Some(account) =
+            self.caches.bucket_owners.get(name).and_then(CachedLookup::fresh).flatten()
+            && let Some(container) = self.container(&account, name).await?
+        {
+            return Ok(Some(container));
+        }
+        let Some(reservation) = Box::pin(self.client.buckets().show(name)).await? else {
+            return Ok(None);
+        };
+        let cached = CachedLookup(Instant::now(), Some(Arc::new(reservation.account.clone())));
+        self.caches.bucket_owners.insert(name.clone(), cached);
+        self.container(&reservation.account, name).await
+    }
+
+    /// Evicts a bucket that was created or deleted from the caches.
+    pub(crate) fn invalidate_bucket(&self, account: &AccountName, name: &ContainerName) {
+        self.caches.bucket_owners.remove(name);
+        self.invalidate_container(account, name);
+        self.invalidate_account(account);
+    }
+
+    /// A container's bucket configurations. Only those with a new revision are fetched.
+    pub(crate) async fn settings(
+        &self,
+        container: &Container,
+    ) -> Result<Arc<BucketSettings>, Error> {
+        if container.documents.is_empty() {
+            return Ok(DEFAULT_SETTINGS.clone());
+        }
+        let key = (container.id, container.incarnation);
+        let cached = self.caches.bucket_configs.get(&key).unwrap_or_default();
+        if cached.revisions == container.documents {
+            return Ok(cached.settings.clone());
+        }
+        let parsed = Arc::new(Box::pin(self.fetch_configs(container, &cached)).await?);
+        self.caches.bucket_configs.insert(key, parsed.clone());
+        Ok(parsed.settings.clone())
+    }
+
+    async fn fetch_configs(
+        &self,
+        container: &Container,
+        cached: &ParsedConfigs,
+    ) -> Result<ParsedConfigs, Error> {
+        let Container { account, name, documents, .. } = container;
+        let mut changed = DocumentKind::ALL.to_vec();
+        changed.retain(|kind| cached.revisions.get(kind) != documents.get(kind));
+        let read = |kind| self.client.document(account, name, kind);
+        let fetched = try_join_all(changed.iter().copied().map(read)).await?;
+        let mut settings = BucketSettings::clone(&cached.settings);
+        // A configuration can be newer than the cached container, so its own revision is recorded.
+        let mut revisions = cached.revisions.clone();
+        for (kind, fetched) in changed.into_iter().zip(fetched) {
+            let (revision, bytes) = fetched.unzip();
+            revisions.remove(&kind);
+            revisions.extend(revision.map(|revision| (kind, revision)));
+            if !settings.load(kind, bytes.as_deref()) {
+                tracing::error!(%account, bucket = %name, ?kind, "cannot decode a stored bucket configuration; set it again");
+            }
+        }
+        if revisions != *documents {
+            self.invalidate_container(account, name);
+        }
+        Ok(ParsedConfigs { revisions, settings: Arc::new(settings) })
+    }
+
+    /// Whether an account exists. Before its first container it may only have users.
+    pub(crate) async fn account_exists(&self, account: &AccountName) -> Result<bool, Error> {
+        Ok(self.account(account).await?.is_some()
+            || !self.client.users().list(Some(account)).await?.is_empty())
+    }
+}

@@ -1,0 +1,147 @@
+//! Access to the cluster for an authorized caller.
+
+use crate::objects::{
+    address::VersionAddress,
+    error::Error,
+    gateway::Gateway,
+    reader::{ObjectLookup, ResolvingReader},
+    rights::{
+        CallerPrivileges, CallerRights, ClusterEnforcedRights, NoTargetRights, RequestedAction,
+    },
+};
+use client::{Client, Rules, User};
+use s3::{access::AccessRequest, settings::BucketSettings};
+use std::sync::Arc;
+use transport::{Claims, TokenKey};
+
+/// The lifetime of a per-request token. A transfer may last that long.
+const TOKEN_SECONDS: u64 = 2 * 24 * 3600;
+
+/// A client for the cluster, with the privileges of an authorized caller. A handler gets it after authorization; the
+/// gateway's own jobs and look-ups get it from [`ClusterAccess::of_gateway`].
+#[derive(Clone)]
+pub struct ClusterAccess {
+    /// Reads on the caller's behalf, including symlink targets and segments.
+    pub reader: ResolvingReader,
+    pub(super) gateway: Gateway,
+    pub(super) privileges: CallerPrivileges,
+}
+
+impl ClusterAccess {
+    /// Authorizes an action. The metadata nodes then follow the `rules` of the caller's protocol.
+    ///
+    /// # Errors
+    /// The caller lacks the right.
+    pub async fn authorize(
+        gateway: &Gateway,
+        rights: Arc<dyn CallerRights>,
+        action: RequestedAction<'_>,
+        rules: Rules,
+    ) -> Result<Self, Error> {
+        let privileges = rights.permit(action).await?;
+        Ok(Self::new(gateway, rights, rules, privileges))
+    }
+
+    fn new(
+        gateway: &Gateway,
+        rights: Arc<dyn CallerRights>,
+        rules: Rules,
+        privileges: CallerPrivileges,
+    ) -> Self {
+        let reader = ResolvingReader::of_gateway(gateway, rules, rights);
+        Self { reader, gateway: gateway.clone(), privileges }
+    }
+
+    /// Authorizes an S3 action in a bucket with these settings.
+    ///
+    /// # Errors
+    /// The caller lacks the right.
+    pub fn authorize_s3(
+        gateway: &Gateway,
+        request: &AccessRequest<'_>,
+        settings: &BucketSettings,
+    ) -> s3::Result<Self> {
+        s3::access::decide(request, settings)?;
+        Ok(Self::of_gateway(gateway).for_caller(request))
+    }
+
+    /// Unrestricted access under S3's rules, for the gateway's own jobs and for look-ups that authorization needs.
+    pub fn of_gateway(gateway: &Gateway) -> Self {
+        let privileges = CallerPrivileges { is_owner: true, is_quota_exempt: true };
+        Self::new(gateway, Arc::new(NoTargetRights), Rules::S3, privileges)
+    }
+
+    /// Access under S3's rules with a user's rights, which the metadata nodes enforce. `tokens` signs the user's token.
+    pub fn of_user(gateway: &Gateway, user: &User, tokens: &TokenKey) -> Self {
+        let User { name, role, revision, .. } = user.clone();
+        let expires = gateway.env.now_seconds() + TOKEN_SECONDS;
+        let privileges =
+            CallerPrivileges { is_owner: false, is_quota_exempt: !role.is_of_account() };
+        let mut access =
+            Self::new(gateway, Arc::new(ClusterEnforcedRights(privileges)), Rules::S3, privileges);
+        let token = tokens.mint(&Claims { user: name, role, expires, revision });
+        access.reader.client = access.reader.client.with_token(&token);
+        access
+    }
+
+    /// The gateway's unrestricted access, but subject to this caller's quotas.
+    pub fn as_gateway(&self) -> Self {
+        Self { privileges: self.privileges, ..Self::of_gateway(&self.gateway) }
+    }
+
+    fn for_caller(self, request: &AccessRequest<'_>) -> Self {
+        let signer = request.context.caller.signer();
+        let is_quota_exempt = signer.is_some_and(|signer| !signer.role.is_of_account());
+        Self { privileges: CallerPrivileges { is_owner: false, is_quota_exempt }, ..self }
+    }
+
+    /// Sets the rights with which symlinks and manifests are followed.
+    pub fn set_target_rights(&mut self, rights: Arc<dyn CallerRights>) {
+        self.reader.rights = Some(rights);
+    }
+
+    /// Whether the caller may read and change owner-only settings.
+    pub fn is_owner(&self) -> bool {
+        self.privileges.is_owner
+    }
+
+    /// The client for the cluster.
+    pub fn client(&self) -> &Client {
+        &self.reader.client
+    }
+
+    /// The client for a write that counts against the account's quota, unless the caller is exempt.
+    pub fn within_quotas(&self) -> Client {
+        let client = self.client();
+        if self.privileges.is_quota_exempt { client.clone() } else { client.within_quotas() }
+    }
+}
+
+/// An object that was looked up before authorization, because access depends on its owner, grants and tags.
+/// Only `authorize` exposes the object.
+pub struct PendingAuthorization {
+    access: ClusterAccess,
+    lookup: ObjectLookup,
+}
+
+impl PendingAuthorization {
+    /// Looks up an object, and opens its data if `with_data` is set.
+    pub async fn look_up(
+        gateway: &Gateway,
+        address: VersionAddress<'_>,
+        with_data: bool,
+    ) -> Result<Self, Error> {
+        let access = ClusterAccess::of_gateway(gateway);
+        Ok(Self { lookup: access.reader.look_up(address, with_data).await?, access })
+    }
+
+    /// Authorizes the request, and returns access to the cluster with the object.
+    pub fn authorize(
+        self,
+        request: AccessRequest<'_>,
+        settings: &BucketSettings,
+    ) -> s3::Result<(ClusterAccess, ObjectLookup)> {
+        s3::access::decide(&AccessRequest { facts: (&self.lookup.0).into(), ..request }, settings)?;
+        Ok((self.access.for_caller(&request), self.lookup))
+    }
+}

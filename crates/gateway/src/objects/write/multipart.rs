@@ -1,0 +1,99 @@
+//! Multipart uploads, applying the container's quotas, archive and encryption.
+
+use crate::objects::{
+    address::VersionAddress,
+    archive::ArchivingOverwrite,
+    cluster_access::ClusterAccess,
+    encryption::DataKey,
+    error::Error,
+    write::{
+        data_stream::{self, VerifyFn},
+        quota,
+    },
+    write_context::{ChangeContext, requested},
+};
+use client::{Changed, Container, MAX_PARTS, Part, PartsPage, Source, Upload, Which};
+use s3::object::completion::CompletedUpload;
+
+/// Stores a part from a source and its length, if that is known. `key` is the upload's data key.
+pub async fn put(
+    access: &ClusterAccess,
+    container: &Container,
+    (upload, number): (&Upload, u32),
+    key: Option<&DataKey>,
+    (source, length): (Source, Option<u64>),
+    verify: VerifyFn,
+) -> Result<Part, Error> {
+    let remaining_quota = quota::check(access, &container.account, container, length).await?;
+    access.gateway.reserve_transfer(&container.account, Some(&upload.policy), length).await?;
+    let salt = key.map(|_| access.gateway.env.random_bytes());
+    let (source, at_end) = data_stream::prepare(source, (key, salt), verify, remaining_quota);
+    let mut put = access
+        .within_quotas()
+        .put_part(&container.account, &container.name, upload, number, source)
+        .at_end(at_end);
+    if let Some(length) = length {
+        put = put.expect_length(length);
+    }
+    if let Some(salt) = salt {
+        put = put.salt(salt);
+    }
+    Ok(put.await?)
+}
+
+/// Reads an upload's current state with all its parts.
+pub async fn list_all_parts(
+    access: &ClusterAccess,
+    container: &Container,
+    upload: &Upload,
+) -> Result<PartsPage, Error> {
+    let (client, Container { account, name, .. }) = (access.client(), container);
+    let (mut parts, mut after) = (Vec::new(), 0);
+    loop {
+        let mut page =
+            client.list_parts(account, name, &upload.object, upload.id, after, MAX_PARTS).await?;
+        let next = page.parts.last().filter(|_| page.truncated).map(|part| part.number);
+        parts.append(&mut page.parts);
+        match next {
+            Some(next) => after = next,
+            None => return Ok(PartsPage { parts, ..page }),
+        }
+    }
+}
+
+/// Completes an upload and returns the new version, or `None` if a part changed since it was listed.
+pub async fn complete(
+    access: &ClusterAccess,
+    container: &Container,
+    upload: &Upload,
+    completion: &CompletedUpload,
+    context: ChangeContext,
+) -> Result<Option<Changed>, Error> {
+    let Container { account, name, .. } = container;
+    let address =
+        VersionAddress { account, container: name, object: &upload.object, which: Which::Current };
+    let mut overwrite = None;
+    if !upload.completed {
+        // The parts already count against the quota.
+        quota::check(access, account, container, Some(0)).await?;
+        overwrite = ArchivingOverwrite::begin(access, container, address).await?;
+    }
+    let mut complete = access
+        .within_quotas()
+        .complete_upload(account, name, address.object, upload.id, &completion.parts)
+        .etag(completion.etag.clone());
+    if let Some(checksum) = &completion.checksum {
+        complete = complete.checksum(checksum.clone());
+    }
+    if overwrite.is_some() {
+        complete = complete.keep_latest();
+    }
+    let stored = match requested!(complete, context).await {
+        Err(error @ client::Error::Conflict(_)) if !error.is_frozen() => return Ok(None),
+        stored => stored?,
+    };
+    if let Some(overwrite) = overwrite {
+        overwrite.finish(access, address, stored.version, stored.id).await;
+    }
+    Ok(Some(stored))
+}

@@ -1,0 +1,84 @@
+//! Resolves bucket names.
+
+use crate::{
+    objects::{address::VersionAddress, gateway::Gateway},
+    s3::error::{Result, S3Error},
+};
+use client::{AccountName, Container, ContainerName, ObjectName, Which};
+use s3::{access::S3Caller, settings::BucketSettings};
+use std::sync::Arc;
+
+/// A container with its S3 configuration, possibly cached for a few seconds.
+#[derive(Clone)]
+pub struct S3Bucket {
+    /// The container.
+    pub container: Arc<Container>,
+    /// The parsed bucket configuration.
+    pub settings: Arc<BucketSettings>,
+}
+
+impl S3Bucket {
+    /// The owning account.
+    pub fn account(&self) -> &AccountName {
+        &self.container.account
+    }
+
+    /// The bucket's name.
+    pub fn name(&self) -> &ContainerName {
+        &self.container.name
+    }
+
+    /// The address of an object in the bucket.
+    pub fn address<'a>(&'a self, object: &'a ObjectName, which: Which) -> VersionAddress<'a> {
+        VersionAddress { account: self.account(), container: self.name(), object, which }
+    }
+}
+
+/// Resolves a bucket name. The caller's own container wins over the name reservation: otherwise another
+/// account could reserve a name that is in use through Swift, and receive the next upload.
+pub async fn find(
+    gateway: &Gateway,
+    caller: &S3Caller,
+    name: &ContainerName,
+) -> Result<Option<S3Bucket>> {
+    let mut resolved = None;
+    if let Some(account) = caller.account() {
+        resolved = gateway.container(account, name).await?;
+    }
+    if resolved.is_none() {
+        resolved = gateway.bucket_by_name(name).await?;
+    }
+    let Some(container) = resolved else { return Ok(None) };
+    with_settings(gateway, container).await.map(Some)
+}
+
+/// Like `find`, but fails if the bucket does not exist.
+pub async fn require(
+    gateway: &Gateway,
+    caller: &S3Caller,
+    name: &ContainerName,
+) -> Result<S3Bucket> {
+    find(gateway, caller, name).await?.ok_or_else(|| no_such_bucket(name))
+}
+
+/// Reads a bucket bypassing the cache, to see changes made through other gateways.
+pub async fn uncached(
+    gateway: &Gateway,
+    account: &AccountName,
+    name: &ContainerName,
+) -> Result<S3Bucket> {
+    with_settings(
+        gateway,
+        gateway.container_uncached(account, name).await?.ok_or_else(|| no_such_bucket(name))?,
+    )
+    .await
+}
+
+/// Loads a container's bucket configuration.
+pub async fn with_settings(gateway: &Gateway, container: Arc<Container>) -> Result<S3Bucket> {
+    Ok(S3Bucket { settings: gateway.settings(&container).await?, container })
+}
+
+fn no_such_bucket(name: &ContainerName) -> S3Error {
+    S3Error::no_bucket().0.detail("BucketName", name).into()
+}

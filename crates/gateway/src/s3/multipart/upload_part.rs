@@ -1,0 +1,103 @@
+//! UploadPart and UploadPartCopy.
+
+use crate::{
+    http::headers,
+    objects::{cluster_access::ClusterAccess, encryption::DataKey, write::multipart},
+    s3::{
+        bucket_lookup::S3Bucket,
+        call::S3Call,
+        error::{Result, S3Result},
+        multipart::{
+            find,
+            upload_fields::{chosen_checksum, write_part},
+        },
+        object::{
+            copy_source::CopySource,
+            data_keys, fields,
+            input::{MAX_BYTES, UploadInput},
+            keep_alive,
+        },
+        response,
+    },
+};
+use client::{Container, Part, PartsPage, Upload};
+use http::{HeaderMap, StatusCode};
+use s3::{
+    object::{completion, encryption},
+    xml::XmlWriter,
+};
+use std::sync::Arc;
+
+/// Stores the body as a part.
+pub async fn put(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
+    let slot = PartSlot::of(call, bucket).await?;
+    let stored_algorithm = Some(completion::algorithm(&slot.upload));
+    let input =
+        UploadInput::of_body(call.body.stream(&call.headers, MAX_BYTES, stored_algorithm)?);
+    let checksums = input.checksums.clone();
+    let part = slot.store(input).await?;
+    let mut headers = data_keys::response_headers(call, slot.upload.protection.encryption.as_ref());
+    headers::set(&mut headers, "etag", &fields::quoted(&hex::encode(part.md5)));
+    let declared = checksums.get().and_then(|checksums| checksums.declared.as_ref());
+    for checksum in declared.into_iter().chain(chosen_checksum(&slot.upload, &part)) {
+        fields::set_checksum(&mut headers, checksum, None);
+    }
+    Ok(response::with_headers(response::empty(StatusCode::OK), headers))
+}
+
+/// Stores a range of an object as a part.
+pub async fn copy(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
+    let slot = PartSlot::of(call, bucket).await?;
+    let source = Box::pin(CopySource::find(call)).await?;
+    let data = &source.resolved.data;
+    let range = s3::object::copy::range(&call.headers, data.size)?;
+    source.check_size(range.end - range.start)?;
+    let input = UploadInput::of_range(data, range, completion::algorithm(&slot.upload))?;
+    let mut headers = data_keys::response_headers(call, slot.upload.protection.encryption.as_ref());
+    source.set_version(&mut headers);
+    let work = async move {
+        let part = slot.store(input).await?;
+        let mut xml = XmlWriter::new("CopyPartResult");
+        write_part(&mut xml, &slot.upload, &part);
+        Ok((HeaderMap::new(), xml.finish()))
+    };
+    keep_alive::respond(&call.info.transaction_id, headers, Box::pin(work)).await
+}
+
+/// A part number in an open upload, with everything needed to store the part.
+struct PartSlot {
+    access: ClusterAccess,
+    container: Arc<Container>,
+    upload: Upload,
+    number: u32,
+    /// The upload's data key.
+    key: Option<DataKey>,
+}
+
+impl PartSlot {
+    async fn of(call: &S3Call, bucket: &S3Bucket) -> Result<Self> {
+        let number = completion::part_number(call.query.get("partNumber").unwrap_or_default())?;
+        let (access, PartsPage { upload, .. }) = find::open_upload(call, bucket, 0, 0).await?;
+        let key = data_keys::open(
+            call,
+            upload.protection.encryption.as_ref(),
+            encryption::CUSTOMER_KEY_HEADERS,
+        )
+        .await?;
+        Ok(Self { access, container: bucket.container.clone(), upload, number, key })
+    }
+
+    async fn store(&self, input: UploadInput) -> Result<Part> {
+        let Self { access, container, upload, number, key } = self;
+        let UploadInput { source, length, verify, .. } = input;
+        Ok(multipart::put(
+            access,
+            container,
+            (upload, *number),
+            key.as_ref(),
+            (source, length),
+            verify,
+        )
+        .await?)
+    }
+}

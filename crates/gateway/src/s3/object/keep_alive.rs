@@ -1,0 +1,81 @@
+//! Keep-alive for responses that take longer than an SDK's read timeout.
+
+use crate::s3::{
+    error::{Result, S3Result},
+    response,
+};
+use bytes::Bytes;
+use futures::{StreamExt, TryFutureExt, future::BoxFuture, stream};
+use http::HeaderMap;
+use http_body::Frame;
+use http_body_util::{BodyExt, StreamBody};
+use s3::xml::DECLARATION;
+use std::time::Duration;
+use tokio::time::timeout;
+use transport::BoxError;
+
+/// The interval between keep-alive bytes. SDKs wait at least 30 seconds.
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Responds with `early_headers`, plus the headers and XML body that `work` returns.
+///
+/// If `work` is slow, the response starts with 200 and continues with spaces. It then lacks the headers of `work`, and
+/// reports an error in the body, where SDKs check for one.
+pub async fn respond(
+    request_id: &str,
+    early_headers: HeaderMap,
+    mut work: BoxFuture<'static, Result<(HeaderMap, String)>>,
+) -> S3Result {
+    if let Ok(done) = timeout(KEEP_ALIVE_INTERVAL, &mut work).await {
+        let (late_headers, document) = done?;
+        return Ok(response::with_headers(
+            response::with_headers(response::xml(document), early_headers),
+            late_headers,
+        ));
+    }
+    let request_id = request_id.to_owned();
+    let document = work.map_ok_or_else(move |error| error.to_xml(&request_id), |done| done.1);
+    let rest = stream::unfold(Some(document), |document| async move {
+        let mut document = document?;
+        Some(match timeout(KEEP_ALIVE_INTERVAL, &mut document).await {
+            Ok(text) => (Bytes::from(text).slice(DECLARATION.len()..), None),
+            Err(_) => (Bytes::from(" "), Some(document)),
+        })
+    });
+    let bytes = stream::iter([Bytes::from(DECLARATION)]).chain(rest);
+    let body = StreamBody::new(bytes.map(|bytes| Ok::<_, BoxError>(Frame::data(bytes))));
+    Ok(response::with_headers(response::xml(String::new()), early_headers)
+        .map(|_| body.boxed_unsync()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::s3::error::S3Error;
+
+    async fn respond_after(seconds: u64, outcome: Result<String>) -> Result<Bytes> {
+        let work = async move {
+            tokio::time::sleep(Duration::from_secs(seconds)).await;
+            Ok((HeaderMap::new(), outcome?))
+        };
+        let response = respond("id", HeaderMap::new(), Box::pin(work)).await?;
+        Ok(response.into_body().collect().await.unwrap().to_bytes())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn slow_work_sends_spaces_after_the_xml_declaration() {
+        let document = format!("{DECLARATION}<Done/>");
+        assert_eq!(respond_after(9, Ok(document.clone())).await.unwrap(), document);
+        assert_eq!(
+            respond_after(35, Ok(document)).await.unwrap(),
+            format!("{DECLARATION}  <Done/>")
+        );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn late_error_is_sent_in_the_body() {
+        assert!(respond_after(9, Err(S3Error::no_key())).await.is_err());
+        let late = respond_after(11, Err(S3Error::no_key())).await.unwrap();
+        assert_eq!(late, S3Error::no_key().to_xml("id"));
+    }
+}

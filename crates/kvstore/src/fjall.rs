@@ -1,0 +1,152 @@
+//! Stores on disk, in one log-structured database per process.
+
+mod budget;
+mod buffer;
+mod damage;
+mod flush;
+mod opening;
+mod partition;
+#[cfg(test)]
+mod tests;
+mod view;
+
+use crate::{Error, Store};
+use ::fjall::compaction::Leveled;
+use ::fjall::config::CompressionPolicy;
+use ::fjall::{CompressionType, Database, Keyspace, KeyspaceCreateOptions, PersistMode};
+use budget::MemoryBudget;
+use parking_lot::Mutex;
+use partition::PartitionStore;
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// The longest partition name: the engine's limit of 255 bytes, less space for the generation suffix.
+const MAX_NAME_BYTES: usize = 200;
+
+/// The target size of a table file. A compaction rewrites about ten tables on the engine's only worker, and memtable
+/// flushes wait behind it. With the engine's default of 64 MiB they would wait for seconds.
+const TABLE_BYTES: u64 = 16 << 20;
+
+/// The journal grows by at most this much before the engine considers starting a new one.
+const JOURNAL_STEP_BYTES: u64 = 16 << 20;
+
+/// The memory limits of the database.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Config {
+    /// The size of the block cache, which all partitions share.
+    pub cache_bytes: u64,
+    /// Bytes of changes that all partitions together buffer before they request a sync. One partition
+    /// may use between a 24th and a third of it. Large values and the engine's memtables have separate
+    /// budgets, derived from this one (`DECISIONS.md`).
+    pub memtables_bytes: u64,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self { cache_bytes: 32 << 20, memtables_bytes: 24 << 20 }
+    }
+}
+
+/// A process's database: one store per partition, and one journal for all of them.
+///
+/// Cheap to clone. The files stay locked until all clones, stores and snapshots are dropped.
+#[derive(Clone)]
+pub struct FjallDatabase {
+    shared: Arc<DatabaseState>,
+    partitions: Arc<Mutex<BTreeMap<String, Arc<PartitionStore>>>>,
+}
+
+/// The state that the partitions share.
+struct DatabaseState {
+    database: Database,
+    directory: PathBuf,
+    /// The memory for the write buffers, without their large values.
+    record_budget: Arc<MemoryBudget>,
+    /// The memory for the large values in the write buffers.
+    large_value_budget: Arc<MemoryBudget>,
+    /// The memory for the engine's memtables.
+    memtable_budget: Arc<MemoryBudget>,
+    /// Total bytes of the buffers that were written to the journal.
+    journaled: AtomicU64,
+}
+
+impl FjallDatabase {
+    /// Opens or creates the database in a directory.
+    ///
+    /// [`Error::Open`] means damage: move the directory aside and rebuild its contents. If a process dies while
+    /// opening, the next start detects that. After a few such starts in a row, the database counts as damaged.
+    pub fn open(directory: &Path, config: Config) -> Result<Self, Error> {
+        let database = opening::open(directory, config)?;
+        // The batches that recovery found in the journal may not have reached the disk.
+        database.persist(PersistMode::SyncData).map_err(|error| Error::engine("sync", error))?;
+        let third = config.memtables_bytes / 3;
+        let shared = DatabaseState {
+            database,
+            directory: directory.to_owned(),
+            record_budget: MemoryBudget::new(3 * third, third),
+            large_value_budget: MemoryBudget::new(4 * third, 4 * third),
+            memtable_budget: MemoryBudget::new(2 * third, third),
+            journaled: AtomicU64::new(0),
+        };
+        Ok(Self { shared: Arc::new(shared), partitions: Arc::default() })
+    }
+
+    /// Returns a partition's store, and creates it if necessary. The same name always returns the same store.
+    pub fn partition(&self, name: &str) -> Result<Arc<dyn Store>, Error> {
+        if name.is_empty() || name.len() > MAX_NAME_BYTES {
+            return Err(Error::Name { name: name.to_owned() });
+        }
+        let mut partitions = self.partitions.lock();
+        if let Some(partition) = partitions.get(name) {
+            return Ok(partition.clone());
+        }
+        let partition = Arc::new(PartitionStore::open(self.shared.clone(), name)?);
+        partitions.insert(name.to_owned(), partition.clone());
+        Ok(partition)
+    }
+
+    /// Bytes on disk of all partitions and the journal, approximately.
+    pub fn size(&self) -> u64 {
+        // Only reading the journal's length can fail.
+        self.shared.database.disk_space().unwrap_or(0)
+    }
+}
+
+impl DatabaseState {
+    /// Creates a keyspace so that it survives a loss of power.
+    fn create_keyspace(&self, name: &str) -> Result<Keyspace, ::fjall::Error> {
+        let keyspace = self.database.keyspace(name, || {
+            KeyspaceCreateOptions::default()
+                // `BufferFlusher::write_journal` rotates memtables instead. The engine queues a request for its
+                // worker on every write to a full memtable. The worker also writes to that queue, and
+                // deadlocks if the queue is full.
+                .max_memtable_size(u64::MAX)
+                .data_block_compression_policy(CompressionPolicy::all(CompressionType::Lz4))
+                .compaction_strategy(Arc::new(
+                    Leveled::default().with_table_target_size(TABLE_BYTES),
+                ))
+        })?;
+        // The engine syncs the keyspace's own directory, but not its entry in the parent.
+        sync_directory(&self.directory.join("keyspaces"))?;
+        Ok(keyspace)
+    }
+
+    /// The sequence number below which replaced versions are invisible to every snapshot.
+    fn gc_sequence(&self) -> u64 {
+        self.database.supervisor.snapshot_tracker.get_seqno_safe_to_gc()
+    }
+
+    /// Counts a buffer that was journaled. Returns whether the engine should recheck the journal's length.
+    fn count_journaled(&self, buffer: buffer::BufferSize) -> bool {
+        let bytes = buffer.records + buffer.large;
+        let before = self.journaled.fetch_add(bytes, Ordering::Relaxed);
+        before % JOURNAL_STEP_BYTES + bytes >= JOURNAL_STEP_BYTES
+    }
+}
+
+fn sync_directory(directory: &Path) -> std::io::Result<()> {
+    File::open(directory)?.sync_all()
+}

@@ -1,0 +1,512 @@
+//! A replica of one partition: how the rest of the crate proposes commands and reads state.
+
+use super::{
+    proposals::{CommandLanes, LaneSender, PendingCommand, propose_batches},
+    raft::{EncodedEntry, LogId, Membership, Raft},
+};
+use crate::{
+    peers::{admission_state::AdmissionState, peer_set::PeerSet},
+    storage::{applied_state::AppliedState, free_space::SpaceMonitor},
+};
+use bytes::Bytes;
+use kvstore::{Read, Store};
+use model::{Error, ErrorKind, PartitionId, Recovery, RequestId, Subject, level};
+use openraft::{
+    RaftMetrics, ServerState,
+    error::{CheckIsLeaderError, RaftError},
+};
+use std::{future::Future, sync::Arc, time::Duration};
+use tokio::sync::{
+    Mutex,
+    mpsc::{self, error::SendTimeoutError},
+    oneshot, watch,
+};
+use tokio::time::{Instant, timeout, timeout_at};
+
+/// Timeout for a command's quorum, and for a read-index round.
+pub const DEADLINE: Duration = Duration::from_secs(10);
+
+/// Why a request to a replica failed.
+#[derive(Debug, Clone)]
+pub enum RequestError {
+    /// The partition rejected the request, or failed.
+    Failed(Error),
+    /// This replica does not lead; perhaps the one at this address does.
+    NotLeader {
+        /// Where the leader is thought to be.
+        leader: Option<String>,
+        /// Whether the command had entered this replica's log. If so, it may still be committed, and a
+        /// retry must carry the same request id.
+        proposed: bool,
+    },
+}
+
+impl From<Error> for RequestError {
+    fn from(error: Error) -> Self {
+        Self::Failed(error)
+    }
+}
+
+/// For workers, which simply retry.
+impl From<RequestError> for Error {
+    fn from(request_error: RequestError) -> Self {
+        match request_error {
+            RequestError::Failed(error) => error,
+            RequestError::NotLeader { .. } => {
+                Self::indeterminate("another node leads the partition")
+            }
+        }
+    }
+}
+
+impl From<kvstore::Error> for RequestError {
+    fn from(error: kvstore::Error) -> Self {
+        Self::Failed(Error::internal(error.to_string()))
+    }
+}
+
+/// The parts that a replica consists of.
+pub struct ReplicaParts {
+    /// The Raft instance.
+    pub raft: Raft,
+    /// The state store.
+    pub store: Arc<dyn Store>,
+    /// The index up to which the log is applied.
+    pub applied: watch::Receiver<u64>,
+    /// The last index of the log when the replica was opened.
+    pub opened_at: u64,
+    /// The log time and feature level of the applied state.
+    pub applied_state: Arc<AppliedState>,
+}
+
+/// A replica of a partition. Cheap to clone.
+#[derive(Clone)]
+pub struct Partition {
+    inner: Arc<PartitionInner>,
+}
+
+struct PartitionInner {
+    id: PartitionId,
+    node: u64,
+    replica: ReplicaParts,
+    admission: Arc<AdmissionState>,
+    space: Arc<SpaceMonitor>,
+    proposals: LaneSender,
+    /// Readers that wait for the next read-index round.
+    readers: mpsc::UnboundedSender<oneshot::Sender<Result<(), RequestError>>>,
+    /// Serializes work on this partition's outbox and deletion queue.
+    cursors: Mutex<WorkerCursors>,
+    /// When the last message from a leader arrived.
+    last_leader_message: parking_lot::Mutex<Instant>,
+    /// Until when this replica yields leadership.
+    yields_until: parking_lot::Mutex<Instant>,
+}
+
+/// The cursors of a partition's workers.
+#[derive(Debug, Default)]
+pub struct WorkerCursors {
+    /// The outbox is empty up to this index.
+    pub outbox: u64,
+    /// The deletion queue has no entry that is due before this time.
+    pub deletions: u64,
+    /// While the cluster is full: the due time up to which deletions were run ahead of schedule.
+    pub early_deletions: u64,
+}
+
+impl Partition {
+    /// Creates a handle to a running replica. Its tasks stop when the last handle is dropped.
+    pub fn new(
+        id: PartitionId,
+        node: u64,
+        replica: ReplicaParts,
+        admission: Arc<AdmissionState>,
+        space: Arc<SpaceMonitor>,
+    ) -> Self {
+        let (proposals, queue) = CommandLanes::new();
+        let (readers, requests) = mpsc::unbounded_channel();
+        tokio::spawn(propose_batches(
+            replica.raft.clone(),
+            replica.store.clone(),
+            admission.clone(),
+            queue,
+        ));
+        tokio::spawn(confirm_reads(replica.raft.clone(), requests));
+        let cursors = Mutex::default();
+        let [last_leader_message, yields_until] = [Instant::now(); 2].map(parking_lot::Mutex::new);
+        Self {
+            inner: Arc::new(PartitionInner {
+                id,
+                node,
+                replica,
+                admission,
+                space,
+                proposals,
+                readers,
+                cursors,
+                last_leader_message,
+                yields_until,
+            }),
+        }
+    }
+
+    /// The partition's id.
+    pub fn id(&self) -> PartitionId {
+        self.inner.id
+    }
+
+    /// Its Raft instance, for messages from peers.
+    pub fn raft(&self) -> &Raft {
+        &self.inner.replica.raft
+    }
+
+    /// Its store, for uses that need no consistency with other replicas.
+    pub fn store(&self) -> &Arc<dyn Store> {
+        &self.inner.replica.store
+    }
+
+    /// The log time that a command proposed now would carry, given the node's `clock`.
+    pub fn time(&self, clock: u64) -> u64 {
+        self.inner.replica.applied_state.time.next(clock)
+    }
+
+    /// The partition's feature level, as far as this replica has applied the log.
+    pub fn feature_level(&self) -> u32 {
+        self.inner.replica.applied_state.level()
+    }
+
+    /// A watch on the applied log index.
+    pub fn watch_applied(&self) -> watch::Receiver<u64> {
+        self.inner.replica.applied.clone()
+    }
+
+    /// Its Raft metrics.
+    pub fn metrics(&self) -> RaftMetrics<u64, openraft::BasicNode> {
+        self.inner.replica.raft.metrics().borrow().clone()
+    }
+
+    /// Whether this replica believes that it leads, and is not yielding leadership.
+    pub fn is_leader(&self) -> bool {
+        self.inner.replica.raft.metrics().borrow().state == ServerState::Leader
+            && !self.is_yielding()
+    }
+
+    /// Whether this replica is yielding leadership.
+    pub fn is_yielding(&self) -> bool {
+        self.inner.admission.is_yielding() || Instant::now() < *self.inner.yields_until.lock()
+    }
+
+    /// Yields leadership for some time. Openraft cannot transfer it.
+    pub fn yield_for(&self, time: Duration) {
+        *self.inner.yields_until.lock() = Instant::now() + time;
+    }
+
+    /// Records that a message from a leader arrived.
+    pub fn note_leader_message(&self) {
+        *self.inner.last_leader_message.lock() = Instant::now();
+    }
+
+    /// The time since a leader's last message.
+    pub fn leader_silence(&self) -> Duration {
+        self.inner.last_leader_message.lock().elapsed()
+    }
+
+    /// Its voters and learners, according to this replica's log.
+    pub fn peer_set(&self) -> PeerSet {
+        peer_set_of(&self.inner.replica.raft.metrics().borrow().membership_config)
+    }
+
+    /// The membership, unless a change is in progress.
+    pub fn settled_peer_set(&self) -> Option<PeerSet> {
+        let metrics = self.metrics();
+        let peer_set = peer_set_of(&metrics.membership_config);
+        (peer_set.voter_sets.len() == 1
+            && metrics.last_applied >= *metrics.membership_config.log_id())
+        .then_some(peer_set)
+    }
+
+    /// The recovery in progress, if any. An unreadable record counts as a recovery, so that nothing is deleted.
+    pub fn recovery(&self) -> Option<Recovery> {
+        let last = state::read::recovery(&*self.local_view())
+            .unwrap_or_else(|_| Some(Recovery::default()));
+        last.filter(|recovery| recovery.finished.is_none())
+    }
+
+    /// A log index that covers everything acknowledged before the call.
+    pub async fn read_index(&self) -> Result<u64, RequestError> {
+        drop(self.linearizable_view().await?);
+        Ok(*self.inner.replica.applied.borrow())
+    }
+
+    /// The leader's address, as far as this replica knows. A replica that yields leadership never returns
+    /// its own: while Raft waits for the disk, it does not learn of a new leader.
+    pub fn leader_address(&self) -> Option<String> {
+        let metrics = self.inner.replica.raft.metrics();
+        let metrics = metrics.borrow();
+        let is_yielding = self.is_yielding();
+        let leader =
+            metrics.current_leader.filter(|leader| !(is_yielding && self.is_on_node(*leader)))?;
+        let node = metrics.membership_config.nodes().find(|(id, _)| **id == leader)?;
+        Some(self.inner.admission.address(leader, &node.1.addr))
+    }
+
+    /// Replicates a command, and returns its result once it is applied locally. `clock` is this node's clock.
+    pub async fn propose(
+        &self,
+        clock: u64,
+        request: Option<RequestId>,
+        command: state::Command,
+    ) -> Result<state::CommandResponse, RequestError> {
+        self.check_is_leader()?;
+        self.inner.admission.check_log()?;
+        self.await_unless_disk_hangs(true, self.append(clock, request, command)).await
+    }
+
+    /// Appends a command to the log, and waits for its result.
+    async fn append(
+        &self,
+        clock: u64,
+        request: Option<RequestId>,
+        command: state::Command,
+    ) -> Result<state::CommandResponse, RequestError> {
+        self.inner.admission.check_clock()?;
+        // A node proposes these commands once at startup, and must be able to start and serve reads on a full disk.
+        let is_startup_command = matches!(
+            command,
+            state::Command::RaiseFeatureLevel { .. } | state::Command::UpdateNode { .. }
+        );
+        if !is_startup_command {
+            self.inner.space.check().await?;
+        }
+        let applied_state = &self.inner.replica.applied_state;
+        let (time, level) = (applied_state.time.next(clock), applied_state.level());
+        if command.level() > level
+            && self.inner.admission.awaits_upgrade.load(std::sync::atomic::Ordering::Relaxed)
+        {
+            // The automatic upgrade is pending. Clients retry this error, unlike the error for a feature level that an
+            // operator has to upgrade.
+            return Err(model::Error::unavailable("the cluster is still starting").into());
+        }
+        let (parts, has_inline_data) = (command.assembled_parts(), command.inline_data_bytes() > 0);
+        let depends_on_expiry = level < level::VERSIONS && command.depends_on_expiry();
+        let entry =
+            state::Entry { index: 0, time, ahead: time.saturating_sub(clock), request, command };
+        let entry = EncodedEntry(Bytes::from(entry.encode(level)?));
+        let (reply_to, receiver) = oneshot::channel();
+        let pending = PendingCommand {
+            entry,
+            time,
+            level,
+            depends_on_expiry,
+            has_inline_data,
+            parts,
+            reply_to,
+        };
+        submit(self.inner.id, &self.inner.proposals, pending, receiver).await
+    }
+
+    /// Waits for Raft's result, but fails with `NotLeader` if this node's disk hangs and other nodes can lead. The
+    /// caller must then ask those nodes, because this replica may not respond for a long time.
+    async fn await_unless_disk_hangs<T>(
+        &self,
+        proposed: bool,
+        result: impl Future<Output = Result<T, RequestError>>,
+    ) -> Result<T, RequestError> {
+        tokio::select! {
+            biased;
+            result = result => result,
+            () = self.inner.admission.hang_detector().wait_until_yielding() => {
+                Err(RequestError::NotLeader { leader: None, proposed })
+            }
+        }
+    }
+
+    /// Confirms leadership and returns a linearizable view, which includes everything acknowledged before the call.
+    pub async fn linearizable_view(&self) -> Result<Box<dyn Read>, RequestError> {
+        if self.is_sole_leader() {
+            return Ok(self.inner.replica.store.snapshot());
+        }
+        self.check_is_leader()?;
+        self.await_unless_disk_hangs(false, self.confirm_leadership()).await?;
+        Ok(self.inner.replica.store.snapshot())
+    }
+
+    /// Returns once a quorum has confirmed that this replica leads.
+    async fn confirm_leadership(&self) -> Result<(), RequestError> {
+        let (reply_to, receiver) = oneshot::channel();
+        self.inner.readers.send(reply_to).map_err(|_| stopping_error())?;
+        match timeout(DEADLINE, receiver).await {
+            Ok(Ok(result)) => result,
+            Ok(Err(_)) => Err(stopping_error()),
+            Err(_) => Err(Error::unavailable(format!(
+                "partition {}: a quorum of its replicas did not respond in time",
+                self.inner.id
+            ))
+            .into()),
+        }
+    }
+
+    /// A view of this replica alone, which may be behind.
+    pub fn local_view(&self) -> Box<dyn Read> {
+        self.inner.replica.store.snapshot()
+    }
+
+    /// Fails on a replica that does not lead, with the presumed leader's address.
+    pub fn check_is_leader(&self) -> Result<(), RequestError> {
+        if self.is_leader() {
+            return Ok(());
+        }
+        Err(RequestError::NotLeader { leader: self.leader_address(), proposed: false })
+    }
+
+    /// Whether reads need no read-index round: this replica is the only voter, and has applied everything
+    /// acknowledged before its start and its term. No other node can then have acknowledged anything, and this one
+    /// acknowledges only applied commands. A second voter is visible here before it can help commit anything.
+    fn is_sole_leader(&self) -> bool {
+        let metrics = self.inner.replica.raft.metrics();
+        let metrics = metrics.borrow();
+        let voters = metrics.membership_config.membership().get_joint_config();
+        let is_sole_voter =
+            matches!(&voters[..], [only] if only.len() == 1 && only.contains(&self.inner.node));
+        // After a restart, a sole voter may still lead in the same term, with entries that are not applied yet.
+        let caught_up = metrics.last_applied.is_some_and(|applied| {
+            applied.leader_id.get_term() == metrics.current_term
+                && applied.index >= self.inner.replica.opened_at
+        });
+        is_sole_voter
+            && caught_up
+            && metrics.state == ServerState::Leader
+            && metrics.running_state.is_ok()
+    }
+
+    /// Whether this replica is on the node with `id`.
+    pub fn is_on_node(&self, id: u64) -> bool {
+        self.inner.node == id
+    }
+
+    /// Acquires the lock that serializes this partition's workers.
+    pub async fn lock_cursors(&self) -> tokio::sync::MutexGuard<'_, WorkerCursors> {
+        self.inner.cursors.lock().await
+    }
+}
+
+fn stopping_error() -> RequestError {
+    Error::unavailable("this metadata node is stopping").into()
+}
+
+pub fn unknown_outcome(why: &str) -> RequestError {
+    Error::indeterminate(format!("{why}; the change may or may not have been applied")).into()
+}
+
+/// Serves all waiting readers with one shared read-index round.
+async fn confirm_reads(
+    raft: Raft,
+    mut requests: mpsc::UnboundedReceiver<oneshot::Sender<Result<(), RequestError>>>,
+) {
+    while let Some(first) = requests.recv().await {
+        let mut readers = vec![first];
+        while let Ok(reader) = requests.try_recv() {
+            readers.push(reader);
+        }
+        // A leader that is deposed before its first entry is committed could wait for that commit forever.
+        let result = match timeout(DEADLINE, raft.ensure_linearizable()).await {
+            Ok(confirmed) => confirmed.map(|_: Option<LogId>| ()).map_err(read_error),
+            Err(_) => {
+                Err(Error::unavailable("a quorum of the replicas did not respond in time").into())
+            }
+        };
+        for reader in readers {
+            let _ = reader.send(result.clone());
+        }
+    }
+}
+
+fn read_error(error: RaftError<u64, CheckIsLeaderError<u64, openraft::BasicNode>>) -> RequestError {
+    match error {
+        RaftError::APIError(CheckIsLeaderError::ForwardToLeader(forward)) => {
+            RequestError::NotLeader { leader: forward.leader_node.map(|n| n.addr), proposed: false }
+        }
+        RaftError::APIError(CheckIsLeaderError::QuorumNotEnough(error)) => {
+            Error::unavailable(error.to_string()).into()
+        }
+        RaftError::Fatal(fatal) => Error::new(
+            ErrorKind::Unavailable,
+            Subject::Partition,
+            format!("the partition has stopped: {fatal}"),
+        )
+        .into(),
+    }
+}
+
+/// Queues a command and waits for its result, both within one [`DEADLINE`]. A command that is still queued at the
+/// deadline never enters the log; the age limit for inline data relies on that.
+async fn submit(
+    id: PartitionId,
+    sender: &LaneSender,
+    pending: PendingCommand,
+    receiver: oneshot::Receiver<Result<state::Reply, RequestError>>,
+) -> Result<state::CommandResponse, RequestError> {
+    let deadline = Instant::now() + DEADLINE;
+    match sender.send(pending, DEADLINE).await {
+        Ok(()) => {}
+        Err(SendTimeoutError::Closed(_)) => return Err(stopping_error()),
+        Err(SendTimeoutError::Timeout(_)) => {
+            let message = format!(
+                "partition {id}: too many commands are waiting for a quorum of its replicas"
+            );
+            return Err(Error::unavailable(message).into());
+        }
+    }
+    match timeout_at(deadline, receiver).await {
+        Ok(Ok(reply)) => Ok(reply??),
+        Ok(Err(_)) => Err(unknown_outcome("the partition stopped before it responded")),
+        Err(_) => {
+            Err(unknown_outcome("a quorum of the partition's replicas did not respond in time"))
+        }
+    }
+}
+
+/// Converts a group's Raft membership.
+fn peer_set_of(membership: &Membership) -> PeerSet {
+    PeerSet {
+        since: membership.log_id().map_or((0, 0), |id| (id.leader_id.get_term(), id.index)),
+        voter_sets: membership.membership().get_joint_config().clone(),
+        nodes: membership.nodes().map(|(id, node)| (*id, node.addr.clone())).collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn waiting_for_queue_capacity_counts_against_the_deadline() {
+        let command = || {
+            let (reply_to, receiver) = oneshot::channel();
+            let (entry, depends_on_expiry, has_inline_data) =
+                (EncodedEntry(Bytes::new()), false, true);
+            (
+                PendingCommand {
+                    entry,
+                    time: 0,
+                    level: 0,
+                    depends_on_expiry,
+                    has_inline_data,
+                    parts: 0,
+                    reply_to,
+                },
+                receiver,
+            )
+        };
+        let (sender, mut lanes) = CommandLanes::new();
+        while sender.send(command().0, DEADLINE).await.is_ok() {}
+        let (start, (pending, receiver)) = (Instant::now(), command());
+        let (outcome, _) =
+            tokio::join!(submit(PartitionId(1), &sender, pending, receiver), async {
+                tokio::time::sleep(DEADLINE / 2).await;
+                lanes.take(1)
+            });
+        assert!(outcome.is_err());
+        assert_eq!((start.elapsed(), lanes.queued()), (DEADLINE, 1));
+        assert!(lanes.take(1).is_empty());
+    }
+}

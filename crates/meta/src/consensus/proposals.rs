@@ -1,0 +1,180 @@
+//! Puts the commands of a partition into its log, in batches.
+
+mod lanes;
+
+pub use lanes::{CommandLanes, LaneSender};
+
+use super::{
+    partition::{DEADLINE, RequestError, unknown_outcome},
+    raft::{BatchReplies, CommandBatch, EncodedEntry, Raft, sequence},
+};
+use crate::peers::{admission_state::AdmissionState, connections::MESSAGE_BYTES};
+use kvstore::Store;
+use model::Error;
+use openraft::error::{ClientWriteError, ForwardToLeader};
+use std::{sync::Arc, time::Duration};
+use tokio::{
+    sync::{OwnedSemaphorePermit, Semaphore, oneshot},
+    time::{Instant, timeout},
+};
+
+/// Maximum batches in flight per partition: the next batch is sent while the previous one is synced. A single voter has
+/// no followers to send to, so it keeps one batch in flight while the next one grows.
+const BATCHES_AHEAD: u32 = 2;
+
+/// Maximum batch size of a single voter. Larger groups use [`MESSAGE_BYTES`].
+const SOLO_BATCH_BYTES: usize = 512 * 1024;
+
+/// How long a single voter waits after a batch for its callers' next commands. A batch costs as much CPU time as
+/// several commands.
+const LINGER: Duration = Duration::from_millis(2);
+
+/// With fewer concurrent callers, a batch does not linger.
+const LINGER_CALLERS: usize = 3;
+
+/// A command that waits to be put into the log.
+pub struct PendingCommand {
+    /// The command, encoded for the log.
+    pub entry: EncodedEntry,
+    /// The log time that the command carries.
+    pub time: u64,
+    /// The feature level at which it was encoded.
+    pub level: u32,
+    /// Whether its effect depends on an object's expiry.
+    pub depends_on_expiry: bool,
+    /// Whether it carries inline data.
+    pub has_inline_data: bool,
+    /// The number of multipart upload parts that the command assembles.
+    pub parts: u64,
+    /// Receives its result.
+    pub reply_to: oneshot::Sender<Result<state::Reply, RequestError>>,
+}
+
+/// Collects waiting commands into batches, and appends them to the log. All commands that arrive during one sync share
+/// the next sync.
+pub async fn propose_batches(
+    raft: Raft,
+    store: Arc<dyn Store>,
+    admission: Arc<AdmissionState>,
+    mut lanes: CommandLanes,
+) {
+    // The latest time that a command carried.
+    let mut log_time = 0;
+    let in_flight = Arc::new(Semaphore::new(BATCHES_AHEAD as usize));
+    let mut last_batch_len = 0;
+    loop {
+        let is_sole_voter = raft.metrics().borrow().membership_config.voter_ids().count() == 1;
+        let (permits, bytes) =
+            if is_sole_voter { (BATCHES_AHEAD, SOLO_BATCH_BYTES) } else { (1, MESSAGE_BYTES) };
+        let Ok(permit) = in_flight.clone().acquire_many_owned(permits).await else { return };
+        let callers = last_batch_len + lanes.queued();
+        let expected = if is_sole_voter && callers >= LINGER_CALLERS { callers } else { 1 };
+        if !lanes.gather(expected, Instant::now() + LINGER).await {
+            return;
+        }
+        let mut batch = lanes.take(bytes);
+        last_batch_len = batch.len();
+        if batch.is_empty() {
+            continue;
+        }
+        log_time = batch.iter().map(|pending| pending.time).fold(log_time, u64::max);
+        let clock = admission.now();
+        if log_time > clock
+            && batch.iter().any(|pending| pending.depends_on_expiry)
+            && let Err(error) = spare_unexpired(&raft, &*store, clock, &mut batch).await
+        {
+            for pending in batch {
+                let _ = pending.reply_to.send(Err(error.clone()));
+            }
+            continue;
+        }
+        write_batch(&raft, batch, permit).await;
+    }
+}
+
+/// Submits a batch to Raft. A task delivers the results, and holds the permit until then.
+async fn write_batch(raft: &Raft, batch: Vec<PendingCommand>, permit: OwnedSemaphorePermit) {
+    let (entries, senders): (Vec<_>, Vec<_>) =
+        batch.into_iter().map(|p| (p.entry, p.reply_to)).unzip();
+    // Openraft preserves the order in which batches are submitted.
+    match raft.client_write_ff(CommandBatch(entries)).await {
+        Ok(response) => {
+            tokio::spawn(async move {
+                // Openraft never responds for an entry that another leader's snapshot has replaced. Later batches must
+                // not wait for it.
+                let result = timeout(DEADLINE, response).await;
+                drop(permit);
+                let Ok(result) = result else { return };
+                send_replies(result.map(|r| r.map(|w| w.data)).ok(), senders);
+            });
+        }
+        Err(fatal) => {
+            let error = Error::unavailable(format!("the partition has stopped: {fatal}"));
+            for reply_to in senders {
+                let _ = reply_to.send(Err(error.clone().into()));
+            }
+        }
+    }
+}
+
+/// Rewrites a batch so that no command treats an object as expired before the clock has reached its
+/// expiry. Each command is checked against the state that it will be applied to.
+async fn spare_unexpired(
+    raft: &Raft,
+    store: &dyn Store,
+    clock: u64,
+    batch: &mut [PendingCommand],
+) -> Result<(), RequestError> {
+    // Once this returns, all earlier log entries are applied locally.
+    let Ok(Ok(barrier)) = timeout(DEADLINE, raft.client_write(CommandBatch(Vec::new()))).await
+    else {
+        return Err(RequestError::NotLeader { leader: None, proposed: false });
+    };
+    let index = barrier.log_id.index + 1;
+    let failed = |fatal: state::Fatal| Error::internal(fatal.to_string());
+    let view = store.snapshot();
+    let mut state = state::EntryBatch::new(&*view);
+    for (ordinal, pending) in batch.iter_mut().enumerate() {
+        let entry = state::Entry::decode(sequence(index, ordinal), &pending.entry.0);
+        let mut entry = entry.map_err(failed)?;
+        if pending.depends_on_expiry {
+            entry.command.spare_unexpired(state.view(), clock).map_err(failed)?;
+            pending.entry = EncodedEntry(entry.encode(pending.level)?.into());
+        }
+        let _ = state.apply(&entry).map_err(failed)?;
+    }
+    Ok(())
+}
+
+type WriteResult = Result<BatchReplies, ClientWriteError<u64, openraft::BasicNode>>;
+
+fn send_replies(
+    result: Option<WriteResult>,
+    senders: Vec<oneshot::Sender<Result<state::Reply, RequestError>>>,
+) {
+    match result {
+        Some(Ok(replies)) => {
+            for (reply_to, reply) in senders.into_iter().zip(replies.0) {
+                let _ = reply_to.send(Ok(reply));
+            }
+        }
+        Some(Err(error)) => {
+            let leader = match error {
+                ClientWriteError::ForwardToLeader(ForwardToLeader { leader_node, .. }) => {
+                    leader_node.map(|n| n.addr)
+                }
+                ClientWriteError::ChangeMembershipError(_) => None,
+            };
+            for reply_to in senders {
+                let leader = leader.clone();
+                let _ = reply_to.send(Err(RequestError::NotLeader { leader, proposed: true }));
+            }
+        }
+        None => {
+            for reply_to in senders {
+                let _ = reply_to
+                    .send(Err(unknown_outcome("the partition stopped before it responded")));
+            }
+        }
+    }
+}

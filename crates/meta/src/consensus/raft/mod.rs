@@ -1,0 +1,106 @@
+//! The openraft integration: log, state machine, snapshots and network. The rest of the crate uses
+//! [`crate::consensus::partition::Partition`], so that an upgrade of openraft is a contained change.
+
+mod log;
+mod machine;
+mod network;
+mod restore;
+mod runtime;
+mod snapshot;
+
+pub use log::LogStore;
+pub use machine::{StateMachine, applied_sequence};
+pub use network::NetworkFactory;
+pub use restore::create_group;
+pub use runtime::with_seed;
+pub use snapshot::{
+    EachPair, SnapshotDir, SnapshotEncoder, SnapshotFile, SnapshotFormat, fill_store, scan_at,
+};
+
+use bytes::Bytes;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+openraft::declare_raft_types!(
+    /// The types of the Raft groups: batches of commands in, their results out.
+    pub TypeConfig:
+        D = CommandBatch,
+        R = BatchReplies,
+        NodeId = u64,
+        Node = openraft::BasicNode,
+        Entry = openraft::Entry<TypeConfig>,
+        SnapshotData = SnapshotFile,
+        AsyncRuntime = runtime::SeededRuntime,
+);
+
+/// One partition's Raft instance.
+pub type Raft = openraft::Raft<TypeConfig>;
+/// A position in the log.
+pub type LogId = openraft::LogId<u64>;
+/// A group's members, and the log entry that set them.
+pub type Membership = openraft::StoredMembership<u64, openraft::BasicNode>;
+/// A failure of the log or the state store.
+pub type StorageError = openraft::StorageError<u64>;
+
+/// Maximum commands per batch: their ordinals must fit in [`ORDINAL_BITS`].
+pub const MAX_BATCH: usize = 1 << ORDINAL_BITS;
+
+/// A command's sequence number is the log index of its batch, followed by this many bits for
+/// its place in the batch.
+const ORDINAL_BITS: u32 = 10;
+
+/// The sequence number of a command: grows along the log and is never used twice.
+pub fn sequence(log_index: u64, ordinal: usize) -> u64 {
+    (log_index << ORDINAL_BITS) | (ordinal as u64 & (MAX_BATCH as u64 - 1))
+}
+
+/// Commands that share a log entry, and therefore a sync. Openraft writes one entry at a time and waits for its sync,
+/// so only batching lets a partition commit more than one command per sync.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct CommandBatch(
+    /// Encoded [`state::Entry`]s, in order.
+    pub Vec<EncodedEntry>,
+);
+
+/// The bytes of the commands of a log entry.
+fn command_bytes(entry: &openraft::Entry<TypeConfig>) -> usize {
+    match &entry.payload {
+        openraft::EntryPayload::Normal(batch) => {
+            batch.0.iter().map(|command| command.0.len()).sum()
+        }
+        _ => 0,
+    }
+}
+
+/// Encodes a value into one allocation of the right size.
+fn encode(value: &impl Serialize) -> postcard::Result<Bytes> {
+    let size = postcard::serialize_with_flavor(value, postcard::ser_flavors::Size::default())?;
+    postcard::to_io(value, Vec::with_capacity(size)).map(Bytes::from)
+}
+
+/// An encoded [`state::Entry`]. Encoded once, by the proposer.
+#[derive(Clone)]
+pub struct EncodedEntry(pub Bytes);
+
+/// Shows only the length, because the bytes may be a user's data.
+impl std::fmt::Debug for EncodedEntry {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "EncodedEntry({} bytes)", self.0.len())
+    }
+}
+
+impl Serialize for EncodedEntry {
+    fn serialize<S: Serializer>(&self, s: S) -> Result<S::Ok, S::Error> {
+        s.serialize_bytes(&self.0)
+    }
+}
+
+impl<'de> Deserialize<'de> for EncodedEntry {
+    fn deserialize<D: Deserializer<'de>>(d: D) -> Result<Self, D::Error> {
+        let bytes: &[u8] = Deserialize::deserialize(d)?;
+        Ok(Self(Bytes::copy_from_slice(bytes)))
+    }
+}
+
+/// The results of a batch, in its order.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct BatchReplies(pub Vec<state::Reply>);

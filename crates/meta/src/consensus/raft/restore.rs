@@ -1,0 +1,37 @@
+//! Creates a single-member Raft group from a state that has no log, for a restore.
+
+use super::{
+    LogId, LogStore, Membership, SnapshotDir,
+    machine::raft_records,
+    snapshot::{Meta, SnapshotFormat},
+};
+use kvstore::Store;
+use model::level;
+use openraft::{BasicNode, CommittedLeaderId, Vote, storage::RaftLogStorage};
+use std::{collections::BTreeMap, io};
+
+/// Any term works, because no node of the old cluster is a member.
+const TERM: u64 = 1;
+
+/// Writes two snapshots of the store, and a log that is purged up to `index`. The vote has the same term:
+/// openraft never commits an entry with an earlier term than its snapshot.
+pub async fn create_group(
+    node: &model::Node,
+    index: u64,
+    store: &dyn Store,
+    snapshots: &SnapshotDir,
+    mut log: LogStore,
+) -> io::Result<()> {
+    let id = node.id.0;
+    let last = LogId::new(CommittedLeaderId::new(TERM, id), index);
+    let nodes = BTreeMap::from([(id, BasicNode::new(&node.address))]);
+    let last_membership =
+        Membership::new(Some(last), openraft::Membership::new(vec![[id].into()], nodes));
+    let driver_records = raft_records(Some(last), &last_membership)?;
+    store.write(driver_records).and_then(|()| store.sync()).map_err(io::Error::other)?;
+    let meta = Meta { last_log_id: Some(last), last_membership, snapshot_id: last.to_string() };
+    snapshots.write(SnapshotFormat::at_level(level::HIGHEST), &meta, &*store.snapshot())?;
+    snapshots.copy_newest()?;
+    log.purge(last).await.map_err(io::Error::other)?;
+    log.save_vote(&Vote::new(TERM, id)).await.map_err(io::Error::other)
+}

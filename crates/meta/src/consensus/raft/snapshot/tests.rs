@@ -1,0 +1,119 @@
+//! Tests of snapshot files, on a disk that records each operation.
+
+use super::*;
+use disk::OsDisk;
+use kvstore::MemoryStore;
+use model::level;
+use std::ops::Bound::Unbounded;
+
+/// A file that records the operations on it.
+struct RecordingFile {
+    file: Arc<dyn File>,
+    calls: Arc<Mutex<Vec<&'static str>>>,
+}
+
+impl RecordingFile {
+    fn note(&self, operation: &'static str) {
+        let mut calls = self.calls.lock();
+        if calls.last() != Some(&operation) {
+            calls.push(operation);
+        }
+    }
+}
+
+impl File for RecordingFile {
+    fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
+        self.note("read");
+        self.file.read_at(buf, offset)
+    }
+
+    fn write_all_at(&self, bufs: &[IoSlice<'_>], offset: u64) -> io::Result<()> {
+        self.note("write");
+        self.file.write_all_at(bufs, offset)
+    }
+
+    fn sync_data(&self) -> io::Result<()> {
+        self.note("sync");
+        self.file.sync_data()
+    }
+
+    fn start_writeback(&self, offset: u64, len: u64) -> io::Result<()> {
+        assert_eq!((offset, len), (0, self.len()?));
+        self.note("drop from memory");
+        self.file.start_writeback(offset, len)
+    }
+
+    fn allocate(&self, len: u64) -> io::Result<()> {
+        self.file.allocate(len)
+    }
+
+    fn set_len(&self, len: u64) -> io::Result<()> {
+        self.file.set_len(len)
+    }
+
+    fn len(&self) -> io::Result<u64> {
+        self.file.len()
+    }
+}
+
+/// A directory with one snapshot, of index 7.
+fn with_snapshot() -> (tempfile::TempDir, SnapshotDir, Meta, SnapshotFile) {
+    let dir = tempfile::tempdir().unwrap();
+    let snapshots = SnapshotDir::open(Arc::new(OsDisk), dir.path().join("p1")).unwrap();
+    let leader = openraft::CommittedLeaderId::new(1, 1);
+    let last_log_id = Some(openraft::LogId::new(leader, 7));
+    let meta = Meta { last_log_id, last_membership: Default::default(), snapshot_id: "7".into() };
+    let store = MemoryStore::default();
+    store.write((1..100).map(|n| (vec![n], Some(vec![n; 1000]))).collect()).unwrap();
+    let file = snapshots.write(SnapshotFormat::Plain, &meta, &*store.snapshot()).unwrap();
+    (dir, snapshots, meta, file)
+}
+
+#[test]
+fn a_snapshot_is_verified_from_the_disk() {
+    let (_dir, snapshots, meta, file) = with_snapshot();
+    let received = snapshots.receive().unwrap();
+    let calls = Arc::default();
+    let recording = RecordingFile { file: received.file.clone(), calls: Arc::clone(&calls) };
+    let received = SnapshotFile { file: Arc::new(recording), ..received };
+    let bytes = std::fs::read(file.path()).unwrap();
+    received.file.write_all_at(&[IoSlice::new(&bytes)], 0).unwrap();
+    snapshots.verify_and_retain(received, &meta).unwrap();
+    assert_eq!(*calls.lock(), ["write", "sync", "drop from memory", "read"]);
+}
+
+#[test]
+fn a_snapshot_is_verified_once_unless_reverification_is_required() {
+    let (_dir, snapshots, meta, file) = with_snapshot();
+    let mut bytes = std::fs::read(file.path()).unwrap();
+    let middle = bytes.len() / 2;
+    bytes[middle] ^= 1;
+    std::fs::write(file.path(), bytes).unwrap();
+    let (newest_meta, newest) = snapshots.newest().unwrap().expect("the file is not read again");
+    assert_eq!(newest_meta, meta);
+    newest.require_verification();
+    assert!(snapshots.newest().unwrap().is_none(), "the snapshot is damaged");
+}
+
+#[test]
+fn both_formats_restore_the_same_pairs() {
+    let (_dir, snapshots, meta, plain) = with_snapshot();
+    let (first, second) = (MemoryStore::default(), MemoryStore::default());
+    restore(&plain, &first, Vec::new()).unwrap();
+    let compressed =
+        snapshots.write(SnapshotFormat::Compressed, &meta, &*first.snapshot()).unwrap();
+    assert!(compressed.file.len().unwrap() < plain.file.len().unwrap() / 10);
+    restore(&compressed, &second, Vec::new()).unwrap();
+    let view = second.snapshot();
+    let pairs = view.range(Unbounded, Unbounded, false).map(Result::unwrap);
+    assert!(pairs.eq((1..100).map(|n| (vec![n], vec![n; 1000]))));
+    assert_eq!(SnapshotFormat::at_level(level::SMALL_OBJECTS - 1), SnapshotFormat::Plain);
+}
+
+#[test]
+fn a_copy_of_a_damaged_snapshot_allows_no_log_purge() {
+    let (_dir, snapshots, _, file) = with_snapshot();
+    file.file.write_all_at(&[IoSlice::new(b"rot")], 5000).unwrap();
+    snapshots.copy_newest().expect_err("the copy is verified");
+    assert_eq!(snapshots.purge_limit().unwrap(), None);
+}

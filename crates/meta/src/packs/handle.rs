@@ -1,0 +1,257 @@
+//! The packer's access to the small objects and packs of one partition.
+
+use super::{BlobPlacer, BlobPurpose, PackRedundancy};
+use crate::{
+    consensus::partition::RequestError,
+    node::{chunk_rpc::volume_refs, packer::PartitionHandle},
+    worker::{PartitionLeader, deletion::SHORT_GRACE},
+};
+use kvstore::Read;
+use model::{
+    BlobId, ChunkName, ContainerId, Error, ErrorKind, Extent, ObjectName, PartitionId, Policy,
+    PolicyName, SmallPlace, Version, VolumeId, level,
+};
+use proto::v1;
+use state::{
+    Command, CommandResponse, Failure, PackMove, StorePack, Unpack,
+    read::{self, SmallCounters, SmallObjectInfo, SmallSource, StoredPack, UnpackedObject},
+};
+use tokio::sync::watch;
+
+impl PartitionHandle {
+    /// The partition.
+    pub fn id(&self) -> PartitionId {
+        self.partition.id()
+    }
+
+    /// Whether packing is possible: this node leads the partition, and its feature level supports small objects.
+    pub fn can_pack(&self) -> bool {
+        self.partition.is_leader() && self.partition.feature_level() >= level::SMALL_OBJECTS
+    }
+
+    /// Runs the packer's worker, except while an operator has paused it. Never returns.
+    pub async fn run_worker<W: work::BackgroundTask>(&self, new: impl FnMut() -> W) {
+        self.node.clone().run_worker(model::Worker::Packs, || true, new).await;
+    }
+
+    /// A watch on the applied log index.
+    pub fn applied(&self) -> watch::Receiver<u64> {
+        self.partition.watch_applied()
+    }
+
+    /// The log time, in microseconds since 1970.
+    pub fn now(&self) -> u64 {
+        self.partition.time(self.node.now())
+    }
+
+    /// The counters of small objects and packs.
+    pub fn counters(&self) -> Result<SmallCounters, Error> {
+        Ok(self.read(read::status)?.small)
+    }
+
+    /// A page of the small objects that are not packed yet.
+    pub fn unpacked_objects(
+        &self,
+        after: u64,
+        limit: usize,
+        max_bytes: u64,
+    ) -> Result<Vec<UnpackedObject>, Error> {
+        self.read(|view| read::unpacked_objects(view, after, limit, max_bytes))
+    }
+
+    /// Those of the small objects with these sequence numbers that are not packed yet.
+    pub fn unpacked_among(&self, numbers: &[u64]) -> Result<Vec<UnpackedObject>, Error> {
+        self.read(|view| {
+            numbers
+                .iter()
+                .filter_map(|number| read::unpacked_object(view, *number).transpose())
+                .collect()
+        })
+    }
+
+    /// The small object of a version, if the version exists and is small.
+    pub fn small_object(
+        &self,
+        container: &ContainerId,
+        object: &ObjectName,
+        version: Version,
+    ) -> Result<Option<SmallObjectInfo>, Error> {
+        match self.read(|view| read::small_object(view, container, object, Some(version))) {
+            Err(error) if error.kind == ErrorKind::NotFound => Ok(None),
+            result => result,
+        }
+    }
+
+    /// The inline data or the pack's chunks at a small object's location, as [`read::small_source`].
+    pub fn source(&self, place: SmallPlace) -> Result<Option<SmallSource>, Error> {
+        self.read(|view| read::small_source(view, place))
+    }
+
+    /// A page of fragmented packs that may be worth compacting, as [`read::fragmented_packs`].
+    pub fn fragmented_packs(
+        &self,
+        after: Option<BlobId>,
+        limit: usize,
+    ) -> Result<Vec<StoredPack>, Error> {
+        // After a restore, an object may be in a different pack than its version record says.
+        if self.partition.recovery().is_some() {
+            return Ok(Vec::new());
+        }
+        self.read(|view| read::fragmented_packs(view, after, limit))
+    }
+
+    /// A pack, unless it is gone.
+    pub fn pack(&self, id: &BlobId) -> Result<Option<StoredPack>, Error> {
+        self.read(|view| read::find_pack(view, id))
+    }
+
+    /// The live objects of a pack, by ascending offset.
+    pub fn pack_objects(&self, id: &BlobId) -> Result<Vec<SmallObjectInfo>, Error> {
+        self.read(|view| read::pack_objects(view, id, state::MAX_PACK_CONTENTS as usize))
+    }
+
+    /// The addresses of the volumes of an extent.
+    pub fn volumes(&self, extent: &Extent) -> Result<Vec<v1::VolumeRef>, Error> {
+        let map = self.node.registry.map()?;
+        volume_refs(&map, extent.chunks().map(|(volume, _)| volume))
+    }
+
+    /// Verifies chunks that a read found missing or damaged, and queues the lost ones for repair.
+    pub async fn report_damage(&self, chunks: &[(ChunkName, VolumeId)]) -> Result<(), Error> {
+        let leader = PartitionLeader { node: self.node.clone(), partition: self.partition.clone() };
+        Box::pin(leader.confirm_damage(chunks)).await.map(drop)
+    }
+
+    /// The current definition of a policy.
+    pub fn policy(&self, name: &PolicyName) -> Result<Policy, Error> {
+        self.node.registry.map()?.policy(name).cloned()
+    }
+
+    /// Whether the volumes are too full for the default policy, or for `method` within the volume class of `policy`.
+    pub fn lacks_space(&self, policy: &PolicyName, method: model::Method) -> bool {
+        self.node.volumes_are_full() || self.node.lacks_space_for(policy, method)
+    }
+
+    /// The redundancy of a pack's weakest metachunk.
+    pub fn redundancy_of(&self, pack: &Extent) -> Result<PackRedundancy, Error> {
+        Ok(PackRedundancy::of(&self.node.registry.map()?.volumes, pack))
+    }
+
+    /// The redundancy that a pack would get now.
+    pub fn redundancy_for(&self, policy: &Policy) -> Result<PackRedundancy, Error> {
+        Ok(PackRedundancy::for_new_pack(&*self.node.registry.map()?, policy))
+    }
+
+    /// Begins a blob of a policy.
+    ///
+    /// # Errors
+    /// The volumes or the partition cannot store it. Packing frees space, so it continues while the metadata
+    /// disk is below its reserve.
+    pub async fn begin_blob(
+        &self,
+        policy: Policy,
+        purpose: BlobPurpose,
+    ) -> Result<BlobPlacer, Error> {
+        self.node.admission.check_log()?;
+        // The volumes' reserve may be on this node's disk, which still needs space for the commands.
+        let bytes_from_reserve = match purpose {
+            BlobPurpose::FreeSpace { bytes } => {
+                bytes * policy.method.width() as u64 / policy.method.data() as u64
+            }
+            BlobPurpose::Unpack | BlobPurpose::Pack => 0,
+        };
+        self.node.space.check_after(bytes_from_reserve).await?;
+        let view =
+            self.partition.linearizable_view().await.map_err(|error| self.convert_error(error))?;
+        let log_time = read::status(&*view).map_err(to_error)?.log_time;
+        BlobPlacer::new(&self.node, policy, purpose, log_time.max(self.now()))
+    }
+
+    /// Moves objects into a pack whose chunks are durable, and returns how many were still at their old location.
+    /// `data_bytes` is the total size of the pack's objects. The pack is recorded once any object was moved.
+    ///
+    /// # Errors
+    /// After any error the pack may still be recorded, now or later.
+    pub async fn store_pack(
+        &self,
+        extent: &Extent,
+        data_bytes: u64,
+        moves: &[PackMove],
+    ) -> Result<usize, Error> {
+        let mut moved = 0;
+        for command in StorePack::split(
+            extent,
+            data_bytes,
+            moves.iter().cloned(),
+            self.pack_grace_micros(extent.blob),
+        ) {
+            match self.propose(Command::StorePack(Box::new(command))).await {
+                Ok(CommandResponse::Moved { contents, .. }) => moved += contents as usize,
+                Ok(_) => {
+                    return Err(Error::internal(
+                        "StorePack returned the result of another command",
+                    ));
+                }
+                Err(error) if error.kind == ErrorKind::Conflict => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(moved)
+    }
+
+    /// Points a small object at its own durable chunks. Returns whether it was still at its old location.
+    ///
+    /// # Errors
+    /// After any error the version may still reference the chunks, now or later.
+    pub async fn store_unpacked(
+        &self,
+        small_object: &SmallObjectInfo,
+        extent: Extent,
+    ) -> Result<bool, Error> {
+        let (from, delete_grace) = (small_object.at.clone(), self.pack_grace_micros(extent.blob));
+        let unpack = Unpack { from, extent, delete_grace, reserved: None };
+        match self.propose(Command::Unpack(Box::new(unpack))).await {
+            Err(error) if error.kind == ErrorKind::Conflict => Ok(false),
+            response => response.map(|_| true),
+        }
+    }
+
+    /// Sets the policies whose last pack failed in this partition, with the reasons. The node accepts no
+    /// inline data for them until a later call omits them.
+    pub fn set_failures(&self, failures: Vec<(PolicyName, String)>) {
+        self.node.packs.failures.lock().insert(self.id(), failures);
+    }
+
+    /// How long to keep the old packs whose objects move into the blob `into`, in microseconds.
+    fn pack_grace_micros(&self, into: BlobId) -> u64 {
+        let grace = self.node.config.bounded_pack_grace();
+        (if into.makes_room() { grace.min(SHORT_GRACE) } else { grace }).as_micros() as u64
+    }
+
+    fn read<T>(&self, read: impl FnOnce(&dyn Read) -> Result<T, Failure>) -> Result<T, Error> {
+        read(&*self.partition.local_view()).map_err(to_error)
+    }
+
+    async fn propose(&self, command: Command) -> Result<CommandResponse, Error> {
+        self.partition
+            .propose(self.node.now(), None, command)
+            .await
+            .map_err(|error| self.convert_error(error))
+    }
+
+    fn convert_error(&self, request_error: RequestError) -> Error {
+        let deposed = format!("this node no longer leads partition {}", self.id());
+        match request_error {
+            RequestError::Failed(error) => error,
+            RequestError::NotLeader { proposed: true, .. } => Error::indeterminate(deposed),
+            RequestError::NotLeader { proposed: false, .. } => Error::unavailable(deposed),
+        }
+    }
+}
+
+fn to_error(failure: Failure) -> Error {
+    match failure {
+        Failure::Rejected(error) => error,
+        Failure::Fatal(fatal) => Error::internal(fatal.to_string()),
+    }
+}

@@ -1,0 +1,97 @@
+//! Chooses the id and the volumes of a blob that the packer writes.
+
+use crate::{
+    Services,
+    node::{Node, chunk_rpc::volume_refs, packer::full::is_full},
+    service::objects::prepare::{all_volumes, placement_to_proto},
+};
+use model::{BlobId, ClusterMap, Error, Policy, Slot, VolumeId, WriteId};
+use proto::v1;
+use std::sync::Arc;
+
+/// The kind of blob that the packer writes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum BlobPurpose {
+    /// The chunks of one object.
+    Unpack,
+    /// A pack.
+    Pack,
+    /// A pack that replaces fragmented packs when the cluster is full. Full volumes write it into their reserve, and
+    /// the old packs are deleted within seconds.
+    FreeSpace {
+        /// The pack's expected length.
+        bytes: u64,
+    },
+}
+
+/// Places the metachunks of one blob.
+pub struct BlobPlacer {
+    services: Services,
+    policy: Policy,
+    purpose: BlobPurpose,
+    write: WriteId,
+    /// The random part of the blob's id.
+    random: [u8; 14],
+}
+
+impl BlobPlacer {
+    /// Fails if the volumes cannot store a metachunk of the policy now.
+    pub(super) fn new(
+        node: &Node,
+        policy: Policy,
+        purpose: BlobPurpose,
+        log_time: u64,
+    ) -> Result<Self, Error> {
+        let (services, seams) = (Services { node: node.clone() }, &node.seams);
+        let write = WriteId::new(
+            node.mint_time(log_time)? / 1000,
+            u16::from_le_bytes(seams.random_bytes()),
+        );
+        let placer = Self { services, policy, purpose, write, random: seams.random_bytes() };
+        placer.services.place(&*placer.map()?, &placer.policy, &[])?;
+        Ok(placer)
+    }
+
+    fn map(&self) -> Result<Arc<ClusterMap>, Error> {
+        let mut map = self.services.node.registry.map()?;
+        if let BlobPurpose::FreeSpace { .. } = self.purpose {
+            let reserve = self.services.node.config.reserve_bytes;
+            let volumes = Arc::make_mut(&mut map).volumes.iter_mut();
+            volumes.filter(|volume| is_full(volume, reserve)).for_each(|volume| volume.score = 1);
+        }
+        Ok(map)
+    }
+
+    fn blob(&self, slot: Slot) -> BlobId {
+        let blob = BlobId::new(slot, self.random);
+        match self.purpose {
+            BlobPurpose::Unpack => blob,
+            BlobPurpose::Pack => blob.for_pack(false),
+            BlobPurpose::FreeSpace { .. } => blob.for_pack(true),
+        }
+    }
+
+    /// Places `count` metachunks of the blob in `slot`, as a prepare does but without capabilities.
+    pub fn place(
+        &self,
+        slot: Slot,
+        count: u32,
+        avoid: &[VolumeId],
+    ) -> Result<v1::PrepareResponse, Error> {
+        let map = self.map()?;
+        let placements = (0..count).map(|_| self.services.place(&map, &self.policy, avoid));
+        let placements = placements.collect::<Result<Vec<_>, _>>()?;
+        let width = self.policy.method.width();
+        Ok(v1::PrepareResponse {
+            blob: self.blob(slot).0.to_vec(),
+            write: self.write.0,
+            policy: Some(self.policy.clone().into()),
+            volumes: volume_refs(&map, placements.iter().flat_map(all_volumes))?,
+            placements: placements
+                .into_iter()
+                .map(|placement| placement_to_proto(placement, width))
+                .collect(),
+            ..Default::default()
+        })
+    }
+}

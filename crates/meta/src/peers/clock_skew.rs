@@ -1,0 +1,154 @@
+//! Detects clock skew against a node's peers.
+//!
+//! The leader's clock advances a partition's log time, which never goes back. A clock far ahead would
+//! permanently move versions, leases and expiry times into the future. No node knows the true time, but the
+//! median of all clocks lies between two correct ones as long as most are correct.
+
+use std::{collections::BTreeMap, time::Duration};
+use tokio::time::Instant;
+
+/// How far a clock may be from the median.
+const MAX_SKEW: Duration = Duration::from_secs(5);
+
+/// How long a peer's clock reading stays valid: many heartbeats.
+const READING_LIFETIME: Duration = Duration::from_secs(10);
+
+/// The peers' clock readings, in microseconds since 1970, and when they arrived.
+#[derive(Debug, Default)]
+pub struct PeerClocks {
+    readings: BTreeMap<u64, (u64, Instant)>,
+}
+
+/// The skew of a clock that is too far from the median.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ClockSkew {
+    /// How far the clock is ahead of the median, in microseconds; negative if it is behind.
+    pub ahead: i64,
+    /// The number of clocks that were compared, including this node's.
+    pub clocks: usize,
+}
+
+impl ClockSkew {
+    /// Whether enough clocks were compared to identify the wrong one. Two are not enough.
+    pub fn is_certain(&self) -> bool {
+        self.clocks > 2
+    }
+}
+
+impl PeerClocks {
+    /// Records a peer's clock reading from a message that just arrived.
+    pub fn record(&mut self, node: u64, clock: u64, now: Instant) {
+        self.readings.insert(node, (clock, now));
+    }
+
+    /// Returns the skew if `own_clock` is too far from the median. With an even number of clocks it must be near
+    /// both middle ones, because either could be wrong.
+    pub fn skew(&self, own_clock: u64, now: Instant) -> Option<ClockSkew> {
+        let fresh = self
+            .readings
+            .values()
+            .filter(|(_, received)| now.duration_since(*received) <= READING_LIFETIME);
+        let ahead = fresh.map(|&(clock, received)| {
+            let peer_clock = clock as i128 + now.duration_since(received).as_micros() as i128;
+            (own_clock as i128 - peer_clock).clamp(i64::MIN.into(), i64::MAX.into()) as i64
+        });
+        let mut ahead: Vec<i64> = ahead.chain([0]).collect();
+        ahead.sort_unstable();
+        let middle = [ahead[(ahead.len() - 1) / 2], ahead[ahead.len() / 2]];
+        let largest_offset = middle.into_iter().max_by_key(|ahead| ahead.unsigned_abs())?;
+        let is_skewed = u128::from(largest_offset.unsigned_abs()) > MAX_SKEW.as_micros();
+        is_skewed.then_some(ClockSkew { ahead: largest_offset, clocks: ahead.len() })
+    }
+
+    /// Returns the median time if `own_clock` is known to be skewed; otherwise `own_clock`.
+    pub fn correct(&self, own_clock: u64, now: Instant) -> u64 {
+        match self.skew(own_clock, now) {
+            Some(skew) if skew.is_certain() => {
+                own_clock.saturating_add_signed(skew.ahead.saturating_neg())
+            }
+            _ => own_clock,
+        }
+    }
+}
+
+impl std::fmt::Display for ClockSkew {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let (seconds, direction) = (
+            self.ahead.unsigned_abs() as f64 / 1e6,
+            match self.ahead {
+                0.. => "ahead of",
+                _ => "behind",
+            },
+        );
+        let others = diagnosis::words::format_count(self.clocks as u64 - 1, "other metadata node");
+        write!(
+            f,
+            "its clock is {seconds:.1} s {direction} that of {others}; synchronise the clocks of all nodes"
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const NOON: u64 = 1_700_000_000_000_000;
+    const SECOND: i64 = 1_000_000;
+
+    /// The skew of a node whose clock reads noon, if its peers are ahead by these numbers of seconds.
+    fn skew_with(peers: &[i64]) -> Option<i64> {
+        let (mut clocks, now) = (PeerClocks::default(), Instant::now());
+        for (node, ahead) in peers.iter().enumerate() {
+            clocks.record(node as u64, NOON.checked_add_signed(ahead * SECOND).unwrap(), now);
+        }
+        clocks.skew(NOON, now).map(|skew| skew.ahead / SECOND)
+    }
+
+    #[test]
+    fn skew_is_measured_against_the_median() {
+        for (peers, ahead) in [
+            (&[][..], None),
+            (&[5], None),
+            (&[6], Some(-6)),
+            (&[-6], Some(6)),
+            (&[0, 3600], None),
+            (&[-3600, 3600], None),
+            (&[6, 3600], Some(-6)),
+            (&[-6, -7], Some(6)),
+            (&[0, 0, 100, 100], None),
+            (&[6, 7, 8, 0], Some(-6)),
+            (&[0, 100, 100], Some(-100)),
+        ] {
+            assert_eq!(skew_with(peers), ahead, "{peers:?}");
+        }
+    }
+
+    #[test]
+    fn a_clock_is_corrected_only_with_two_peers() {
+        let start = Instant::now();
+        let mut clocks = PeerClocks::default();
+        clocks.record(1, NOON, start);
+        let ahead = NOON + 7200 * SECOND as u64;
+        assert_eq!(clocks.correct(ahead, start), ahead, "either may be right");
+        clocks.record(2, NOON, start);
+        assert_eq!(clocks.correct(ahead, start), NOON);
+        assert_eq!(clocks.correct(NOON - 7200 * SECOND as u64, start), NOON);
+        assert_eq!(clocks.correct(NOON + 4 * SECOND as u64, start), NOON + 4 * SECOND as u64);
+    }
+
+    #[test]
+    fn readings_are_extrapolated_and_expire() {
+        let (mut clocks, start) = (PeerClocks::default(), Instant::now());
+        clocks.record(1, NOON, start);
+        let later = start + Duration::from_secs(9);
+        assert_eq!(clocks.skew(NOON + 9_000_000, later), None);
+        let skew = clocks.skew(NOON, later).unwrap();
+        assert_eq!(skew, ClockSkew { ahead: -9 * SECOND, clocks: 2 });
+        let text = skew.to_string();
+        assert!(
+            text.starts_with("its clock is 9.0 s behind that of 1 other metadata node;"),
+            "{text}"
+        );
+        assert_eq!(clocks.skew(NOON, start + READING_LIFETIME + Duration::from_millis(1)), None);
+    }
+}

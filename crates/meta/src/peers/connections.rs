@@ -1,0 +1,105 @@
+//! Connections to the other metadata nodes, one per address.
+
+use super::outage_log::OutageLog;
+use model::Error;
+use parking_lot::Mutex;
+use proto::v1::{
+    directory_client::DirectoryClient, membership_client::MembershipClient,
+    peer_client::PeerClient, upkeep_client::UpkeepClient, volumes_client::VolumesClient,
+};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tonic::service::interceptor::InterceptedService;
+use transport::{AccessKey, AuthInterceptor, Channel, Connect};
+
+/// A connection authenticated with the cluster's key.
+pub type PeerConnection = InterceptedService<Channel, AuthInterceptor>;
+/// A client of the `Peer` service.
+pub type PeerChannel = PeerClient<PeerConnection>;
+
+/// Timeout for a call that sets no deadline of its own.
+const DEADLINE: Duration = Duration::from_secs(30);
+
+/// Timeout for a call to a chunk server: longer than any deadline that such a call carries.
+const CHUNK_DEADLINE: Duration = Duration::from_secs(5 * 60);
+
+/// The largest message between peers: a batch of log entries and its framing.
+const MAX_MESSAGE_BYTES: usize = 32 * 1024 * 1024;
+
+/// Connections by address. Shared by all partitions.
+pub struct PeerConnections {
+    connector: Arc<dyn Connect>,
+    key: AccessKey,
+    /// By address and timeout.
+    channels: Mutex<BTreeMap<(String, Duration), PeerConnection>>,
+    /// By address: the remaining send window for log entries, in bytes.
+    windows: Mutex<BTreeMap<String, Arc<Semaphore>>>,
+    /// The peers that do not respond to Raft messages.
+    pub outages: OutageLog,
+}
+
+impl PeerConnections {
+    /// Creates an empty pool.
+    pub fn new(connector: Arc<dyn Connect>, key: AccessKey) -> Self {
+        Self {
+            connector,
+            key,
+            channels: Mutex::default(),
+            windows: Mutex::default(),
+            outages: OutageLog::default(),
+        }
+    }
+
+    /// Reserves `bytes` of a peer's send window, which all partitions share in turn.
+    pub async fn reserve(&self, address: &str, bytes: usize) -> Option<OwnedSemaphorePermit> {
+        let new_window = || Arc::new(Semaphore::new(MESSAGE_BYTES));
+        let window =
+            self.windows.lock().entry(address.to_owned()).or_insert_with(new_window).clone();
+        window.acquire_many_owned(bytes.min(MESSAGE_BYTES) as u32).await.ok()
+    }
+
+    fn connection(&self, address: &str, deadline: Duration) -> Result<PeerConnection, Error> {
+        let key = (address.to_owned(), deadline);
+        if let Some(channel) = self.channels.lock().get(&key) {
+            return Ok(channel.clone());
+        }
+        let channel = transport::channel(self.connector.clone(), address, &self.key, deadline)?;
+        self.channels.lock().insert(key, channel.clone());
+        Ok(channel)
+    }
+
+    /// The peer at an address.
+    pub fn get(&self, address: &str) -> Result<PeerChannel, Error> {
+        Ok(PeerClient::new(self.connection(address, DEADLINE)?)
+            .max_decoding_message_size(MAX_MESSAGE_BYTES)
+            .max_encoding_message_size(MAX_MESSAGE_BYTES))
+    }
+
+    /// A client of a peer's `Upkeep` (maintenance) service.
+    pub fn maintenance(&self, address: &str) -> Result<UpkeepClient<PeerConnection>, Error> {
+        let connection = self.connection(address, DEADLINE)?;
+        Ok(UpkeepClient::new(connection).max_decoding_message_size(MAX_MESSAGE_BYTES))
+    }
+
+    /// A client of the `Membership` service of the peer at an address.
+    pub fn membership(&self, address: &str) -> Result<MembershipClient<PeerConnection>, Error> {
+        Ok(MembershipClient::new(self.connection(address, DEADLINE)?))
+    }
+
+    /// A client of the `Directory` service of the peer at an address.
+    pub fn directory(&self, address: &str) -> Result<DirectoryClient<PeerConnection>, Error> {
+        Ok(DirectoryClient::new(self.connection(address, DEADLINE)?))
+    }
+
+    /// A client of the control service of the chunk server at an address. Its timeout is long, because reading a chunk
+    /// from a busy disk is slow.
+    pub fn volumes(&self, address: &str) -> Result<VolumesClient<PeerConnection>, Error> {
+        Ok(VolumesClient::new(self.connection(address, CHUNK_DEADLINE)?))
+    }
+}
+
+/// Maximum bytes of log entries per message to a follower, unless a single entry is larger. It also bounds the large
+/// messages of all partitions to one node together. Heartbeats queue behind them, and need a response within their
+/// interval; these bytes take a third of that interval at 20 Mbit/s. The cost is that a node receives at most this much
+/// per round trip and sync.
+pub const MESSAGE_BYTES: usize = 256 * 1024;

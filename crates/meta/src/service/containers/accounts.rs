@@ -1,0 +1,120 @@
+//! Accounts.
+
+use crate::{
+    consensus::partition::RequestError,
+    service::{
+        Services,
+        auth::properties::{self, PropertyOwner},
+        property_changes_from, read_failed, unexpected_result,
+    },
+};
+use model::{AccountName, ContainerId, ListQuery, Listing, PartitionId, Right};
+use proto::{convert::properties_from, v1};
+use state::{Command, CommandResponse};
+
+/// Maximum accounts per page.
+const MAX_PAGE: u32 = 10_000;
+
+impl Services {
+    pub(crate) async fn create_account(
+        &self,
+        message: v1::CreateAccountRequest,
+    ) -> Result<v1::CreatedResponse, RequestError> {
+        let account: AccountName = message.account.parse()?;
+        let properties = properties_from(message.properties)?;
+        let partition = self.node.partition_for_account(&account)?;
+        let command = Command::CreateAccount { account, properties };
+        match self.propose(partition, &message.request_id, command).await? {
+            CommandResponse::Created { created } => Ok(v1::CreatedResponse { created }),
+            other => Err(unexpected_result(other)),
+        }
+    }
+
+    pub(crate) async fn show_account(
+        &self,
+        message: v1::AccountRequest,
+        highest_right: Right,
+    ) -> Result<v1::Account, RequestError> {
+        let account = message.account.parse()?;
+        let view = self.node.partition_for_account(&account)?.linearizable_view().await?;
+        let mut record = state::read::show_account(&*view, &account).map_err(read_failed)?;
+        properties::hide_private(&mut record.properties, highest_right);
+        Ok(record.into())
+    }
+
+    pub(crate) async fn update_account(
+        &self,
+        message: v1::UpdateAccountRequest,
+        highest_right: Right,
+    ) -> Result<v1::Empty, RequestError> {
+        let account = message.account.parse()?;
+        let partition = self.node.partition_for_account(&account)?;
+        let mut properties = property_changes_from(message.properties)?;
+        if PropertyOwner::Account.needs_narrowing(&properties, highest_right) {
+            let record =
+                state::read::show_account(&*partition.linearizable_view().await?, &account);
+            // The command reports a missing account.
+            let present = record.map(|record| record.properties).unwrap_or_default();
+            PropertyOwner::Account.narrow(&mut properties, present, highest_right);
+        }
+        let command = Command::UpdateAccount { account, properties };
+        self.propose(partition, &message.request_id, command).await?;
+        Ok(v1::Empty {})
+    }
+
+    pub(crate) async fn delete_account(
+        &self,
+        message: v1::DeleteAccountRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        let account = message.account.parse()?;
+        let partition = self.node.partition_for_account(&account)?;
+        let command = Command::DeleteAccount { account };
+        self.propose(partition, &message.request_id, command).await?;
+        Ok(v1::Empty {})
+    }
+
+    pub(crate) async fn list_accounts(
+        &self,
+        message: v1::ListAccountsRequest,
+    ) -> Result<v1::ListAccountsResponse, RequestError> {
+        let view = self.node.partition(PartitionId(message.partition))?.linearizable_view().await?;
+        let limit = if message.limit == 0 { MAX_PAGE } else { message.limit.min(MAX_PAGE) };
+        let (accounts, truncated) =
+            state::read::list_accounts(&*view, &message.marker, limit).map_err(read_failed)?;
+        let accounts = accounts.into_iter().map(|a| a.to_string()).collect();
+        Ok(v1::ListAccountsResponse { accounts, truncated })
+    }
+
+    pub(crate) async fn list_containers(
+        &self,
+        message: v1::ListContainersRequest,
+    ) -> Result<v1::ListContainersResponse, RequestError> {
+        let account = message.account.parse()?;
+        let query = ListQuery::try_from(message.query.unwrap_or_default())?;
+        let view = self.node.partition_for_account(&account)?.linearizable_view().await?;
+        let listing: Listing<_> =
+            state::read::list_containers(&*view, &account, &query).map_err(read_failed)?;
+        Ok(listing.into())
+    }
+
+    pub(crate) async fn find_containers(
+        &self,
+        message: v1::FindContainersRequest,
+    ) -> Result<v1::FindContainersResponse, RequestError> {
+        let account = match &*message.account {
+            "" => None,
+            account => Some(account.parse()?),
+        };
+        let after = match &message.after[..] {
+            [] => None,
+            id => Some(ContainerId::try_from(id)?),
+        };
+        let view = self.node.partition(PartitionId(message.partition))?.linearizable_view().await?;
+        let (page, next) = state::read::find_containers(&*view, account.as_ref(), after.as_ref())
+            .map_err(read_failed)?;
+        let names = page.iter().map(|(account, name)| (account.to_string(), name.to_string()));
+        let (accounts, containers) = names.unzip();
+        let next = next.map(|id| id.0.to_vec()).unwrap_or_default();
+        Ok(v1::FindContainersResponse { containers, next, accounts })
+    }
+}

@@ -1,0 +1,141 @@
+//! Calls that process a whole container or account, one bounded step per call. To *flush* a container is to delete all
+//! its objects.
+
+use super::purge::{cursor_from_proto, cursor_to_proto};
+use crate::{
+    consensus::partition::{Partition, RequestError},
+    service::{Services, parse_container, read_failed, unexpected_result},
+};
+use model::{ContainerId, Frozen, JobId, RequestId};
+use proto::v1::{self, set_frozen_request as frozen};
+use state::{
+    Command, CommandResponse, Flush, FlushUnlocked, MAX_REMOVED, SetFrozen, read::ContainerRecount,
+};
+
+impl Services {
+    pub(crate) async fn flush_container(
+        &self,
+        message: v1::FlushContainerRequest,
+    ) -> Result<v1::FlushResponse, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&container)?;
+        let flush = Flush {
+            container,
+            incarnation: message.incarnation,
+            limit: MAX_REMOVED,
+            delete_grace: self.delete_grace_micros(),
+        };
+        let after = message.after.map(cursor_from_proto).transpose()?;
+        let after = after.and_then(|cursor| Some((cursor.object, cursor.version?)));
+        let record =
+            state::read::find_container(&*partition.linearizable_view().await?, &container);
+        let command = match record.map_err(read_failed)?.is_some_and(|record| record.lock.is_some())
+        {
+            true => Command::FlushUnlocked(FlushUnlocked { flush, after }),
+            false => Command::Flush(flush),
+        };
+        flush_response(self.propose(partition, &message.request_id, command).await?)
+    }
+
+    pub(crate) async fn refresh_container(
+        &self,
+        message: v1::RefreshContainerRequest,
+    ) -> Result<v1::RefreshContainerResponse, RequestError> {
+        let (account, container, id) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&id)?;
+        if message.recount {
+            self.recount(partition, &message.request_id, &id).await?;
+        }
+        let command = Command::RefreshContainer { account, container };
+        match self.propose(partition, &message.request_id, command).await? {
+            CommandResponse::ContainerRefreshed { exists } => {
+                // Update the account before responding.
+                self.node.deliver_outbox(partition.id()).await;
+                Ok(v1::RefreshContainerResponse { exists })
+            }
+            other => Err(unexpected_result(other)),
+        }
+    }
+
+    /// Recounts a container's objects and bytes, and corrects its counters if they differ.
+    async fn recount(
+        &self,
+        partition: &Partition,
+        request_id: &[u8],
+        id: &ContainerId,
+    ) -> Result<(), RequestError> {
+        let view = partition.linearizable_view().await?;
+        let mut recount = ContainerRecount::default();
+        while !recount.step(&*view, id).map_err(read_failed)? {
+            tokio::task::yield_now().await;
+        }
+        let Some(correction) = recount.correction(&*view, id).map_err(read_failed)? else {
+            return Ok(());
+        };
+        tracing::warn!(container = %id, ?correction, "correcting the counters of a bucket");
+        let request_id = blake3::hash(request_id);
+        let request_id = &request_id.as_bytes()[..RequestId::LEN];
+        self.propose(partition, request_id, Command::CorrectCounters(correction)).await?;
+        Ok(())
+    }
+
+    pub(crate) async fn set_frozen(
+        &self,
+        message: v1::SetFrozenRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&container)?;
+        let frozen = match message.frozen {
+            None | Some(frozen::Frozen::Forever(false)) => Frozen::No,
+            Some(frozen::Frozen::Forever(true)) => Frozen::Forever,
+            Some(frozen::Frozen::Lease(lease)) => Frozen::Lease {
+                job: JobId::try_from(&lease.job[..])?,
+                until: partition.time(self.node.now()).saturating_add(lease.lasts),
+            },
+        };
+        let job = message.job.map(|job| JobId::try_from(&job[..])).transpose()?;
+        let command = Command::SetFrozen(SetFrozen { container, frozen, job });
+        self.propose(partition, &message.request_id, command).await?;
+        Ok(v1::Empty {})
+    }
+
+    pub(crate) async fn refresh_account(
+        &self,
+        message: v1::AccountStepRequest,
+    ) -> Result<v1::StepResponse, RequestError> {
+        let account = message.account.parse()?;
+        let partition = self.node.partition_for_account(&account)?;
+        let command = Command::RefreshAccount { account };
+        match self.propose(partition, &message.request_id, command).await? {
+            CommandResponse::AccountRefreshed { complete } => Ok(v1::StepResponse { complete }),
+            other => Err(unexpected_result(other)),
+        }
+    }
+
+    pub(crate) async fn flush_account(
+        &self,
+        message: v1::AccountStepRequest,
+    ) -> Result<v1::StepResponse, RequestError> {
+        let account = message.account.parse()?;
+        let partition = self.node.partition_for_account(&account)?;
+        let command = Command::FlushAccount { account };
+        match self.propose(partition, &message.request_id, command).await? {
+            CommandResponse::AccountFlushed { complete } => Ok(v1::StepResponse { complete }),
+            other => Err(unexpected_result(other)),
+        }
+    }
+}
+
+/// The response to one step of emptying a container.
+pub(crate) fn flush_response(reply: CommandResponse) -> Result<v1::FlushResponse, RequestError> {
+    match reply {
+        CommandResponse::Flushed { versions, markers, complete } => {
+            Ok(v1::FlushResponse { versions, markers, complete, next: None })
+        }
+        CommandResponse::Purged { versions, markers, next } => {
+            let complete = next.is_none();
+            Ok(v1::FlushResponse { versions, markers, complete, next: next.map(cursor_to_proto) })
+        }
+        other => Err(unexpected_result(other)),
+    }
+}

@@ -1,0 +1,198 @@
+//! Handlers for containers. The submodules handle accounts, bucket names and configuration, jobs, and bulk operations.
+
+pub(crate) mod accounts;
+pub(crate) mod buckets;
+pub(crate) mod bulk;
+pub(crate) mod jobs;
+pub(crate) mod purge;
+pub(crate) mod snapshot;
+
+use super::{
+    Services,
+    auth::properties::{self, PropertyOwner},
+    parse_container, property_changes_from, read_failed, unexpected_result,
+};
+use crate::consensus::partition::RequestError;
+use model::{ContainerId, ListQuery, PolicyName, RequestId, Right, Versioning};
+use proto::{
+    convert::{properties_from, rules_from, versioning_from},
+    v1,
+};
+use state::{Command, CommandResponse, CreateContainer, LockContainer, UpdateContainer};
+
+impl Services {
+    /// The name of a policy, if the cluster has it.
+    fn parse_known_policy(&self, name: &str) -> Result<PolicyName, RequestError> {
+        let name: PolicyName = name.parse()?;
+        self.node.registry.logged_map()?.policy(&name)?;
+        Ok(name)
+    }
+
+    pub(crate) async fn create_container(
+        &self,
+        message: v1::CreateContainerRequest,
+    ) -> Result<v1::CreatedResponse, RequestError> {
+        let request_id = message.request_id.clone();
+        let (id, new) = self.new_container(message)?;
+        self.create(&id, &request_id, Command::CreateContainer(new)).await
+    }
+
+    pub(crate) async fn lock_container(
+        &self,
+        message: v1::LockContainerRequest,
+    ) -> Result<v1::CreatedResponse, RequestError> {
+        let v1::LockContainerRequest { request_id, account, container, lock, create } = message;
+        let lock = lock.unwrap_or_default().try_into()?;
+        let (_, _, id) = parse_container(&account, &container)?;
+        let command = match create {
+            Some(v1::lock_container_request::Create { policy, versioning, quota, properties }) => {
+                let versioning = versioning.or(Some(Versioning::Unlimited.number()));
+                let message = v1::CreateContainerRequest {
+                    request_id: Vec::new(),
+                    account,
+                    container,
+                    policy,
+                    versioning,
+                    quota,
+                    properties,
+                };
+                LockContainer::New(self.new_container(message)?.1, lock)
+            }
+            None => LockContainer::Existing(id, lock),
+        };
+        self.create(&id, &request_id, Command::LockContainer(command)).await
+    }
+
+    fn new_container(
+        &self,
+        message: v1::CreateContainerRequest,
+    ) -> Result<(ContainerId, CreateContainer), RequestError> {
+        let (account, container, id) = parse_container(&message.account, &message.container)?;
+        let new = CreateContainer {
+            account,
+            container,
+            policy: message.policy.map(|p| self.parse_known_policy(&p)).transpose()?,
+            versioning: versioning_from(message.versioning.unwrap_or(1))?,
+            quota: message.quota,
+            properties: properties_from(message.properties)?,
+        };
+        Ok((id, new))
+    }
+
+    async fn create(
+        &self,
+        id: &ContainerId,
+        request_id: &[u8],
+        command: Command,
+    ) -> Result<v1::CreatedResponse, RequestError> {
+        let partition = self.node.partition_for_container(id)?;
+        let reply = self.propose(partition, request_id, command).await?;
+        let CommandResponse::Created { created } = reply else {
+            return Err(unexpected_result(reply));
+        };
+        // Read-your-writes: update the account's listing before responding.
+        self.node.deliver_outbox(partition.id()).await;
+        Ok(v1::CreatedResponse { created })
+    }
+
+    pub(crate) async fn show_container(
+        &self,
+        message: v1::ContainerRequest,
+        highest_right: Right,
+    ) -> Result<v1::Container, RequestError> {
+        let id = match &message.id[..] {
+            [] => parse_container(&message.account, &message.container)?.2,
+            id => ContainerId::try_from(id)?,
+        };
+        let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
+        let record = state::read::show_container(&*view, &id);
+        // An id does not reveal the account. A caller restricted to one account must not see the containers of
+        // another, or learn whether they exist.
+        let is_restricted = !message.id.is_empty() && !message.account.is_empty();
+        let is_callers = |c: &model::Container| c.account.as_str() == message.account;
+        if is_restricted && !record.as_ref().is_ok_and(is_callers) {
+            return Err(transport::denied().into());
+        }
+        let mut record = record.map_err(read_failed)?;
+        properties::hide_private(&mut record.properties, highest_right);
+        Ok(record.into())
+    }
+
+    pub(crate) async fn update_container(
+        &self,
+        message: v1::UpdateContainerRequest,
+        highest_right: Right,
+    ) -> Result<v1::Empty, RequestError> {
+        let (_, _, id) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&id)?;
+        let policy = match message.policy {
+            None => None,
+            Some(name) if name.is_empty() => Some(None),
+            Some(name) => Some(Some(self.parse_known_policy(&name)?)),
+        };
+        let mut properties = property_changes_from(message.properties)?;
+        if PropertyOwner::Container.needs_narrowing(&properties, highest_right) {
+            let record = state::read::show_container(&*partition.linearizable_view().await?, &id);
+            // The command reports a missing container.
+            let present = record.map(|record| record.properties).unwrap_or_default();
+            PropertyOwner::Container.narrow(&mut properties, present, highest_right);
+        }
+        let command = Command::UpdateContainer(UpdateContainer {
+            container: id,
+            properties,
+            policy,
+            versioning: message.versioning.map(versioning_from).transpose()?,
+            quota: message.quota.map(|bytes| (bytes != 0).then_some(bytes)),
+        });
+        self.propose(partition, &message.request_id, command).await?;
+        Ok(v1::Empty {})
+    }
+
+    pub(crate) async fn delete_container(
+        &self,
+        message: v1::DeleteContainerRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        let (_, _, id) = parse_container(&message.account, &message.container)?;
+        self.delete_in_steps(&id, message.request_id, Command::DeleteContainer { container: id })
+            .await
+    }
+
+    pub(crate) async fn delete_empty_container(
+        &self,
+        message: v1::DeleteEmptyContainerRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        let (_, _, id) = parse_container(&message.account, &message.container)?;
+        let rules = rules_from(message.rules)?.unwrap_or_default();
+        let command = Command::DeleteEmptyContainer { container: id, rules };
+        self.delete_in_steps(&id, message.request_id, command).await
+    }
+
+    async fn delete_in_steps(
+        &self,
+        id: &ContainerId,
+        request_id: Vec<u8>,
+        command: Command,
+    ) -> Result<v1::Empty, RequestError> {
+        let partition = self.node.partition_for_container(id)?;
+        let mut reply = self.propose(partition, &request_id, command.clone()).await?;
+        // Each step removes a bounded number of delete markers. Its id is derived from the request's, so a retry gets
+        // the recorded results, and does not delete a container that was created meanwhile.
+        let mut step_id = request_id;
+        while let CommandResponse::ContainerDeleted { complete: false } = reply {
+            step_id = blake3::hash(&step_id).as_bytes()[..RequestId::LEN].to_vec();
+            reply = self.propose(partition, &step_id, command.clone()).await?;
+        }
+        self.node.deliver_outbox(partition.id()).await;
+        Ok(v1::Empty {})
+    }
+
+    pub(crate) async fn list_objects(
+        &self,
+        message: v1::ListObjectsRequest,
+    ) -> Result<v1::ListObjectsResponse, RequestError> {
+        let (_, _, id) = parse_container(&message.account, &message.container)?;
+        let query = ListQuery::try_from(message.query.unwrap_or_default())?;
+        let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
+        Ok(state::read::list_objects(&*view, &id, &query).map_err(read_failed)?.into())
+    }
+}

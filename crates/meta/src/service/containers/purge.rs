@@ -1,0 +1,331 @@
+//! Purges a container: removes all but the newest N versions of each object.
+//!
+//! In a container with Swift versioning, the latest version of an object may be a *pointer*: it has no data, and refers
+//! to the older version that is current. Below feature level 2, [`Purge`] counts a pointer like any other version, and
+//! would remove the version that it refers to. So at that feature level the leader picks the versions itself. It
+//! removes each on the condition that the object's latest version is unchanged, so no version becomes current in
+//! between.
+
+use crate::{
+    consensus::partition::{Partition, RequestError},
+    service::{Services, parse_container, read_failed, unexpected_result},
+};
+use futures::future::join_all;
+use model::{
+    ErrorKind, ListQuery, ListedName, ObjectEntry, ObjectName, Precondition, Version, level,
+};
+use proto::v1;
+use state::{
+    Command, CommandResponse, DeleteObject, MAX_REMOVED, Purge, PurgeCursor, VERSIONS_ENABLED, read,
+};
+
+/// After scanning this many versions, a step stops at the next object boundary.
+const MAX_SCANNED: usize = 10_000;
+
+impl Services {
+    pub(crate) async fn purge_container(
+        &self,
+        message: v1::PurgeContainerRequest,
+    ) -> Result<v1::PurgeContainerResponse, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&container)?;
+        let mut purge = Purge {
+            container,
+            object: message.object.map(|object| object.parse()).transpose()?,
+            keep: message.keep,
+            markers_before: message.markers_age.map(|age| self.node.now().saturating_sub(age)),
+            after: message.after.map(cursor_from_proto).transpose()?,
+            limit: MAX_REMOVED,
+            delete_grace: self.delete_grace_micros(),
+        };
+        let picked =
+            pick_versions(&*partition.linearizable_view().await?, &purge).map_err(read_failed)?;
+        if let Some(step) = picked {
+            if step.scanned > 0 || purge.after.is_some() {
+                return self.remove_picked(partition, &purge, step).await;
+            }
+            // There is nothing to remove. The command reports a missing container or object.
+            purge.keep = u32::MAX;
+        }
+        match self.propose(partition, &message.request_id, Command::Purge(purge)).await? {
+            CommandResponse::Purged { versions, markers, next } => {
+                Ok(purge_response(versions, markers, next))
+            }
+            other => Err(unexpected_result(other)),
+        }
+    }
+
+    /// Removes the picked versions. An object that was changed meanwhile keeps its versions. The commands need no
+    /// request ids, because removing a version is idempotent.
+    async fn remove_picked(
+        &self,
+        partition: &Partition,
+        purge: &Purge,
+        step: PurgeStep,
+    ) -> Result<v1::PurgeContainerResponse, RequestError> {
+        let Purge { container, delete_grace, .. } = *purge;
+        let deleted = step.deleted.into_iter().map(|object| Purge {
+            object: Some(object),
+            keep: u32::MAX,
+            after: None,
+            ..purge.clone()
+        });
+        let commands =
+            step.candidates.into_iter().map(|PurgeCandidate { object, version, latest }| {
+                Command::DeleteObject(DeleteObject {
+                    container,
+                    object,
+                    version: Some(version),
+                    is_expiry: false,
+                    marker_policy_if_missing: None,
+                    precondition: Precondition::Version(latest),
+                    delete_grace,
+                })
+            });
+        let (mut versions, mut markers) = (0, 0);
+        let proposed = commands.map(|command| partition.propose(self.node.now(), None, command));
+        for reply in join_all(proposed).await {
+            versions += u32::from(unless_changed(reply)?.is_some());
+        }
+        for mut purge in deleted {
+            loop {
+                let command = Command::Purge(purge.clone());
+                let reply = partition.propose(self.node.now(), None, command).await;
+                let Some(reply) = unless_changed(reply)? else { break };
+                let CommandResponse::Purged {
+                    versions: more_versions,
+                    markers: more_markers,
+                    next,
+                } = reply
+                else {
+                    return Err(unexpected_result(reply));
+                };
+                (versions, markers) = (versions + more_versions, markers + more_markers);
+                purge.after = next;
+                if purge.after.is_none() {
+                    break;
+                }
+            }
+        }
+        Ok(purge_response(versions, markers, step.next))
+    }
+}
+
+fn purge_response(
+    versions: u32,
+    markers: u32,
+    next: Option<PurgeCursor>,
+) -> v1::PurgeContainerResponse {
+    v1::PurgeContainerResponse { versions, markers, next: next.map(cursor_to_proto) }
+}
+
+pub(crate) fn cursor_to_proto(
+    PurgeCursor { object, version, kept }: PurgeCursor,
+) -> v1::PurgeCursor {
+    v1::PurgeCursor { object: object.to_string(), version: version.map(|version| version.0), kept }
+}
+
+pub(crate) fn cursor_from_proto(cursor: v1::PurgeCursor) -> Result<PurgeCursor, model::Error> {
+    let (object, version) = (cursor.object.parse()?, cursor.version.map(Version));
+    Ok(PurgeCursor { object, version, kept: cursor.kept })
+}
+
+/// The result of a command, or `None` if the version is gone or the object has another latest version.
+fn unless_changed(
+    reply: Result<CommandResponse, RequestError>,
+) -> Result<Option<CommandResponse>, RequestError> {
+    match reply {
+        Err(RequestError::Failed(error))
+            if matches!(error.kind, ErrorKind::NotFound | ErrorKind::Precondition) =>
+        {
+            Ok(None)
+        }
+        reply => reply.map(Some),
+    }
+}
+
+/// Picks the versions that one call removes, if the container can have pointers.
+fn pick_versions(
+    view: &dyn kvstore::Read,
+    purge: &Purge,
+) -> Result<Option<PurgeStep>, state::Failure> {
+    if read::status(view)?.feature_level >= level::VERSIONS {
+        return Ok(None);
+    }
+    match read::show_container(view, &purge.container)?.properties.contains_key(VERSIONS_ENABLED) {
+        true => PurgeStep::pick(view, purge).map(Some),
+        false => Ok(None),
+    }
+}
+
+/// A version to be removed.
+#[derive(Debug, PartialEq, Eq)]
+struct PurgeCandidate {
+    object: ObjectName,
+    version: Version,
+    /// The latest version of the object.
+    latest: Version,
+}
+
+/// The versions that one call removes.
+#[derive(Debug, Default)]
+struct PurgeStep {
+    candidates: Vec<PurgeCandidate>,
+    /// Objects that are removed with all their versions: they were deleted long ago.
+    deleted: Vec<ObjectName>,
+    scanned: usize,
+    next: Option<PurgeCursor>,
+}
+
+/// The state of the object that a step is scanning.
+#[derive(Clone, Copy)]
+struct ObjectScan {
+    latest: Version,
+    /// The version that the latest version points to, if that is a pointer.
+    current: Option<Version>,
+    kept: u32,
+    /// Whether the object is removed with all its versions.
+    deleted: bool,
+}
+
+impl PurgeStep {
+    /// Picks versions, up to the limit of one call. The newest versions are kept, and so is the current one. A pointer
+    /// that is not the latest version is obsolete.
+    fn pick(view: &dyn kvstore::Read, purge: &Purge) -> Result<Self, state::Failure> {
+        let mut query = ListQuery {
+            prefix: purge.object.as_ref().map(ToString::to_string).unwrap_or_default(),
+            versions: true,
+            limit: MAX_SCANNED as u32,
+            ..ListQuery::default()
+        };
+        if let Some(after) = &purge.after {
+            // Resume after all versions of the object, or before them: if a step stops within an object, the next one
+            // starts that object again.
+            let after_object = after.version.filter(|version| version.0 == 0);
+            query.marker = after.object.to_string();
+            query.marker_version = Some(after_object.unwrap_or(Version(u64::MAX)));
+        }
+        let mut step = Self::default();
+        let mut scan = None;
+        loop {
+            let page = read::list_objects(view, &purge.container, &query)?;
+            for entry in page.items.into_iter().filter_map(ListedName::entry) {
+                if purge.object.as_ref().is_some_and(|object| *object != entry.name) {
+                    return Ok(step);
+                }
+                if step.is_full(entry.latest) {
+                    step.next = Some(PurgeCursor { object: entry.name, version: None, kept: 0 });
+                    return Ok(step);
+                }
+                step.visit(entry, &mut scan, purge);
+            }
+            match page.next {
+                Some((marker, version)) => {
+                    (query.marker, query.marker_version) = (marker, version);
+                }
+                None => return Ok(step),
+            }
+        }
+    }
+
+    fn is_full(&self, between_objects: bool) -> bool {
+        self.candidates.len() + self.deleted.len() >= MAX_REMOVED as usize
+            || (between_objects && self.scanned >= MAX_SCANNED)
+    }
+
+    /// Processes the next version of an object. Each object's latest version comes first.
+    fn visit(&mut self, entry: ObjectEntry, scan: &mut Option<ObjectScan>, purge: &Purge) {
+        self.scanned += 1;
+        let target = state::pointed_version(entry.size, &entry.mime_type);
+        let first = ObjectScan { latest: entry.version, current: target, kept: 0, deleted: false };
+        let scan = match entry.latest {
+            true => scan.insert(first),
+            false => scan.get_or_insert(first),
+        };
+        if entry.marker {
+            let is_old = purge.markers_before.is_some_and(|time| entry.created < time);
+            if entry.latest && is_old {
+                scan.deleted = true;
+                self.deleted.push(entry.name);
+            }
+            return;
+        }
+        if scan.deleted || (target.is_some() && entry.latest) {
+            return;
+        }
+        if target.is_none() && scan.kept < purge.keep.max(1) {
+            scan.kept += 1;
+        } else if scan.current != Some(entry.version) {
+            let (version, latest) = (entry.version, scan.latest);
+            self.candidates.push(PurgeCandidate { object: entry.name, version, latest });
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The versions that a purge removes from an object. `versions` is newest first, each with its target if it is a
+    /// pointer.
+    fn removed(keep: u32, versions: &[(u64, Option<u64>)]) -> Vec<u64> {
+        let purge = Purge {
+            container: model::ContainerId([0; 32]),
+            object: None,
+            keep,
+            markers_before: None,
+            after: None,
+            limit: MAX_REMOVED,
+            delete_grace: 0,
+        };
+        let (mut step, mut scan) = (PurgeStep::default(), None);
+        for (index, (version, target)) in versions.iter().enumerate() {
+            let entry = ObjectEntry {
+                name: "o".parse().unwrap(),
+                version: Version(*version),
+                latest: index == 0,
+                marker: false,
+                drained: false,
+                content: model::ContentId([0; 16]),
+                size: 0,
+                hash: None,
+                md5: None,
+                mime_type: target.map_or("a/b".into(), |pointed| {
+                    format!("a/b;swift_bytes=3;swift_version={pointed}.{}", "02".repeat(16))
+                }),
+                policy: "EC".parse().unwrap(),
+                created: *version,
+                modified: *version,
+                delete_at: None,
+                properties: None,
+                tags: None,
+                owner: None,
+                parts: None,
+                id: None,
+                current_since: None,
+                current_until: None,
+                notes: model::Notes::default(),
+                checksum: None,
+                lock: model::Lock::default(),
+            };
+            step.visit(entry, &mut scan, &purge);
+        }
+        assert!(step.candidates.iter().all(|commands| commands.latest.0 == versions[0].0));
+        step.candidates.iter().map(|commands| commands.version.0).collect()
+    }
+
+    #[test]
+    fn purge_keeps_the_target_of_a_pointer() {
+        let plain = [(5, None), (4, None), (3, None)];
+        assert_eq!(removed(1, &plain), [4, 3]);
+        assert_eq!(removed(0, &plain), [4, 3]);
+        // Two expiring uploads, the second overwriting the first.
+        let expiring = [(8, Some(7)), (7, None), (6, Some(5)), (5, None)];
+        assert_eq!(removed(1, &expiring), [6, 5]);
+        assert_eq!(removed(2, &expiring), [6]);
+        // The oldest was restored.
+        let restored = [(9, Some(1)), (3, None), (2, None), (1, None)];
+        assert_eq!(removed(1, &restored), [2]);
+        assert_eq!(removed(2, &restored), Vec::<u64>::new());
+    }
+}

@@ -1,0 +1,235 @@
+//! Container snapshots: the calls of the job that creates one.
+
+use super::bulk::flush_response;
+use crate::{
+    consensus::partition::RequestError,
+    service::{
+        Services, objects::commit::blob_from, parse_container, read_failed, unexpected_result,
+    },
+};
+use model::{
+    AccountName, Container, ContainerId, Description, Error, JobId, ListQuery, ObjectEntry,
+    Properties, Protection, UploadId, Version, VersionId, level,
+};
+use proto::{
+    convert::{part_refs_from, properties_from},
+    v1,
+};
+use state::{
+    Command, CommandResponse, CreateSnapshot, DiscardSnapshot, DropImported, ImportBody,
+    ImportObject, ImportVersion, PublishSnapshot, SelectedParts,
+};
+use std::mem::take;
+
+impl Services {
+    pub(crate) async fn create_snapshot(
+        &self,
+        message: v1::CreateSnapshotRequest,
+    ) -> Result<v1::CreateSnapshotResponse, RequestError> {
+        let (account, container, id) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&id)?;
+        let source = message.source.ok_or_else(|| Error::invalid("the source is missing"))?;
+        let source = Container::try_from(source)?;
+        let command = Command::CreateSnapshot(CreateSnapshot {
+            account,
+            container,
+            source: source.id,
+            source_incarnation: source.incarnation,
+            job: JobId::try_from(&message.job[..])?,
+            policy: source.policy,
+            versioning: source.versioning,
+            quota: source.quota,
+            properties: source.properties,
+        });
+        match self.propose(partition, &message.request_id, command).await? {
+            CommandResponse::SnapshotTarget { incarnation, published } => {
+                Ok(v1::CreateSnapshotResponse { incarnation, published })
+            }
+            other => Err(unexpected_result(other)),
+        }
+    }
+
+    pub(crate) async fn list_snapshot(
+        &self,
+        message: v1::ListSnapshotRequest,
+    ) -> Result<v1::ListObjectsResponse, RequestError> {
+        let (_, _, id) = parse_container(&message.account, &message.container)?;
+        let job = JobId::try_from(&message.job[..])?;
+        let query = ListQuery::try_from(message.query.unwrap_or_default())?;
+        let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
+        let listing = state::read::list_snapshot_target(&*view, &id, &job, &query);
+        Ok(listing.map_err(read_failed)?.into())
+    }
+
+    pub(crate) async fn import_version(
+        &self,
+        mut message: v1::ImportVersionRequest,
+        quota_account: Option<AccountName>,
+    ) -> Result<v1::Empty, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let entry = message.entry.take().ok_or_else(|| Error::invalid("the version is missing"))?;
+        let entry = ObjectEntry::try_from(entry)?;
+        let body = if entry.marker {
+            ImportBody::Marker
+        } else if !message.parts.is_empty() {
+            ImportBody::Parts {
+                content: entry.content,
+                upload: UploadId::try_from(&message.blob[..])?,
+                parts: SelectedParts::of(part_refs_from(take(&mut message.parts))?),
+            }
+        } else {
+            let extents = self.extents_from(take(&mut message.extents))?;
+            ImportBody::Content {
+                content: entry.content,
+                blob: blob_from(&message.blob)?,
+                size: entry.size,
+                hash: entry.hash,
+                md5: entry.md5,
+                extents: (!entry.drained).then_some(extents),
+            }
+        };
+        self.import_body(container, message, entry, body, quota_account).await
+    }
+
+    /// Imports a version whose entry and body were taken from `message`.
+    pub(crate) async fn import_body(
+        &self,
+        container: ContainerId,
+        message: v1::ImportVersionRequest,
+        entry: ObjectEntry,
+        body: ImportBody,
+        quota_account: Option<AccountName>,
+    ) -> Result<v1::Empty, RequestError> {
+        let partition = self.node.partition_for_container(&container)?;
+        let target = (container, JobId::try_from(&message.job[..])?);
+        let level = state::read::status(&*partition.linearizable_view().await?)
+            .map_err(read_failed)?
+            .feature_level;
+        let protection =
+            Protection { encryption: message.encryption.map(Into::into), ..Protection::default() };
+        protection.check()?;
+        let command = import_command(
+            level,
+            target,
+            entry,
+            body,
+            properties_from(message.properties)?,
+            protection,
+        );
+        self.propose_write(partition, &message.request_id, command, quota_account).await?;
+        Ok(v1::Empty {})
+    }
+
+    pub(crate) async fn drop_imported(
+        &self,
+        message: v1::DropImportedRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&container)?;
+        let versions = message.versions.into_iter();
+        let versions = versions.map(|item| Ok((item.object.parse()?, Version(item.version))));
+        let command = Command::DropImported(DropImported {
+            container,
+            job: JobId::try_from(&message.job[..])?,
+            versions: versions.collect::<Result<_, Error>>()?,
+            delete_grace: self.delete_grace_micros(),
+        });
+        self.propose(partition, &message.request_id, command).await?;
+        Ok(v1::Empty {})
+    }
+
+    pub(crate) async fn publish_snapshot(
+        &self,
+        message: v1::PublishSnapshotRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&container)?;
+        let command = Command::PublishSnapshot(PublishSnapshot {
+            container,
+            job: JobId::try_from(&message.job[..])?,
+            objects: message.objects,
+            bytes: message.bytes,
+        });
+        self.propose(partition, &message.request_id, command).await?;
+        self.node.deliver_outbox(partition.id()).await;
+        Ok(v1::Empty {})
+    }
+
+    pub(crate) async fn discard_snapshot(
+        &self,
+        message: v1::DiscardSnapshotRequest,
+    ) -> Result<v1::FlushResponse, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&container)?;
+        let command = Command::DiscardSnapshot(DiscardSnapshot {
+            container,
+            job: message.job.map(|job| JobId::try_from(&job[..])).transpose()?,
+            delete_grace: self.delete_grace_micros(),
+        });
+        flush_response(self.propose(partition, &message.request_id, command).await?)
+    }
+}
+
+/// The command that writes a version into a snapshot's target, for a partition at this feature level.
+fn import_command(
+    level: u32,
+    (container, job): (ContainerId, JobId),
+    entry: ObjectEntry,
+    body: ImportBody,
+    properties: Properties,
+    protection: Protection,
+) -> Command {
+    let ObjectEntry { version, created, modified, delete_at, .. } = entry;
+    if level < level::VERSIONS && protection.is_empty() {
+        let ObjectEntry { name: object, policy, mime_type, .. } = entry;
+        return Command::ImportVersion(Box::new(ImportVersion {
+            container,
+            job,
+            object,
+            version,
+            body,
+            created,
+            modified,
+            policy,
+            mime_type,
+            delete_at,
+            properties,
+        }));
+    }
+    // Only callers that support version ids send tags. Such a caller sends no id for the null version of a container
+    // that never had version ids.
+    let id = entry.id.or(entry.tags.is_some().then_some(VersionId::Null));
+    let mut description = Description {
+        media_type: entry.media_type().to_owned(),
+        notes: entry.notes,
+        checksum: entry.checksum,
+        tags: entry.tags.unwrap_or_default(),
+        ..Description::default()
+    };
+    description.set_flat_properties(properties);
+    if matches!(body, ImportBody::Content { extents: Some(_), .. }) {
+        // An older caller copies the parts of a multipart object as plain extents. Drop the multipart ETag, which
+        // would otherwise survive an append.
+        description
+            .notes
+            .etag
+            .take_if(|etag| etag.contains('-') && description.notes.bytes.is_none());
+    }
+    Command::ImportObject(Box::new(ImportObject {
+        container,
+        job,
+        object: entry.name,
+        version,
+        id,
+        latest: entry.latest,
+        current_since: entry.current_since,
+        current_until: entry.current_until,
+        body,
+        created,
+        modified,
+        policy: entry.policy,
+        description,
+        delete_at,
+        protection,
+    }))
+}

@@ -1,0 +1,260 @@
+//! Inline data: small objects whose bytes are part of the command that stores them.
+//!
+//! The leader may decline an attempt. A declined attempt does not reach the log, so its result is not recorded and
+//! implies nothing about other attempts. It is returned as an outcome rather than an error, because callers treat
+//! errors as final.
+
+mod age;
+mod intake;
+
+use super::{
+    commit::commit_response,
+    prepare::{check_encryption, check_frozen, check_quota},
+};
+use crate::{
+    consensus::partition::{Partition, RequestError},
+    node::backlog::BacklogGuard,
+    service::{Services, parse_container, read_failed},
+};
+use intake::{ChunksReason, InlineOffer, pack_tolerance};
+use kvstore::Read;
+use model::{
+    AccountName, BlobId, ClusterMap, Container, ContainerId, ContentId, Error, Hash, JobId,
+    MAX_SMALL_BYTES, ObjectEntry, Policy, PolicyName, SmallBytes,
+};
+use proto::{
+    Message,
+    convert::hash_from,
+    v1::{self, small_response::Outcome},
+};
+use state::{CommandResponse, Failure, ImportBody, VersionPayload, read};
+use std::mem::take;
+
+/// Why an attempt is not proposed: it is outside the age limit, the object must be written as chunks, or a check
+/// failed.
+enum DeclineReason {
+    Untimely,
+    AsChunks(ChunksReason),
+    Rejected(Failure),
+}
+
+impl<T: Into<Failure>> From<T> for DeclineReason {
+    fn from(failure: T) -> Self {
+        Self::Rejected(failure.into())
+    }
+}
+
+impl Services {
+    pub(crate) async fn store_small(
+        &self,
+        message: v1::StoreSmallRequest,
+        is_daemon: bool,
+        quota_account: Option<AccountName>,
+    ) -> Result<v1::SmallResponse, RequestError> {
+        let request_bytes = message.encoded_len();
+        let mut object = message.object.ok_or_else(|| Error::invalid("the object is missing"))?;
+        let (_, _, id) = parse_container(&object.account, &object.container)?;
+        let partition = self.node.partition_for_container(&id)?;
+        check_no_chunks(&object.blob, object.extents.len())?;
+        let (bytes, _) =
+            verify_inline_data(message.content, object.size, hash_from(object.hash.clone())?)?;
+        let request_id = take(&mut object.request_id);
+
+        let view = partition.linearizable_view().await?;
+        let (map, now) = (self.node.registry.map()?, self.log_time(partition)?);
+        let target = container_and_policy(&*view, &map, &id, &object);
+        let policy = target.as_ref().ok().map(|(_, policy)| *policy);
+        let admitted = async {
+            if !age::is_timely(object.first_sent, now) {
+                return Err(DeclineReason::Untimely);
+            }
+            let (container, policy) = target?;
+            check_frozen(&container, now)?;
+            check_encryption(&container, is_daemon)?;
+            self.check_container_quota(&*view, &container, &object)?;
+            let offer = InlineOffer { map: &map, policy, size: object.size, request_bytes };
+            Ok((self.admit_offer(partition, offer).await?, container.incarnation, policy))
+        };
+        let reply = match admitted.await {
+            Ok((_backlog_guard, current_incarnation, policy)) => {
+                drop(view);
+                let incarnation =
+                    if object.incarnation == 0 { current_incarnation } else { object.incarnation };
+                object.policy = policy.name.to_string();
+                object
+                    .content
+                    .get_or_insert_with(|| ContentId(self.node.seams.random_bytes()).0.to_vec());
+                let command =
+                    self.store_command(id, object, VersionPayload::Bytes { incarnation, bytes })?;
+                self.propose_write(partition, &request_id, command, quota_account).await?
+            }
+            Err(declined) => match age::recorded_result(&*view, &request_id)? {
+                Some(reply) => reply,
+                None => return self.decline(partition, declined),
+            },
+        };
+        let outcome = Outcome::Stored(store_response(partition, &map, policy, reply)?);
+        let policy = policy.map(|policy| policy.name.to_string()).unwrap_or_default();
+        Ok(v1::SmallResponse { policy, ..self.respond(partition, outcome) })
+    }
+
+    /// Imports a small object into a snapshot. This needs no age check: the request specifies its version, and only its
+    /// job writes to the target.
+    pub(crate) async fn import_small(
+        &self,
+        message: v1::ImportSmallRequest,
+        quota_account: Option<AccountName>,
+    ) -> Result<v1::SmallResponse, RequestError> {
+        let request_bytes = message.encoded_len();
+        let mut version = message.version.unwrap_or_default();
+        let (_, _, id) = parse_container(&version.account, &version.container)?;
+        let partition = self.node.partition_for_container(&id)?;
+        check_no_chunks(&version.blob, version.extents.len() + version.parts.len())?;
+        let entry = version.entry.take().filter(|entry| !entry.marker && !entry.drained);
+        let entry =
+            entry.ok_or_else(|| Error::invalid("inline data requires a version that has data"))?;
+        let entry = ObjectEntry::try_from(entry)?;
+        let (bytes, hash) = verify_inline_data(message.content, entry.size, entry.hash)?;
+        let job = JobId::try_from(&version.job[..])?;
+
+        let view = partition.linearizable_view().await?;
+        let map = self.node.registry.map()?;
+        let admitted = async {
+            read::show_snapshot_target(&*view, &id, &job)?;
+            let policy = map.policy(&entry.policy)?;
+            let offer = InlineOffer { map: &map, policy, size: entry.size, request_bytes };
+            self.admit_offer(partition, offer).await
+        };
+        match admitted.await {
+            Ok(_backlog_guard) => {
+                drop(view);
+                let body =
+                    ImportBody::Bytes { content: entry.content, hash, md5: entry.md5, bytes };
+                self.import_body(id, version, entry, body, quota_account).await?;
+            }
+            Err(_) if age::recorded_result(&*view, &version.request_id)?.is_some() => {}
+            Err(declined) => return self.decline(partition, declined),
+        }
+        Ok(self.respond(partition, Outcome::Imported(v1::Empty {})))
+    }
+
+    async fn admit_offer(
+        &self,
+        partition: &Partition,
+        offer: InlineOffer<'_>,
+    ) -> Result<BacklogGuard<'_>, DeclineReason> {
+        self.accept_inline(partition, offer).await?.map_err(DeclineReason::AsChunks)
+    }
+
+    fn check_container_quota(
+        &self,
+        view: &dyn Read,
+        container: &Container,
+        object: &v1::StoreObjectRequest,
+    ) -> Result<(), Failure> {
+        if check_quota(container, 0, object.size).is_ok() {
+            return Ok(());
+        }
+        let name = object.object.parse()?;
+        let freed = read::replaced_bytes(view, &container.id, &name, self.node.now())?;
+        Ok(check_quota(container, freed, object.size)?)
+    }
+
+    fn decline(
+        &self,
+        partition: &Partition,
+        why: DeclineReason,
+    ) -> Result<v1::SmallResponse, RequestError> {
+        let accepts_none = matches!(why, DeclineReason::AsChunks(reason) if reason.concerns_all());
+        let (reason, outcome) = match why {
+            DeclineReason::Untimely => ("untimely", Outcome::Untimely(v1::Empty {})),
+            DeclineReason::AsChunks(reason) => {
+                (reason.name(), Outcome::AsChunks(reason.name().into()))
+            }
+            DeclineReason::Rejected(Failure::Rejected(error)) => {
+                ("refused", Outcome::Refused(error.into()))
+            }
+            DeclineReason::Rejected(fatal) => return Err(read_failed(fatal)),
+        };
+        metrics::counter!("cairn_small_declined_total", "reason" => reason).increment(1);
+        let response = self.respond(partition, outcome);
+        Ok(if accepts_none { v1::SmallResponse { small_bytes: 0, ..response } } else { response })
+    }
+
+    fn respond(&self, partition: &Partition, outcome: Outcome) -> v1::SmallResponse {
+        v1::SmallResponse {
+            outcome: Some(outcome),
+            small_bytes: self.inline_limit(partition),
+            log_time: partition.time(self.node.now()),
+            policy: String::new(),
+        }
+    }
+}
+
+/// The response for a stored version. Inline data is in the logs of a majority now, and in a pack later, so its
+/// tolerance is the lower of the two.
+pub(crate) fn store_response(
+    partition: &Partition,
+    map: &ClusterMap,
+    policy: Option<&Policy>,
+    reply: CommandResponse,
+) -> Result<v1::CommitResponse, RequestError> {
+    let mut response = commit_response(reply)?;
+    if response.blob == BlobId::NONE.0 && response.size > 0 {
+        let voters = partition.raft().metrics().borrow().membership_config.voter_ids().count();
+        let packed_tolerance = policy.and_then(|policy| pack_tolerance(map, policy)).unwrap_or(0);
+        response.tolerance = packed_tolerance.min(voters.saturating_sub(1) as u32 / 2);
+    }
+    Ok(response)
+}
+
+/// The container and the policy of a new object.
+fn container_and_policy<'a>(
+    view: &dyn Read,
+    map: &'a ClusterMap,
+    id: &ContainerId,
+    object: &v1::StoreObjectRequest,
+) -> Result<(Container, &'a Policy), Failure> {
+    let requested = (!object.policy.is_empty()).then(|| object.policy.parse::<PolicyName>());
+    let requested = requested.transpose()?;
+    // Report an unknown policy before the caller creates a container for the object.
+    requested.as_ref().map(|requested| map.policy(requested)).transpose()?;
+    let container = match read::find_container(view, id)? {
+        Some(container) => container,
+        // This read produces the error message.
+        None => read::show_container(view, id)?,
+    };
+    let policy =
+        map.choose_policy(requested.as_ref(), container.policy.as_ref(), Some(object.size))?;
+    Ok((container, policy))
+}
+
+fn check_no_chunks(blob: &[u8], extents: usize) -> Result<(), Error> {
+    if blob.is_empty() && extents == 0 {
+        return Ok(());
+    }
+    Err(Error::invalid("an object's data must be sent either inline or as chunks, not both"))
+}
+
+/// Returns the inline data of a request, if it matches the size and hash. Mismatched data could never be packed.
+fn verify_inline_data(
+    inline_data: Option<v1::SmallBytes>,
+    size: u64,
+    hash: Option<Hash>,
+) -> Result<(SmallBytes, Hash), Error> {
+    let bytes = inline_data.unwrap_or_default().bytes;
+    let sent = bytes.len() as u64;
+    let why = if sent > MAX_SMALL_BYTES {
+        format!(
+            "inline data is limited to {MAX_SMALL_BYTES} bytes, not {sent}: write the object as \
+         chunks"
+        )
+    } else if sent != size {
+        format!("the inline data has {sent} bytes, but the request declares {size}")
+    } else if let Some(hash) = hash.filter(|hash| blake3::hash(&bytes) == hash.0) {
+        return Ok((bytes.into(), hash));
+    } else {
+        "the request's BLAKE3 hash is missing, or does not match the inline data".to_owned()
+    };
+    Err(Error::invalid(why))
+}

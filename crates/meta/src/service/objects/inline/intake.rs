@@ -1,0 +1,123 @@
+//! Decides whether the leader accepts an object inline, or asks for chunks.
+
+use crate::{
+    consensus::partition::Partition,
+    node::backlog::{BacklogGuard, MAX_UNPACKED_BYTES},
+    service::Services,
+};
+use model::{ClusterMap, Error, MAX_SMALL_BYTES, PartitionId, Policy, Worker, level};
+
+/// Maximum size of a request with its inline data, so that its command fits into a log entry.
+const MAX_REQUEST_BYTES: usize = 192 << 10;
+
+/// Copies of inline data that are still to be written: one in the state store, and two in Raft snapshots.
+const LATER_COPIES: u64 = 3;
+
+/// Why an object must be written as chunks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ChunksReason {
+    /// Inline data is disabled by the setting, by the feature level, or because no packer runs.
+    Off,
+    TooLarge,
+    /// Too few volumes accept chunks of the policy. `Prepare` returns the details.
+    Unplaceable,
+    PackFailed,
+    PacksPaused,
+    LowDiskSpace,
+    LogBacklog,
+    PackBacklog,
+}
+
+impl ChunksReason {
+    /// Its name in responses and metrics.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Off => "off",
+            Self::TooLarge => "too_large",
+            Self::Unplaceable => "unplaceable",
+            Self::PackFailed => "pack_failed",
+            Self::PacksPaused => "packs_paused",
+            Self::LowDiskSpace => "disk_short",
+            Self::LogBacklog => "log_backlog",
+            Self::PackBacklog => "pack_backlog",
+        }
+    }
+
+    /// Whether the reason currently applies to objects of every size and policy.
+    pub(super) fn concerns_all(self) -> bool {
+        !matches!(self, Self::TooLarge | Self::Unplaceable | Self::PackFailed)
+    }
+}
+
+/// An object that a caller wants to store inline.
+pub(super) struct InlineOffer<'a> {
+    pub(super) map: &'a ClusterMap,
+    pub(super) policy: &'a Policy,
+    pub(super) size: u64,
+    pub(super) request_bytes: usize,
+}
+
+impl Services {
+    /// The largest object that a partition accepts inline while no resource is short.
+    pub(super) fn inline_limit(&self, partition: &Partition) -> u32 {
+        match partition.feature_level() >= level::SMALL_OBJECTS && self.node.has_packer() {
+            true => self.node.config.small_bytes.min(MAX_SMALL_BYTES) as u32,
+            false => 0,
+        }
+    }
+
+    /// The limit that is published in the map: the lowest of all data partitions.
+    pub(crate) fn announced_inline_limit(&self) -> u32 {
+        let data = self.node.partitions.values().filter(|p| p.id() != PartitionId::DIRECTORY);
+        data.map(|partition| self.inline_limit(partition)).min().unwrap_or(0)
+    }
+
+    /// Adds an object to the log backlog, unless it must be written as chunks.
+    pub(super) async fn accept_inline(
+        &self,
+        partition: &Partition,
+        offer: InlineOffer<'_>,
+    ) -> Result<Result<BacklogGuard<'_>, ChunksReason>, Error> {
+        let (node, limit) = (&self.node, u64::from(self.inline_limit(partition)));
+        let unpacked_bytes = node.backlog.unpacked_bytes(|| self.count_unpacked_bytes())?;
+        Ok(if limit == 0 {
+            Err(ChunksReason::Off)
+        } else if offer.size > limit || offer.request_bytes > MAX_REQUEST_BYTES {
+            Err(ChunksReason::TooLarge)
+        } else if pack_tolerance(offer.map, offer.policy).is_none() {
+            Err(ChunksReason::Unplaceable)
+        } else if !self.node.accepts_inline(&offer.policy.name) {
+            Err(ChunksReason::PackFailed)
+        } else if node.registry.settings().pause(Worker::Packs, self.node.time()).is_some() {
+            Err(ChunksReason::PacksPaused)
+        } else if unpacked_bytes >= MAX_UNPACKED_BYTES {
+            Err(ChunksReason::PackBacklog)
+        } else if !node.space.has_ample_space(LATER_COPIES * unpacked_bytes).await {
+            Err(ChunksReason::LowDiskSpace)
+        } else {
+            node.backlog.try_reserve(offer.size).ok_or(ChunksReason::LogBacklog)
+        })
+    }
+
+    fn count_unpacked_bytes(&self) -> Result<u64, Error> {
+        let led_partitions =
+            self.node.partitions.values().filter(|partition| partition.is_leader());
+        led_partitions
+            .map(|partition| match state::read::status(&*partition.local_view()) {
+                Ok(status) => Ok(status.small.unpacked_weight),
+                Err(failure) => Err(Error::internal(failure.to_string())),
+            })
+            .sum()
+    }
+}
+
+/// The losses that a pack written now would survive; `None` if none can be placed. Placement fails only for lack of
+/// volumes, so counting them is enough. Remote volumes get no packs, because compaction would read them back.
+pub(super) fn pack_tolerance(map: &ClusterMap, policy: &Policy) -> Option<u32> {
+    let (method, pool) = (policy.method, map.pool_of(&policy.name));
+    let existing = pool.iter().filter(|v| v.exists() && !v.is_remote());
+    let writable = pool.iter().filter(|v| v.takes_chunks()).take(method.width()).count();
+    let placeable =
+        existing.take(method.width()).count() == method.width() && writable >= method.quorum();
+    placeable.then(|| (writable - method.data()) as u32)
+}

@@ -1,0 +1,218 @@
+//! Looks up a version and the location of its data.
+//!
+//! A capability grants access to every byte of a blob, and a pack holds objects of many accounts. So no capability is
+//! ever issued for a pack: daemons read packs with the cluster secret, and users receive the bytes.
+
+use crate::{
+    consensus::partition::{Partition, RequestError},
+    node::chunk_rpc::volume_refs,
+    service::{Services, parse_container, read_failed},
+};
+use model::{ContainerId, Error, Notes, Object, ObjectName};
+use proto::{convert::lookup_from, v1};
+use state::{
+    Failure,
+    read::{self, SmallSource},
+};
+
+/// Maximum attempts to unpack or read a small object that keeps being moved or replaced. The version is read again
+/// after each attempt.
+const MAX_ATTEMPTS: usize = 4;
+
+impl Services {
+    /// Returns a version without its chunk map, even if its data was discarded.
+    pub(crate) async fn show_object(
+        &self,
+        message: v1::LocateRequest,
+    ) -> Result<v1::Object, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let name: ObjectName = message.object.parse()?;
+        let view = self.node.partition_for_container(&container)?.linearizable_view().await?;
+        let lookup = lookup_from(&message)?;
+        let is_gateway = lookup.rules.is_some();
+        let object = read::show_object(&*view, &container, &name, lookup).map_err(read_failed)?;
+        Ok(if is_gateway { object.into() } else { self.object_to_proto(object)? })
+    }
+
+    pub(crate) async fn locate(
+        &self,
+        message: v1::LocateRequest,
+        is_daemon: bool,
+    ) -> Result<v1::LocateResponse, RequestError> {
+        let (account, container, id) = parse_container(&message.account, &message.container)?;
+        let name: ObjectName = message.object.parse()?;
+        let partition = self.node.partition_for_container(&id)?;
+        if (message.verify && !message.place_only) || (message.place_only && !message.small) {
+            return Err(
+                Error::invalid("`verify` requires `place_only`, which requires `small`").into()
+            );
+        }
+        let mut last_failure = None;
+        for attempt in 0..=MAX_ATTEMPTS {
+            let result = find_version(&*partition.linearizable_view().await?, &id, &name, &message);
+            let (object, source) = result.map_err(read_failed)?;
+            let Some(source) = source else { return Ok(self.response_with_chunks(object)?) };
+            let place = source.place();
+            // A failure counts only if the data is still at the location that failed.
+            if let Some((_, error)) = last_failure.take().filter(|(at, _)| *at == place) {
+                return Err(RequestError::Failed(error));
+            }
+            if attempt == MAX_ATTEMPTS {
+                break;
+            }
+            if !message.small {
+                let unpacked = Box::pin(self.node.unpack(id, &name, object.entry.version)).await;
+                last_failure = unpacked.err().map(|error| (place, error));
+                continue;
+            }
+            let is_inline = matches!(source, SmallSource::Waiting { .. });
+            let response =
+                self.response_with_small_object(partition, object, source, &message).await?;
+            if is_inline || is_daemon || message.place_only {
+                return Ok(response);
+            }
+            let reading =
+                self.node.read_packed(account.clone(), container.clone(), response.clone());
+            match Box::pin(reading).await {
+                Ok(bytes) => return Ok(with_bytes(response, bytes.into())),
+                Err(error) => last_failure = Some((place, error)),
+            }
+        }
+        Err(keeps_changing_error(&name))
+    }
+
+    /// The same as [`Self::show_object`]. It is a separate RPC so that older metadata nodes reject the lookups that
+    /// they would misinterpret.
+    pub(crate) async fn show_revision(
+        &self,
+        message: v1::LocateRequest,
+    ) -> Result<v1::Object, RequestError> {
+        self.show_object(message).await
+    }
+
+    /// The same as [`Self::locate`], and a separate RPC for the same reason as [`Self::show_revision`].
+    pub(crate) async fn locate_revision(
+        &self,
+        message: v1::LocateRequest,
+        is_daemon: bool,
+    ) -> Result<v1::LocateResponse, RequestError> {
+        self.locate(message, is_daemon).await
+    }
+
+    /// Moves the current version to its own chunks, if it is a small object. A failure is reported as *unavailable*,
+    /// because it implies nothing about an earlier attempt of the append.
+    pub(crate) async fn unpack_for_append(
+        &self,
+        partition: &Partition,
+        id: ContainerId,
+        name: &ObjectName,
+    ) -> Result<(), RequestError> {
+        for attempt in 0..=MAX_ATTEMPTS {
+            let result =
+                read::small_object(&*partition.linearizable_view().await?, &id, name, None);
+            let version = match result {
+                Ok(Some(_)) if attempt == MAX_ATTEMPTS => break,
+                Ok(Some(small_object)) => small_object.at.version,
+                Ok(None) | Err(Failure::Rejected(_)) => return Ok(()),
+                Err(fatal) => return Err(read_failed(fatal)),
+            };
+            self.node.unpack(id, name, version).await.map_err(|error| {
+                Error::unavailable(format!("cannot unpack object {name} for the append: {error}"))
+            })?;
+        }
+        Err(keeps_changing_error(name))
+    }
+
+    /// Converts an object to its message. An object that is not packed yet is reported with the method of its policy.
+    fn object_to_proto(&self, mut object: Object) -> Result<v1::Object, Error> {
+        let entry = &object.entry;
+        if object.method.is_none() && entry.size > 0 && !entry.drained {
+            let map = self.node.registry.logged_map()?;
+            object.method = map.policy(&entry.policy).ok().map(|policy| policy.method);
+        }
+        Ok(object.into())
+    }
+
+    fn response_with_chunks(&self, object: Object) -> Result<v1::LocateResponse, Error> {
+        let (volumes, capabilities) = self.read_access_to(object.extents().iter())?;
+        Ok(v1::LocateResponse {
+            object: Some(object.into()),
+            volumes,
+            small: None,
+            capabilities,
+            capability_seconds: self.capability_seconds(),
+        })
+    }
+
+    async fn response_with_small_object(
+        &self,
+        partition: &Partition,
+        object: Object,
+        source: SmallSource,
+        message: &v1::LocateRequest,
+    ) -> Result<v1::LocateResponse, Error> {
+        let mut small =
+            v1::SmallContent { place: Some(source.place().into()), ..Default::default() };
+        let mut volumes = Vec::new();
+        match source {
+            SmallSource::Waiting { since, bytes, .. } => {
+                small.waited_micros = partition.time(self.node.now()).saturating_sub(since);
+                small.content = (!message.place_only).then(|| bytes.0.into());
+            }
+            SmallSource::Packed { extent, offset } => {
+                if message.verify {
+                    small.verified =
+                        Box::pin(self.verify_packed(partition, &extent, offset, object.entry.size))
+                            .await?;
+                }
+                let map = self.node.registry.map()?;
+                volumes = volume_refs(&map, extent.chunks().map(|(volume, _)| volume))?;
+                small.pack = Some(extent.into());
+            }
+        }
+        Ok(v1::LocateResponse {
+            object: Some(self.object_to_proto(object)?),
+            volumes,
+            small: Some(small),
+            capabilities: Vec::new(),
+            capability_seconds: self.capability_seconds(),
+        })
+    }
+}
+
+/// Finds the requested version, in a form that the caller understands.
+fn find_version(
+    view: &dyn kvstore::Read,
+    container: &ContainerId,
+    name: &ObjectName,
+    message: &v1::LocateRequest,
+) -> Result<(Object, Option<SmallSource>), Failure> {
+    let lookup = lookup_from(message)?;
+    let (mut object, source) = read::locate_any(view, container, name, lookup)?;
+    if object.encryption.is_some() && !message.cipher_text {
+        let why = format!(
+            "{name} is encrypted: read it through a gateway of the release that the cluster \
+             runs"
+        );
+        return Err(Error::invalid(why).into());
+    }
+    if object.entry.parts.is_some() && !message.pages {
+        object = read::locate(view, container, name, lookup)?;
+        // An older caller copies a multipart object as plain extents. Drop the multipart ETag, which the copy would
+        // otherwise keep after an append.
+        object.entry.mime_type = object.entry.media_type().to_owned();
+        object.entry.notes = Notes::default();
+    }
+    Ok((object, source))
+}
+
+/// Replaces the pack's chunks in a response with the object's bytes.
+fn with_bytes(response: v1::LocateResponse, bytes: v1::SmallBytes) -> v1::LocateResponse {
+    let small =
+        response.small.map(|small| v1::SmallContent { content: Some(bytes), pack: None, ..small });
+    v1::LocateResponse { small, volumes: Vec::new(), ..response }
+}
+
+fn keeps_changing_error(name: &ObjectName) -> RequestError {
+    Error::unavailable(format!("object {name} keeps being replaced or moved: try again")).into()
+}

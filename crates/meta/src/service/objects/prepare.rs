@@ -1,0 +1,289 @@
+//! Places the next metachunks of an upload.
+
+use super::commit::blob_from;
+use crate::{
+    consensus::partition::RequestError,
+    node::chunk_rpc::volume_refs,
+    service::{Services, parse_container, read_failed},
+};
+use model::{
+    AccountName, BlobId, ClusterMap, ContainerId, DocumentKind, Error, ErrorKind, JobId, Method,
+    ObjectName, Policy, PolicyName, Subject, VolumeId, WriteId,
+};
+use placement::Placement;
+use proto::v1;
+use std::collections::BTreeSet;
+
+/// Maximum metachunks placed per call.
+const MAX_METACHUNKS: u32 = 16;
+
+/// Maximum blob ids issued per call. A version cannot have more extents.
+const MAX_BLOBS: u32 = 1024;
+
+/// The number of spare volumes offered with each metachunk's placement.
+const SPARES: usize = 3;
+
+impl Services {
+    pub(crate) async fn prepare(
+        &self,
+        message: v1::PrepareRequest,
+        is_daemon: bool,
+        quota_account: Option<AccountName>,
+    ) -> Result<v1::PrepareResponse, RequestError> {
+        let (_, _, id) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&id)?;
+        // Redirect first: the leader may have the free space that this node lacks.
+        partition.check_is_leader()?;
+        self.node.admission.check_log()?;
+        self.node.space.check_growth().await?;
+        let requested: Option<PolicyName> =
+            message.policy.as_deref().map(str::parse).transpose()?;
+        let map = self.node.registry.map()?;
+        // Report an unknown policy before the caller creates a container for the object.
+        requested.as_ref().map_or(Ok(()), |requested| map.policy(requested).map(drop))?;
+        let view = partition.linearizable_view().await?;
+        // Write ids are minted from log time, because the GC watermark is in log time. If nothing was committed for a
+        // while, log time is later than the value in the state.
+        let log_time = state::read::status(&*view).map_err(read_failed)?.log_time;
+        let log_time = self.node.mint_time(log_time.max(partition.time(self.node.now())))?;
+        let container = match &message.job {
+            // Only the job that makes a snapshot sees its target, which nothing else writes to.
+            Some(job) => {
+                state::read::show_snapshot_target(&*view, &id, &JobId::try_from(&job[..])?)
+            }
+            None => state::read::show_container(&*view, &id),
+        };
+        let container = container.map_err(read_failed)?;
+        check_frozen(&container, log_time)?;
+        // Truncations and snapshots add no new data.
+        if !message.shrinks {
+            check_encryption(&container, is_daemon)?;
+            self.check_quotas((partition, &*view), &container, &message, quota_account).await?;
+        }
+        let write =
+            WriteId::new(log_time / 1000, u16::from_le_bytes(self.node.seams.random_bytes()));
+        let new_blob = || BlobId::new(id.slot(), self.node.seams.random_bytes());
+        let prepared = v1::PrepareResponse {
+            container_id: id.0.to_vec(),
+            incarnation: container.incarnation,
+            write: write.0,
+            ..Default::default()
+        };
+        if message.blobs > 0 {
+            let blobs: Vec<_> = (0..message.blobs.min(MAX_BLOBS)).map(|_| new_blob()).collect();
+            return Ok(v1::PrepareResponse {
+                capabilities: self.copy_capabilities(&blobs),
+                capability_seconds: self.capability_seconds(),
+                blobs: blobs.iter().map(|blob| blob.0.to_vec()).collect(),
+                ..prepared
+            });
+        }
+        let policy = match message.append_to {
+            Some(name) => policy_of_existing(&*view, &id, &name.parse()?, &map)?,
+            None => None,
+        };
+        // Ignore the size of a part, because all parts of a version must have the same method.
+        let size = message.size.filter(|_| message.part_of.is_none());
+        let policy = match policy {
+            Some(policy) => policy,
+            None => map.choose_policy(requested.as_ref(), container.policy.as_ref(), size)?,
+        };
+        if self.node.admission.awaits_volumes.load(std::sync::atomic::Ordering::Relaxed)
+            && map.pool_of(&policy.name).len() < policy.method.width()
+        {
+            return Err(Error::unavailable(
+                "the new cluster is still waiting for its volumes to register",
+            )
+            .into());
+        }
+
+        let avoid: Vec<_> = message.avoid.into_iter().map(VolumeId).collect();
+        let count = message.metachunks.clamp(1, MAX_METACHUNKS);
+        let placements = (0..count)
+            .map(|_| self.place(&map, policy, &avoid))
+            .collect::<Result<Vec<_>, Error>>()?;
+        let blob = match &message.blob[..] {
+            [] => new_blob(),
+            given => {
+                let blob = blob_from(given)?;
+                self.check_upload(&*view, &blob, &container, &message.upload)?;
+                blob
+            }
+        };
+        let width = policy.method.width();
+        let placed: BTreeSet<_> = placements.iter().flat_map(all_volumes).collect();
+        Ok(v1::PrepareResponse {
+            upload: self.upload_proof(&blob, &id, container.incarnation),
+            capabilities: self.write_capabilities(&blob, placed.iter().copied()),
+            capability_seconds: self.capability_seconds(),
+            blob: blob.0.to_vec(),
+            policy: Some(policy.clone().into()),
+            volumes: volume_refs(&map, placed.into_iter())?,
+            placements: placements.into_iter().map(|p| placement_to_proto(p, width)).collect(),
+            ..prepared
+        })
+    }
+
+    pub(crate) fn place(
+        &self,
+        map: &ClusterMap,
+        policy: &Policy,
+        avoid: &[VolumeId],
+    ) -> Result<Placement, Error> {
+        let seed = u64::from_le_bytes(self.node.seams.random_bytes());
+        let pool = map.pool_of(&policy.name);
+        let place = |method| placement::place(&pool, method, avoid, SPARES, seed);
+        let failure = match place(policy.method) {
+            Ok(placement) => return Ok(placement),
+            Err(failure) => failure,
+        };
+        if let placement::Error::TooFew { take, avoided, .. } = failure
+            && let Some(narrower) = reduce_redundancy(policy.method, take - avoided)
+            && let Ok(placement) = place(narrower)
+        {
+            return Ok(placement);
+        }
+        let (full_volumes, error) =
+            (pool.iter().filter(|v| v.is_full()).count(), Error::from(failure.clone()));
+        let class = map.classes.get(&policy.name).map(|class| format!(" (class {class})"));
+        let name = format!("{}{}", policy.name, class.unwrap_or_default());
+        let volume_error = pool.iter().find_map(|volume| {
+            Some(format!("; volume {}: {}", volume.id, volume.vitals.trouble.as_ref()?))
+        });
+        match failure {
+            // Full volumes are the cause, so return an error that clients do not retry.
+            placement::Error::TooFew { exist, take, avoided, .. }
+                if full_volumes > 0 && take - avoided + full_volumes >= policy.method.quorum() =>
+            {
+                self.node.space.note_rejection();
+                let quorum = policy.method.quorum();
+                let shortage = pool.iter().filter(|volume| volume.is_full()).find_map(|volume| {
+                    Some(format!("; volume {}: {}", volume.id, volume.vitals.shortage.as_ref()?))
+                });
+                let message = format!(
+                    "policy {name} needs at least {quorum} writable volumes, but {full_volumes} of \
+                     {exist} are full: add volumes, or delete data{}",
+                    shortage.unwrap_or_default()
+                );
+                Err(Error::new(ErrorKind::Exhausted, Subject::Volume, message))
+            }
+            _ => Err(Error {
+                message: format!(
+                    "policy {name}: {}{}",
+                    error.message,
+                    volume_error.unwrap_or_default()
+                ),
+                ..error
+            }),
+        }
+    }
+}
+
+/// Reduces a method's redundancy by the number of missing volumes. While enough volumes exist but some are down, a
+/// write proceeds as long as its quorum can be met, and repair adds the remaining chunks.
+fn reduce_redundancy(method: Method, volumes: usize) -> Option<Method> {
+    if volumes < method.quorum() {
+        return None;
+    }
+    let missing = u8::try_from(method.width().checked_sub(volumes)?).ok()?;
+    let narrower = match method {
+        Method::Copies { copies } => Method::Copies { copies: copies.checked_sub(missing)? },
+        Method::Erasure { data, parity } => {
+            Method::Erasure { data, parity: parity.checked_sub(missing)? }
+        }
+    };
+    narrower.checked().ok()
+}
+
+/// The policy of the object to be appended to, if both the object and its policy exist.
+fn policy_of_existing<'a>(
+    view: &dyn kvstore::Read,
+    container: &ContainerId,
+    object: &ObjectName,
+    map: &'a ClusterMap,
+) -> Result<Option<&'a Policy>, RequestError> {
+    match state::read::show_object(view, container, object, None) {
+        // Report this before the caller writes its chunks.
+        Ok(existing) if existing.entry.drained => Err(Error::new(
+            ErrorKind::Drained,
+            Subject::Object,
+            format!("the data of object {object} was discarded"),
+        )
+        .into()),
+        Ok(existing) => Ok(map.policy(&existing.entry.policy).ok()),
+        Err(state::Failure::Rejected(error)) if error.kind == ErrorKind::NotFound => Ok(None),
+        Err(failure) => Err(read_failed(failure)),
+    }
+}
+
+/// Rejects an upload to a frozen container before its chunks are written.
+pub(crate) fn check_frozen(container: &model::Container, now: u64) -> Result<(), Error> {
+    container.frozen.refusal(&container.name, now).map_or(Ok(()), Err)
+}
+
+/// Only gateways encrypt, so any other writer would store plaintext.
+pub(crate) fn check_encryption(container: &model::Container, is_daemon: bool) -> Result<(), Error> {
+    if is_daemon || !container.documents.contains_key(&DocumentKind::Encryption) {
+        return Ok(());
+    }
+    Err(Error::invalid(format!(
+        "bucket {} has default encryption, and only gateways encrypt: write through S3 or \
+         Swift, or remove the setting with DeleteBucketEncryption",
+        container.name
+    )))
+}
+
+pub(crate) fn check_quota(
+    container: &model::Container,
+    freed: u64,
+    size: u64,
+) -> Result<(), Error> {
+    let used = container.bytes.saturating_add(container.uploading);
+    let used_by_others = used.saturating_sub(freed);
+    match container.quota {
+        Some(quota) if used_by_others.saturating_add(size) > quota => Err(Error::new(
+            ErrorKind::Exhausted,
+            Subject::Container,
+            format!(
+                "the write would exceed the quota of bucket {}/{}, which uses {} of {quota} bytes",
+                container.account, container.name, used
+            ),
+        )),
+        _ => Ok(()),
+    }
+}
+
+pub(crate) fn all_volumes(placement: &Placement) -> impl Iterator<Item = VolumeId> + '_ {
+    placement.volumes.iter().chain(&placement.spares).copied()
+}
+
+/// Converts a placement to `width` positions. Positions without a volume, which are the last parity chunks, get 0.
+pub(crate) fn placement_to_proto(placement: Placement, width: usize) -> v1::Placement {
+    let volumes = placement.volumes.into_iter().map(|v| v.0).chain(std::iter::repeat(0));
+    v1::Placement {
+        volumes: volumes.take(width).collect(),
+        spares: placement.spares.into_iter().map(|v| v.0).collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn redundancy_shrinks_to_the_quorum_and_no_further() {
+        let ec = |data, parity| Method::Erasure { data, parity };
+        let copies = |copies| Method::Copies { copies };
+        let table = [
+            (ec(6, 3), 8, Some(ec(6, 2))),
+            (ec(6, 3), 7, Some(ec(6, 1))),
+            (ec(6, 3), 6, None),
+            (copies(3), 2, Some(copies(2))),
+            (copies(3), 1, None),
+            (copies(2), 1, None),
+        ];
+        for (method, volumes, expected) in table {
+            assert_eq!(reduce_redundancy(method, volumes), expected, "{method} on {volumes}");
+        }
+    }
+}

@@ -1,0 +1,238 @@
+//! Verifies an object's chunks on their volumes.
+
+use crate::{
+    consensus::partition::{Partition, RequestError},
+    node::chunk_rpc::{MISSING, VerifyResult, find_volume},
+    service::{Services, parse_container, read_failed},
+    worker::PartitionLeader,
+};
+use futures::future::join_all;
+use model::{
+    BlobId, ChunkName, ContainerId, Error, Extent, Metachunk, ObjectName, Version, VolumeId,
+};
+use proto::v1::{self, check_chunks_response::Queued, pack_chunk::State};
+use state::read::{self, SmallSource, VersionOutline};
+use std::time::Duration;
+use tokio::{task::JoinSet, time::timeout};
+
+/// Maximum chunk bytes verified per call, so that the response comes in time. At least one metachunk is verified.
+const MAX_BYTES: u64 = 64 << 20;
+
+/// Maximum metachunks verified per call.
+const MAX_METACHUNKS: usize = 64;
+
+/// How long a locate waits for the verification of a pack's chunk.
+const VERIFY_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// A metachunk, with the blob of its extent and its index there.
+type IndexedMetachunk = (BlobId, u32, Metachunk);
+
+/// The blobs of a version, and the metachunks that one call verifies.
+struct VersionChunks {
+    version: Version,
+    blobs: Vec<BlobId>,
+    total_metachunks: u64,
+    metachunks: Vec<IndexedMetachunk>,
+}
+
+impl VersionChunks {
+    /// For a packed object, these are the pack's metachunks that hold it. An inline object has none.
+    fn of(
+        view: &dyn kvstore::Read,
+        container: &ContainerId,
+        name: &ObjectName,
+        version: Option<Version>,
+        from: Option<u64>,
+    ) -> Result<Self, state::Failure> {
+        let Some(small) = read::small_object(view, container, name, version)? else {
+            let object = read::list_extents(view, container, name, version)?;
+            let metachunks =
+                from.map(|from| next_metachunks(view, container, &object, from)).transpose()?;
+            return Ok(Self {
+                version: object.entry.version,
+                blobs: object.extents.iter().map(|extent| extent.blob).collect(),
+                total_metachunks: object
+                    .extents
+                    .iter()
+                    .map(|extent| u64::from(extent.metachunk_count))
+                    .sum(),
+                metachunks: metachunks.unwrap_or_default(),
+            });
+        };
+        let mut chunks = Self {
+            version: small.at.version,
+            blobs: Vec::new(),
+            total_metachunks: 0,
+            metachunks: Vec::new(),
+        };
+        if let Some(SmallSource::Packed { extent, offset }) =
+            read::small_source(view, small.at.location)?
+        {
+            chunks.blobs.push(extent.blob);
+            for (index, locations) in metachunks_holding(&extent, offset, small.size) {
+                if from.is_some_and(|from| from <= chunks.total_metachunks) {
+                    chunks.metachunks.push((extent.blob, index, locations.clone()));
+                }
+                chunks.total_metachunks += 1;
+            }
+        }
+        Ok(chunks)
+    }
+}
+
+/// The metachunks of a pack, with their indexes, that overlap the `size` bytes at `offset`.
+pub(crate) fn metachunks_holding(
+    pack: &Extent,
+    offset: u64,
+    size: u64,
+) -> impl Iterator<Item = (u32, &Metachunk)> {
+    let mut end = 0;
+    (0..).zip(&pack.metachunks).filter(move |(_, locations)| {
+        let start = end;
+        end += locations.length;
+        start < offset + size && offset < end
+    })
+}
+
+impl Services {
+    pub(crate) async fn check_chunks(
+        &self,
+        message: v1::CheckChunksRequest,
+    ) -> Result<v1::CheckChunksResponse, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let name: ObjectName = message.object.parse()?;
+        let partition = self.node.partition_for_container(&container)?;
+        let view = partition.linearizable_view().await?;
+        let (version, from) = (message.version.map(Version), message.from);
+        let object =
+            VersionChunks::of(&*view, &container, &name, version, from).map_err(read_failed)?;
+        let progress = self.node.repairs.progress(partition.id());
+        let mut response =
+            v1::CheckChunksResponse { version: object.version.0, ..Default::default() };
+        for blob in &object.blobs {
+            response.stuck += progress.stuck_in_blob(blob);
+            let queued = read::queued_positions(&*view, blob).map_err(read_failed)?;
+            response.waiting += queued.len() as u64;
+            let to_message =
+                |(metachunk, positions)| Queued { blob: blob.0.to_vec(), metachunk, positions };
+            response.queued.extend(queued.into_iter().filter(|_| from.is_none()).map(to_message));
+        }
+        drop(view);
+        let Some(from) = from else { return Ok(response) };
+        let end = from + object.metachunks.len() as u64;
+        response.next = (end < object.total_metachunks).then_some(end);
+        let lost = self.verify_metachunks(&object, &mut response).await?;
+        PartitionLeader { node: self.node.clone(), partition: partition.clone() }
+            .confirm_damage(&lost)
+            .await?;
+        Ok(response)
+    }
+
+    /// Verifies the chunks that hold the `size` bytes at `offset` of a pack, and reports the lost ones.
+    pub(crate) async fn verify_packed(
+        &self,
+        partition: &Partition,
+        pack: &Extent,
+        offset: u64,
+        size: u64,
+    ) -> Result<Vec<v1::PackChunk>, Error> {
+        let map = self.node.registry.logged_map()?;
+        let indexes: Vec<_> =
+            metachunks_holding(pack, offset, size).map(|(index, _)| index).collect();
+        let mut checks = Vec::new();
+        for (volume, name) in pack.chunks().filter(|(_, name)| indexes.contains(&name.metachunk)) {
+            let verifying =
+                timeout(VERIFY_TIMEOUT, self.node.verify_chunk(find_volume(&map, volume)?, name));
+            checks.push(async move {
+                let state = match verifying.await {
+                    Ok(VerifyResult::Intact) => State::Whole(v1::Empty {}),
+                    Ok(VerifyResult::Lost(reason)) if reason == MISSING => {
+                        State::Missing(v1::Empty {})
+                    }
+                    Ok(VerifyResult::Lost(reason)) => State::Damaged(reason),
+                    Ok(VerifyResult::Unknown(reason)) => State::Unknown(reason),
+                    Err(_) => State::Unknown(format!("no response within {VERIFY_TIMEOUT:?}")),
+                };
+                let (metachunk, position) = (name.metachunk, name.position.into());
+                let is_lost = matches!(state, State::Missing(_) | State::Damaged(_));
+                let lost = is_lost.then_some((name, volume));
+                (v1::PackChunk { metachunk, position, state: Some(state) }, lost)
+            });
+        }
+        let (states, lost): (Vec<_>, Vec<_>) = join_all(checks).await.into_iter().unzip();
+        let lost: Vec<_> = lost.into_iter().flatten().collect();
+        let leader = PartitionLeader { node: self.node.clone(), partition: partition.clone() };
+        if let Err(error) = leader.confirm_damage(&lost).await {
+            tracing::warn!(pack = %pack.blob, %error, "cannot queue lost chunks for repair");
+        }
+        Ok(states)
+    }
+
+    /// Verifies all chunks of some metachunks concurrently. Counts the results, and returns the lost chunks.
+    async fn verify_metachunks(
+        &self,
+        chunks: &VersionChunks,
+        response: &mut v1::CheckChunksResponse,
+    ) -> Result<Vec<(ChunkName, VolumeId)>, Error> {
+        let map = self.node.registry.logged_map()?;
+        let mut checks = JoinSet::new();
+        for &(blob, metachunk, ref locations) in &chunks.metachunks {
+            for (position, volume) in (0u8..).zip(&locations.volumes) {
+                let Some(id) = *volume else {
+                    response.lost += 1;
+                    continue;
+                };
+                let name =
+                    ChunkName { blob, metachunk, position, write: locations.write_of(position) };
+                let (node, volume) = (self.node.clone(), map.volume(id).cloned());
+                checks.spawn(async move {
+                    let result = match volume {
+                        Some(volume) => node.verify_chunk(&volume, name).await,
+                        None => VerifyResult::Unknown("unknown volume".to_owned()),
+                    };
+                    ((name, id), result)
+                });
+            }
+        }
+        let mut lost = Vec::new();
+        while let Some(checked) = checks.join_next().await {
+            match checked.map_err(|e| Error::internal(e.to_string()))? {
+                (_, VerifyResult::Intact) => response.whole += 1,
+                (_, VerifyResult::Unknown(_)) => response.unknown += 1,
+                (chunk, VerifyResult::Lost(_)) => {
+                    response.lost += 1;
+                    lost.push(chunk);
+                }
+            }
+        }
+        Ok(lost)
+    }
+}
+
+/// The metachunks for one call, starting at the index `from`, which counts across all extents.
+fn next_metachunks(
+    view: &dyn kvstore::Read,
+    container: &ContainerId,
+    object: &VersionOutline,
+    mut from: u64,
+) -> Result<Vec<IndexedMetachunk>, state::Failure> {
+    let (name, version) = (&object.entry.name, object.entry.version);
+    let (mut metachunks, mut bytes) = (Vec::new(), 0);
+    for extent in &object.extents {
+        if let Some(remaining) = from.checked_sub(extent.metachunk_count.into()) {
+            from = remaining;
+            continue;
+        }
+        let (first, limit) = (std::mem::take(&mut from) as u32, MAX_METACHUNKS as u32);
+        let result = read::metachunks(view, container, name, version, &extent.blob, first, limit)?;
+        for (index, locations) in (first..).zip(result) {
+            let width = extent.method.width() as u64;
+            bytes += locations.length.div_ceil(extent.method.data() as u64).saturating_mul(width);
+            if metachunks.len() == MAX_METACHUNKS || !metachunks.is_empty() && bytes > MAX_BYTES {
+                return Ok(metachunks);
+            }
+            metachunks.push((extent.blob, index, locations));
+        }
+    }
+    Ok(metachunks)
+}

@@ -1,0 +1,152 @@
+//! Admission of a starting node: its peers check that its data directory has not been rolled back.
+//!
+//! Until the node is admitted it neither sends nor receives Raft messages, so it cannot vote twice or acknowledge
+//! entries on top of ones it has forgotten. It asks the known members and the configured addresses. It proceeds when
+//! all voters have responded, or after [`ADMISSION_GRACE`] with a quorum: a cluster restarts normally after a full
+//! power cut, and one lost node does not block the others. The node then announces that it participates; each peer
+//! checks it again and records the boot before accepting its messages. A late rejection still stops the node. The first
+//! request leaves no record, so an older copy of the directory that one peer fails to reject cannot lock out the newest
+//! copy.
+//!
+//! The announcement repeats every few seconds. It carries new memberships and addresses to nodes that were offline. If
+//! a node runs from a copy taken while it was the only member, the announcement tells it that it now has peers.
+//!
+//! A peer also verifies the address of the starting process (`address_check`), and rejects a second instance.
+//!
+//! A node that belongs to no cluster has no records. Its response counts only if all other peers respond too, which
+//! means that the cluster is being bootstrapped.
+
+mod round;
+
+use crate::{Error, node::Node, storage::identity::NodeIdentity};
+use round::AdmissionRound;
+use std::{sync::atomic::Ordering, time::Duration};
+use tokio::time::Instant;
+
+/// How long a node with a quorum of responses waits for its other peers: longer than they need to
+/// persist a response on a busy disk.
+pub(crate) const ADMISSION_GRACE: Duration = Duration::from_secs(5);
+
+/// Timeout for one peer's response.
+const ADMIT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Delay between attempts to reach a peer.
+pub(crate) const RETRY_DELAY: Duration = Duration::from_millis(200);
+
+/// Interval at which a blocked node logs the reason, and an admitted node repeats its announcement.
+pub(crate) const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Why a peer rejects this node's admission.
+pub(crate) enum AdmissionError {
+    /// The peer has seen a newer state of the node than its data directory holds.
+    RolledBack(String),
+    /// The node is not a member.
+    NotMember(String),
+    /// Another process responds at the node's known address.
+    Misplaced(String),
+}
+
+impl Node {
+    /// Persists the admission, then enables Raft traffic.
+    pub(crate) fn start_participating(&self) -> Result<(), Error> {
+        if self.admission.is_admitted() {
+            return Ok(());
+        }
+        self.update_identity(NodeIdentity::set_admitted)?;
+        self.admission.set_admitted();
+        self.update_leadership();
+        Ok(())
+    }
+
+    /// Requests admission, and returns once enough peers have agreed.
+    ///
+    /// # Errors
+    /// A peer has seen a newer state of this node than its data directory holds, belongs to a cluster without
+    /// this node, or finds another process at the node's known address.
+    pub(crate) async fn request_admission(&self) -> Result<(), Error> {
+        if !self.admission.is_admitted() {
+            self.check_own_address().await?;
+            self.wait_for_agreement().await.map_err(|error| self.admission_failure(error))?;
+            self.start_participating()?;
+        }
+        // Running peers learn of the admission immediately, so they accept this node's first messages.
+        let (mut announcement, started) = (AdmissionRound::new(self, true), Instant::now());
+        while !announcement.is_complete(self) && started.elapsed() < ADMIT_TIMEOUT {
+            announcement.advance().await.map_err(|error| self.admission_failure(error))?;
+        }
+        if !self.is_announcing.swap(true, Ordering::AcqRel) {
+            tokio::spawn(keep_announcing(announcement));
+        }
+        Ok(())
+    }
+
+    async fn wait_for_agreement(&self) -> Result<(), AdmissionError> {
+        let mut round = AdmissionRound::new(self, false);
+        let (started, mut last_logged) = (Instant::now(), Instant::now());
+        while !round.is_complete(self) {
+            if started.elapsed() >= ADMISSION_GRACE && round.has_majority(self) {
+                tracing::warn!(
+                    silent = ?round.silent,
+                    "this node is starting with a quorum, although not every member has \
+                     admitted it yet; it keeps asking the others"
+                );
+                break;
+            }
+            if last_logged.elapsed() >= ANNOUNCE_INTERVAL {
+                last_logged = Instant::now();
+                tracing::warn!(
+                    silent = ?round.silent,
+                    "waiting for other metadata nodes to admit this one. If a majority is \
+                     permanently lost, stop this node and run `cairn backup --offline` and \
+                     `cairn restore`"
+                );
+            }
+            round.advance().await?;
+        }
+        Ok(())
+    }
+
+    /// Converts a rejection into the node's fatal error.
+    pub(crate) fn admission_failure(&self, rejection: AdmissionError) -> Error {
+        let path = self.config.data_dir.clone();
+        match rejection {
+            AdmissionError::RolledBack(why) => {
+                let mut first_reason = String::new();
+                // Persisted, so that later starts fail too.
+                let written = self.update_identity(|identity| {
+                    first_reason.clone_from(identity.quarantined.get_or_insert(why));
+                });
+                if let Err(error) = written {
+                    tracing::error!(%error, "cannot record the quarantine in the data directory");
+                }
+                Error::Quarantined { path, why: first_reason }
+            }
+            AdmissionError::NotMember(why) => Error::Identity { path, why },
+            AdmissionError::Misplaced(why) => {
+                Error::Misplaced { node: self.id, address: self.config.address.clone(), why }
+            }
+        }
+    }
+}
+
+/// Repeats the announcement. A rejection is fatal however late it arrives, except that a node removed while
+/// running stays up: its process may serve volumes.
+async fn keep_announcing(mut announcement: AdmissionRound) {
+    let (mut began, mut is_first) = (Instant::now(), true);
+    loop {
+        let outcome = announcement.advance().await;
+        let Some(node) = announcement.node() else { return };
+        match outcome {
+            Ok(()) if began.elapsed() >= ANNOUNCE_INTERVAL => {
+                (announcement, began, is_first) =
+                    (AdmissionRound::new(&node, true), Instant::now(), false);
+            }
+            Ok(()) => {}
+            Err(AdmissionError::NotMember(_)) if !is_first => {
+                tracing::warn!("this metadata node is no longer a member, and can be shut down");
+                return node.is_removed.store(true, Ordering::Release);
+            }
+            Err(error) => return drop(node.fatal.send(node.admission_failure(error))),
+        }
+    }
+}

@@ -1,0 +1,219 @@
+//! One admission round: asks every peer until it has responded once. The membership may change meanwhile.
+
+use super::{ADMIT_TIMEOUT, AdmissionError, RETRY_DELAY};
+use crate::{
+    node::{Node, NodeState},
+    peers::{
+        admission_state::{record_from_proto, record_to_proto},
+        peer_set::PeerSet,
+    },
+};
+use model::{ErrorKind, Subject};
+use proto::v1;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, Weak},
+};
+use tokio::task::JoinSet;
+
+/// A node's id, 0 where only the address is known, and its address.
+type AdmissionPeer = (u64, String);
+
+/// A peer's response.
+enum PeerVerdict {
+    /// `is_member` is true if the peer belongs to the cluster, and so would know of any reason to reject this node.
+    Agrees {
+        id: u64,
+        is_member: bool,
+    },
+    Rejects(AdmissionError),
+    /// The peer did not respond, or its response decides nothing, so it is asked again. Holds the reason.
+    Undecided(String),
+}
+
+pub(super) struct AdmissionRound {
+    node: Weak<NodeState>,
+    /// False while this node only asks for admission. True once it is admitted and announces that it takes part in the
+    /// cluster; only then do the peers record its boot.
+    takes_part: bool,
+    calls: JoinSet<(AdmissionPeer, PeerVerdict)>,
+    /// Peers that have a request in flight, or have responded.
+    asked: BTreeSet<AdmissionPeer>,
+    /// The addresses that have responded.
+    reached: BTreeSet<String>,
+    /// The nodes that have agreed, and whether each belongs to the cluster.
+    agreed: BTreeMap<u64, bool>,
+    /// Why peers have given no verdict yet, by address.
+    pub(super) silent: BTreeMap<String, String>,
+}
+
+impl AdmissionRound {
+    pub(super) fn new(node: &Node, takes_part: bool) -> Self {
+        let (calls, asked, reached, silent) = Default::default();
+        let agreed = [(node.id.0, true)].into();
+        Self {
+            node: Arc::downgrade(&node.inner),
+            takes_part,
+            calls,
+            asked,
+            reached,
+            agreed,
+            silent,
+        }
+    }
+
+    pub(super) fn node(&self) -> Option<Node> {
+        self.node.upgrade().map(|inner| Node { inner })
+    }
+
+    /// Whether all voters have agreed; before bootstrap, all peers.
+    pub(super) fn is_complete(&self, node: &Node) -> bool {
+        let peer_set = node.peer_set();
+        if peer_set.nodes.is_empty() {
+            return !node.is_joining()
+                && node.configured_peers().all(|address| self.reached.contains(address));
+        }
+        peer_set.voters().iter().all(|id| self.agreed.contains_key(id))
+    }
+
+    pub(super) fn has_majority(&self, node: &Node) -> bool {
+        let peer_set = node.peer_set();
+        !peer_set.nodes.is_empty() && peer_set.has_majority(|id| self.agreed.get(id) == Some(&true))
+    }
+
+    /// The peers that have not agreed, plus the configured addresses, to which they may have moved.
+    fn pending_peers(&self, node: &Node) -> Vec<AdmissionPeer> {
+        let nodes = node.peer_set().nodes;
+        let mut pending: Vec<AdmissionPeer> =
+            nodes.clone().into_iter().filter(|(id, _)| !self.agreed.contains_key(id)).collect();
+        if nodes.is_empty() || !pending.is_empty() {
+            let unknown = node
+                .configured_peers()
+                .filter(|address| nodes.values().all(|known| known != *address));
+            pending.extend(unknown.map(|address| (0, address.clone())));
+        }
+        pending
+    }
+
+    /// Sends a request to each peer without one in flight, and waits briefly for a response.
+    pub(super) async fn advance(&mut self) -> Result<(), AdmissionError> {
+        let pending = self.node().map(|node| self.pending_peers(&node)).unwrap_or_default();
+        for peer in pending.into_iter().filter(|peer| self.asked.insert(peer.clone())) {
+            let (node, takes_part) = (self.node.clone(), self.takes_part);
+            self.calls.spawn(async move {
+                let response =
+                    ask_peer(node, &peer, takes_part).await.unwrap_or_else(PeerVerdict::Undecided);
+                if matches!(response, PeerVerdict::Undecided(_)) {
+                    tokio::time::sleep(RETRY_DELAY).await;
+                }
+                (peer, response)
+            });
+        }
+        let (peer, response) = tokio::select! {
+            biased;
+            Some(Ok(ended)) = self.calls.join_next() => ended,
+            () = tokio::time::sleep(RETRY_DELAY) => return Ok(()),
+        };
+        match response {
+            PeerVerdict::Agrees { id, is_member } => {
+                self.silent.remove(&peer.1);
+                self.agreed.insert(id.max(peer.0), is_member);
+                self.reached.insert(peer.1);
+            }
+            PeerVerdict::Rejects(error) => return Err(error),
+            PeerVerdict::Undecided(why) => {
+                self.asked.remove(&peer);
+                self.silent.insert(peer.1, why);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Asks a peer once. Holds no strong reference to the node meanwhile, so that the node can be closed and reopened.
+async fn ask_peer(
+    node: Weak<NodeState>,
+    (id, address): &AdmissionPeer,
+    takes_part: bool,
+) -> Result<PeerVerdict, String> {
+    let upgrade = || node.upgrade().map(|inner| Node { inner }).ok_or("this node has stopped");
+    let (mut peer, request) = {
+        let node = upgrade()?;
+        (node.peers.get(address).map_err(|e| e.message)?, admit_request(&node, *id, takes_part)?)
+    };
+    match peer.admit(request).await.map_err(|status| proto::from_status(&status)) {
+        Ok(response) => Ok(interpret(&upgrade()?, address, response.into_inner())),
+        Err(error) if (error.kind, error.subject) == (ErrorKind::Conflict, Subject::Node) => {
+            Ok(PeerVerdict::Rejects(AdmissionError::Misplaced(format!(
+                "{address} reports: {}",
+                error.message
+            ))))
+        }
+        Err(error) => Err(error.message),
+    }
+}
+
+/// In the request, `found` is the highest log sequence number on this node's disk at boot, `seen` holds the peers' boot
+/// records, and `circle` is the peer set.
+fn admit_request(
+    node: &Node,
+    target: u64,
+    takes_part: bool,
+) -> Result<tonic::Request<v1::AdmitRequest>, String> {
+    let identity = node.identity.lock().clone();
+    let record = identity.boot.ok_or("this node has no boot record")?;
+    let mut request = tonic::Request::new(v1::AdmitRequest {
+        id: node.id.0,
+        cluster: identity.cluster.map(|c| c.0.to_vec()).unwrap_or_default(),
+        boot: Some(record.boot.into()),
+        previous: record.previous.map(v1::Boot::from),
+        found: record.found,
+        seen: node.admission.peer_records().into_iter().map(record_to_proto).collect(),
+        target,
+        takes_part,
+        address: node.config.address.clone(),
+        circle: Some(node.peer_set().into()),
+    });
+    request.set_timeout(ADMIT_TIMEOUT);
+    Ok(request)
+}
+
+fn interpret(node: &Node, address: &str, response: v1::AdmitResponse) -> PeerVerdict {
+    if !response.refused.is_empty() {
+        return PeerVerdict::Rejects(AdmissionError::RolledBack(format!(
+            "{address} reports: {}",
+            response.refused
+        )));
+    }
+    if response.members.is_empty() || response.members.contains(&node.id.0) {
+        node.adopt_peer_set(response.circle);
+        node.admission.merge_records(response.seen.iter().filter_map(record_from_proto));
+        return PeerVerdict::Agrees { id: response.id, is_member: !response.members.is_empty() };
+    }
+    let is_behind =
+        response.circle.is_some_and(|theirs| node.peer_set().is_newer_than(&PeerSet::from(theirs)));
+    if is_behind || node.is_joining() {
+        return PeerVerdict::Undecided("it does not know this node yet".to_owned());
+    }
+    let (id, nodes) = (node.id, node.peer_set().nodes);
+    // Ignore a responder that this node does not know as a member: it may be a test restore at a member's address.
+    if !nodes.is_empty() && response.id != 0 && !nodes.contains_key(&response.id) {
+        return PeerVerdict::Undecided(
+            "another node responds there, and does not list this node as a member".to_owned(),
+        );
+    }
+    PeerVerdict::Rejects(AdmissionError::NotMember(match node.identity.lock().cluster {
+        Some(_) => format!(
+            "node {id} is no longer a member of its cluster, according to {address}. To join \
+             as a new node, empty the metadata directory. `cairn chunk` serves volumes \
+             without a metadata node"
+        ),
+        None => format!(
+            "it belongs to a new node, {id}, which is not a member of the existing cluster \
+             at {address}. A node whose data was lost or wiped cannot resume its old role, \
+             because the changes that it acknowledged are gone. Restore its data, or start it \
+             with `--join {address}` and run `cairn member replace {}`",
+            node.config.address
+        ),
+    }))
+}

@@ -1,0 +1,26 @@
+//! The parts of a partition's applied state that new commands depend on.
+
+use super::log_time::LogTime;
+use state::read::PartitionSummary;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+/// A replica's applied log time and feature level.
+#[derive(Debug, Default)]
+pub struct AppliedState {
+    /// Log time.
+    pub time: LogTime,
+    level: AtomicU32,
+}
+
+impl AppliedState {
+    /// Updates the log time and the feature level from the replica's status.
+    pub fn update(&self, status: &PartitionSummary) {
+        self.time.advance_to(status.log_time);
+        self.level.fetch_max(status.feature_level, Ordering::Relaxed);
+    }
+
+    /// The feature level, which only increases. A replica that is behind may report a lower one.
+    pub fn level(&self) -> u32 {
+        self.level.load(Ordering::Relaxed)
+    }
+}

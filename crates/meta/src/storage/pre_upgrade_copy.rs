@@ -1,0 +1,126 @@
+//! Copies a single server's metadata before a feature level upgrade, so that the previous release can be
+//! run on the copy.
+//!
+//! Tables, snapshots and log segments are immutable once another process has opened their directory, so the
+//! copy hard-links them and copies the rest. This happens before any store is open, and only on real disks.
+//! Clusters are upgraded without a copy.
+
+use super::{free_space::Ballast, identity::NodeIdentity};
+use crate::{Config, Error};
+use disk::{Disk, OsDisk};
+use model::level;
+use std::{
+    fs::{self, File},
+    io,
+    path::{Path, PathBuf},
+};
+
+/// Name prefix of a copy; the feature level follows.
+const PREFIX: &str = "meta-before-";
+
+/// Copies a single server's metadata if this release will upgrade its feature level. Returns the path of the copy.
+/// Later starts return that path too, until the copy is removed.
+///
+/// # Errors
+/// The copy cannot be made. The metadata is then unchanged.
+pub fn copy_before_upgrade(config: &Config) -> Result<Option<PathBuf>, Error> {
+    copy_if_below(level::HIGHEST, &config.data_dir, config.reserve_bytes)
+}
+
+pub(crate) fn copy_if_below(
+    level: u32,
+    dir: &Path,
+    reserve: u64,
+) -> Result<Option<PathBuf>, Error> {
+    let single = NodeIdentity::read(&OsDisk, dir)?
+        .filter(|identity| !identity.has_peers && !identity.joining);
+    let Some(mut identity) = single else { return Ok(None) };
+    let parent = dir.parent().unwrap_or(Path::new("/"));
+    let copy = parent.join(format!("{PREFIX}{level}"));
+    if identity.level >= level {
+        return Ok(copy.exists().then_some(copy));
+    }
+    let unfinished = parent.join(format!("{PREFIX}{level}.tmp"));
+    let failed = |source| Error::Io { action: "copy the metadata to", path: copy.clone(), source };
+
+    remove(&unfinished).map_err(failed)?;
+    let (needed, free) =
+        (unshared_bytes(dir).map_err(failed)?, OsDisk.space(dir).map_err(failed)?.free);
+    if needed.saturating_add(reserve) > free {
+        return Err(Error::NoSpaceForCopy { path: copy, needed, free, reserve });
+    }
+    if let Err(error) = copy_into(dir, &unfinished) {
+        let _ = remove(&unfinished);
+        return Err(failed(error));
+    }
+    let replace = || {
+        remove(&copy)?;
+        fs::rename(&unfinished, &copy)?;
+        sync(parent)?;
+        for entry in fs::read_dir(parent)? {
+            let path = entry?.path();
+            let is_copy = path.file_name().is_some_and(|n| n.to_string_lossy().starts_with(PREFIX));
+            if is_copy && path != copy {
+                remove(&path)?;
+            }
+        }
+        Ok(())
+    };
+    replace().map_err(failed)?;
+    identity.upgrade_to(level);
+    identity.save(&OsDisk, dir)?;
+    Ok(Some(copy))
+}
+
+/// Whether a file of the data directory is immutable.
+fn is_immutable(file: &Path) -> bool {
+    let has_extension =
+        |ending: &str| file.extension().is_some_and(|extension| extension == ending);
+    let is_table = file.parent().is_some_and(|directory| directory.ends_with("tables"));
+    is_table || has_extension("wal") || has_extension("snapshot")
+}
+
+/// Bytes of the files that a copy does not share.
+fn unshared_bytes(dir: &Path) -> io::Result<u64> {
+    let mut bytes = 0;
+    for entry in fs::read_dir(dir)? {
+        let (path, metadata) = entry.and_then(|entry| Ok((entry.path(), entry.metadata()?)))?;
+        bytes += match metadata.is_dir() {
+            true if path.ends_with(Ballast::DIR) => 0,
+            true => unshared_bytes(&path)?,
+            false if is_immutable(&path) => 0,
+            false => metadata.len(),
+        };
+    }
+    Ok(bytes)
+}
+
+fn copy_into(from: &Path, to: &Path) -> io::Result<()> {
+    fs::create_dir(to)?;
+    fs::set_permissions(to, fs::metadata(from)?.permissions())?;
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        let (from, to) = (entry.path(), to.join(entry.file_name()));
+        if from.ends_with(Ballast::DIR) {
+            continue;
+        }
+        if entry.file_type()?.is_dir() {
+            copy_into(&from, &to)?;
+        } else if !is_immutable(&from) || fs::hard_link(&from, &to).is_err() {
+            fs::copy(&from, &to)?;
+            sync(&to)?;
+        }
+    }
+    sync(to)
+}
+
+fn sync(path: &Path) -> io::Result<()> {
+    File::open(path)?.sync_all()
+}
+
+fn remove(dir: &Path) -> io::Result<()> {
+    match fs::remove_dir_all(dir) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,26 @@
+//! State stores on disk.
+
+use crate::seams::{OpenStores, PartitionStores};
+use kvstore::{FjallDatabase, Store};
+use std::{path::Path, sync::Arc};
+
+/// Opens fjall databases with a cache of a given size.
+#[derive(Debug, Clone, Copy)]
+pub struct FjallStores {
+    /// Bytes of cache shared by all partitions.
+    pub cache_bytes: u64,
+}
+
+impl OpenStores for FjallStores {
+    fn open(&self, dir: &Path) -> Result<Arc<dyn PartitionStores>, kvstore::Error> {
+        let config =
+            kvstore::Config { cache_bytes: self.cache_bytes, ..kvstore::Config::default() };
+        Ok(Arc::new(FjallDatabase::open(dir, config)?))
+    }
+}
+
+impl PartitionStores for FjallDatabase {
+    fn partition(&self, name: &str) -> Result<Arc<dyn Store>, kvstore::Error> {
+        FjallDatabase::partition(self, name)
+    }
+}

@@ -1,0 +1,208 @@
+//! Disks of metadata nodes with little free space.
+
+use super::{
+    disk::{FreeSpaceControl, NodeDisk, WriteGate},
+    harness::{
+        NodeCluster, RunningNode, TEST_TIMEOUT, allow_elections, close_all, create_accounts,
+        data_partition, leader, pinned_leader, read_view, take_snapshot, wait_for,
+    },
+};
+use crate::{
+    Config, Node, Services,
+    consensus::partition::RequestError,
+    storage::free_space::{Ballast, SpaceMonitor},
+    worker::maintenance::snapshot_and_purge,
+};
+use model::{ErrorKind, VolumeId};
+use proto::v1::{self, directory_server::Directory};
+use std::sync::Arc;
+use tokio::time::timeout;
+
+const MIB: u64 = 1 << 20;
+
+/// Sets the disk's free bytes, and runs space checks until the node has noticed. No maintenance worker runs in these
+/// tests, so only commands trigger a measurement.
+async fn set_free(cluster: &NodeCluster, node: &Node, bytes: u64) {
+    cluster.free.set(bytes);
+    let noticed = async {
+        while node.space.last_measurement().is_none_or(|space| space.free != bytes) {
+            let _ = node.space.check().await;
+            tokio::task::yield_now().await;
+        }
+    };
+    timeout(TEST_TIMEOUT, noticed).await.expect("the node measures the free space");
+}
+
+fn exhausted_message<T: std::fmt::Debug>(reply: Result<T, RequestError>) -> String {
+    match reply {
+        Err(RequestError::Failed(error)) if error.kind == ErrorKind::Exhausted => error.message,
+        other => panic!("expected a rejection for lack of space: {other:?}"),
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_nearly_full_disk_accepts_only_deletes_and_a_full_one_nothing() {
+    let cluster = NodeCluster::new(1);
+    let nodes = cluster.start().await;
+    let node = leader(&nodes).await;
+    let services = Services { node: node.clone() };
+    let create = |container: &str| {
+        services.create_container(v1::CreateContainerRequest {
+            account: "a".into(),
+            container: container.into(),
+            request_id: rand::random::<[u8; 16]>().to_vec(),
+            ..Default::default()
+        })
+    };
+    let delete = |container: &str| {
+        services.delete_container(v1::DeleteContainerRequest {
+            account: "a".into(),
+            container: container.into(),
+            request_id: rand::random::<[u8; 16]>().to_vec(),
+        })
+    };
+    let prepare = || {
+        services.prepare(
+            v1::PrepareRequest {
+                account: "a".into(),
+                container: "second".into(),
+                blobs: 1,
+                ..Default::default()
+            },
+            false,
+            None,
+        )
+    };
+    for container in ["first", "second"] {
+        create(container).await.unwrap();
+    }
+    prepare().await.unwrap();
+    assert!(!node.is_full());
+
+    set_free(&cluster, &node, 255 * MIB).await;
+    assert!(exhausted_message(create("third").await).contains("accepts only deletes"));
+    assert!(exhausted_message(prepare().await).contains("accepts only deletes"));
+    delete("first").await.unwrap();
+
+    set_free(&cluster, &node, 31 * MIB).await;
+    assert!(exhausted_message(delete("second").await).contains("not even deletes"));
+    drop(read_view(&node).await);
+
+    // The shortage persists just above the reserve, because a rejected upload frees its own space.
+    set_free(&cluster, &node, 300 * MIB).await;
+    assert!(exhausted_message(prepare().await).contains("accepts only deletes"));
+
+    set_free(&cluster, &node, 321 * MIB).await;
+    assert!(node.is_full(), "chunks are deleted early for a while after a rejection");
+    prepare().await.unwrap();
+    create("third").await.unwrap();
+    delete("second").await.unwrap();
+    drop((services, node));
+    close_all(nodes).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn volumes_register_while_the_disk_is_nearly_full() {
+    let cluster = NodeCluster::new(1);
+    let nodes = cluster.start().await;
+    let services = Services { node: leader(&nodes).await };
+    set_free(&cluster, &services.node, 255 * MIB).await;
+    for (number, address) in [(1, "first:1"), (2, "second:1")] {
+        let volume = v1::RegisterVolumeRequest {
+            identity: number.to_string().repeat(32),
+            address: address.into(),
+            location: "host.disk".into(),
+            request_id: rand::random::<[u8; 16]>().to_vec(),
+            ..Default::default()
+        };
+        services.register_volume(tonic::Request::new(volume)).await.unwrap();
+        let map = services.node.registry.logged_map().unwrap();
+        assert_eq!(map.volume(VolumeId(number)).unwrap().address, address);
+    }
+    drop(services);
+    close_all(nodes).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn snapshots_continue_while_only_deletes_are_accepted() {
+    let cluster = NodeCluster::new(1);
+    let nodes = cluster.start().await;
+    let node = leader(&nodes).await;
+    let partition = data_partition(&node);
+    create_accounts(&node, 0..100).await;
+    take_snapshot(&node).await;
+    create_accounts(&node, 100..200).await;
+    cluster.free.set(255 * MIB);
+    let upto = partition.metrics().last_applied;
+    snapshot_and_purge(&node, &partition).await;
+    wait_for("a snapshot", || partition.metrics().snapshot >= upto).await;
+    drop((partition, node));
+    close_all(nodes).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_with_a_full_disk_yields_once() {
+    let cluster = NodeCluster::new(3);
+    let nodes = cluster.start().await;
+    let full_node = pinned_leader(&nodes).await;
+    let admission = &full_node.admission;
+    set_free(&cluster, &full_node, 31 * MIB).await;
+    full_node.check_log_disk();
+    assert!(admission.is_yielding());
+    allow_elections(&nodes);
+    wait_for("another node leads", || {
+        let leads =
+            |node: &RunningNode| node.id() != full_node.id() && data_partition(node).is_leader();
+        nodes.iter().any(leads)
+    })
+    .await;
+    set_free(&cluster, &full_node, 257 * MIB).await;
+    full_node.check_log_disk();
+    assert!(!admission.is_yielding(), "the node has free space again");
+    drop(full_node);
+    close_all(nodes).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_quota_that_is_used_up_frees_the_ballast_for_deletes() {
+    let cluster = NodeCluster::new(1);
+    let nodes = cluster.start().await;
+    let node = leader(&nodes).await;
+    let config = Config { keeps_ballast: true, ..node.config.clone() };
+    let free = FreeSpaceControl::default();
+    free.set(1 << 40);
+    cluster.free.set(1 << 40);
+    let disk = Arc::new(NodeDisk { free: free.clone(), gate: WriteGate::default() });
+    let space =
+        SpaceMonitor::new(node.id(), &config, node.wal.clone(), Ballast::open(&config, disk).await);
+    let files = || std::fs::read_dir(config.data_dir.join(Ballast::DIR)).map_or(0, Iterator::count);
+    let maintain_until = async |is_busy, expected| {
+        let maintaining = async {
+            space.maintain_ballast(is_busy).await;
+            while files() != expected {
+                space.maintain_ballast(is_busy).await;
+            }
+        };
+        timeout(TEST_TIMEOUT, maintaining)
+            .await
+            .expect("the ballast reaches the expected number of files");
+        space.measure().await.unwrap();
+    };
+    maintain_until(false, 256).await;
+    space.check_growth().await.unwrap();
+
+    free.set_over_quota(true);
+    maintain_until(false, 256).await;
+    for _ in 0..2 {
+        maintain_until(true, 0).await;
+        let error = space.check_growth().await.unwrap_err();
+        assert!(error.message.contains("quota"), "{error}");
+        space.check().await.unwrap();
+    }
+
+    free.set_over_quota(false);
+    maintain_until(false, 256).await;
+    space.check_growth().await.unwrap();
+    drop((space, node));
+    close_all(nodes).await;
+}

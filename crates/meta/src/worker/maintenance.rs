@@ -1,0 +1,130 @@
+//! Local maintenance: measures free space, syncs the state stores, takes snapshots and purges the log. Operators know
+//! this worker as `keeper`.
+
+use crate::{consensus::partition::Partition, node::Node, storage::free_space::MIN_FREE_BYTES};
+use std::time::Duration;
+
+/// Interval between measurements of free space.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// State stores are synced, and snapshots considered, once in this many checks. After a crash, the log of that period
+/// is replayed.
+const CHECKS_PER_ROUND: u32 = 10;
+
+pub async fn run(node: Node) {
+    let mut synced = 0;
+    for check in 0u32.. {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        let log_index_sum: u64 = node
+            .partitions
+            .values()
+            .filter_map(|partition| partition.metrics().last_log_index)
+            .sum();
+        node.space.maintain_ballast(log_index_sum != synced).await;
+        if let Err(error) = node.space.measure().await {
+            tracing::warn!(%error, "cannot measure the free space of the metadata disk");
+        }
+        node.admission.set_peers(&node.peer_set());
+        node.check_clock_skew();
+        record_feature_level(&node);
+        if let Err(error) = node.admission.save().await {
+            tracing::warn!(%error, "cannot save the boot records of the peers");
+        }
+        // The first round comes soon after the start. So a process that crashes repeatedly still purges its log, and
+        // replays less at each start.
+        if check.is_multiple_of(CHECKS_PER_ROUND) {
+            synced = log_index_sum;
+            sync_stores(&node).await;
+            for partition in node.partitions.values() {
+                snapshot_and_purge(&node, partition).await;
+            }
+        }
+    }
+}
+
+/// Records a new feature level in `node.json`, which older releases read before they change anything. Until it is
+/// recorded, an older release stops only when it reaches the upgrade in the log.
+fn record_feature_level(node: &Node) {
+    let level = node.partitions.values().map(Partition::feature_level).max().unwrap_or(0);
+    let recorded = node.identity.lock().level;
+    if level > recorded
+        && let Err(error) = node.update_identity(|identity| identity.upgrade_to(level))
+    {
+        tracing::warn!(%error, level, "cannot record the feature level in the data directory");
+    }
+}
+
+async fn sync_stores(node: &Node) {
+    for partition in node.partitions.values() {
+        let store = partition.store().clone();
+        // Not fatal: the log has everything, and the next start detects a store that is behind.
+        let synced = disk::offload(&*node.seams.disk, move || store.sync()).await;
+        if let Err(error) = synced {
+            tracing::error!(partition = %partition.id(), %error, "cannot sync a state store");
+        }
+    }
+}
+
+/// Takes a snapshot once the log since the last one exceeds both the size of the state and the configured minimum, so
+/// that snapshots are a bounded share of all writes. Then purges the log.
+pub(crate) async fn snapshot_and_purge(node: &Node, partition: &Partition) {
+    let id = partition.id();
+    let last = partition.metrics().snapshot.map_or(0, |log_id| log_id.index);
+    let written = node.wal.bytes_after(id.0, last);
+    // Under steady writes a snapshot is due every time. The log is still purged, up to the existing snapshots.
+    if written > node.config.snapshot_log_bytes.max(partition.store().size()) {
+        take_snapshot(node, partition).await;
+    }
+    purge_log(node, partition).await;
+}
+
+/// Triggers a snapshot if the disk has space for it. Returns whether it did.
+pub(super) async fn take_snapshot(node: &Node, partition: &Partition) -> bool {
+    let id = partition.id();
+    // A snapshot that does not fit would stop the replica, and would do so again after every restart.
+    let space = node.space.measure().await.ok().map(|space| space.usable);
+    let needed = space_for_snapshot(node, partition);
+    if space.is_some_and(|free| free < needed) {
+        tracing::warn!(
+            partition = %id, space, needed,
+            "not enough free space for a snapshot, so the log keeps growing: free some space \
+             on the metadata disk"
+        );
+        return false;
+    }
+    tracing::info!(partition = %id, "taking a snapshot");
+    let triggered = partition.raft().trigger().snapshot().await;
+    triggered
+        .inspect_err(|error| tracing::warn!(partition = %id, %error, "cannot take a snapshot"))
+        .is_ok()
+}
+
+/// Purges the log up to the older of the two snapshots.
+pub(super) async fn purge_log(node: &Node, partition: &Partition) {
+    let id = partition.id();
+    let purge_limit = match node.snapshots.get(&id).map(|dir| dir.purge_limit()) {
+        Some(Ok(Some(purge_limit))) => purge_limit,
+        Some(Err(error)) => {
+            tracing::warn!(partition = %id, %error, "cannot list the snapshots");
+            return;
+        }
+        _ => return,
+    };
+    let purged = node.wal.purged(id.0).map_or(0, |(index, _)| index);
+    if purge_limit > purged
+        && let Err(error) = partition.raft().trigger().purge_log(purge_limit).await
+    {
+        tracing::warn!(partition = %id, %error, "cannot purge the log");
+    }
+}
+
+/// The free bytes that a snapshot of a partition requires. A snapshot may use the reserve if the reserve can hold
+/// snapshots of all partitions together: while only deletes are accepted, the log must still be purged, or the deletes
+/// would never free any space.
+fn space_for_snapshot(node: &Node, partition: &Partition) -> u64 {
+    // Allow twice the store's size: the store's tables are compressed, and snapshots of lower feature levels are not.
+    let snapshot_bytes = |partition: &Partition| 2 * partition.store().size();
+    let all_snapshots: u64 = node.partitions.values().map(snapshot_bytes).sum();
+    let above_reserve = node.config.reserve_bytes.saturating_add(snapshot_bytes(partition));
+    above_reserve.min(MIN_FREE_BYTES + all_snapshots)
+}

@@ -1,0 +1,273 @@
+//! Reconciles the volumes with a partition's metadata: queues missing chunks for repair, and collects garbage.
+//! Operators know this worker as `comparison`.
+//!
+//! A pass first reviews and purges the trash of earlier passes, and then scans the partition's blobs.
+//! [`state::read::reconcile_chunks`] decides about each chunk; this worker only acts on the verdicts.
+
+mod breaker;
+pub(crate) mod listing;
+mod trash;
+
+use super::{IDLE, PartitionLeader, internal_error};
+use breaker::GarbageBreaker;
+use futures::future::join_all;
+use listing::VolumeArea;
+use model::{
+    BlobId, ChunkName, ClusterMap, Error, Liveness, Passes, Stage, VolumeId, Worker, WorkerPass,
+};
+use state::{
+    Command,
+    read::{self, ChunkVerdict, ListedChunks},
+};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+use tokio::time::Instant;
+use work::{BackgroundTask, NextStep, WorkMeter};
+
+/// Maximum delay of a partition's first pass. An upgrade can be rolled back during that time.
+const FIRST_PASS_DELAY: Duration = Duration::from_secs(3600);
+
+/// Minimum time before another pass for a volume that could not be listed. The first delay is for a volume that was
+/// rolled back, and the second for any other.
+const RETRY_DELAYS: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(6 * 3600));
+
+/// Minimum number of metachunks that a step reads.
+const STEP_METACHUNKS: usize = 4096;
+
+pub(super) struct ReconcileWorker {
+    leader: PartitionLeader,
+    /// When this node became the leader, or finished its last pass.
+    idle_since: Instant,
+    breaker: GarbageBreaker,
+    /// When this leader started the pass, and the volumes that have checked their files since then.
+    checked: (Instant, BTreeSet<VolumeId>),
+}
+
+impl BackgroundTask for ReconcileWorker {
+    async fn step(&mut self, meter: &WorkMeter) -> Result<NextStep, Error> {
+        let map = self.leader.node.registry.map()?;
+        let mut passes = read::passes(&*self.leader.partition.local_view(), Worker::Comparison)
+            .map_err(internal_error)?;
+        let Some(mut pass) = passes.current.clone() else {
+            if !(self.leader.records_passes() && self.is_due(&map, &passes)) {
+                return Ok(IDLE);
+            }
+            self.begin(&map, passes).await?;
+            return Ok(NextStep::More);
+        };
+        let chunks_before = pass.counts.chunks;
+        let next = match pass.stage {
+            Stage::Review | Stage::Purge => {
+                trash::step(&self.leader, &map, &mut passes, &mut pass).await?
+            }
+            Stage::Walk => self.reconcile_next_blobs(&map, &mut passes, &mut pass).await?,
+        };
+        let chunks = pass.counts.chunks - chunks_before;
+        let last_epoch = passes.last.as_ref().map_or(0, |last| last.epoch);
+        pass.position = next.unwrap_or(BlobId::NONE);
+        passes.current = match (next, pass.stage) {
+            (Some(_), _) => Some(pass),
+            (None, Stage::Review) if self.may_purge(&map, &passes) => {
+                Some(WorkerPass { stage: Stage::Purge, ..pass })
+            }
+            (None, Stage::Review | Stage::Purge) => Some(WorkerPass { stage: Stage::Walk, ..pass }),
+            (None, Stage::Walk) => {
+                self.finish(&map, &mut passes, pass);
+                None
+            }
+        };
+        self.leader.save_passes(Worker::Comparison, &mut passes).await?;
+        meter.count(chunks);
+        let node = &self.leader.node;
+        let rate = || {
+            let settings = node.registry.settings();
+            let requested = settings.of(Worker::Comparison).requested;
+            // A pass that an operator requested has no rate limit.
+            if last_epoch < requested { 0 } else { settings.rate(Worker::Comparison) }
+        };
+        node.workers.rate_limiter(Worker::Comparison, None).acquire(chunks, rate).await;
+        Ok(NextStep::More)
+    }
+}
+
+impl ReconcileWorker {
+    pub(super) fn new(leader: PartitionLeader) -> Self {
+        let now = Instant::now();
+        Self {
+            leader,
+            idle_since: now,
+            breaker: GarbageBreaker::default(),
+            checked: (now, BTreeSet::new()),
+        }
+    }
+
+    fn period(&self) -> u64 {
+        self.leader.node.registry.settings().period_micros(Worker::Comparison)
+    }
+
+    fn is_due(&self, map: &ClusterMap, passes: &Passes) -> bool {
+        let (last, idle) = (passes.last.as_ref(), self.idle_since.elapsed());
+        let epoch = last.map_or(0, |last| last.epoch);
+        let is_requested =
+            self.leader.node.registry.settings().of(Worker::Comparison).requested > epoch;
+        let needs_pass = |volume: &model::Volume| {
+            volume.liveness == Liveness::Up
+                && (volume.standing.garbage_allowed > epoch
+                    || passes.doubts(volume)
+                        && (volume.standing.reverted > epoch || idle >= RETRY_DELAYS.0)
+                    || idle >= RETRY_DELAYS.1
+                        && last.is_some_and(|last| last.skipped.contains(&volume.id)))
+        };
+        let is_time = match last {
+            // Wait for the trash to age, or passes in quick succession would never purge it.
+            Some(last) => {
+                self.leader.log_time() >= last.began.saturating_add(self.period())
+                    && self.is_trash_old(passes)
+            }
+            None => idle >= FIRST_PASS_DELAY.min(Duration::from_micros(self.period())),
+        };
+        is_requested || is_time || map.volumes.iter().any(needs_pass)
+    }
+
+    /// Whether the trash has been kept long enough for slow readers, and for an operator to intervene.
+    fn is_trash_old(&self, passes: &Passes) -> bool {
+        let config = &self.leader.node.config;
+        let undo_window = config.upload_limit.min(Duration::from_micros(self.period() / 2));
+        let wait = undo_window.max(config.delete_grace).as_micros() as u64;
+        self.leader.log_time() >= passes.trashed_at.saturating_add(wait)
+    }
+
+    fn may_purge(&self, map: &ClusterMap, passes: &Passes) -> bool {
+        self.is_trash_old(passes)
+            && !map.volumes.iter().any(|volume| volume.exists() && passes.is_alarmed_by(volume))
+    }
+
+    async fn begin(&mut self, map: &ClusterMap, mut passes: Passes) -> Result<(), Error> {
+        let (now, limit) = (self.leader.log_time(), self.leader.node.config.upload_limit);
+        let millis = (now / 1000).saturating_sub(limit.as_millis() as u64);
+        self.leader.propose(Command::RaiseFence { millis }).await?;
+        (self.breaker, self.checked) =
+            (GarbageBreaker::default(), (Instant::now(), BTreeSet::new()));
+        let stage = if passes.trashed_at == 0 { Stage::Walk } else { Stage::Review };
+        let mut pass = WorkerPass::new(map.epoch, now, stage);
+        // A tripped circuit breaker stays tripped until an operator resets it.
+        if let Some(last) = &passes.last {
+            let is_still_held = |id: &&VolumeId| {
+                map.volume(**id).is_some_and(|volume| {
+                    volume.exists() && volume.standing.garbage_allowed <= last.epoch
+                })
+            };
+            pass.held.extend(last.held.keys().filter(is_still_held).map(|id| (*id, 0)));
+        }
+        passes.current = Some(pass);
+        Ok(self.leader.save_passes(Worker::Comparison, &mut passes).await?)
+    }
+
+    fn finish(&mut self, map: &ClusterMap, passes: &mut Passes, mut pass: WorkerPass) {
+        pass.held.retain(|id, chunks| *chunks > 0 || pass.skipped.contains(id));
+        for volume in map.volumes.iter().filter(|volume| !pass.skipped.contains(&volume.id)) {
+            if (1..=pass.epoch).contains(&volume.standing.reverted) {
+                passes.settled.insert(volume.id, volume.standing.reverted);
+            }
+        }
+        let (partition, counts) = (self.leader.partition.id(), pass.counts);
+        tracing::debug!(%partition, ?counts, "finished reconciling the volumes with the metadata");
+        passes.last = Some(pass);
+        self.idle_since = Instant::now();
+    }
+
+    /// Asks the volumes to check their indexes against their files. Returns whether all have finished. A volume that
+    /// fails counts as skipped.
+    async fn check_files(&mut self, map: &ClusterMap, pass: &mut WorkerPass) -> bool {
+        let (node, (since, checked)) = (&self.leader.node, &mut self.checked);
+        let up =
+            map.volumes.iter().filter(|volume| volume.exists() && volume.liveness == Liveness::Up);
+        let unchecked: Vec<_> = up.filter(|volume| !checked.contains(&volume.id)).collect();
+        let responses =
+            join_all(unchecked.iter().map(|volume| node.check_files(volume, *since))).await;
+        for (volume, response) in unchecked.iter().zip(&responses) {
+            if let Err(error) = response {
+                tracing::info!(volume = %volume.id, %error, "a volume cannot check its chunk files");
+                pass.skipped.insert(volume.id);
+            }
+            checked.extend((!matches!(response, Ok(false))).then_some(volume.id));
+        }
+        unchecked.iter().all(|volume| checked.contains(&volume.id))
+    }
+
+    /// Reconciles the next blobs, and returns the blob at which to continue.
+    async fn reconcile_next_blobs(
+        &mut self,
+        map: &ClusterMap,
+        passes: &mut Passes,
+        pass: &mut WorkerPass,
+    ) -> Result<Option<BlobId>, Error> {
+        if !self.check_files(map, pass).await {
+            return Ok(Some(pass.position));
+        }
+        let volumes = map.volumes.iter().filter(|volume| volume.exists());
+        let listed =
+            self.leader.list_chunks(map, volumes.clone(), VolumeArea::Chunks, pass.position).await;
+        let Some(listing) = listed else { return Ok(None) };
+        pass.skipped
+            .extend(volumes.map(|volume| volume.id).filter(|id| !listing.volumes.contains(id)));
+        let reconciled = self.leader.reconcile_listing(listing).await?;
+        pass.counts.chunks += reconciled.seen.values().sum::<u64>();
+        let confirmed = self.leader.confirm_damage(&reconciled.unlisted).await?;
+        pass.counts.missing += confirmed.lost.len() as u64;
+        pass.skipped.extend(confirmed.unknown.iter().map(|(_, volume)| *volume));
+
+        self.breaker.add_seen(&reconciled.seen);
+        let last_epoch = passes.last.as_ref().map_or(0, |last| last.epoch);
+        let is_allowed =
+            |id| map.volume(id).is_some_and(|volume| volume.standing.garbage_allowed > last_epoch);
+        let mut garbage = BTreeMap::<VolumeId, Vec<ChunkName>>::new();
+        for stray in reconciled.strays {
+            match stray.verdict {
+                ChunkVerdict::Referenced | ChunkVerdict::Pending => {}
+                ChunkVerdict::LastCopy => {
+                    pass.counts.kept += 1;
+                    self.leader.node.repairs.last_copies.add(stray.chunk, stray.volume);
+                }
+                ChunkVerdict::Orphan
+                    if !is_allowed(stray.volume)
+                        && (pass.held.contains_key(&stray.volume)
+                            || self.breaker.blocks(stray.volume)) =>
+                {
+                    *pass.held.entry(stray.volume).or_default() += 1;
+                }
+                ChunkVerdict::Orphan | ChunkVerdict::Replaced(..) => {
+                    garbage.entry(stray.volume).or_default().push(stray.chunk);
+                }
+            }
+        }
+        if !garbage.is_empty() {
+            // Record the time first, so that a new leader does not mistake this trash for old trash.
+            passes.trashed_at = self.leader.log_time();
+            self.leader.save_passes(Worker::Comparison, passes).await?;
+            pass.counts.trashed += trash::send_trash_requests(
+                &self.leader,
+                map,
+                trash::TrashAction::Trash,
+                garbage,
+                pass,
+            )
+            .await;
+        }
+        Ok(reconciled.next)
+    }
+}
+
+impl PartitionLeader {
+    /// Compares listed chunks with a fresh view of the metadata.
+    pub(crate) async fn reconcile_listing(
+        &self,
+        listing: ListedChunks,
+    ) -> Result<read::ReconcileResult, Error> {
+        let view = self.partition.linearizable_view().await?;
+        let limit = listing.chunks.len().max(STEP_METACHUNKS);
+        self.run_long_read(move || read::reconcile_chunks(&*view, &listing, limit)).await
+    }
+}

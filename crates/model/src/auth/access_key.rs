@@ -1,0 +1,119 @@
+//! Access keys, with which S3 clients sign their requests.
+
+use crate::{Error, ErrorKind, Subject, UserName};
+use serde::{Deserialize, Deserializer, Serialize, de};
+use std::{fmt, str::FromStr, sync::Arc};
+
+/// Maximum number of access keys per user.
+pub const MAX_ACCESS_KEYS: usize = 100;
+
+/// An S3 access key ID.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+#[serde(transparent)]
+pub struct AccessKeyId(Arc<str>);
+
+/// An S3 secret access key. `Debug` redacts it.
+#[derive(Clone, PartialEq, Eq)]
+pub struct SecretKey(Arc<str>);
+
+/// Encrypted and authenticated bytes: nonce, ciphertext and tag.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sealed(pub Vec<u8>);
+
+/// An access key without its secret.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AccessKey {
+    /// The access key ID.
+    pub id: AccessKeyId,
+    /// The user whose rights the key grants.
+    pub user: UserName,
+    /// Raft log time of its creation, in microseconds since 1970.
+    pub created: u64,
+    /// Whether the key can be used.
+    pub enabled: bool,
+    /// An IAM policy that restricts the user's rights when this key is used.
+    pub policy: Option<String>,
+}
+
+/// Maps each random byte to a character of `alphabet`, whose length must divide 256.
+fn encode_random(random: &[u8], alphabet: &[u8]) -> String {
+    random.iter().map(|byte| char::from(alphabet[usize::from(*byte) % alphabet.len()])).collect()
+}
+
+fn invalid_key(message: &str) -> Error {
+    Error::new(ErrorKind::Invalid, Subject::User, message)
+}
+
+impl AccessKeyId {
+    /// Generates an ID of 20 characters, the length that AWS uses.
+    pub fn generate(random: [u8; 18]) -> Self {
+        Self(format!("CK{}", encode_random(&random, b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567")).into())
+    }
+
+    /// The id.
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+impl FromStr for AccessKeyId {
+    type Err = Error;
+    fn from_str(s: &str) -> Result<Self, Error> {
+        let is_allowed = |byte: u8| byte.is_ascii_graphic() && !b"/,=".contains(&byte);
+        match (3..=128).contains(&s.len()) && s.bytes().all(is_allowed) {
+            true => Ok(Self(s.into())),
+            false => Err(invalid_key(
+                "an access key ID must have 3 to 128 printable ASCII characters, and no \
+                 space, '/', ',' or '='",
+            )),
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for AccessKeyId {
+    fn deserialize<D: Deserializer<'de>>(d: D) -> Result<Self, D::Error> {
+        String::deserialize(d)?.parse().map_err(de::Error::custom)
+    }
+}
+
+impl fmt::Display for AccessKeyId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl SecretKey {
+    /// Generates a secret of 200 bits in 40 characters, none of which needs quoting in a shell or a URL.
+    pub fn generate(random: [u8; 40]) -> Self {
+        Self(encode_random(&random, b"abcdefghijklmnopqrstuvwxyz234567").into())
+    }
+
+    /// The secret in plaintext.
+    pub fn reveal(&self) -> &str {
+        &self.0
+    }
+}
+
+impl FromStr for SecretKey {
+    type Err = Error;
+    fn from_str(s: &str) -> Result<Self, Error> {
+        match (8..=128).contains(&s.chars().count()) && !s.chars().any(char::is_control) {
+            true => Ok(Self(s.into())),
+            false => Err(invalid_key(
+                "a secret key must have 8 to 128 characters, and no control characters",
+            )),
+        }
+    }
+}
+
+impl fmt::Debug for SecretKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("SecretKey(..)")
+    }
+}
+
+impl fmt::Debug for Sealed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Sealed(..)")
+    }
+}

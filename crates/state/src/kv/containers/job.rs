@@ -1,0 +1,51 @@
+//! Jobs of containers, and their index by the time at which they are due.
+
+use crate::{
+    Fatal,
+    kv::{Record, RecordKey, RecordKind, get, key::KeyParser, malformed_key},
+};
+use kvstore::Read;
+use model::{ContainerId, EventId, Job, JobKind};
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct JobRecord {
+    pub(crate) job: Job,
+    /// The event that was added last.
+    pub(crate) added: Option<EventId>,
+    /// The event that was removed last. Scans start here, to skip the tombstones of earlier events.
+    pub(crate) removed: Option<EventId>,
+}
+
+impl Record for JobRecord {}
+
+pub(crate) fn all() -> RecordKey {
+    RecordKey::new(RecordKind::Job)
+}
+
+pub(crate) fn key(container: &ContainerId, kind: JobKind) -> RecordKey {
+    all().bytes(&container.0).u8(kind as u8)
+}
+
+pub(crate) fn read(
+    view: &dyn Read,
+    container: &ContainerId,
+    kind: JobKind,
+) -> Result<Option<JobRecord>, Fatal> {
+    get(view, key(container, kind).as_bytes())
+}
+
+pub(crate) fn due_at(time: u64) -> RecordKey {
+    RecordKey::new(RecordKind::JobDue).u64(time)
+}
+
+pub(crate) fn due_key(time: u64, container: &ContainerId, kind: JobKind) -> RecordKey {
+    due_at(time).bytes(&container.0).u8(kind as u8)
+}
+
+/// The key of the job that an index key references.
+pub(crate) fn indexed(key: &[u8]) -> Result<RecordKey, Fatal> {
+    let mut parts = KeyParser::of(key);
+    parts.u64().ok_or_else(|| malformed_key(key))?;
+    Ok(all().bytes(parts.0))
+}

@@ -1,0 +1,127 @@
+//! The metadata of a version that is not in its version record: it may be large, and listings need it only on
+//! request. A version without any has no record.
+
+use super::version::VersionRecord;
+use crate::{
+    Fatal,
+    added::AddedField,
+    kv::{Record, RecordKey, get, put},
+    txn::Txn,
+};
+use kvstore::Read;
+use model::{Description, Encryption, Grant, Headers, Properties, Tags};
+use serde::{Deserialize, Serialize};
+
+#[derive(Default, Serialize, Deserialize)]
+struct MetadataRecord {
+    properties: Properties,
+    /// Absent in format 1, which has the headers among the properties.
+    #[serde(skip)]
+    more: Option<(Headers, Tags, AddedField<VersionAccess>)>,
+}
+
+/// The ACL of a version, and the encryption key of its data.
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct VersionAccess {
+    pub(crate) grants: Option<Vec<Grant>>,
+    pub(crate) encryption: Option<Encryption>,
+}
+
+impl Record for MetadataRecord {
+    const FORMAT: u8 = 2;
+
+    fn encode(&self) -> postcard::Result<Vec<u8>> {
+        match &self.more {
+            Some(more) => postcard::to_extend(&(self, more), vec![2]),
+            None => postcard::to_extend(self, vec![1]),
+        }
+    }
+
+    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
+        if format == 1 {
+            return Ok(bytes);
+        }
+        let (more, rest) = postcard::take_from_bytes(bytes)?;
+        self.more = Some(more);
+        Ok(rest)
+    }
+}
+
+/// Reads all metadata of a version.
+pub(crate) fn read(
+    view: &dyn Read,
+    key: &RecordKey,
+    record: &VersionRecord,
+) -> Result<Description, Fatal> {
+    Ok(read_all(view, key, record)?.0)
+}
+
+/// As [`read`], and also returns the ACL and the encryption key.
+pub(crate) fn read_all(
+    view: &dyn Read,
+    key: &RecordKey,
+    record: &VersionRecord,
+) -> Result<(Description, VersionAccess), Fatal> {
+    let MetadataRecord { properties, more } = get(view, key.as_bytes())?.unwrap_or_default();
+    let mut description = Description {
+        media_type: record.media_type.clone(),
+        notes: record.notes.clone(),
+        checksum: record.checksum.clone(),
+        ..Description::default()
+    };
+    match more {
+        Some((headers, tags, AddedField(access))) => {
+            Ok((Description { headers, tags, properties, ..description }, access))
+        }
+        None => {
+            description.set_flat_properties(properties);
+            Ok((description, VersionAccess::default()))
+        }
+    }
+}
+
+/// Stores metadata partly in the version record, which the caller writes, and the rest in a separate record of
+/// the same format.
+pub(crate) fn write(
+    txn: &mut Txn,
+    key: RecordKey,
+    record: &mut VersionRecord,
+    metadata: (Description, VersionAccess),
+) -> Result<(), Fatal> {
+    match split(record, metadata) {
+        Some(rest) => put(txn, key, &rest)?,
+        None => txn.delete(key.into_bytes()),
+    }
+    Ok(())
+}
+
+/// As [`write()`], for a new version, which has no record to remove.
+pub(crate) fn write_new(
+    txn: &mut Txn,
+    key: RecordKey,
+    record: &mut VersionRecord,
+    description: Description,
+) -> Result<(), Fatal> {
+    split(record, (description, VersionAccess::default()))
+        .map_or(Ok(()), |rest| put(txn, key, &rest))
+}
+
+fn split(
+    record: &mut VersionRecord,
+    (description, access): (Description, VersionAccess),
+) -> Option<MetadataRecord> {
+    let flat = record.links.is_none().then(|| description.flat_properties());
+    let Description { media_type, notes, checksum, headers, tags, properties } = description;
+    (record.media_type, record.notes, record.checksum) = (media_type, notes, checksum);
+    if headers.is_empty()
+        && tags.is_empty()
+        && properties.is_empty()
+        && access == VersionAccess::default()
+    {
+        return None;
+    }
+    Some(match flat {
+        Some(properties) => MetadataRecord { properties, more: None },
+        None => MetadataRecord { properties, more: Some((headers, tags, AddedField(access))) },
+    })
+}

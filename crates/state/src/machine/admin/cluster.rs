@@ -1,0 +1,177 @@
+//! The cluster, its nodes and its policies.
+
+use crate::{
+    CommandResponse, InitCluster,
+    error::ApplyError,
+    kv::{self, admin::cluster},
+    machine::{ApplyContext, validate},
+    reason::Reason,
+};
+use model::{ClusterId, Node, NodeId, PartitionId, PartitionTable, Policy, PolicyName};
+
+/// Maximum number of data partitions of a cluster.
+const MAX_PARTITIONS: u32 = 4096;
+
+/// Up to this many nodes, every node has a replica of every partition. With more, each partition has [`REPLICAS`].
+const MAX_MEMBERS: usize = 5;
+
+/// The number of replicas of a partition in a large cluster.
+const REPLICAS: usize = 3;
+
+/// The longest address, in bytes.
+const MAX_ADDRESS_BYTES: usize = 256;
+
+/// Bootstraps the cluster, unless it exists.
+pub(crate) fn init(
+    cx: &mut ApplyContext,
+    command: &InitCluster,
+) -> Result<CommandResponse, ApplyError> {
+    if let Some(current) = find(cx)? {
+        return match current.id == command.cluster {
+            true => Ok(CommandResponse::Created { created: false }),
+            false => Err(other_cluster(current.id).into()),
+        };
+    }
+    check(command)?;
+    for node in &command.nodes {
+        kv::put(&mut cx.txn, cluster::node_key(node.id), &cluster::NodeRecord::from(node))?;
+    }
+    for policy in &command.policies {
+        let key = cluster::policy_key(&policy.name);
+        kv::put(&mut cx.txn, key, &cluster::PolicyRecord::from(policy))?;
+    }
+    for number in 1..=command.partitions {
+        let id = PartitionId(number);
+        let record = cluster::PartitionReplicas { id, nodes: members(&command.nodes, number) };
+        kv::put(&mut cx.txn, cluster::members_key(id), &record)?;
+    }
+    let slots = cluster::SlotTable(PartitionTable::even(command.partitions).ranges().to_vec());
+    kv::put(&mut cx.txn, cluster::slots_key(), &slots)?;
+    let record = cluster::ClusterRecord {
+        id: command.cluster,
+        epoch: 1,
+        default_policy: command.default_policy.clone(),
+        next_volume: 1,
+    };
+    kv::put(&mut cx.txn, cluster::key(), &record)?;
+    Ok(CommandResponse::Created { created: true })
+}
+
+/// Creates or changes a policy. Existing objects keep the encoding that they were written with.
+pub(crate) fn set_policy(
+    cx: &mut ApplyContext,
+    policy: &Policy,
+    make_default: bool,
+) -> Result<CommandResponse, ApplyError> {
+    let mut cluster = existing(cx)?;
+    validate::policy(policy)?;
+    if let Some(small) = &policy.small {
+        let known =
+            small.policy != policy.name && cx.has(cluster::policy_key(&small.policy).as_bytes())?;
+        if !known {
+            return Err(unknown_small(policy, &small.policy).into());
+        }
+    }
+    let key = cluster::policy_key(&policy.name);
+    let record = cluster::PolicyRecord::from(policy);
+    let before: Option<cluster::PolicyRecord> = kv::get(&cx.txn, key.as_bytes())?;
+    let default = make_default && cluster.default_policy != policy.name;
+    if before.as_ref() != Some(&record) || default {
+        if default {
+            cluster.default_policy = policy.name.clone();
+        }
+        kv::put(&mut cx.txn, key, &record)?;
+        save_changed(cx, cluster)?;
+    }
+    Ok(CommandResponse::Done)
+}
+
+/// Sets the address of a metadata node.
+pub(crate) fn update_node(
+    cx: &mut ApplyContext,
+    id: NodeId,
+    address: &str,
+) -> Result<CommandResponse, ApplyError> {
+    let cluster = existing(cx)?;
+    check_address(address)?;
+    let key = cluster::node_key(id);
+    let missing = || Reason::NoSuchNode { node: id };
+    let mut node: cluster::NodeRecord = kv::get(&cx.txn, key.as_bytes())?.ok_or_else(missing)?;
+    if node.address != address {
+        address.clone_into(&mut node.address);
+        kv::put(&mut cx.txn, key, &node)?;
+        save_changed(cx, cluster)?;
+    }
+    Ok(CommandResponse::Done)
+}
+
+/// The cluster's record. Fails with *unavailable* before the bootstrap.
+pub(crate) fn existing(cx: &ApplyContext) -> Result<cluster::ClusterRecord, ApplyError> {
+    let missing = || Reason::ClusterNotInitialized;
+    Ok(find(cx)?.ok_or_else(missing)?)
+}
+
+/// Writes the cluster's record with the next epoch, after a change of the cluster map.
+pub(crate) fn save_changed(
+    cx: &mut ApplyContext,
+    mut record: cluster::ClusterRecord,
+) -> Result<(), ApplyError> {
+    record.epoch += 1;
+    Ok(kv::put(&mut cx.txn, cluster::key(), &record)?)
+}
+
+pub(crate) fn check_address(address: &str) -> Result<(), Reason> {
+    match (1..=MAX_ADDRESS_BYTES).contains(&address.len()) {
+        true => Ok(()),
+        false => Err(Reason::InvalidAddress { length: address.len(), max: MAX_ADDRESS_BYTES }),
+    }
+}
+
+fn find(cx: &ApplyContext) -> Result<Option<cluster::ClusterRecord>, ApplyError> {
+    Ok(kv::get(&cx.txn, cluster::key().as_bytes())?)
+}
+
+fn check(command: &InitCluster) -> Result<(), Reason> {
+    let mut ids: Vec<_> = command.nodes.iter().map(|node| node.id).collect();
+    ids.sort_unstable();
+    ids.dedup();
+    if ids.is_empty() || ids.len() != command.nodes.len() {
+        return Err(Reason::InvalidNodeIds);
+    }
+    command.nodes.iter().try_for_each(|node| check_address(&node.address))?;
+    if !(1..=MAX_PARTITIONS).contains(&command.partitions) {
+        let count = command.partitions;
+        return Err(Reason::InvalidPartitionCount { partitions: count, max: MAX_PARTITIONS });
+    }
+    let known = |name: &PolicyName| command.policies.iter().any(|policy| policy.name == *name);
+    for policy in &command.policies {
+        validate::policy(policy)?;
+        match &policy.small {
+            Some(small) if small.policy == policy.name || !known(&small.policy) => {
+                return Err(unknown_small(policy, &small.policy));
+            }
+            _ => {}
+        }
+    }
+    if !known(&command.default_policy) {
+        let name = &command.default_policy;
+        return Err(Reason::UnknownDefaultPolicy { policy: name.clone() });
+    }
+    Ok(())
+}
+
+/// The replicas of a partition: every node of a small cluster, otherwise a round-robin selection.
+fn members(nodes: &[Node], partition: u32) -> Vec<NodeId> {
+    let count = if nodes.len() <= MAX_MEMBERS { nodes.len() } else { REPLICAS };
+    let first = partition as usize % nodes.len();
+    nodes.iter().cycle().skip(first).take(count).map(|node| node.id).collect()
+}
+
+fn unknown_small(policy: &Policy, small: &PolicyName) -> Reason {
+    let name = &policy.name;
+    Reason::UnknownSmallPolicy { policy: name.clone(), small: small.clone() }
+}
+
+fn other_cluster(id: ClusterId) -> Reason {
+    Reason::OtherCluster { cluster: id }
+}

@@ -1,0 +1,85 @@
+//! Users.
+
+use super::{access_key, cluster};
+use crate::{
+    CommandResponse, PutUser,
+    error::ApplyError,
+    kv::{
+        self,
+        admin::user::{self, UserRecord},
+    },
+    machine::ApplyContext,
+    reason::Reason,
+};
+use model::{Role, UserName};
+
+/// Creates a user, or changes its role or key.
+pub(crate) fn put(cx: &mut ApplyContext, command: &PutUser) -> Result<CommandResponse, ApplyError> {
+    // Users are stored only in the directory, which holds the cluster's record.
+    cluster::existing(cx)?;
+    let name = &command.name;
+    let record = match (find(cx, name)?, command.create) {
+        (Some(_), true) => {
+            return Err(Reason::UserExists { user: name.clone() }.into());
+        }
+        (None, false) => return Err(missing(name).into()),
+        (Some(before), false) => {
+            let role = command.role.unwrap_or(before.role);
+            if before.role == Role::Operator && role != Role::Operator {
+                check_not_last(cx, name)?;
+            }
+            let key = command.key.clone().unwrap_or_else(|| before.key_hash.clone());
+            if (role, &key) == (before.role, &before.key_hash) {
+                return Ok(CommandResponse::Done);
+            }
+            UserRecord { role, key_hash: key, revision: cx.index, changed: cx.now(), ..before }
+        }
+        (None, true) => {
+            let (Some(role), Some(key)) = (command.role, command.key.clone()) else {
+                return Err(Reason::IncompleteUser.into());
+            };
+            let now = cx.now();
+            UserRecord { role, key_hash: key, revision: cx.index, created: now, changed: now }
+        }
+    };
+    name.check_role(record.role)
+        .map_err(|_| Reason::WrongRole { user: name.clone(), role: record.role })?;
+    kv::put(&mut cx.txn, user::key(name), &record)?;
+    Ok(CommandResponse::Done)
+}
+
+/// Removes a user.
+pub(crate) fn delete(
+    cx: &mut ApplyContext,
+    name: &UserName,
+) -> Result<CommandResponse, ApplyError> {
+    let record = find(cx, name)?.ok_or_else(|| missing(name))?;
+    if record.role == Role::Operator {
+        check_not_last(cx, name)?;
+    }
+    cx.txn.delete(user::key(name).into_bytes());
+    access_key::remove_all(cx, name)?;
+    Ok(CommandResponse::Done)
+}
+
+/// Rejects deleting or demoting the last operator: a new one could then be created only on a machine that runs a
+/// daemon.
+fn check_not_last(cx: &ApplyContext, name: &UserName) -> Result<(), ApplyError> {
+    let key = user::key(name).into_bytes();
+    for pair in kv::scan(&cx.txn, &user::account_prefix(None)) {
+        let (other, value) = pair.map_err(crate::Fatal::from)?;
+        let record: UserRecord = kv::decode(&other, &value)?;
+        if other != key && record.role == Role::Operator {
+            return Ok(());
+        }
+    }
+    Err(Reason::LastOperator { user: name.clone() }.into())
+}
+
+fn find(cx: &ApplyContext, name: &UserName) -> Result<Option<UserRecord>, ApplyError> {
+    Ok(kv::get(&cx.txn, user::key(name).as_bytes())?)
+}
+
+fn missing(name: &UserName) -> Reason {
+    Reason::NoSuchUser { user: name.clone() }
+}

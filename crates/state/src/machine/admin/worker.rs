@@ -1,0 +1,50 @@
+//! The passes and the settings of workers.
+
+use super::cluster;
+use crate::{
+    AdvanceWorker, CommandResponse, SetWorker,
+    error::ApplyError,
+    kv::{
+        self,
+        admin::worker::{self, ProgressRecord, SettingRecord},
+    },
+    machine::ApplyContext,
+    read,
+    reason::Reason,
+};
+use model::Passes;
+
+pub(crate) fn advance(
+    cx: &mut ApplyContext,
+    command: &AdvanceWorker,
+) -> Result<CommandResponse, ApplyError> {
+    let AdvanceWorker { worker, passes } = command;
+    if read::passes(&cx.txn, *worker)?.steps != passes.steps {
+        return Err(Reason::StaleWorkerStep { worker: *worker }.into());
+    }
+    let passes = Passes { steps: passes.steps.wrapping_add(1), ..passes.clone() };
+    kv::put(&mut cx.txn, worker::key(*worker), &ProgressRecord { passes, reserved: None })?;
+    Ok(CommandResponse::Done)
+}
+
+pub(crate) fn set(
+    cx: &mut ApplyContext,
+    command: &SetWorker,
+) -> Result<CommandResponse, ApplyError> {
+    let SetWorker { worker, change } = *command;
+    change.check(worker).map_err(|_| Reason::InvalidWorkerChange { worker, change })?;
+    let cluster = cluster::existing(cx)?;
+    let mut setting = read::worker_settings(&cx.txn)?.of(worker);
+    if let Some(seconds) = change.pause_seconds {
+        setting.paused_until = cx.end_of_pause(seconds);
+    }
+    setting.rate = change.rate.unwrap_or(setting.rate);
+    setting.period_seconds = change.period_seconds.unwrap_or(setting.period_seconds);
+    if change.run {
+        setting.requested = cluster.epoch + 1;
+    }
+    let record = SettingRecord { worker, setting, reserved: None };
+    kv::put(&mut cx.txn, worker::setting_key(worker), &record)?;
+    cluster::save_changed(cx, cluster)?;
+    Ok(CommandResponse::Done)
+}

@@ -1,0 +1,115 @@
+//! Empties a container in bounded steps. Names are visited in reverse order and revisions oldest first, so no
+//! overwritten or deleted version becomes visible between steps. Open uploads are aborted last.
+
+use super::{
+    container,
+    purge::{MAX_VISITED, RemovalBatch, limit_of, oldest_first},
+};
+use crate::{
+    CommandResponse, Flush, FlushUnlocked, MAX_REMOVED, PurgeCursor,
+    error::ApplyError,
+    kv::{containers::container::ContainerRecord, objects::version},
+    machine::{ApplyContext, multipart::orphan_parts},
+    reason::Reason,
+};
+use model::{ContainerId, ObjectName, Rules, Version};
+
+/// A revision of some object.
+type RevisionCursor = (ObjectName, Version);
+
+/// The outcome of one command.
+pub(crate) struct EmptyStep {
+    pub(crate) versions: u32,
+    pub(crate) markers: u32,
+    pub(crate) uploads: usize,
+    /// The last revision that was visited; `None` if the container is done.
+    pub(crate) next: Option<RevisionCursor>,
+}
+
+impl From<EmptyStep> for CommandResponse {
+    fn from(EmptyStep { versions, markers, next, .. }: EmptyStep) -> Self {
+        Self::Flushed { versions, markers, complete: next.is_none() }
+    }
+}
+
+pub(crate) fn flush_unlocked(
+    cx: &mut ApplyContext,
+    command: &FlushUnlocked,
+) -> Result<CommandResponse, ApplyError> {
+    let EmptyStep { versions, markers, next, .. } =
+        step(cx, &command.flush, command.after.as_ref())?;
+    let next =
+        next.map(|(object, version)| PurgeCursor { object, version: Some(version), kept: 0 });
+    Ok(CommandResponse::Purged { versions, markers, next })
+}
+
+pub(crate) fn step(
+    cx: &mut ApplyContext,
+    command: &Flush,
+    after: Option<&RevisionCursor>,
+) -> Result<EmptyStep, ApplyError> {
+    let id = &command.container;
+    let mut container = container::writable(cx, id)?;
+    container.check_incarnation(command.incarnation)?;
+    let step = empty(cx, (id, &mut container), after, command.limit, command.delete_grace)?;
+    if step.versions + step.markers > 0 || step.uploads > 0 {
+        container.modified = cx.now();
+        container::save(cx, id, &container)?;
+    }
+    Ok(step)
+}
+
+/// Removes unlocked revisions, then aborts uploads. The caller writes the changed container.
+pub(crate) fn empty(
+    cx: &mut ApplyContext,
+    (id, container): (&ContainerId, &mut ContainerRecord),
+    after: Option<&RevisionCursor>,
+    limit: u32,
+    grace: u64,
+) -> Result<EmptyStep, ApplyError> {
+    let after = after.map(|(name, version)| version::key(id, name.as_str(), *version));
+    let (mut batch, mut last, mut next) = (RemovalBatch::default(), None, None);
+    for (steps, revision) in oldest_first(cx, &version::all(id), after).enumerate() {
+        let (object, (version, record)) = revision?;
+        if steps >= MAX_VISITED || batch.is_full(limit_of(limit)) {
+            next = last;
+            break;
+        }
+        if !record.is_locked(cx.expiry_clock()) {
+            batch.push(&object, (version, record));
+        }
+        last = Some((object, version));
+    }
+    let (versions, markers) = batch.remove(cx, (id, container), grace)?;
+    if next.is_some() {
+        return Ok(EmptyStep { versions, markers, uploads: 0, next });
+    }
+    // All revisions were visited, so any cursor will do.
+    let (uploads, left) = orphan_parts::abort_some(cx, (id, container))?;
+    Ok(EmptyStep { versions, markers, uploads, next: left.map(|name| (name, Version(0))) })
+}
+
+/// Removes a container that has no revision visible to the protocol, after removing the invisible ones. Delete markers
+/// do not count in a container without version ids.
+pub(crate) fn delete_empty(
+    cx: &mut ApplyContext,
+    id: &ContainerId,
+    rules: Rules,
+) -> Result<CommandResponse, ApplyError> {
+    let mut container = container::writable(cx, id)?;
+    for revision in oldest_first(cx, &version::all(id), None).take(MAX_REMOVED as usize) {
+        let (_, (_, record)) = revision?;
+        if record.is_visible(Some(rules)) && (container.versioning.has_ids() || !record.is_marker())
+        {
+            let name = &container.name;
+            return Err(Reason::ContainerNotEmpty { container: name.clone() }.into());
+        }
+    }
+    // This removes only the revisions that were just checked, and none of them has chunks or a lock.
+    let step = empty(cx, (id, &mut container), None, MAX_REMOVED, 0)?;
+    container::save(cx, id, &container)?;
+    match step.next {
+        Some(_) => Ok(CommandResponse::ContainerDeleted { complete: false }),
+        None => container::delete(cx, id),
+    }
+}

@@ -1,0 +1,196 @@
+//! Reconciliation: compares the chunks on disks with those that a partition references.
+//!
+//! A chunk is garbage if, in a *single* view, no metachunk references it and its write id is older than the GC
+//! watermark. Every command that references chunks rejects such ids, and the watermark never decreases, so a verdict
+//! stays correct however late it is acted on.
+
+use super::{blob_owner, has_tombstone, queued_repair};
+use crate::{
+    Failure,
+    kv::{
+        self,
+        chunks::{
+            chunk_map,
+            owner::{self, BlobOwner},
+        },
+        partition::PartitionRecord,
+    },
+};
+use kvstore::Read;
+use model::{BlobId, ChunkName, Extent, Metachunk, VolumeId};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The chunks that some volumes listed for a range of blobs. They must be listed before the view is taken.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ListedChunks {
+    /// The first blob.
+    pub from: BlobId,
+    /// The first blob after the range; `None` if the range is open-ended.
+    pub to: Option<BlobId>,
+    /// The volumes that responded.
+    pub volumes: BTreeSet<VolumeId>,
+    /// Their chunks. Those after the range are ignored.
+    pub chunks: BTreeSet<(ChunkName, VolumeId)>,
+}
+
+/// Why a chunk is kept or deleted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ChunkVerdict {
+    /// A metachunk references the chunk on this volume.
+    Referenced,
+    /// The chunk may still be committed, or its deletion is in progress.
+    Pending,
+    /// Its position references this other chunk, which exists. Delete it.
+    Replaced(ChunkName, VolumeId),
+    /// Its position references no chunk that is known to exist. Keep it.
+    LastCopy,
+    /// No chunk map has a position for it. Delete it, subject to the circuit breaker.
+    Orphan,
+}
+
+/// A chunk on a volume where no metachunk references it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct StrayChunk {
+    /// Its name.
+    pub chunk: ChunkName,
+    /// Its volume.
+    pub volume: VolumeId,
+    /// Whether to delete it.
+    pub verdict: ChunkVerdict,
+}
+
+/// The differences between disks and metadata in a range of blobs.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ReconcileResult {
+    /// The first blob that was not compared; `None` if there is none.
+    pub next: Option<BlobId>,
+    /// The number of each volume's chunks that were compared.
+    pub seen: BTreeMap<VolumeId, u64>,
+    /// Referenced chunks that a responding volume did not list. Some of them were written after the listing.
+    pub unlisted: Vec<(ChunkName, VolumeId)>,
+    /// Listed chunks that are not referenced.
+    pub strays: Vec<StrayChunk>,
+}
+
+/// Compares listed chunks with the chunk maps of a view. Stops at the first blob after `limit` metachunks.
+pub fn reconcile_chunks(
+    view: &dyn Read,
+    listed: &ListedChunks,
+    limit: usize,
+) -> Result<ReconcileResult, Failure> {
+    let watermark = PartitionRecord::read(view)?.gc_watermark;
+    let (maps, next) = chunk_maps_of(view, listed, limit)?;
+    let mut result = ReconcileResult { next, ..ReconcileResult::default() };
+    let referenced = maps.values().flat_map(Extent::chunks).map(|(volume, chunk)| (chunk, volume));
+    result
+        .unlisted
+        .extend(referenced.filter(|placed| {
+            listed.volumes.contains(&placed.1) && !listed.chunks.contains(placed)
+        }));
+    let in_range = listed.chunks.iter().skip_while(|(chunk, _)| chunk.blob < listed.from);
+    for &(chunk, volume) in
+        in_range.take_while(|(chunk, _)| next.is_none_or(|end| chunk.blob < end))
+    {
+        let metachunks = maps.get(&chunk.blob).map_or(&[][..], |extent| &extent.metachunks);
+        let metachunk = metachunks.get(chunk.metachunk as usize);
+        *result.seen.entry(volume).or_default() += 1;
+        let verdict = match decide(view, watermark, metachunk, (chunk, volume))? {
+            ChunkVerdict::Referenced => continue,
+            ChunkVerdict::Replaced(replacement, holder)
+                if !listed.chunks.contains(&(replacement, holder)) =>
+            {
+                ChunkVerdict::LastCopy
+            }
+            verdict => verdict,
+        };
+        result.strays.push(StrayChunk { chunk, volume, verdict });
+    }
+    Ok(result)
+}
+
+/// The verdict on one chunk. The caller must verify that a replacement exists.
+pub fn judge(view: &dyn Read, chunk: ChunkName, volume: VolumeId) -> Result<ChunkVerdict, Failure> {
+    judge_with_watermark(view, PartitionRecord::read(view)?.gc_watermark, chunk, volume)
+}
+
+/// As [`judge`], for a chunk in the deletion queue, which can never be referenced again, whatever its age.
+pub fn judge_queued(
+    view: &dyn Read,
+    chunk: ChunkName,
+    volume: VolumeId,
+) -> Result<ChunkVerdict, Failure> {
+    judge_with_watermark(view, u64::MAX, chunk, volume)
+}
+
+fn judge_with_watermark(
+    view: &dyn Read,
+    watermark: u64,
+    chunk: ChunkName,
+    volume: VolumeId,
+) -> Result<ChunkVerdict, Failure> {
+    let owner = blob_owner(view, &chunk.blob)?;
+    let extent = owner.map(|owner| owner.extent(view, &chunk.blob)).transpose()?.flatten();
+    let metachunk = extent
+        .map(|extent| chunk_map::read_metachunk(view, &extent, chunk.metachunk))
+        .transpose()?
+        .flatten();
+    decide(view, watermark, metachunk.as_ref(), (chunk, volume))
+}
+
+fn decide(
+    view: &dyn Read,
+    watermark: u64,
+    metachunk: Option<&Metachunk>,
+    (chunk, volume): (ChunkName, VolumeId),
+) -> Result<ChunkVerdict, Failure> {
+    let is_young = chunk.write.millis() >= watermark;
+    let referenced_at = metachunk.and_then(|metachunk| {
+        let holder = *metachunk.volumes.get(usize::from(chunk.position))?;
+        Some(holder.map(|holder| {
+            (ChunkName { write: metachunk.write_of(chunk.position), ..chunk }, holder)
+        }))
+    });
+    Ok(match referenced_at {
+        Some(Some(referenced)) if referenced == (chunk, volume) => ChunkVerdict::Referenced,
+        Some(Some((replacement, holder))) if !is_queued(view, &chunk)? => match is_young {
+            true => ChunkVerdict::Pending,
+            false => ChunkVerdict::Replaced(replacement, holder),
+        },
+        Some(_) => ChunkVerdict::LastCopy,
+        None if is_young || has_tombstone(view, &chunk.blob)? => ChunkVerdict::Pending,
+        None => ChunkVerdict::Orphan,
+    })
+}
+
+fn is_queued(view: &dyn Read, chunk: &ChunkName) -> Result<bool, Failure> {
+    let entry = queued_repair(view, &chunk.blob, chunk.metachunk)?;
+    Ok(entry.is_some_and(|entry| entry.positions >> chunk.position & 1 == 1))
+}
+
+type ChunkMaps = BTreeMap<BlobId, Extent>;
+
+/// The chunk maps of the blobs in the range, and the first blob that was not read.
+fn chunk_maps_of(
+    view: &dyn Read,
+    listed: &ListedChunks,
+    limit: usize,
+) -> Result<(ChunkMaps, Option<BlobId>), Failure> {
+    let (mut maps, mut metachunks) = (ChunkMaps::new(), 0);
+    for pair in kv::between(view, &owner::key(&listed.from), &owner::all()) {
+        let (key, value) = pair?;
+        let blob = owner::parse(&key)?;
+        if listed.to.is_some_and(|to| blob >= to) {
+            break;
+        }
+        if metachunks >= limit.max(1) {
+            return Ok((maps, Some(blob)));
+        }
+        let owner: BlobOwner = kv::decode(&key, &value)?;
+        metachunks += 1;
+        if let Some(extent) = owner.extent(view, &blob)? {
+            metachunks += extent.metachunk_count as usize;
+            maps.insert(blob, chunk_map::read(view, &extent)?);
+        }
+    }
+    Ok((maps, listed.to))
+}

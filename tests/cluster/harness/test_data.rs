@@ -1,0 +1,9 @@
+//! Reproducible object data.
+
+/// Pseudorandom bytes, always the same for a seed. BLAKE3 generates them because it is optimised even in test builds,
+/// which a loop in this crate would not be.
+pub fn seeded_bytes(seed: u64, length: usize) -> Vec<u8> {
+    let mut bytes = vec![0; length];
+    blake3::Hasher::new().update(&seed.to_le_bytes()).finalize_xof().fill(&mut bytes);
+    bytes
+}

@@ -1,0 +1,123 @@
+//! A metadata node hangs (SIGSTOP), or its disk does. Commands and writers must continue within seconds.
+
+use crate::harness::{
+    DaemonId, Scene, TestCluster, TestMount, WriteLoad, eventually, get, leader_of, leaders,
+    seeded_bytes,
+};
+use rustix::process::Signal;
+use std::time::{Duration, Instant};
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// How long a writer retries one call.
+const DEADLINE: Duration = Duration::from_secs(10);
+
+/// How long a command may take: one second lost on the hung node, plus an election, on a busy machine.
+const MAX_COMMAND_TIME: Duration = Duration::from_secs(20);
+
+/// One data partition and the cluster partition, so that at least one of the three nodes leads neither.
+const CONFIG: &str = r#"
+[metadata]
+partitions = 1
+delete_grace = "1s"
+volume_silence = "3s"
+"#;
+
+/// Runs commands, each in a new process that does not know yet which node hangs.
+#[track_caller]
+fn assert_commands_work(cluster: &TestCluster, file: &str, round: &str) {
+    for n in 0..6 {
+        let object = format!("{round}{n}");
+        for command in [
+            &["object", "put", "c", &object, file, "--policy", "THREECOPIES"][..],
+            &["object", "show", "c", &object],
+            &["container", "create", &object],
+            &["volume", "list"],
+        ] {
+            let started = Instant::now();
+            cluster.store.cli(command).ok();
+            assert!(
+                started.elapsed() < MAX_COMMAND_TIME,
+                "{command:?} took {:?}",
+                started.elapsed()
+            );
+        }
+    }
+}
+
+#[test]
+fn commands_work_while_a_metadata_node_hangs() {
+    let scene = Scene::new();
+    let mut cluster = TestCluster::start_in(&scene, &scene.path(""), CONFIG, 3, &[3]);
+    let client = cluster.store.client(DEADLINE);
+    let file = scene.file("file", &seeded_bytes(1, 100_000));
+    let load = WriteLoad::start(&scene, &client, 2, "THREECOPIES", 1);
+    let wait_for_writes = |since| {
+        eventually("writes are acknowledged", TIMEOUT, || {
+            (load.fewest_acknowledged(since) >= 5).then_some(())
+        });
+    };
+    wait_for_writes(Instant::now());
+    let leader_addresses = leaders(&scene, &client);
+    let follows = |&node: &usize| !leader_addresses.contains(cluster.address(DaemonId::Meta(node)));
+    let follower = (0..3).find(follows).unwrap();
+    for hung_role in ["follower", "leader"] {
+        let node = match hung_role {
+            "follower" => follower,
+            _ => {
+                let leader = || leader_of(&scene, &client, "load0");
+                cluster.meta_at(&eventually("there is a leader", TIMEOUT, leader))
+            }
+        };
+        cluster.daemon(DaemonId::Meta(node)).freeze();
+        let since = Instant::now();
+        assert_commands_work(&cluster, file.to_str().unwrap(), hung_role);
+        wait_for_writes(since);
+        cluster.daemon(DaemonId::Meta(node)).signal(Signal::CONT);
+        cluster.store.wait_until_healthy();
+    }
+    let history = load.finish(&scene);
+    history.check(&scene, &client);
+    let (acknowledged, failed) = history.counts();
+    assert!(failed == 0, "{acknowledged} writes acknowledged, {failed} failed");
+}
+
+#[test]
+fn metadata_node_with_a_hung_disk_is_reported_and_steps_down() {
+    let scene = Scene::new();
+    let mut disks = Vec::new();
+    for node in 0..3 {
+        // This mount point becomes the node's data directory.
+        let Some(disk) = TestMount::new(&scene, &format!("meta{node}"), 1024) else { return };
+        std::fs::remove_dir(disk.path().join("lost+found")).unwrap();
+        disks.push(disk);
+    }
+    let cluster = TestCluster::start_in(&scene, &scene.path(""), CONFIG, 3, &[3]);
+    let client = cluster.store.client(DEADLINE);
+    let file = scene.file("file", &seeded_bytes(1, 100_000));
+    let put = |object: &str| {
+        let file = file.to_str().unwrap();
+        cluster.store.cli(&["object", "put", "c", object, file, "--policy", "THREECOPIES"]).ok();
+    };
+    put("before");
+    let leader = || leader_of(&scene, &client, "c");
+    let address = eventually("there is a leader", TIMEOUT, leader);
+    let problem = || {
+        let status = cluster.store.status();
+        let kinds = status["problem_kinds"].as_array().unwrap().clone();
+        kinds.contains(&"node_disk_hangs".into()).then(|| status["problems"].to_string())
+    };
+
+    let frozen = disks[cluster.meta_at(&address)].freeze();
+    put("meanwhile");
+    let problems = eventually("the status reports the node", TIMEOUT, problem);
+    assert!(problems.contains(&address), "{problems}");
+    let (code, body) = get(&address, "/health/ready");
+    assert!(code == 503 && body.contains("hangs"), "{code}: {body}");
+    assert_commands_work(&cluster, file.to_str().unwrap(), "after");
+
+    drop(frozen);
+    cluster.store.wait_until_healthy();
+    assert_eq!(get(&address, "/health/ready").0, 200);
+    put("again");
+}

@@ -1,0 +1,82 @@
+//! Which crate may depend on which.
+
+use std::{collections::BTreeMap, path::Path, process::Command};
+
+const PURE: [&str; 8] =
+    ["model", "multimd5", "erasure", "stripe", "placement", "diagnosis", "s3", "state"];
+const RUNTIMES: [&str; 6] = ["tokio", "hyper", "tonic", "openraft", "disk", "transport"];
+
+/// The dependencies of each crate of the workspace, without those of its tests and build script.
+fn dependencies() -> BTreeMap<String, Vec<String>> {
+    let output = Command::new(env!("CARGO"))
+        .args(["metadata", "--no-deps", "--format-version", "1", "--offline", "--manifest-path"])
+        .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml"))
+        .output()
+        .expect("cargo runs");
+    let metadata: serde_json::Value =
+        serde_json::from_slice(&output.stdout).expect("cargo metadata prints JSON");
+    let name = |v: &serde_json::Value| v["name"].as_str().expect("a name").to_owned();
+    let list = |v: &serde_json::Value| v.as_array().expect("a list").clone();
+    list(&metadata["packages"])
+        .iter()
+        .map(|package| {
+            let normal = list(&package["dependencies"]).into_iter().filter(|d| d["kind"].is_null());
+            (name(package), normal.map(|d| name(&d)).collect())
+        })
+        .collect()
+}
+
+#[test]
+fn pure_crates_import_no_runtime() {
+    let all = dependencies();
+    for krate in PURE {
+        let uses = &all[krate];
+        let runtime = uses.iter().find(|d| RUNTIMES.contains(&d.as_str()));
+        assert_eq!(runtime, None, "{krate} is pure");
+    }
+}
+
+#[test]
+fn only_kernels_have_unsafe_code() {
+    let crates = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    for entry in std::fs::read_dir(crates).expect("the crates are there") {
+        let krate = entry.expect("an entry").path();
+        let Ok(manifest) = std::fs::read_to_string(krate.join("Cargo.toml")) else { continue };
+        // The workspace's lints forbid `unsafe`. Only a crate with lints of its own can allow it.
+        let forbids = manifest.contains("[lints]\nworkspace = true\n")
+            || manifest.contains("[lints.rust]\nunsafe_code = \"forbid\"\n");
+        assert_eq!(
+            !forbids,
+            krate.ends_with("erasure") || krate.ends_with("multimd5"),
+            "{krate:?}"
+        );
+    }
+}
+
+#[test]
+fn servers_do_not_depend_on_each_other_or_on_the_binary() {
+    let all = dependencies();
+    let uses = |krate: &str, other: &str| all[krate].iter().any(|d| d == other);
+    assert!(!uses("meta", "chunk") && !uses("chunk", "meta"));
+    assert!(!uses("cairn-client", "chunk") && !uses("cairn-client", "meta"));
+    assert!(!uses("meta", "cairn-client") && !uses("packer", "chunk"));
+    assert!(all.keys().all(|krate| uses(krate, "packer") == (krate == "cairn")));
+    assert!(all.values().flatten().all(|d| d != "cairn"));
+    assert!(uses("cairn", "meta"), "the test found no dependencies");
+}
+
+#[test]
+fn only_meta_depends_on_openraft() {
+    for (krate, uses) in dependencies() {
+        let depends = uses.iter().any(|d| d == "openraft");
+        assert_eq!(depends, krate == "meta", "{krate}");
+    }
+}
+
+#[test]
+fn the_gateway_reaches_the_cluster_only_through_the_client_library() {
+    let uses = &dependencies()["gateway"];
+    let below = ["proto", "tonic", "prost", "meta", "chunk", "state", "stripe", "wal", "kvstore"];
+    assert_eq!(uses.iter().find(|d| below.contains(&d.as_str())), None);
+    assert!(uses.iter().any(|d| d == "cairn-client"), "the test found no dependencies");
+}
