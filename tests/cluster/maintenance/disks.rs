@@ -180,7 +180,8 @@ fn server_starts_after_its_only_disk_was_replaced() {
     let scene = Scene::new();
     let Some(old) = TestMount::new(&scene, "a", 128) else { return };
     let volumes = paths(&scene, "a");
-    ReloadableServer::start(&scene, "server", &volumes).daemon.stop();
+    // After a kill, the cluster map lists the volume as up at an address that the next start does not have.
+    ReloadableServer::start(&scene, "server", &volumes).daemon.kill();
     let id = read_volume_id(&volumes[0]);
     old.unmount();
     let _new = TestMount::new(&scene, "a", 128);

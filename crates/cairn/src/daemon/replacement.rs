@@ -2,7 +2,7 @@
 
 use crate::failure::chain;
 use chunk::{ChunkServer, DirectoryConnection};
-use model::{Administrative, ClusterMap, Liveness};
+use model::{Administrative, ClusterMap, Liveness, Volume};
 use std::{collections::BTreeSet, time::Duration};
 
 /// How often the map is fetched and new disks are looked for, while a disk is missing.
@@ -28,9 +28,13 @@ pub async fn run<T>(server: &ChunkServer, directory: &DirectoryConnection) -> T 
 
 /// The identities of the volumes that are out, or that another server now serves.
 pub fn released_volumes(server: &ChunkServer, map: &ClusterMap) -> BTreeSet<String> {
-    let is_released = |volume: &&model::Volume| {
-        volume.administrative == Administrative::Out
-            || volume.liveness == Liveness::Up && volume.address != server.address()
-    };
-    map.volumes.iter().filter(is_released).map(|volume| volume.identity.clone()).collect()
+    let released = map.volumes.iter().filter(|volume| is_released(volume, server.address()));
+    released.map(|volume| volume.identity.clone()).collect()
+}
+
+fn is_released(volume: &Volume, own_address: &str) -> bool {
+    // A metadata node that has just started lists a volume as up at its last address, which may be this server's
+    // previous one. Only a heartbeat, which carries the scrub's status, shows that another server has the volume.
+    let has_heartbeat = volume.liveness == Liveness::Up && volume.vitals.scrub.is_some();
+    volume.administrative == Administrative::Out || has_heartbeat && volume.address != own_address
 }
