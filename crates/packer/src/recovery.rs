@@ -1,7 +1,7 @@
-//! After a restore: recovers small objects that moved, after the backup, to another pack or to their own chunks.
+//! Recovers small objects that moved to another pack, or to their own chunks, between a backup and its restore.
 //!
-//! Their restored version records reference an old pack that may be deleted. The objects are read from the newer blob,
-//! which the restored metadata does not know, and packed again, so that no command has to reference that blob's chunks.
+//! Their restored version records reference an old pack that may no longer exist. Their data is in a newer blob, which
+//! the restored metadata does not know. Recovery copies the objects into a new pack instead of adopting that blob.
 
 use crate::{
     blobs::{BlobAccess, check_hash, policy_of},

@@ -21,7 +21,7 @@ pub(crate) const MAX_CONCURRENT_PACKS: usize = 2;
 const PAGE_OBJECTS: usize = 128;
 const PAGE_BYTES: u64 = 512 << 10;
 
-/// The number of fragmented packs that one review examines.
+/// The page size of a *review*, the periodic scan for packs to compact.
 const REVIEW_PAGE: usize = 512;
 
 /// A timestamp at which everything is due.
@@ -53,7 +53,8 @@ impl PackWorker {
         self.blobs.partition.set_failures(Vec::new());
     }
 
-    /// Runs a few jobs that are due. If none is due, returns how long the caller may sleep unless a command is applied.
+    /// Runs a few jobs that are due. If none is due, returns how long the caller may sleep. The caller should wake
+    /// earlier if the partition applies a command.
     pub(crate) async fn run_due(&mut self) -> Result<Option<Duration>, Error> {
         // Bound the wait: a node can regain leadership without a new command, and clocks jump.
         let longest = self.config.review_every;
@@ -148,8 +149,8 @@ impl PackWorker {
                     continue;
                 }
             };
-            // Only a small batch absorbs thin packs. Under a steady stream of writes, merging would write all data
-            // twice to save one per cent of the space.
+            // Merge thin (less than half full) packs only into a small batch. Under a steady stream of writes, merging
+            // would write all data twice to save one per cent of the space.
             if weight < config.early_bytes {
                 job.thin = self.compaction.take_thin(config, &job.policy, weight);
             }

@@ -27,8 +27,8 @@ impl FrameLocation {
 #[derive(Debug, Default)]
 pub(crate) struct GroupImage {
     pub summary: GroupSummary,
-    /// During replay, an index within the bounds may be missing because its entry was moved to a later frame.
-    /// [`LogImage::check_complete`] checks that none is missing at the end.
+    /// During replay, an index within `summary.bounds` may be missing because compaction moved its entry to a later
+    /// frame. [`LogImage::check_complete`] checks that none is missing at the end.
     pub entries: BTreeMap<u64, FrameLocation>,
 }
 

@@ -9,7 +9,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
 pub(crate) struct SharedLog {
     inner: Mutex<LogState>,
-    /// Permits are bytes of the queue.
+    /// Free space in the writer's queue, one permit per byte.
     pub queue_space: Arc<Semaphore>,
     pub failure: watch::Sender<Option<Arc<Error>>>,
     /// Incremented when a disk operation starts and when it finishes, so it is odd during one.
@@ -22,7 +22,7 @@ pub(crate) struct LogState {
     pub last_call: u64,
     /// The number of segment files, and their total bytes.
     pub files: (usize, u64),
-    /// The sequence of the last synced frame of a batch that a caller waited for.
+    /// The sequence number of the last synced frame. Only batches with a [`SyncUrgency::Now`] call update it.
     pub synced: u64,
     /// The error for new calls, once the log is closed or has failed.
     pub stop_error: Option<Error>,
@@ -47,7 +47,7 @@ impl SharedLog {
         self.inner.lock()
     }
 
-    /// Fails the log. Only the first cause counts.
+    /// Fails the log. `failure` keeps the first cause; new calls get the latest.
     pub(crate) fn fail(&self, cause: Error) -> Error {
         let cause = Arc::new(cause);
         let error = Error::Failed(cause.clone());
@@ -83,7 +83,7 @@ pub(crate) enum SyncUrgency {
     Now,
     /// May wait for the next sync.
     Later,
-    /// The last call.
+    /// Closes the log: the writer stops after this call.
     Close,
 }
 

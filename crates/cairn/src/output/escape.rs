@@ -35,7 +35,8 @@ pub fn printable_lines(text: &str) -> Cow<'_, str> {
     escaped(text, |c| c == '\n', push_rust_escape)
 }
 
-/// Escapes a line of JSON without changing its value. JSON itself needs no escapes above U+001F.
+/// Escapes a line of JSON without changing its value. JSON serializers leave unsafe characters above U+001F
+/// unescaped.
 pub fn printable_json(json: &str) -> Cow<'_, str> {
     escaped(json, |_| false, |escaped_text, c| _ = write!(escaped_text, "\\u{:04x}", u32::from(c)))
 }

@@ -69,8 +69,9 @@ impl Client {
     }
 
     /// Deletes an empty container, or fails with [`Error::Conflict`]. Delete markers are deleted with the container,
-    /// except under [`Client::with_rules`]: a marker that the protocol shows then makes the container non-empty. Open
-    /// multipart uploads are aborted.
+    /// and open multipart uploads are aborted.
+    ///
+    /// Under [`Client::with_rules`], a delete marker that is visible in that protocol prevents the deletion.
     #[boxed]
     pub async fn delete_container(
         &self,

@@ -65,7 +65,7 @@ impl ChunkLocations {
     }
 }
 
-/// A part of a read whose chunk locations are fetched together, and the bytes to read from those chunks.
+/// The portion of a read that one locate call covers: its chunk locations, and the byte ranges to read.
 pub(crate) struct ReadSection {
     pub(crate) metadata: Arc<dyn ReadMetadata>,
     pub(crate) locations: ChunkLocations,

@@ -46,7 +46,8 @@ impl ClientConnection for TcpStream {
     }
 
     /// Uses `TCP_USER_TIMEOUT`. A timer in the gateway would cut off slow readers, whose socket becomes writable only
-    /// about once per megabyte; the kernel sees every acknowledgement. The timeout also applies after the close.
+    /// about once per megabyte; the kernel sees every acknowledgement. The timeout also covers data that is still
+    /// unsent when the socket is closed.
     fn set_send_timeout(&self, timeout: Duration) -> io::Result<()> {
         // Zero would select the system default.
         let millis = u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX).max(1);

@@ -217,8 +217,8 @@ impl MultiRangeBody {
         self.parts.iter().map(part).sum::<u64>() + self.end.len() as u64
     }
 
-    /// Opens each range after the previous one was sent, but before its own header, so that an unreadable first
-    /// range can still produce an error response.
+    /// Streams the ranges in order. The first bytes of a range are read before its part header is sent, so that an
+    /// unreadable first range can still produce an error response.
     fn into_stream(self, source: Box<dyn DataSource>) -> DataStream {
         let once = |bytes: Bytes| futures::stream::once(async move { Ok(bytes) });
         let end = once(self.end);

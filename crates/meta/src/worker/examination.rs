@@ -1,7 +1,7 @@
 //! Examines a partition's chunks on a [suspect](super::suspects) volume, and queues the lost ones for repair.
 //!
 //! An examination checks that the file of every chunk exists. It also reads chunks, for as long as reading keeps
-//! finding damage: one bad sector must not cost days of reading, and a badly corrupted disk must not pass.
+//! finding damage: one bad sector must not cost days of reading, and a badly corrupted disk must not look healthy.
 
 use super::{IDLE, PartitionLeader, reconcile::listing::VolumeArea};
 use crate::node::{chunk_rpc::find_volume, worker_state::suspects::VolumeLosses};
@@ -69,8 +69,8 @@ impl ExaminationWorker {
         Self { leader, current: None, backoffs: BTreeMap::new() }
     }
 
-    /// Starts with the suspect whose last loss is the oldest, so that a volume that keeps losing chunks delays no
-    /// other.
+    /// Picks the suspect volume that has gone longest without a new loss, so that a volume that keeps losing chunks
+    /// cannot starve the others.
     fn begin(&self) -> Result<Option<ExaminationProgress>, Error> {
         let suspects = self.leader.suspects()?;
         if suspects.is_empty() {
@@ -133,7 +133,8 @@ impl ExaminationProgress {
     }
 }
 
-/// Verifies chunks, and returns how many are lost. Their volume is already a suspect.
+/// Verifies chunks, queues the lost ones for repair, and returns their number. Does not mark their volume as a suspect,
+/// because it already is one.
 async fn queue_lost(
     leader: &PartitionLeader,
     chunks: &[(ChunkName, VolumeId)],

@@ -8,7 +8,8 @@ use model::{Container, Versioning};
 
 const ROOT: &str = "VersioningConfiguration";
 
-/// The versioning mode that a PUT gives a container. `Enabled` preserves the limit of [`Versioning::Keep`].
+/// Parses the body of PutBucketVersioning, and returns the container's new mode. `Enabled` leaves a container in
+/// [`Versioning::Keep`] unchanged.
 pub fn from_xml(root: &XmlElement, container: &Container) -> Result<Versioning> {
     root.named(ROOT)?.only(&["Status", "MfaDelete", "MFADelete"])?;
     match root.text_of("MfaDelete")?.or(root.text_of("MFADelete")?).map(str::trim) {

@@ -7,8 +7,8 @@ use super::RecordKind;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct RecordKey(Vec<u8>);
 
-/// The terminator of a name. NUL within a name is written as `00 FF`, so a name sorts before its
-/// extensions, and no name is mistaken for the prefix of another.
+/// The terminator of a name. NUL within a name is written as `00 FF`, so a name sorts before any
+/// longer name that starts with it, and no encoded name is a prefix of another.
 const END: [u8; 2] = [0, 0];
 
 impl RecordKey {
@@ -62,7 +62,7 @@ impl RecordKey {
     /// The first key after all keys with this prefix.
     pub(crate) fn successor(self) -> Vec<u8> {
         let mut bytes = self.0;
-        // The kind in front is never 0xFF, so something is left.
+        // The first byte, the record kind, is never 0xFF, so the loop cannot empty the key.
         while bytes.last() == Some(&0xFF) {
             bytes.pop();
         }

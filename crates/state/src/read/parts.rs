@@ -46,8 +46,10 @@ pub struct LocatedPart {
     pub extent: Option<Extent>,
 }
 
-/// The first requested parts of a completed upload: at most 1,000, with at most 4,096 metachunks unless it is a single
-/// part. Parts remain readable for the deletion grace period after their version is removed.
+/// Locates the parts of a completed upload that are in `range`. The result is cut off at 1,000 parts or 4,096
+/// metachunks, but always includes the first match, whatever its size.
+///
+/// Parts remain readable for the deletion grace period after their version is removed.
 pub fn locate_parts(
     view: &dyn Read,
     container: &ContainerId,

@@ -1,5 +1,5 @@
-//! Internal attributes that are appended to a media type as parameters. Clients that use neither S3's nor Swift's rules
-//! see them.
+//! Internal attributes that are appended to a media type as parameters, such as `;swift_bytes=9`. They are visible to
+//! library clients that do not call `Client::with_rules`.
 //!
 //! Release 0.1 marked the current version with a *pointer*: an empty version with `;swift_version=` in its media type.
 //! The metadata nodes resolve pointers for gateways. Other programs see them until the object is changed.

@@ -19,7 +19,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use md5::{Digest, Md5};
 use std::ops::Range;
 
-/// The header, and the property, with the segments' container and prefix.
+/// The header that gives the segments' `container/prefix`. It is stored as an internal property of the same name.
 pub const HEADER: &str = "x-object-manifest";
 
 /// The page size for listing segments, the same as in Swift.
@@ -53,8 +53,8 @@ impl DloManifest {
     }
 }
 
-/// The data that a manifest describes: the segments that exist now, if the caller may list them. With more than
-/// one page of segments, the size and the ETag are not known in advance.
+/// Lists the manifest's segments and returns their concatenated data. Fails if the caller may not list them. With more
+/// than one page of segments, the size and the ETag are not known in advance.
 pub async fn resolve_data(
     reader: &ResolvingReader,
     account: &AccountName,

@@ -1,5 +1,5 @@
-//! The state that a gateway's requests share: `caches` (with `access_key`), the cluster's feature `level`, the
-//! `rate_limiter`, and each request's `reservation` in the memory budget.
+//! The state that a gateway's requests share: caches, access keys, the cluster's feature level, the rate limiter, and
+//! reservations in the memory budget.
 
 pub mod access_key;
 pub mod caches;

@@ -1,4 +1,4 @@
-//! The last restore.
+//! The record of the recovery that follows the latest restore from a backup.
 
 use crate::kv::{Record, RecordKey, RecordKind};
 

@@ -1,5 +1,5 @@
-//! The classes of volumes and policies. A class is set by the command that registers the volume or sets the policy,
-//! because a new remote volume without its class would attract nearly every chunk.
+//! The classes of volumes and policies. A class is set by the command that registers the volume or sets the policy.
+//! With a separate command, a new remote volume would briefly have no class, and would attract nearly every chunk.
 
 use super::{cluster, volume};
 use crate::{
