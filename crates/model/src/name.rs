@@ -75,7 +75,7 @@ name!(
 );
 name!(
     /// A container's name: 1 to 256 bytes of UTF-8.
-    ContainerName, "a container", 256
+    ContainerName, "a bucket", 256
 );
 name!(
     /// An object's name: 1 to 1024 bytes of UTF-8.

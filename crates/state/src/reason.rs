@@ -4,6 +4,7 @@
 //! [`Reason`]: a code with arguments, and no wording. So the messages here can change freely, except that:
 //!
 //! - clients recognize a frozen container by the end of the message ([`model::Frozen::refused`]);
+//! - scripts recognize a missing container by "no container", as `tests/released/cluster.py` does;
 //! - gateways recognize a quota in properties by the start of the message ([`Quota::is_exceeded_error`]).
 //!
 //! Below feature level 12 the message itself is recorded, and comes from `compat::messages`.
@@ -182,7 +183,7 @@ reasons! {
     AccountNotEmpty { account: AccountName, containers: u64 } => Conflict, Account,
         format!(
             "account {account} still has {}: it must be empty to be deleted",
-            count(containers, "container")
+            count(containers, "bucket")
         );
     AccountQuotaExceeded {
         account: AccountName, quota: Quota, before: Usage, after: Usage
@@ -196,39 +197,39 @@ reasons! {
         format!("there is no container {id}");
     ContainerRecreated { container: ContainerName } => Conflict, Container,
         format!(
-            "container {container} was deleted and created again during the request: start over"
+            "bucket {container} was deleted and created again during the request: start over"
         );
     ContainerHasVersions { container: ContainerName, versions: u64 } => Conflict, Container,
         format!(
-            "container {container} is not empty: it holds {}; empty it first",
+            "bucket {container} is not empty: it holds {}; empty it first",
             count(versions, "version")
         );
     ContainerNotEmpty { container: ContainerName } => Conflict, Container,
         format!(
-            "container {container} is not empty: delete its versions and delete markers first"
+            "bucket {container} is not empty: delete its versions and delete markers first"
         );
     ContainerFrozen { container: ContainerName } => Conflict, Container,
-        format!("container {container} is frozen until somebody thaws it");
+        format!("bucket {container} is frozen until somebody thaws it");
     ContainerFrozenForSnapshot { container: ContainerName } => Unavailable, Container,
-        format!("container {container} is frozen while a snapshot of it is made: try again later");
+        format!("bucket {container} is frozen while a snapshot of it is made: try again later");
     LeaseOnFrozenContainer { container: ContainerName } => Conflict, Container,
-        format!("cannot start the snapshot: container {container} is frozen for good");
+        format!("cannot start the snapshot: bucket {container} is frozen for good");
     FrozenByOtherJob { container: ContainerName } => Unavailable, Container,
-        format!("another job has frozen container {container}: try again when it has finished");
+        format!("another job has frozen bucket {container}: try again when it has finished");
     InvalidFreezeLease { until: u64, now: u64 } => Invalid, Request,
         format!(
             "a lease must end within the next hour, but it ends at {until} and log time is \
              {now} (in microseconds)"
         );
     TooFewVersionsKept => Invalid, Request,
-        "a container with a version limit must keep at least 2 versions";
+        "a bucket with a version limit must keep at least 2 versions";
     InvalidNewestCount { kept: u32, max: u32 } => Invalid, Request,
-        format!("a container can keep its newest 1 to {max} versions, not {kept}");
+        format!("a bucket can keep its newest 1 to {max} versions, not {kept}");
     ByteLimitExceeded {
         container: ContainerName, quota: u64, used: u64, size: u64
     } => Exhausted, Container,
         format!(
-            "container {container} has a quota of {} and uses {used}, so a write of {} does not \
+            "bucket {container} has a quota of {} and uses {used}, so a write of {} does not \
              fit: delete objects, abort open uploads, or have the quota raised",
             count(quota, "byte"),
             count(size, "byte")
@@ -246,15 +247,15 @@ reasons! {
     TooManyEvents => Invalid, Request,
         format!("one command can acknowledge at most {MAX_EVENT_BATCH} events");
     TooManyLockedVersions => Denied, Object,
-        "too many versions are locked for this client: empty the container with a newer client";
+        "too many versions are locked for this client: empty the bucket with a newer client";
 
     // Snapshots
     SnapshotOfItself => Invalid, Container,
-        "a container cannot be a snapshot of itself: choose another name";
+        "a bucket cannot be a snapshot of itself: choose another name";
     SnapshotTargetExists { container: ContainerName } => AlreadyExists, Container,
-        format!("container {container} already exists: choose another name for the snapshot");
+        format!("bucket {container} already exists: choose another name for the snapshot");
     SnapshotInProgress { container: ContainerName } => Conflict, Container,
-        format!("a snapshot into container {container} is in progress: finish or discard it");
+        format!("a snapshot into bucket {container} is in progress: finish or discard it");
     SnapshotTakenOver { container: ContainerName } => Conflict, Container,
         format!("another job has taken over the snapshot {container}");
     AlreadyImported { object: ObjectName, version: Version } => AlreadyExists, Object,
@@ -290,9 +291,9 @@ reasons! {
     ObjectDrained { object: ObjectName } => Drained, Object,
         format!("the data of object {object} was drained: only its metadata remains");
     OverwriteForbidden { object: ObjectName, container: ContainerName } => AlreadyExists, Object,
-        format!("object {object} exists, and container {container} does not allow overwrites");
+        format!("object {object} exists, and bucket {container} does not allow overwrites");
     VersioningOff { container: ContainerName } => Conflict, Container,
-        format!("container {container} does not keep versions: enable versioning first");
+        format!("bucket {container} does not keep versions: enable versioning first");
     GatewayTooOld => Unavailable, Container,
         "this gateway is too old to change versions: upgrade it to the cluster's release";
     AppendNotAllowed => Invalid, Request,
@@ -377,9 +378,9 @@ reasons! {
             retention(*mode, *seconds)
         );
     ObjectLockOff { container: ContainerName } => Invalid, Container,
-        format!("container {container} has no object lock: turn it on first");
+        format!("bucket {container} has no object lock: turn it on first");
     LockNeedsVersioning { container: ContainerName } => Conflict, Container,
-        format!("container {container} must keep versions, because object lock requires them");
+        format!("bucket {container} must keep versions, because object lock requires them");
     InvalidRetentionEnd => Invalid, Request,
         "a retention must end in the future, and before the year 10000";
     InvalidDefaultRetention => Invalid, Request,
@@ -445,7 +446,7 @@ reasons! {
              {oldest}, and the GC watermark is {watermark}): upload the data again"
         );
     BlobOfOtherContainer { blob: BlobId } => Invalid, Request,
-        format!("blob {blob} was not prepared for this container");
+        format!("blob {blob} was not prepared for this bucket");
     InvalidChunkBlocks { blocks: u32 } => Invalid, Request,
         format!("a chunk must have 1 to {MAX_CHUNK_BLOCKS} blocks, not {blocks}");
     EmptyChunkMap => Invalid, Request,

@@ -39,7 +39,7 @@ fn invalid_bucket_name(name: &str, rule: &str) -> Error {
 
 pub(super) fn bucket_name(name: &str) -> Result<ContainerName> {
     check_bucket_name(name)?;
-    name.parse().map_err(|_| invalid_bucket_name(name, "be a valid container name"))
+    name.parse().map_err(|_| invalid_bucket_name(name, "be 1 to 256 bytes long"))
 }
 
 /// Validates a decoded key.

@@ -145,10 +145,10 @@ fn clients_recognize_a_frozen_container_at_every_level() {
 fn messages_have_correct_plurals_and_the_numbers_of_a_quota() {
     let error = new_partition(level::REASON_CODES)
         .expect_error(Command::DeleteContainer { container: container() });
-    assert_eq!(error.message, "container c is not empty: it holds 1 version; empty it first");
+    assert_eq!(error.message, "bucket c is not empty: it holds 1 version; empty it first");
     let reason =
         Reason::ByteLimitExceeded { container: "c".parse().unwrap(), quota: 10, used: 8, size: 5 };
     let expected =
-        "container c has a quota of 10 bytes and uses 8, so a write of 5 bytes does not fit";
+        "bucket c has a quota of 10 bytes and uses 8, so a write of 5 bytes does not fit";
     assert!(reason.to_error().message.starts_with(expected));
 }
