@@ -81,7 +81,7 @@ impl Client {
     /// Without rules, changes follow S3, and reads return every version and delete marker. Servers of release 0.1
     /// ignore the rules in reads. Calls that cannot follow Swift's rules fail under them with [`Error::Invalid`]:
     /// appends, `delete_object` and `delete_objects` (see [`Client::remove_object`]), and setting an expiry with
-    /// `update_object` (see [`Client::describe_object`]).
+    /// `update_object` (see [`Client::set_object_metadata`]).
     pub fn with_rules(&self, rules: Rules) -> Client {
         Client { inner: self.inner.clone(), rules: Some(rules) }
     }

@@ -65,6 +65,7 @@ calls! {
     remove_object(object: &ObjectName) -> RemoveObject;
     remove_objects(objects: impl IntoIterator<Item = (ObjectName, Which)>) -> RemoveObjects;
     make_current(object: &ObjectName, version: Version) -> MakeCurrent;
+    set_object_metadata(object: &ObjectName, changes: DescriptionChanges) -> DescribeObject;
     describe_object(object: &ObjectName, changes: DescriptionChanges) -> DescribeObject;
     lock_object(object: &ObjectName) -> LockObject;
 }

@@ -36,7 +36,7 @@ impl Client {
     /// Updates a version's metadata, its [`Description`](model::Description). To read metadata, use
     /// [`Client::show_object`]. A change of only the tags does not count as a modification, and is allowed under object
     /// lock.
-    pub fn describe_object(
+    pub fn set_object_metadata(
         &self,
         account: &AccountName,
         container: &ContainerName,
@@ -52,6 +52,17 @@ impl Client {
             delete_at: None,
             grants: None,
         }
+    }
+
+    /// The older name of [`Client::set_object_metadata`]. Despite the name, it writes.
+    pub fn describe_object(
+        &self,
+        account: &AccountName,
+        container: &ContainerName,
+        object: &ObjectName,
+        changes: DescriptionChanges,
+    ) -> DescribeObject {
+        self.set_object_metadata(account, container, object, changes)
     }
 }
 

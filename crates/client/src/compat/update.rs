@@ -17,7 +17,7 @@ use std::{
 };
 
 impl Client {
-    /// Changes an object's properties, media type or expiry. [`Client::describe_object`] has more options, and needs
+    /// Changes an object's properties, media type or expiry. [`Client::set_object_metadata`] has more options, and needs
     /// feature level 2.
     pub fn update_object(
         &self,

@@ -132,6 +132,9 @@ pub enum Versioning {
 }
 
 impl Versioning {
+    /// Versioning is off: a clearer name for [`Versioning::Suspended`], which is not S3's *Suspended*.
+    pub const OFF: Self = Self::Suspended;
+
     /// OpenIO's number for the mode: 0, 1, below 0, or N. `Newest(n)` is also n. `Paused` is below 0, so that a purge
     /// by this number spares the existing versions.
     pub fn number(self) -> i64 {
