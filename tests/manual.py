@@ -20,6 +20,8 @@ from pathlib import Path
 
 TREE = Path(__file__).resolve().parents[1]
 MANUAL = TREE / "deploy/docs"
+# What `documents` in deploy/package installs. The manual may link to nothing else.
+INSTALLED = [TREE / "deploy" / name for name in ("docs", "grafana", "alerts.yml", "cairn.toml")]
 
 # The default ports that the pages use. They are replaced with the free ports of the test's server.
 PORTS = {"address": 7800, "s3": 9000, "swift": 8080}
@@ -49,6 +51,8 @@ def broken_links() -> Iterator[str]:
         for path, anchor in links(page):
             if not path.exists() or (anchor and anchor not in anchors(path)):
                 yield f"{page.relative_to(TREE)}: the link to {os.path.relpath(path, TREE)}#{anchor} is broken"
+            elif page.is_relative_to(MANUAL) and not any(map(path.is_relative_to, INSTALLED)):
+                yield f"{page.relative_to(TREE)} links to {os.path.relpath(path, TREE)}, which no package installs"
     index = MANUAL / "README.md"
     for page in sorted(set(MANUAL.rglob("*.md")) - {index, *(path for path, _ in links(index))}):
         yield f"{index.relative_to(TREE)} does not list {page.relative_to(MANUAL)}"
