@@ -2,7 +2,7 @@
 //!
 //! The backlog holds the objects' sequence numbers, not their data. It is not notified of deletions: a pack simply
 //! omits the objects that are gone by then. Times are Raft log timestamps, in microseconds. A *weight* is a size in
-//! bytes that includes the objects' names; see [`crate::draft::weight`].
+//! bytes that includes the objects' names; see [`crate::draft::packed_bytes`].
 
 use crate::config::{Config, after};
 use model::PolicyName;

@@ -11,7 +11,7 @@ use model::Error;
 
 /// An object's size for the limits of a pack: its data and its directory entry, whose names can be far longer than the
 /// data.
-pub(crate) fn weight(object: &SmallObjectInfo) -> u64 {
+pub(crate) fn packed_bytes(object: &SmallObjectInfo) -> u64 {
     let SmallObjectInfo { at, account, container, size, media_type, .. } = object;
     let texts = [account.as_str(), container.as_str(), at.object.as_str(), media_type];
     let texts: usize = texts.map(str::len).iter().sum();
@@ -24,7 +24,7 @@ pub(crate) struct PackDraft {
     objects: Vec<(u64, SmallObjectInfo)>,
     parts: Vec<(u64, Bytes)>,
     end: u64,
-    weight: u64,
+    packed_bytes: u64,
 }
 
 impl PackDraft {
@@ -36,18 +36,18 @@ impl PackDraft {
         }
         let offset = format::next_offset(self.end, object.size);
         self.end = offset + object.size;
-        self.weight += weight(&object);
+        self.packed_bytes += packed_bytes(&object);
         self.objects.push((offset, object));
         self.parts.push((offset, bytes));
     }
 
     /// Whether all objects of a pack fit into the draft. An empty draft accepts any pack.
     pub(crate) fn fits(&self, objects: &[SmallObjectInfo], pack_bytes: u64) -> bool {
-        self.weight == 0 || self.weight + objects.iter().map(weight).sum::<u64>() <= pack_bytes
+        self.packed_bytes == 0 || self.packed_bytes + objects.iter().map(packed_bytes).sum::<u64>() <= pack_bytes
     }
 
-    pub(crate) fn weight(&self) -> u64 {
-        self.weight
+    pub(crate) fn packed_bytes(&self) -> u64 {
+        self.packed_bytes
     }
 
     pub(crate) fn objects(&self) -> &[(u64, SmallObjectInfo)] {

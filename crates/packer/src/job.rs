@@ -60,7 +60,7 @@ impl PackJob {
             check_redundancy(&blobs.partition, draft.objects(), &extent)?;
             store(&blobs.partition, config, &extent, draft.objects()).await
         };
-        let stored = written.conclude(storing).await?;
+        let stored = written.commit_or_abort(storing).await?;
         if stored {
             record_metrics(draft.objects());
             let (partition, objects) = (blobs.partition.id(), draft.objects().len());
@@ -80,7 +80,7 @@ impl PackJob {
         let (began, achievable) = (Instant::now(), blobs.partition.redundancy_for(&self.policy)?);
         for id in self.packs.iter().chain(&self.thin) {
             let Some(pack) = blobs.partition.pack(id)? else { continue };
-            if self.thin.contains(id) && compaction::weight(&pack) > draft.weight() {
+            if self.thin.contains(id) && compaction::weight(&pack) > draft.packed_bytes() {
                 continue;
             }
             // Skip a pack that has more redundancy than the new pack can get now. `check_redundancy` would reject the

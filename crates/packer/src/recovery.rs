@@ -19,7 +19,7 @@ const MAX_BYTES: u64 = 256 << 20;
 pub(crate) async fn recover(
     blobs: &BlobAccess,
     blob: &Extent,
-    unpacked_object: Option<SmallObjectInfo>,
+    standalone_object: Option<SmallObjectInfo>,
     restored_at: u64,
 ) -> Result<BTreeSet<ContainerId>, Error> {
     if blob.length() > MAX_BYTES {
@@ -27,7 +27,7 @@ pub(crate) async fn recover(
     }
     let (bytes, mut unknown_containers) = (blobs.read_all(blob).await?, BTreeSet::new());
     let mut recovered = Vec::from_iter(
-        unpacked_object
+        standalone_object
             .filter(|object| check_hash(object, &bytes).is_ok())
             .map(|object| (object, bytes.clone())),
     );
@@ -78,7 +78,7 @@ async fn repack(
     let (moves, extent): (Vec<_>, _) = (moves.collect(), written.extent().clone());
     let data_bytes = draft.objects().iter().map(|(_, object)| object.size).sum();
     written
-        .conclude(async { Ok(partition.store_pack(&extent, data_bytes, &moves).await? > 0) })
+        .commit_or_abort(async { Ok(partition.store_pack(&extent, data_bytes, &moves).await? > 0) })
         .await
         .map(drop)
 }

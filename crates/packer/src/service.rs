@@ -40,12 +40,12 @@ impl PackerBackend for PackService {
         &self,
         partition: PartitionHandle,
         blob: Extent,
-        unpacked_object: Option<SmallObjectInfo>,
+        standalone_object: Option<SmallObjectInfo>,
         restored_at: u64,
     ) -> BoxFuture<'_, Result<BTreeSet<ContainerId>, Error>> {
         let blobs = BlobAccess { client: self.client.clone(), partition };
         Box::pin(async move {
-            crate::recovery::recover(&blobs, &blob, unpacked_object, restored_at).await
+            crate::recovery::recover(&blobs, &blob, standalone_object, restored_at).await
         })
     }
 
@@ -112,7 +112,7 @@ async fn unpack(blobs: &BlobAccess, requested: &SmallObjectInfo) -> Result<(), E
     check_hash(&object, &bytes)?;
     let written = blobs.write(placer, &object, Some(at.object.clone()), vec![(0, bytes)]).await?;
     let store = partition.store_unpacked(&object, written.extent().clone());
-    if written.conclude(store).await? {
+    if written.commit_or_abort(store).await? {
         metrics::counter!("cairn_unpacked_total").increment(1);
     }
     Ok(())

@@ -5,7 +5,7 @@ use crate::{
     blobs::BlobAccess,
     compaction::CompactionQueue,
     config::{Config, after},
-    draft::weight,
+    draft::packed_bytes,
     job::PackJob,
 };
 use futures::future::join_all;
@@ -111,12 +111,12 @@ impl PackWorker {
         }
         while remaining > 0 {
             let page =
-                partition.unpacked_objects(self.backlog.last_number(), PAGE_OBJECTS, PAGE_BYTES)?;
+                partition.inline_objects(self.backlog.last_number(), PAGE_OBJECTS, PAGE_BYTES)?;
             let bytes: u64 = page.iter().map(|entry| entry.object.size).sum();
             let is_last = page.len() < PAGE_OBJECTS && bytes < PAGE_BYTES;
             remaining = if is_last { 0 } else { remaining.saturating_sub(page.len()) };
             for inline in page {
-                let weight = weight(&inline.object);
+                let weight = packed_bytes(&inline.object);
                 self.backlog.add(inline.object.policy, inline.number, inline.since, weight);
             }
             tokio::task::yield_now().await;

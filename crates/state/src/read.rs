@@ -64,7 +64,7 @@ pub use repair::{
 pub use chunk_maps::{ChunkMapCursor, ChunkMapPage, chunk_maps};
 pub use inline::{
     SmallObjectInfo, SmallSource, UnpackedObject, oldest_unpacked, small_object, small_source,
-    unpacked_object, unpacked_objects,
+    inline_object, inline_objects,
 };
 pub use pack::{StoredPack, find_pack, fragmented_packs, pack_objects, packs};
 pub use parts::{LocatedPart, PartRange, locate_parts};

@@ -144,7 +144,7 @@ impl WrittenBlob {
 
     /// Awaits `store`, which proposes the commands that reference the chunks and returns whether any was accepted.
     /// After any other outcome the blob is aborted, and its chunks are deleted only if the abort succeeds.
-    pub async fn conclude(
+    pub async fn commit_or_abort(
         self,
         store: impl Future<Output = Result<bool, model::Error>>,
     ) -> Result<bool, model::Error> {

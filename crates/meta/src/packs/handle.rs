@@ -50,13 +50,13 @@ impl PartitionHandle {
     }
 
     /// A page of the small objects that are not packed yet.
-    pub fn unpacked_objects(
+    pub fn inline_objects(
         &self,
         after: u64,
         limit: usize,
         max_bytes: u64,
     ) -> Result<Vec<UnpackedObject>, Error> {
-        self.read(|view| read::unpacked_objects(view, after, limit, max_bytes))
+        self.read(|view| read::inline_objects(view, after, limit, max_bytes))
     }
 
     /// Those of the small objects with these sequence numbers that are not packed yet.
@@ -64,7 +64,7 @@ impl PartitionHandle {
         self.read(|view| {
             numbers
                 .iter()
-                .filter_map(|number| read::unpacked_object(view, *number).transpose())
+                .filter_map(|number| read::inline_object(view, *number).transpose())
                 .collect()
         })
     }

@@ -119,7 +119,7 @@ pub fn small_object(
 
 /// The unpacked objects with numbers above `after`, in order. The page ends after `limit` objects, or with the one that
 /// reaches `max_bytes`.
-pub fn unpacked_objects(
+pub fn inline_objects(
     view: &dyn Read,
     after: u64,
     limit: usize,
@@ -139,7 +139,7 @@ pub fn unpacked_objects(
 }
 
 /// The object with a sequence number, if it is still unpacked.
-pub fn unpacked_object(view: &dyn Read, number: u64) -> Result<Option<UnpackedObject>, Failure> {
+pub fn inline_object(view: &dyn Read, number: u64) -> Result<Option<UnpackedObject>, Failure> {
     let record = inline::read(view, number)?;
     Ok(record
         .map(|record| SmallObjectReader::new(view).describe_unpacked((number, record)))

@@ -23,7 +23,7 @@ impl PackFixture {
         let cluster = StoreFixture::start_packing().await;
         put_all(&cluster, &[SIZE], "EC").await;
         let find = |partition: PartitionHandle| {
-            Some((partition.unpacked_objects(0, 1, 1).unwrap().pop()?.object, partition))
+            Some((partition.inline_objects(0, 1, 1).unwrap().pop()?.object, partition))
         };
         let (inline_object, partition) =
             cluster.node.partition_handles().into_iter().find_map(find).unwrap();
@@ -61,12 +61,12 @@ async fn after_a_lost_response_chunks_are_deleted_only_if_the_abort_wins() {
     let fixture = PackFixture::new().await;
     let lost_response = || Err(Error::indeterminate("no response"));
     let (late, written) = fixture.write().await;
-    written.conclude(async { lost_response() }).await.unwrap_err();
+    written.commit_or_abort(async { lost_response() }).await.unwrap_err();
     assert_eq!(fixture.store(&late).await, Ok(false));
 
     let (applied, written) = fixture.write().await;
     written
-        .conclude(async { fixture.store(&applied).await.and(lost_response()) })
+        .commit_or_abort(async { fixture.store(&applied).await.and(lost_response()) })
         .await
         .unwrap_err();
     assert_eq!(pack_of(&fixture.cluster, SIZE).await, Some(applied.blob));
@@ -80,7 +80,7 @@ async fn pack_is_deleted_if_its_objects_moved_or_were_deleted_meanwhile() {
     let fixture = PackFixture::new().await;
     let ((moved, first), (deleted, second)) = (fixture.write().await, fixture.write().await);
     fixture.cluster.pack().await;
-    assert_eq!(first.conclude(fixture.store(&moved)).await, Ok(false));
+    assert_eq!(first.commit_or_abort(fixture.store(&moved)).await, Ok(false));
     assert_readable(&fixture.cluster.client, &[SIZE]).await;
 
     let winner = fixture
@@ -97,7 +97,7 @@ async fn pack_is_deleted_if_its_objects_moved_or_were_deleted_meanwhile() {
     );
 
     delete(&fixture.cluster, SIZE).await;
-    assert_eq!(second.conclude(fixture.store(&deleted)).await, Ok(false));
+    assert_eq!(second.commit_or_abort(fixture.store(&deleted)).await, Ok(false));
     wait_for("the deletion", || fixture.cluster.chunk_file_count() == 6).await;
     fixture.cluster.stop().await;
 }

@@ -26,7 +26,7 @@ use std::sync::{
 async fn store_inline_object(fixture: &InlineFixture) -> (PartitionHandle, SmallObjectInfo) {
     fixture.offer(3).await;
     let handle = fixture.services.node.partition_handles().remove(0);
-    let object = handle.unpacked_objects(0, 1, 1).unwrap().remove(0).object;
+    let object = handle.inline_objects(0, 1, 1).unwrap().remove(0).object;
     (handle, object)
 }
 

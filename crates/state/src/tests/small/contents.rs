@@ -137,7 +137,7 @@ fn objects_of_a_hidden_snapshot_are_packed_and_freed() {
     let mut partition = TestPartition::at_highest_level(Versioning::Suspended);
     partition.apply_ok(uploads::create_snapshot());
     partition.apply_and_audit(partition.build_small_import(5));
-    let content = read::unpacked_object(&partition.memory, 1).unwrap().unwrap().object;
+    let content = read::inline_object(&partition.memory, 1).unwrap().unwrap().object;
     assert_eq!((content.account.as_str(), content.container.as_str()), ("a", "s"));
     let (container, job, delete_grace) = (container_id("a", "s"), uploads::JOB, 1000);
     let versions = vec![(object(), Version(10))];
@@ -152,12 +152,12 @@ fn objects_of_a_hidden_snapshot_are_packed_and_freed() {
 }
 
 #[test]
-fn unpacked_objects_are_read_in_bounded_pages() {
+fn inline_objects_are_read_in_bounded_pages() {
     let mut partition = TestPartition::with_inline_objects(&[5, 5, 2000, 5]);
     let second_since = partition.time - 2;
     partition.store_pack(&split_into_commands(&partition.build_pack(1))[0]);
     let numbers = |after, limit, bytes| -> Vec<_> {
-        let page = read::unpacked_objects(&partition.memory, after, limit, bytes).unwrap();
+        let page = read::inline_objects(&partition.memory, after, limit, bytes).unwrap();
         page.iter().map(|object| object.number).collect()
     };
     assert_eq!(
