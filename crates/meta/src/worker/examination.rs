@@ -29,7 +29,7 @@ pub(super) struct ExaminationWorker {
 
 struct ExaminationProgress {
     volume: VolumeId,
-    suspicion: VolumeLosses,
+    losses: VolumeLosses,
     has_checked_files: bool,
     /// The first blob that is not reconciled yet; `None` after the last.
     cursor: Option<BlobId>,
@@ -48,7 +48,7 @@ impl BackgroundTask for ExaminationWorker {
         match progress.advance(&self.leader).await {
             Ok(false) => self.current = Some(progress),
             Ok(true) => {
-                self.leader.mark_examined(volume, progress.suspicion).await?;
+                self.leader.mark_examined(volume, progress.losses).await?;
                 self.backoffs.remove(&volume);
             }
             Err(error) => {
@@ -77,17 +77,17 @@ impl ExaminationWorker {
             return Ok(None);
         }
         let map = self.leader.node.registry.map()?;
-        let ready = suspects.into_iter().filter_map(|(id, suspicion)| {
+        let ready = suspects.into_iter().filter_map(|(id, losses)| {
             let is_due = self.backoffs.get(&id).is_none_or(|(_, end)| *end <= Instant::now());
             Some((
                 map.volume(id).filter(|volume| is_due && volume.liveness == Liveness::Up)?,
-                suspicion,
+                losses,
             ))
         });
-        Ok(ready.min_by_key(|(_, suspicion)| suspicion.since).map(|(volume, suspicion)| {
+        Ok(ready.min_by_key(|(_, losses)| losses.last_loss_at).map(|(volume, losses)| {
             ExaminationProgress {
                 volume: volume.id,
-                suspicion,
+                losses,
                 has_checked_files: false,
                 cursor: Some(BlobId::NONE),
                 unread: Vec::new(),
@@ -106,7 +106,7 @@ impl ExaminationProgress {
         let map = leader.node.registry.map()?;
         let volume = find_volume(&map, self.volume)?;
         if !self.has_checked_files {
-            self.has_checked_files = leader.node.check_files(volume, self.suspicion.since).await?;
+            self.has_checked_files = leader.node.check_files(volume, self.losses.last_loss_at).await?;
         } else if !self.unread.is_empty() && !self.reading_left.is_zero() {
             let batch = self.unread.split_off(self.unread.len().saturating_sub(STEP_CHUNKS));
             let began = Instant::now();

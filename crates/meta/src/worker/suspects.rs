@@ -58,13 +58,13 @@ impl PartitionLeader {
         .await
     }
 
-    /// Records that a volume was examined. A loss since `suspicion` was read keeps it a suspect.
+    /// Records that a volume was examined. A loss since `examined` was read keeps it a suspect.
     pub(super) async fn mark_examined(
         &self,
         volume: VolumeId,
-        suspicion: VolumeLosses,
+        examined: VolumeLosses,
     ) -> Result<(), Error> {
-        self.change_record(|record| _ = record.settled.insert(volume, suspicion.losses)).await
+        self.change_record(|record| _ = record.settled.insert(volume, examined.losses)).await
     }
 
     async fn change_record(&self, change: impl FnOnce(&mut Passes)) -> Result<(), Error> {

@@ -25,7 +25,7 @@ pub(crate) struct LossCache {
 pub(crate) struct VolumeLosses {
     pub(crate) losses: u64,
     /// When this node learned of the latest loss.
-    pub(crate) since: Instant,
+    pub(crate) last_loss_at: Instant,
 }
 
 impl LossCache {
@@ -36,7 +36,7 @@ impl LossCache {
         }
         for (volume, losses) in sums {
             if self.sums.get(&volume).is_none_or(|known| known.losses != losses) {
-                self.sums.insert(volume, VolumeLosses { losses, since: Instant::now() });
+                self.sums.insert(volume, VolumeLosses { losses, last_loss_at: Instant::now() });
             }
         }
     }
