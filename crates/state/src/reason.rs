@@ -113,7 +113,7 @@ reasons! {
         "the path, device, model or serial number of a disk is longer than 4096 bytes";
     RemoteVolumeWithoutClass => Invalid, Request,
         "a volume in a provider's bucket needs a class";
-    ClassHasBuckets { volume: VolumeId, class: Class } => Conflict, Volume,
+    ClassHasRemoteVolumes { volume: VolumeId, class: Class } => Conflict, Volume,
         format!(
             "a class cannot mix disks and buckets, and volume {volume} of class {class} is a \
              bucket: choose another class"

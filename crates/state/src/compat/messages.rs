@@ -83,7 +83,7 @@ pub(crate) fn error(reason: &Reason) -> Option<Error> {
         }
         Reason::DriveNameTooLong => "a disk's path or name has over 4096 bytes".to_owned(),
         Reason::RemoteVolumeWithoutClass => "a bucket needs a class".to_owned(),
-        Reason::ClassHasBuckets { volume, class } => {
+        Reason::ClassHasRemoteVolumes { volume, class } => {
             format!(
                 "a class has disks or buckets, and volume {volume} of class {class} is a \
                  bucket: name another class"

@@ -37,11 +37,11 @@ impl RecordKey {
 
     /// A whole name.
     pub(crate) fn name(self, name: &str) -> Self {
-        self.partial(name).bytes(&END)
+        self.name_prefix(name).bytes(&END)
     }
 
     /// The beginning of a name.
-    pub(crate) fn partial(mut self, name: &str) -> Self {
+    pub(crate) fn name_prefix(mut self, name: &str) -> Self {
         for byte in name.bytes() {
             self.0.push(byte);
             if byte == 0 {

@@ -83,7 +83,7 @@ pub(super) fn page<R: ListSource>(
             true => prefix.into_bytes(),
         };
         let next_key = past(match folded {
-            Some(folded) => source.base().clone().partial(folded),
+            Some(folded) => source.base().clone().name_prefix(folded),
             None => source.base().clone().name(&name),
         });
         // The prefix ended the previous page or, in reverse, is where the listing must end.
@@ -130,7 +130,7 @@ pub(super) fn page<R: ListSource>(
 /// The key range that remains to be listed: its first key, and the first key after it.
 fn bounds(source: &impl ListSource, query: &ListQuery) -> (Vec<u8>, Vec<u8>) {
     let base = source.base();
-    let prefix = base.clone().partial(&query.prefix);
+    let prefix = base.clone().name_prefix(&query.prefix);
     let (mut from, mut end) = (prefix.clone().into_bytes(), prefix.successor());
     if !query.marker.is_empty() {
         let marker = base.clone().name(&query.marker);
@@ -144,7 +144,7 @@ fn bounds(source: &impl ListSource, query: &ListQuery) -> (Vec<u8>, Vec<u8>) {
     }
     if !query.end_marker.is_empty() {
         match query.reverse {
-            false => end = end.min(base.clone().partial(&query.end_marker).into_bytes()),
+            false => end = end.min(base.clone().name_prefix(&query.end_marker).into_bytes()),
             true => from = from.max(base.clone().name(&query.end_marker).successor()),
         }
     }

@@ -50,9 +50,9 @@ proptest! {
     #[test]
     fn a_successor_sorts_after_all_keys_with_the_prefix(prefix in names(), name in names()) {
         let base = RecordKey::new(RecordKind::Account);
-        let end = base.clone().partial(&prefix).successor();
+        let end = base.clone().name_prefix(&prefix).successor();
         let key = base.clone().name(&name).into_bytes();
-        let within = key >= base.clone().partial(&prefix).into_bytes() && key < end;
+        let within = key >= base.clone().name_prefix(&prefix).into_bytes() && key < end;
         prop_assert_eq!(within, name.starts_with(&prefix));
         prop_assert!(base.clone().name(&prefix).successor() > base.name(&prefix).into_bytes());
     }

@@ -30,7 +30,7 @@ pub(crate) fn open_volume(
     if let (Some(other), Some(class)) = (others.find(conflicts), &kind.class) {
         let (volume, class) = (other.id, class.clone());
         return Err(match other.is_remote() {
-            true => Reason::ClassHasBuckets { volume, class }.into(),
+            true => Reason::ClassHasRemoteVolumes { volume, class }.into(),
             false => Reason::ClassHasDisks { volume, class }.into(),
         });
     }
