@@ -26,8 +26,8 @@ use transport::{Body, full_body};
 pub fn empty(status: StatusCode) -> Response<Body> {
     let mut response = Response::new(full_body(""));
     *response.status_mut() = status;
-    let kind = HeaderValue::from_static("text/html; charset=UTF-8");
-    response.headers_mut().insert(header::CONTENT_TYPE, kind);
+    let content_type = HeaderValue::from_static("text/html; charset=UTF-8");
+    response.headers_mut().insert(header::CONTENT_TYPE, content_type);
     response
 }
 
@@ -141,9 +141,9 @@ pub async fn with_data(
         }
         (None, _) => (StatusCode::OK, size, full_body("")),
         (Some(source), ResolvedRanges::Ranges(parts)) => {
-            let kind = headers.get(header::CONTENT_TYPE).cloned();
+            let content_type = headers.get(header::CONTENT_TYPE).cloned();
             let boundary = hex::encode(call.gateway.env.random_bytes::<16>());
-            let multi_range = MultiRangeBody::new(boundary, parts, size, kind.as_ref());
+            let multi_range = MultiRangeBody::new(boundary, parts, size, content_type.as_ref());
             let value = format!("multipart/byteranges;boundary={}", multi_range.boundary);
             headers::set(&mut headers, "content-type", &value);
             let length = multi_range.length();
@@ -196,12 +196,12 @@ impl MultiRangeBody {
         boundary: String,
         parts: Vec<Range<u64>>,
         size: u64,
-        kind: Option<&HeaderValue>,
+        content_type: Option<&HeaderValue>,
     ) -> Self {
-        let kind = kind.map(HeaderValue::as_bytes).unwrap_or_default();
+        let content_type = content_type.map(HeaderValue::as_bytes).unwrap_or_default();
         let head = |part: &Range<u64>| {
             let mut head = format!("--{boundary}\r\nContent-Type: ").into_bytes();
-            head.extend_from_slice(kind);
+            head.extend_from_slice(content_type);
             let (first, last) = (part.start, part.end - 1);
             head.extend(format!("\r\nContent-Range: bytes {first}-{last}/{size}\r\n\r\n").bytes());
             Bytes::from(head)
