@@ -70,9 +70,8 @@ impl LogImage {
         if self.preamble.is_some() != matches!(kind, FrameKind::Group | FrameKind::Ready)
             && !matches!(kind, FrameKind::Begin | FrameKind::Moved | FrameKind::Free)
         {
-            return inconsistent(format!(
-                "a {kind:?} frame is on the wrong side of the end of the preamble"
-            ));
+            let place = if self.preamble.is_some() { "inside" } else { "outside" };
+            return inconsistent(format!("a {kind:?} frame is not allowed {place} a preamble"));
         }
         match kind {
             FrameKind::Begin => self.preamble = Some(PendingPreamble::default()),
