@@ -250,7 +250,7 @@ pub enum Command {
     CorrectCounters(CorrectCounters),
     /// Commits uploaded data as a version, by the rules of S3 or Swift. Returns `Stored`.
     StoreObject(Box<StoreObject>),
-    /// Removes a revision, or leaves an object without a current version. Returns `Removed`.
+    /// Removes a version or delete marker, or leaves an object without a current version. Returns `Removed`.
     RemoveObject(RemoveObject),
     /// Makes a version current. Returns `Stored`.
     MakeCurrent(MakeCurrent),
@@ -350,7 +350,7 @@ pub enum Command {
     },
     /// Starts a new cluster generation after a restore. Returns `Done`.
     BeginRecovery(BeginRecovery),
-    /// References chunks regardless of the GC watermark. Rejected (conflict) outside a recovery, because
+    /// Adopts chunks, even ones older than the GC watermark. Rejected (conflict) outside a recovery, because
     /// only a recovery suspends garbage collection. Returns `Done`.
     Adopt(Vec<Adoption>),
     /// Records a recovery pass over the volumes. Returns `Done`.
@@ -463,6 +463,6 @@ pub struct UpdateContainer {
     pub policy: Option<Option<PolicyName>>,
     /// `None`: unchanged.
     pub versioning: Option<Versioning>,
-    /// `None`: unchanged; `Some(None)`: none.
+    /// `None`: unchanged; `Some(None)`: removes the limit.
     pub quota: Option<Option<u64>>,
 }

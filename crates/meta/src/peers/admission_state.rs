@@ -22,7 +22,7 @@ use tokio::{sync::watch, time::Instant};
 use transport::ClusterTime;
 use wal::Wal;
 
-/// The register of the directory's group in the shared log that stores the peers' boot records.
+/// The WAL register that stores the peers' boot records. It belongs to the directory partition.
 const BOOT_RECORDS_REGISTER: u8 = 1;
 
 /// How long a leader with a full disk yields leadership: longer than the others need to elect a leader.
@@ -56,7 +56,7 @@ pub struct AdmissionState {
     yields_for_clock: AtomicBool,
     /// Whether the disk of the log hangs.
     hang: HangDetector,
-    /// Since when this node has been a leader with a disk too full for any command.
+    /// When this node, as a leader, first found its disk too full for any command.
     full_since: Mutex<Option<Instant>>,
     /// The reason why the peers permanently reject this boot, once a peer has reported it.
     rejection: watch::Sender<Option<String>>,

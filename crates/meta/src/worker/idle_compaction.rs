@@ -11,7 +11,7 @@ use std::{collections::BTreeMap, io, time::Duration};
 /// A partition is idle if it has applied nothing between two checks.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// With more unpacked bytes, a pack is written within seconds, and the snapshot waits for that.
+/// Above this many inline bytes, a pack is due within seconds, so the snapshot waits for it.
 const MAX_UNPACKED_WHEN_IDLE: u64 = 1 << 20;
 
 /// How long to wait for a snapshot before moving on to the other partitions.

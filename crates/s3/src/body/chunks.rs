@@ -27,7 +27,7 @@ enum DecoderState {
 /// The decoder of an `aws-chunked` body.
 pub struct ChunkDecoder {
     state: DecoderState,
-    /// The current line so far, or all that follows the last chunk.
+    /// Buffers the incomplete line. After the last chunk, buffers the rest of the body.
     text: Vec<u8>,
     chain: Option<Box<SignatureChain>>,
     /// The current chunk's signature, and the hash of its data so far.

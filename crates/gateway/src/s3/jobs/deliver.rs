@@ -1,5 +1,6 @@
-//! Delivers a bucket's events in order, at least once. A failed event is retried, and later events wait. If the bucket
-//! was touched (a request to announce its current totals), a message with the totals follows the events of the turn.
+//! Delivers a bucket's events in order, at least once. A failed event is retried, and later events wait.
+//!
+//! Touching a bucket asks for a message with its current totals. That message is sent after the current batch of events.
 
 use crate::{
     objects::gateway::Gateway,

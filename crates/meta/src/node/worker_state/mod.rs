@@ -93,7 +93,7 @@ pub struct RepairState {
     /// Tracks which volumes are down, and which count as lost.
     pub losses: LossTracker,
     /// Maximum number of concurrent repairs. A partition also schedules at most this many repairs with the same
-    /// tolerance.
+    /// tolerance (the number of further chunk losses that a metachunk survives).
     pub(crate) max_concurrent: usize,
     /// Orders the repairs of all partitions, lowest tolerance first.
     pub(crate) scheduler: RepairScheduler,

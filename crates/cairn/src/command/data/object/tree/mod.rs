@@ -72,7 +72,7 @@ struct TreeTransfer<'a> {
 enum PlannedFile {
     /// No transfer: the result is already known.
     Decided(FileReport),
-    /// A transfer, which a closer comparison may still skip.
+    /// A transfer. It is skipped if the destination turns out to have the same data.
     Transfer(BoxFuture<'static, FileReport>),
 }
 
