@@ -43,7 +43,8 @@ impl PackDraft {
 
     /// Whether all objects of a pack fit into the draft. An empty draft accepts any pack.
     pub(crate) fn fits(&self, objects: &[SmallObjectInfo], pack_bytes: u64) -> bool {
-        self.packed_bytes == 0 || self.packed_bytes + objects.iter().map(packed_bytes).sum::<u64>() <= pack_bytes
+        self.packed_bytes == 0
+            || self.packed_bytes + objects.iter().map(packed_bytes).sum::<u64>() <= pack_bytes
     }
 
     pub(crate) fn packed_bytes(&self) -> u64 {

@@ -63,8 +63,8 @@ pub use repair::{
 
 pub use chunk_maps::{ChunkMapCursor, ChunkMapPage, chunk_maps};
 pub use inline::{
-    SmallObjectInfo, SmallSource, UnpackedObject, oldest_unpacked, small_object, small_source,
-    inline_object, inline_objects,
+    SmallObjectInfo, SmallSource, UnpackedObject, inline_object, inline_objects, oldest_unpacked,
+    small_object, small_source,
 };
 pub use pack::{StoredPack, find_pack, fragmented_packs, pack_objects, packs};
 pub use parts::{LocatedPart, PartRange, locate_parts};

@@ -73,8 +73,9 @@ pub(super) fn note_of(finding: &Finding, health: &Health) -> Option<Note> {
                 Some(volumes).filter(|ids| !ids.is_empty() && *worker == model::Worker::Scrub);
             let volumes_suffix = volumes_suffix
                 .map_or(String::new(), |volumes| format!(" on {}", volume_list(volumes)));
-            let step =
-                format!("raise its rate limit or lengthen its period with `cairn worker set {worker}`");
+            let step = format!(
+                "raise its rate limit or lengthen its period with `cairn worker set {worker}`"
+            );
             note("worker", format!("the {worker} worker is behind schedule{volumes_suffix}"), step)
         }
         Finding::GarbageHeld { volume, chunks } => note(

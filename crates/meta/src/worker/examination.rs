@@ -106,7 +106,8 @@ impl ExaminationProgress {
         let map = leader.node.registry.map()?;
         let volume = find_volume(&map, self.volume)?;
         if !self.has_checked_files {
-            self.has_checked_files = leader.node.check_files(volume, self.losses.last_loss_at).await?;
+            self.has_checked_files =
+                leader.node.check_files(volume, self.losses.last_loss_at).await?;
         } else if !self.unread.is_empty() && !self.reading_left.is_zero() {
             let batch = self.unread.split_off(self.unread.len().saturating_sub(STEP_CHUNKS));
             let began = Instant::now();
