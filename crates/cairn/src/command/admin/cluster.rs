@@ -250,7 +250,7 @@ impl StatusOutput {
     fn text(&self) -> String {
         let VolumeCounts { up, down, locked, draining, out } = self.volumes;
         let mut text = format!(
-            "cluster     {}\nservices    {}\npolicy      {} (the default)\nvolumes     {up} up, {down} down\
+            "cluster     {}\nhealth      {}\npolicy      {} (the default)\nvolumes     {up} up, {down} down\
              {}{}{}\nspace       {} free of {} ({})\nqueues      {}, {}\nrepaired    {}\n",
             self.cluster,
             if self.healthy { "healthy" } else { "DEGRADED: see the problems below" },
