@@ -36,19 +36,35 @@ class Gateway(Daemon):
         return int(re.search(r"VmHWM:\s*(\d+)", status)[1]) // 1024
 
 
-@pytest.fixture(scope="module")
-def store(start):
-    """No other test writes to its volumes."""
-    return start()
-
-
-@pytest.fixture
-def gateway(store):
+@contextlib.contextmanager
+def bounded_gateway(store):
     with Gateway(store) as gateway:
         yield gateway
         print(f"the gateway's memory: {gateway.peak_mib()} MiB at most")
         assert gateway.peak_mib() < LIMIT_MIB
     assert not gateway.faults()
+
+
+@pytest.fixture
+def run_on_new_store(start):
+    """Runs a scenario with a store and a gateway of its own.
+
+    The scenarios fill up to a gigabyte of new pages, for which a virtual machine may stall for seconds. Uploads then
+    fail as they must with hung disks, so a scenario is repeated once if its volumes were marked down.
+    """
+
+    def run(scenario):
+        for may_repeat in True, False:
+            store = start()
+            with bounded_gateway(store) as gateway:
+                try:
+                    main = store.user("main:admin")
+                    return scenario(store, gateway, main, main.bucket())
+                except (AssertionError, OSError):
+                    if not (may_repeat and "is marked down" in store.log()):
+                        raise
+
+    return run
 
 
 def chunk_files(store):
@@ -57,7 +73,11 @@ def chunk_files(store):
     return sum(len(files) for folder in folders for _, _, files in os.walk(folder))
 
 
-def test_aborting_half_of_64_uploads_leaves_no_chunks_of_them(store, gateway, main, bucket):
+def test_aborting_half_of_64_uploads_leaves_no_chunks_of_them(run_on_new_store):
+    run_on_new_store(abort_half_of_64_uploads)
+
+
+def abort_half_of_64_uploads(store, gateway, main, bucket):
     # Together they are more than the limit.
     data, before = content("crowd", 5 * MIB), chunk_files(store)
     headers = {"content-length": len(data), "x-amz-content-sha256": sha256(data)}
@@ -78,15 +98,17 @@ def test_aborting_half_of_64_uploads_leaves_no_chunks_of_them(store, gateway, ma
             ending.sendall(data[-1:])
             broken.close()
         etags = {Response(connection).headers["etag"] for connection in connections[::2]}
-    if None in etags and "is marked down" in store.log():
-        pytest.skip("the machine stalled until the volumes were marked down")
     assert etags == {f'"{md5(data)}"'}
     eventually(lambda: volumes_hold(32))
     assert main.keys(bucket) == keys[::2]
     assert main.read(bucket, keys[0]) == data
 
 
-def test_a_signed_chunk_of_a_gibibyte_passes_a_limited_gateway(gateway, main, bucket):
+def test_a_signed_chunk_of_a_gibibyte_passes_a_limited_gateway(run_on_new_store):
+    run_on_new_store(send_signed_gibibyte)
+
+
+def send_signed_gibibyte(_store, gateway, main, bucket):
     # The limit is on the heap and all stacks, used or not.
     resource.prlimit(gateway.process.pid, resource.RLIMIT_DATA, (LIMIT_MIB * MIB, LIMIT_MIB * MIB))
     pieces, size, digest = [content("chunk", MIB)] * 1024, 1024 * MIB, hashlib.sha256()
