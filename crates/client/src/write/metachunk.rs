@@ -39,6 +39,26 @@ use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 /// The interval between progress checks.
 const TICK: Duration = Duration::from_millis(500);
 
+/// The time during which a write was running. It leaves out pauses of the process or its virtual machine, in which no
+/// volume could show progress.
+struct RunningTime {
+    total: Duration,
+    last_reading: Instant,
+}
+
+impl RunningTime {
+    fn start() -> Self {
+        Self { total: Duration::ZERO, last_reading: Instant::now() }
+    }
+
+    /// Must be called at least once per [`TICK`].
+    fn read(&mut self) -> Duration {
+        let previous = std::mem::replace(&mut self.last_reading, Instant::now());
+        self.total += (self.last_reading - previous).min(2 * TICK);
+        self.total
+    }
+}
+
 /// The placement of a metachunk.
 #[derive(Debug, Clone)]
 pub(crate) struct MetachunkPlacement {
@@ -162,7 +182,7 @@ struct WritePlanDriver {
     volumes: BTreeMap<VolumeId, VolumeRef>,
     queues: Vec<BodyQueue>,
     bytes_queued: Arc<AtomicU64>,
-    started: Instant,
+    time: RunningTime,
     /// Each position's current attempt: volume, attempt number and abort handle.
     attempts: Vec<Option<(VolumeId, u32, AbortHandle)>>,
     puts: FuturesUnordered<Abortable<BoxFuture<'static, PutResult>>>,
@@ -193,7 +213,7 @@ impl WritePlanDriver {
             attempts: queues.iter().map(|_| None).collect(),
             queues,
             bytes_queued,
-            started: Instant::now(),
+            time: RunningTime::start(),
             puts: FuturesUnordered::new(),
             ready_rx,
             ready_tx,
@@ -220,7 +240,7 @@ impl WritePlanDriver {
             }
             let event = self.next_event(&mut ticks).await;
             commands = match event {
-                Some(event) => plan.handle(self.started.elapsed(), event),
+                Some(event) => plan.handle(self.time.read(), event),
                 None => Vec::new(),
             };
         }
@@ -365,5 +385,19 @@ impl WritePlanDriver {
             (position, attempt, servers.put(&volume, &chunk, blob, body, on_ready).await)
         };
         self.puts.push(Abortable::new(Box::pin(put), registration));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_pause_of_the_process_does_not_count_as_a_stall() {
+        let mut time = RunningTime::start();
+        tokio::time::advance(TICK).await;
+        assert_eq!(time.read(), TICK);
+        tokio::time::advance(Duration::from_secs(60)).await;
+        assert_eq!(time.read(), 3 * TICK);
     }
 }
