@@ -40,13 +40,10 @@ class Subject:
             headers = request.sign(self.key["access_key"], self.key["secret_key"]).headers
         else:
             raise Failed(f"{self.server.binary} does not serve S3")
-        lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
-        return traffic.Call(
-            f"{method} {path} HTTP/1.1\r\n{lines}content-length: {len(body)}\r\n\r\n".encode(), body, min_bytes
-        )
+        return traffic.prepare(method, path, headers, body, min_bytes)
 
     def send(self, protocol: str, calls: Iterable[traffic.Call], at_once: int = 0) -> list[float]:
-        return traffic.send(self.server.swift.url if protocol == SWIFT else self.s3, calls, at_once or self.at_once)
+        return traffic.send([self.server.swift.url if protocol == SWIFT else self.s3], calls, at_once or self.at_once)
 
     def spent(self, work: Callable[[], object]) -> float:
         """The server's CPU seconds during `work`."""

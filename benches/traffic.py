@@ -20,7 +20,7 @@ LENGTH = re.compile(rb"\r\ncontent-length: (\d+)", re.IGNORECASE)
 
 class Call(NamedTuple):
     head: bytes
-    body: bytes
+    body: bytes | memoryview
     # The minimum size of the response body.
     min_bytes: int
 
@@ -68,11 +68,19 @@ class Connection:
         return selectors.EVENT_WRITE if self.unsent else selectors.EVENT_READ
 
 
-def send(url: str, calls: Iterable[Call], at_once: int) -> list[float]:
-    """The seconds that each call took. All must succeed."""
-    address, waiting, buffer, times = urlsplit(url), iter(calls), memoryview(bytearray(1 << 20)), []
+def prepare(
+    method: str, path: str, headers: dict[str, str], body: bytes | memoryview = b"", min_bytes: int = 0
+) -> Call:
+    lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
+    return Call(f"{method} {path} HTTP/1.1\r\n{lines}content-length: {len(body)}\r\n\r\n".encode(), body, min_bytes)
+
+
+def send(urls: list[str], calls: Iterable[Call], at_once: int) -> list[float]:
+    """The seconds that each call took. All must succeed. The connections are spread over `urls`."""
+    waiting, buffer, times = iter(calls), memoryview(bytearray(1 << 20)), []
     with contextlib.ExitStack() as stack, selectors.DefaultSelector() as selector:
-        for _, first in zip(range(at_once), waiting, strict=False):
+        for number, first in zip(range(at_once), waiting, strict=False):
+            address = urlsplit(urls[number % len(urls)])
             connection = Connection(
                 stack.enter_context(socket.create_connection((address.hostname, address.port or 80)))
             )
@@ -80,7 +88,7 @@ def send(url: str, calls: Iterable[Call], at_once: int) -> list[float]:
             selector.register(connection.link, connection.events(), connection)
         while selector.get_map():
             if not (ready := selector.select(RESPONSE_TIMEOUT)):
-                raise TimeoutError(f"{url} did not respond within {RESPONSE_TIMEOUT} s")
+                raise TimeoutError(f"{', '.join(urls)} did not respond within {RESPONSE_TIMEOUT} s")
             for key, _ in ready:
                 connection = key.data
                 if connection.unsent:

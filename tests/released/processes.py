@@ -51,6 +51,11 @@ def free_addresses(count: int) -> list[str]:
         return [f"127.0.0.1:{listener.getsockname()[1]}" for listener in bound]
 
 
+def cpu_seconds(pid: int) -> float:
+    # Linux's id of a process's CPU clock, as clock_getcpuclockid(3) makes it. /proc counts only ticks of 10 ms.
+    return time.clock_gettime(~pid << 3 | 2)
+
+
 class Daemon:
     """A daemon that logs to `name`.log. It is stopped at the end of a `with` block."""
 
@@ -79,8 +84,7 @@ class Daemon:
         return eventually(f"{self.name} serves", self.announced)
 
     def cpu_seconds(self) -> float:
-        # Linux's id of a process's CPU clock, as clock_getcpuclockid(3) makes it. /proc counts only ticks of 10 ms.
-        return time.clock_gettime(~self.process.pid << 3 | 2)
+        return cpu_seconds(self.process.pid)
 
     def replace(self, binary: str) -> None:
         self.stop()
