@@ -1,0 +1,116 @@
+"""Cairn and MinIO with erasure coding 4+2 on six directories, as one server or as three."""
+
+import contextlib
+import os
+import secrets
+import socket
+import subprocess
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+import traffic
+from processes import Daemon, Http, Store, cpu_seconds, eventually, expect, free_addresses, start_server
+from wire import Request
+
+DISKS = 6
+BUCKET = "/bench"
+
+# An address for documentation (RFC 5737). It exists only in the bench's network namespace.
+MINIO_HOST = "192.0.2.1"
+
+
+@dataclass
+class Contender:
+    """A running store, as an S3 client sees it."""
+
+    name: str
+    urls: list[str]
+    pids: list[int]
+    access_key: str
+    secret_key: str
+    # Whether all objects are in their final place.
+    is_settled: Callable[[], bool] = lambda: True
+
+    def request(self, method: str, path: str) -> Request:
+        request = Request(self.urls[0], None, method, path, headers={"x-amz-content-sha256": "UNSIGNED-PAYLOAD"})
+        return request.sign(self.access_key, self.secret_key)
+
+    def call(self, method: str, path: str, body: bytes | memoryview = b"", min_bytes: int = 0) -> traffic.Call:
+        return traffic.prepare(method, path, self.request(method, path).headers, body, min_bytes)
+
+    def cpu_seconds(self) -> float:
+        return sum(map(cpu_seconds, self.pids))
+
+    def create_bucket(self) -> None:
+        eventually(f"{self.name} creates a bucket", lambda: self.request("PUT", BUCKET).send().status == 200, 0.5)
+
+
+def set_up_network() -> None:
+    is_new = not subprocess.check_output(["ip", "-brief", "link", "show", "up"])
+    expect(is_new, "this is not a new network namespace: start the bench with benches/minio/run")
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    subprocess.run(["ip", "address", "add", f"{MINIO_HOST}/32", "dev", "lo"], check=True)
+
+
+def start_cairn(stack: contextlib.ExitStack, root: Path, machines: int, options: list[str]) -> Contender:
+    binary = os.path.abspath(os.environ["CAIRN_BIN"])
+
+    def volumes(host: int) -> str:
+        return ",".join(f"{root}/disk{host}-{disk}=host{host}.disk{disk}" for disk in range(DISKS // machines))
+
+    first = start_server(binary, f"{root}/host0", "--volume", volumes(0), "--default-policy", "EC42", *options)
+    daemons = [stack.enter_context(first)]
+    store = Store(binary, first.ready()["credentials"], Http(first.ready()["swift"]))
+    for host, address in enumerate(free_addresses(machines - 1), 1):
+        token, data = store.cli("token", "--role", "server")["token"], f"{root}/host{host}"
+        store.cli("join", token, "--data", data, "--listen", address, "--volume", volumes(host))
+        arguments = ["--config", f"{data}/cairn.toml", "--swift-listen", "none", "--cdn-listen", "none", *options]
+        daemons.append(stack.enter_context(Daemon(binary, data, "server", *arguments)))
+    urls = [daemon.ready()["s3"] for daemon in daemons]
+    store.cli("member", "list", "--voters", str(machines), "--wait", "2m")
+    store.wait_until_healthy()
+    store.cli("user", "create", "bench:admin", "--role", "admin")
+    key = store.cli("key", "create", "bench:admin")
+
+    def is_packed() -> bool:
+        return not (store.cli("cluster", "status").get("waiting") or {}).get("contents")
+
+    pids = [daemon.process.pid for daemon in daemons]
+    return Contender("Cairn", urls, pids, key["access_key"], key["secret_key"], is_packed)
+
+
+def start_minio(stack: contextlib.ExitStack, root: Path, machines: int) -> Contender:
+    user, password = "bench", secrets.token_hex(16)
+    environment = {
+        "PATH": os.environ["PATH"],
+        "HOME": str(root),
+        "MINIO_ROOT_USER": user,
+        "MINIO_ROOT_PASSWORD": password,
+        "MINIO_STORAGE_CLASS_STANDARD": "EC:2",
+        "MINIO_UPDATE": "off",
+        "MINIO_BROWSER": "off",
+        # Otherwise a cluster rejects directories on the root file system.
+        "MINIO_ROOTDRIVE_THRESHOLD_SIZE": "1MiB",
+    }
+    ports = [int(address.rpartition(":")[2]) for address in free_addresses(machines)]
+    urls = [f"http://{MINIO_HOST}:{port}" for port in ports]
+    drives = [f"{urls[disk % machines] if machines > 1 else ''}{root}/disk{disk}" for disk in range(DISKS)]
+    log, processes = stack.enter_context((root / "log").open("wb")), []
+    for port in ports:
+        command = [os.environ["CAIRN_MINIO"], "server", "--address", f"{MINIO_HOST}:{port}", *drives]
+        processes.append(stack.enter_context(subprocess.Popen(command, env=environment, stdout=log, stderr=log)))
+        stack.callback(processes[-1].kill)
+
+    def is_ready(port: int) -> bool:
+        is_running = all(process.poll() is None for process in processes)
+        expect(is_running, f"MinIO has ended: {(root / 'log').read_text()[-1000:]}")
+        with socket.socket() as probe:
+            if probe.connect_ex((MINIO_HOST, port)):
+                return False
+        # In a cluster, `maintenance` also requires all drives of the other machines.
+        path = "/minio/health/cluster" + "?maintenance=true" * (machines > 1)
+        return Http(f"http://{MINIO_HOST}:{port}").ask("GET", path).status == 200
+
+    eventually("MinIO serves", lambda: all(map(is_ready, ports)), 0.5)
+    return Contender("MinIO", urls, [process.pid for process in processes], user, password)
