@@ -8,7 +8,10 @@ use super::{
 };
 use crate::Result;
 use base64::{Engine, prelude::BASE64_STANDARD};
-use std::cmp::Ordering::{self, Equal, Greater, Less};
+use std::{
+    cmp::Ordering::{self, Equal, Greater, Less},
+    net::IpAddr,
+};
 
 /// One value of a condition, with its comparison.
 #[derive(Debug, Clone)]
@@ -34,6 +37,8 @@ pub struct PolicyCondition {
     for_all: bool,
     /// Whether the condition holds if the key has no value.
     if_exists: bool,
+    /// Why one of the values can never match, and the right form.
+    mistake: Option<&'static str>,
 }
 
 /// Negated operators, each with its opposite.
@@ -74,9 +79,17 @@ impl PolicyCondition {
         let (if_exists, name) = (without_if_exists.is_some(), without_if_exists.unwrap_or(name));
         let opposite = NEGATED.iter().find(|(negated, _)| *negated == name).map(|pair| pair.1);
         let (negated, name) = (opposite.is_some(), opposite.unwrap_or(name));
-        let matchers = values.each(key, |text| ValueMatcher::parse(name, text, has_variables))?;
+        let lowercase_key = key.to_ascii_lowercase();
+        let matchers = values.each(key, |text| {
+            // The leading slash of a copy source is optional, and the request's value has none.
+            let trimmed = text
+                .strip_prefix('/')
+                .filter(|_| lowercase_key == "s3:x-amz-copy-source" && name.starts_with("String"));
+            ValueMatcher::parse(name, trimmed.unwrap_or(text), has_variables)
+        })?;
+        let mistake = matchers.iter().find_map(|matcher| matcher.mistake_for(&lowercase_key));
         let for_all = for_all.unwrap_or(negated);
-        Ok(Self { key: ConditionKey::parse(key)?, matchers, negated, for_all, if_exists })
+        Ok(Self { key: ConditionKey::parse(key)?, matchers, negated, for_all, if_exists, mistake })
     }
 
     /// Evaluates the condition. `None` if it was already evaluated when the caller created the multipart upload: the
@@ -107,6 +120,16 @@ impl PolicyCondition {
     /// Whether the condition can hold for any request with this action.
     pub fn can_hold(&self, action: &str) -> bool {
         self.key.exists_for(action) || self.holds_without_value()
+    }
+
+    /// Rejects a value that is meant to select requests, but matches none.
+    pub fn check_values(&self) -> Result<()> {
+        match self.mistake.filter(|_| !self.negated) {
+            Some(mistake) => {
+                Err(malformed(format!("a value in a Condition can never match: {mistake}")))
+            }
+            None => Ok(()),
+        }
     }
 
     /// Whether the condition holds only for fixed accounts, users or networks.
@@ -143,6 +166,36 @@ impl ValueMatcher {
             _ => return Err(malformed(format!("{operator:?} is not a condition operator"))),
         };
         matcher.ok_or_else(|| malformed(format!("{text:?} is not a valid value for {operator}")))
+    }
+
+    /// The right form for a lowercase key, if this value has a form that the key never has.
+    fn mistake_for(&self, key: &str) -> Option<&'static str> {
+        let (Self::Text(pattern) | Self::TextInAnyCase(pattern)) = self else { return None };
+        let (prefix, is_whole_pattern) = pattern.literal_prefix();
+        let prefix = String::from_utf8_lossy(prefix).to_ascii_lowercase();
+        let can_be_arn =
+            prefix.starts_with("arn:") || !is_whole_pattern && "arn:".starts_with(&prefix);
+        Some(match key {
+            "aws:username" if prefix.contains(':') => {
+                "aws:username is the NAME without the account; for ACCOUNT:NAME, use aws:userid"
+            }
+            "aws:userid" if prefix.starts_with("arn:aws:") => {
+                "aws:userid has the form ACCOUNT:NAME"
+            }
+            "aws:principalaccount" if prefix.starts_with("arn:aws:") => {
+                "aws:PrincipalAccount is the name of an account, not an ARN"
+            }
+            "aws:principalarn" if !can_be_arn => {
+                "aws:PrincipalArn has the form arn:aws:iam::ACCOUNT:user/NAME"
+            }
+            "aws:sourceip"
+                if prefix.contains('/')
+                    || is_whole_pattern && prefix.parse::<IpAddr>().is_err() =>
+            {
+                "aws:SourceIp is one address; for a range like 192.0.2.0/24, use the operator IpAddress"
+            }
+            _ => return None,
+        })
     }
 
     fn matches(&self, evaluation: &PolicyEvaluation<'_>, value: &str) -> bool {

@@ -92,7 +92,7 @@ impl Policy {
             return Err(malformed(reason));
         }
         self.principals().try_for_each(Principal::check_form)?;
-        self.statements.iter().flatten().try_for_each(|statement| statement.check_actions(true))
+        self.statements.iter().flatten().try_for_each(|statement| statement.check(true))
     }
 
     /// Rejects a new access key policy with a Deny that would have no effect. An Allow may list actions that do
@@ -102,7 +102,7 @@ impl Policy {
             .iter()
             .flatten()
             .filter(|statement| statement.denies())
-            .try_for_each(|statement| statement.check_actions(false))
+            .try_for_each(|statement| statement.check(false))
     }
 
     /// The principals in the policy.

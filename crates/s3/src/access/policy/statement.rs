@@ -116,8 +116,11 @@ impl PolicyStatement {
         &self.principals.listed
     }
 
-    /// Rejects an `Action` that the statement can never apply to.
-    pub fn check_actions(&self, is_bucket_policy: bool) -> Result<()> {
+    /// Rejects an `Action` that the statement can never apply to, and a Deny's condition value that never matches.
+    pub fn check(&self, is_bucket_policy: bool) -> Result<()> {
+        if self.denies() {
+            self.conditions.iter().try_for_each(PolicyCondition::check_values)?;
+        }
         let covers_all_buckets = !is_bucket_policy
             && (self.resources.inverted
                 || self

@@ -125,6 +125,9 @@ fn conditions_hold_as_in_iam() {
         (get(), "ForAllValues:StringEquals s3:RequestObjectTagKeys a", true),
         (copy(), "StringEquals s3:RequestObjectTag/a 1", false),
         (copy(), "StringEquals s3:x-amz-copy-source src/a", true),
+        (copy(), "StringLike s3:x-amz-copy-source /src/*", true),
+        (copy(), "StringNotLike s3:x-amz-copy-source /src/*", false),
+        (copy(), "StringLike s3:x-amz-copy-source /other/*", false),
         (locked, "NumericEquals s3:object-lock-remaining-retention-days 2", true),
         (put().initiated_by(OTHER), "StringEquals s3:x-amz-acl private", true),
         (put().initiated_by("other:writer"), "StringEquals s3:x-amz-acl private", false),
@@ -200,6 +203,34 @@ fn inapplicable_statement_parses_but_fails_the_check() {
         Policy::parse_for_key(&policy_json(&statement)).unwrap().check_for_key().is_ok()
     };
     assert_eq!(["Allow", "Deny"].map(passes_key_check), [true, false]);
+}
+
+#[test]
+fn deny_with_a_value_of_the_wrong_form_parses_but_fails_the_check() {
+    for (condition, expected_error) in [
+        ("StringEquals aws:username walt acme:walt", Some("aws:userid")),
+        ("StringLike aws:username acme:*", Some("aws:userid")),
+        ("StringEquals aws:PrincipalArn acme:walt", Some("ACCOUNT:user/NAME")),
+        ("StringEquals aws:userid arn:aws:iam::acme:user/walt", Some("ACCOUNT:NAME")),
+        ("StringEquals aws:PrincipalAccount arn:aws:iam::acme:root", Some("not an ARN")),
+        ("StringEquals aws:SourceIp 127.0.0.0/8", Some("IpAddress")),
+        ("StringEquals aws:SourceIp 127.*", Some("IpAddress")),
+        ("StringLike aws:SourceIp 127.* ::1", None),
+        ("IpAddress aws:SourceIp 127.0.0.0/8", None),
+        ("StringEquals aws:username walt ${aws:username}", None),
+        ("StringNotEquals aws:username acme:walt", None),
+        ("StringEquals aws:userid acme:walt", None),
+        ("ArnLike aws:PrincipalArn */walt arn:aws:iam::1:role/r", None),
+        ("StringLike s3:x-amz-copy-source /docs/* docs/*", None),
+    ] {
+        let mut deny = allow_if(condition);
+        deny["Effect"] = json!("Deny");
+        match (parse(&deny).unwrap().check_for_bucket(&"b".parse().unwrap()), expected_error) {
+            (Ok(()), None) => {}
+            (Err(error), Some(words)) if error.message.contains(words) => {}
+            (outcome, _) => panic!("{condition}: {outcome:?}"),
+        }
+    }
 }
 
 #[test]
