@@ -4,3 +4,4 @@ mod address_changes;
 mod damaged_replicas;
 mod directory_copies;
 mod hung_nodes;
+mod jobs;

@@ -28,8 +28,12 @@ use transport::{AccountTag, Budget, Tenant};
 const MAX_CONCURRENT_JOBS: u32 = 32;
 
 /// While the oldest jobs wait for their account's share, list this many, at most once per `LONG_LIST_PAUSE`.
+/// The metadata nodes give each account a share of a list of this length.
 const LONG_LIST: u32 = 1000;
 const LONG_LIST_PAUSE: Duration = Duration::from_secs(1);
+
+/// A long list may cost a scan of all jobs, so the pause also lasts this many times as long as the call.
+const LONG_LIST_PAUSE_FACTOR: u32 = 10;
 
 /// The polling interval grows between these bounds while no job is found.
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -50,15 +54,18 @@ pub async fn run(gateway: Gateway) {
     let mut started = BTreeMap::<_, AbortHandle>::new();
     let (budget, breaker) =
         (Budget::new(MAX_CONCURRENT_JOBS.into()), Arc::<WebhookBreaker>::default());
-    let (mut is_backlogged, mut last_long_list) = (false, Instant::now());
+    let (mut is_backlogged, mut next_long_list) = (false, Instant::now());
     loop {
         while running.try_join_next().is_some() {}
         started.retain(|_, task| !task.is_finished());
-        let mut limit = MAX_CONCURRENT_JOBS;
-        if std::mem::take(&mut is_backlogged) && last_long_list.elapsed() >= LONG_LIST_PAUSE {
-            (limit, last_long_list) = (LONG_LIST, Instant::now());
+        let now = Instant::now();
+        let is_long = std::mem::take(&mut is_backlogged) && now >= next_long_list;
+        let jobs =
+            list_due_jobs(&gateway, if is_long { LONG_LIST } else { MAX_CONCURRENT_JOBS }).await;
+        if is_long {
+            next_long_list = now + LONG_LIST_PAUSE.max(now.elapsed() * LONG_LIST_PAUSE_FACTOR);
         }
-        for job in list_due_jobs(&gateway, limit).await {
+        for job in jobs {
             let name = (job.kind, job.account.clone(), job.container.clone());
             let Entry::Vacant(slot) = started.entry(name) else { continue };
             let tenant = Tenant::account(AccountTag::of(job.account.as_str()));

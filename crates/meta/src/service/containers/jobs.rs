@@ -1,15 +1,34 @@
 //! Jobs that gateways share, and the events that they deliver.
 
 use crate::{
-    consensus::partition::RequestError,
+    consensus::partition::{Partition, RequestError},
     service::{Services, parse_container, read_failed, unexpected_result},
 };
 use model::{Error, Job, JobId};
 use proto::v1;
 use state::{Command, CommandResponse, ExpectedJob, RecordJob, read};
+use std::collections::BTreeMap;
 
 /// Maximum jobs per response.
 const MAX_PAGE: usize = 1000;
+
+/// After a restore, lifecycle rules would act on outdated metadata.
+fn is_deferred(job: &Job, partition: &Partition) -> bool {
+    job.kind == model::JobKind::Lifecycle && partition.recovery().is_some()
+}
+
+/// Keeps a page of jobs: the oldest of each account, then the second oldest of each, and so on.
+fn truncate_fairly(jobs: &mut Vec<Job>) {
+    jobs.sort_by_key(|job| job.due);
+    let (mut counts, mut ranked) = (BTreeMap::<_, usize>::new(), Vec::new());
+    for job in jobs.drain(..) {
+        let count = counts.entry(job.account.clone()).or_default();
+        *count += 1;
+        ranked.push((*count, job));
+    }
+    ranked.sort_by_key(|(rank, _)| *rank);
+    jobs.extend(ranked.into_iter().take(MAX_PAGE).map(|(_, job)| job));
+}
 
 impl Services {
     pub(crate) async fn show_jobs(
@@ -35,14 +54,37 @@ impl Services {
             let (due, from) =
                 read::due_jobs(&*partition.local_view(), from, now, limit).map_err(read_failed)?;
             self.node.first_due.lock().insert(*id, from);
-            // After a restore, lifecycle rules would act on outdated metadata.
-            let is_deferred =
-                |job: &Job| job.kind == model::JobKind::Lifecycle && partition.recovery().is_some();
-            jobs.extend(due.into_iter().filter(|job| !is_deferred(job)));
+            jobs.extend(due.into_iter().filter(|job| !is_deferred(job, partition)));
             jobs.sort_by_key(|job| job.due);
             jobs.truncate(limit);
         }
+        // The caller cannot ask for a longer list, so one account must not fill this one.
+        if jobs.len() == MAX_PAGE {
+            jobs = self.due_jobs_of_all_accounts().await?;
+        }
         Ok(jobs.into())
+    }
+
+    /// A page of due jobs with a share for each account, the oldest first. Reads all jobs: they have no index by account.
+    async fn due_jobs_of_all_accounts(&self) -> Result<Vec<Job>, RequestError> {
+        let mut jobs = Vec::new();
+        for partition in self.node.partitions.values() {
+            let (now, mut after) = (partition.time(self.node.now()), None);
+            loop {
+                let mut page =
+                    read::jobs(&*partition.local_view(), after, MAX_PAGE).map_err(read_failed)?;
+                let Some(last) = page.last() else { break };
+                after = Some(last.place());
+                page.retain(|job| {
+                    job.due.is_some_and(|due| due <= now) && !is_deferred(job, partition)
+                });
+                jobs.extend(page);
+                truncate_fairly(&mut jobs);
+                tokio::task::yield_now().await;
+            }
+        }
+        jobs.sort_by_key(|job| job.due);
+        Ok(jobs)
     }
 
     pub(crate) async fn list_jobs(
