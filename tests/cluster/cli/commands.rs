@@ -348,7 +348,7 @@ fn containers_can_be_purged_snapshotted_frozen_and_emptied() {
     ok("container delete c");
 
     // `account refresh` rebuilds the counters that `account flush` cleared.
-    ok("account flush default");
+    assert!(ok("account flush default").stderr.contains("data remains"));
     assert!(ok("container list").stdout.is_empty());
     ok("account refresh --all");
     assert_eq!(json("account show default")["objects"], 4);

@@ -120,6 +120,10 @@ pub async fn run(command: AccountCommand, output: Output) -> anyhow::Result<Exit
             client.flush_account(&account).await?;
             let view = FlushedAccountView { account: account.as_str(), flushed: true };
             output.show(&view, |view| format!("flushed account {}", printable(view.account)))?;
+            output.note(
+                "warning: only the list of buckets was cleared. Their data remains, even after \
+                 `cairn account delete`; `cairn account refresh --all` lists them again",
+            );
         }
         AccountAction::Set { account, change, quota } => {
             let properties = with_quota(&change.properties, quota)?;
