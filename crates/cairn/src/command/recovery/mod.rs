@@ -63,8 +63,8 @@ fn pending_step(report: &RecoveryReport) -> Option<String> {
     if !disobeying.is_empty() {
         return Some(format!(
             "the cluster at {} still controls {}. Volumes switch to this cluster once a \
-             majority of those nodes has been unreachable for --takeover-after (10m): stop \
-             those nodes if you are replacing them",
+             majority of those nodes has been unreachable for the restored node's \
+             --takeover-after: stop those nodes if you are replacing them",
             printable(&obeyed.join(", ")),
             format_count(disobeying.len() as u64, "volume")
         ));

@@ -23,6 +23,9 @@ const ENCRYPTED_SUFFIX: &str = ".encrypted";
 
 #[derive(Default, Serialize)]
 struct SalvageSummary {
+    /// The account and the container that hold the copies.
+    account: String,
+    container: String,
     /// Copies that are known to be plaintext.
     objects: u64,
     bytes: u64,
@@ -79,8 +82,12 @@ pub async fn run(
         )
         .into());
     }
-    let mut task =
-        SalvageTask { client, account, container, output, summary: SalvageSummary::default() };
+    let summary = SalvageSummary {
+        account: account.to_string(),
+        container: container.to_string(),
+        ..SalvageSummary::default()
+    };
+    let mut task = SalvageTask { client, account, container, output, summary };
     let objects = group_by_object(orphan_blobs);
     for (index, blobs) in objects.iter().enumerate() {
         if index % 1000 == 999 {
@@ -111,9 +118,11 @@ impl SalvageSummary {
     fn text(&self) -> String {
         let Self { objects, bytes, incomplete, encrypted, unverified, .. } = self;
         let mut text = format!(
-            "claimed {}, {}; {incomplete} incomplete\n",
+            "claimed {}, {}, into bucket {} of account {}; {incomplete} incomplete\n",
             words::format_count(*objects, "object"),
-            words::format_bytes(*bytes)
+            words::format_bytes(*bytes),
+            printable(&self.container),
+            printable(&self.account)
         );
         let lists = [
             (encrypted, "encrypted, and lost without their keys"),
