@@ -1,6 +1,6 @@
 //! Encrypted objects whose keys were lost with the metadata.
 
-use crate::harness::{CliOutput, Scene, Store, names, seeded_bytes, server_arguments_with};
+use crate::harness::{Scene, Store, names, seeded_bytes, server_arguments_with};
 use client::{Encryption, KeyHolder, Protection, Sealed};
 use serde_json::{Value, json};
 
@@ -15,7 +15,10 @@ fn lost_metadata_is_reported_and_recovery_skips_encrypted_objects() {
     let store = Store { credentials: server.ready()["credentials"].as_str().unwrap().into() };
     let path = |name: &str| scene.path(name).display().to_string();
     let run = |line: String| store.cli(&line.split(' ').collect::<Vec<_>>());
-    run(format!("backup {}", path("backup"))).ok();
+    let mut operator = super::ManualRunner::new(&scene, &store.credentials);
+    operator.substitute("/var/lib/cairn", data.display());
+    operator.substitute("node1:7800", &address);
+    operator.run("cairn backup /backups/cairn.backup").ok();
 
     let client = store.client(super::TIMEOUT);
     let encryption = Encryption { by: KeyHolder::Customer, key: Sealed(vec![0; 60]) };
@@ -42,15 +45,9 @@ fn lost_metadata_is_reported_and_recovery_skips_encrypted_objects() {
 
     let log = scene.daemon("server", &arguments).try_ready().unwrap_err().log;
     assert!(log.contains("cairn restore") && log.contains("cairn rescue"), "{log}");
-    CliOutput::without_credentials(&[
-        "restore",
-        &path("backup"),
-        "--data",
-        &path("data/meta"),
-        "--address",
-        &address,
-    ])
-    .ok();
+    operator
+        .run("cairn restore /backups/cairn.backup --data /var/lib/cairn/meta --address node1:7800")
+        .ok();
     let mut server = scene.daemon("server", &arguments);
     server.ready();
     run("recovery show --wait 1m".into()).ok();
@@ -58,6 +55,7 @@ fn lost_metadata_is_reported_and_recovery_skips_encrypted_objects() {
     assert_eq!(claim.code, Some(1), "{}", claim.stderr);
     assert!(claim.stderr.contains("encrypted objects cannot be recovered"), "{}", claim.stderr);
     let claimed: Value = serde_json::from_slice(&claim.stdout).unwrap();
+    assert_eq!([&claimed["account"], &claimed["container"]], ["default", "found"]);
     assert_eq!(claimed["unverified"], json!([]));
     // A small object that was moving between two packs is found in both of them, and gets two versions.
     assert!(claimed["objects"].as_u64().unwrap() >= 3, "{claimed}");

@@ -213,6 +213,7 @@ fn every_command_of_the_manual_is_in_a_test() {
         include_str!("changes.rs"),
         include_str!("credentials.rs"),
         include_str!("disk_recovery.rs"),
+        include_str!("encrypted_objects.rs"),
         include_str!("restores.rs"),
         include_str!("backup_schedule.rs"),
     ];
