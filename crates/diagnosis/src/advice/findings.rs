@@ -6,6 +6,15 @@ use crate::{
     words::{format_count, format_duration, format_metachunks},
 };
 
+/// The reason that a chunk server gives for its volumes in the last heartbeat of a clean shutdown.
+const SERVER_STOPPED: &str = "its server was stopped";
+
+/// The next step for a volume that is down because its server was shut down.
+pub(super) fn start_server_step(finding: &Finding) -> Option<String> {
+    let Finding::VolumeDown { volume, why: Some(why), .. } = finding else { return None };
+    (why == SERVER_STOPPED).then(|| format!("start the server on {}", volume.location.host()))
+}
+
 /// Renders a finding. Returns `None` for `NoRoom`, which the note on free space already covers.
 pub(super) fn note_of(finding: &Finding, health: &Health) -> Option<Note> {
     let time_left = |until: &u64| format_duration(until.saturating_sub(health.time) / 1_000_000);
@@ -44,9 +53,10 @@ pub(super) fn note_of(finding: &Finding, health: &Health) -> Option<Note> {
                 format_count(*chunks, "chunk")
             );
             let (disk, id) = (disk_label(volume), volume.id);
-            let step = match out {
-                true => format!("replace {disk}: mount the new one at its path"),
-                false => format!(
+            let step = match (out, start_server_step(finding)) {
+                (true, _) => format!("replace {disk}: mount the new one at its path"),
+                (false, Some(step)) => step,
+                (false, None) => format!(
                     "bring back {disk}; if it is dead, run `cairn volume rebuild {id}` and \
                      mount a new disk at its path"
                 ),

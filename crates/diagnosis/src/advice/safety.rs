@@ -253,7 +253,8 @@ fn short_step(finding: &Finding) -> Option<String> {
         Finding::VolumeDown { volume, out: true, .. } => {
             format!("replace the disk of volume {}", volume.id)
         }
-        Finding::VolumeDown { volume, .. } => format!("bring back or replace volume {}", volume.id),
+        Finding::VolumeDown { volume, .. } => super::findings::start_server_step(finding)
+            .unwrap_or_else(|| format!("bring back or replace volume {}", volume.id)),
         Finding::NamedInTrash { volume } => format!("check the trash of volume {}", volume.id),
         Finding::WorkerFailing { worker, .. } => format!("check why the {worker} worker fails"),
         Finding::DiskNeeded { lacking, .. } => {
