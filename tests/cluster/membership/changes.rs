@@ -235,6 +235,39 @@ fn one_server_grows_to_three_and_can_then_fail() {
         "cairn server --config /etc/cairn/cairn.toml --data /var/lib/cairn --listen node1:7800",
     );
     first.ready();
-    operator.run(&format!("cairn member replace {}", addresses[0])).ok();
+    let replace = format!("cairn member replace {}", addresses[0]);
+    assert!(first.log().contains(&replace), "{}", first.log());
+    operator.run(&replace).ok();
     operator.run(THREE_VOTERS).ok();
+    operator.run("cairn backup /backups/cairn.backup").ok();
+
+    // Health tells a stopped server from a dead disk.
+    others[1].stop();
+    eventually("health advises starting the server", TIMEOUT, || {
+        let health = String::from_utf8(operator.run("cairn cluster health").stdout).unwrap();
+        health.contains("next: start the server on third").then_some(())
+    });
+
+    // After a restore on the second machine, the first has no member to replace.
+    first.kill();
+    others[0].kill();
+    for directory in ["machine1/meta", "machine2/meta"] {
+        std::fs::remove_dir_all(scene.path(directory)).unwrap();
+    }
+    operator.substitute("/var/lib/cairn", scene.path("machine2").display());
+    operator.substitute("node2:7800", &addresses[1]);
+    operator
+        .run("cairn restore /backups/cairn.backup --data /var/lib/cairn/meta --address node2:7800")
+        .ok();
+    let _restored = start(&operator, "restored", "cairn server --config /var/lib/cairn/cairn.toml");
+    operator.run("cairn member list --timeout 1m").ok();
+    operator.substitute("/var/lib/cairn", scene.path("machine1").display());
+    let rejoined = start(
+        &operator,
+        "rejoined",
+        "cairn server --config /etc/cairn/cairn.toml --data /var/lib/cairn --listen node1:7800",
+    );
+    operator.wait_for_nodes(1, "waiting");
+    let log = rejoined.log();
+    assert!(log.contains("as a new node") && !log.contains("member replace"), "{log}");
 }

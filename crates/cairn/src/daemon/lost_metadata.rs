@@ -25,9 +25,13 @@ pub async fn rejoin_if_lost(config: &mut ServerSettings, data: &Path) -> anyhow:
     if let Some(map) =
         map_from_members(config, data, &address).await.filter(|map| map.cluster == cluster)
     {
+        // A restored cluster has no old member to replace.
+        let step = match map.nodes.iter().any(|node| node.address == address) {
+            true => format!("run `cairn member replace {address}`"),
+            false => "see `cairn member list`".to_owned(),
+        };
         tracing::warn!(
-            "this server's metadata is missing, so it joins its cluster as a new node: run \
-             `cairn member replace {address}`"
+            "this server's metadata is missing, so it joins its cluster as a new node: {step}"
         );
         let others =
             map.nodes.iter().map(|node| node.address.clone()).filter(|other| *other != address);

@@ -40,7 +40,7 @@ pub async fn run(
     let data = DataDir::open(&config.data)?;
     Box::pin(lost_metadata::rejoin_if_lost(&mut config, data.path())).await?;
     let created = !data.path().join("meta").exists();
-    if created {
+    if created && config.metadata.join().is_empty() {
         output.note(&format!("creating a store in {} ...", data.path().display()));
     }
     let (secret, has_node) =
