@@ -1,5 +1,6 @@
 //! Automatic feature level upgrades, for single servers and new clusters.
 
+use crate::output::level_number;
 use anyhow::Context;
 use client::{Client, Error, Levels};
 use meta::Config;
@@ -22,7 +23,7 @@ pub async fn upgrade(client: &Client) -> Result<(), Error> {
                 client.cluster().raise(supported).await?;
                 // The tests of earlier releases wait for this exact log message.
                 tracing::info!(
-                    from = current,
+                    from = level_number(current),
                     to = supported,
                     "the store was raised to a new level"
                 );

@@ -113,3 +113,8 @@ fn write(mut writer: impl Write, bytes: &[u8]) -> io::Result<()> {
         other => other,
     }
 }
+
+/// A feature level as the manual numbers it. A store that was never upgraded is at level 1, but reports 0.
+pub fn level_number(reported: u32) -> u32 {
+    reported.max(1)
+}

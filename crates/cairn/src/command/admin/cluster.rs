@@ -179,6 +179,7 @@ async fn upgrade(
         return Err(model::Error::new(ErrorKind::Conflict, Subject::Node, reason).into());
     }
     if current < supported {
+        let current = crate::output::level_number(current);
         output.note(&format!(
             "upgrading the cluster from level {current} to {supported}: metadata nodes of older releases \
              can no longer serve it"
@@ -275,6 +276,7 @@ impl StatusOutput {
         if let Some(Levels { current, known: supported }) = self.levels
             && current < supported
         {
+            let current = crate::output::level_number(current);
             text.push_str(&format!(
                 "upgrade     all metadata nodes support level {supported}, and the cluster is at \
                  {current}: run `cairn cluster upgrade`\n"
