@@ -16,6 +16,9 @@ fn server_keeps_its_objects_over_a_restart_and_the_loss_of_two_volumes() {
     assert_eq!(ready["created"], true);
     assert_eq!(ready["default_policy"], "EC42");
     let store = Store { credentials: ready["credentials"].as_str().unwrap().into() };
+    assert!(server.log().contains("from=1 to="), "{}", server.log());
+    store.cli(&["object", "list", "stones"]).assert_error(5, &["no account default", "--account"]);
+    store.cli(&["bucket", "list"]).assert_error(5, &["no account default", "--account"]);
 
     let bytes = seeded_bytes(1, 5_000_003);
     let (from, to) = (scene.file("from", &bytes), scene.path("to"));

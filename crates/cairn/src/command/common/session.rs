@@ -183,13 +183,23 @@ pub async fn name_missing_container(
     let Some(client::Error::NoSuchContainer(_)) = error.downcast_ref() else { return error };
     let lookup = client.show_account(account).await;
     if let Err(account_error @ client::Error::NoSuchAccount(_)) = lookup {
-        return account_error.into();
+        return advise_account_option(account_error, account).into();
     }
     let name = printable(&container.to_string_lossy());
     // Scripts written for earlier releases match "no container".
     let account = printable(account.as_str());
     let message = format!("no such bucket: there is no container {name} in account {account}");
     anyhow::Error::new(model::Error::not_found(Subject::Container, message))
+}
+
+/// Adds a hint to the error for a missing default account, which the user has probably not chosen.
+pub fn advise_account_option(mut error: client::Error, account: &AccountName) -> client::Error {
+    if let client::Error::NoSuchAccount(missing) = &mut error
+        && account.as_str() == DEFAULT_ACCOUNT
+    {
+        missing.message += "; choose one with --account (`cairn account list` shows them)";
+    }
+    error
 }
 
 /// A client, with the addresses and the public key for new credentials of its cluster.

@@ -172,7 +172,8 @@ async fn list(
         if let Some(next) = next {
             page = page.resume(next);
         }
-        let page = pager.advance(page.await?);
+        let page = page.await.map_err(|error| session::advise_account_option(error, account))?;
+        let page = pager.advance(page);
         listing::show(
             output,
             &page,
