@@ -110,7 +110,11 @@ fn only_a_mounted_disk_replaces_a_volume_that_is_marked_out() {
     server.reload(&volumes);
     server.wait_for_problem("mount");
     wait_for_state(store, id, "down, in");
-    run(store, &format!("volume rebuild {id} --no-wait")).ok();
+    let notes = run(store, &format!("volume rebuild {id} --no-wait")).ok().stderr;
+    assert!(notes.contains("not a mount point"), "{notes}");
+    eventually("the unused path is logged", TIMEOUT, || {
+        server.daemon.log().contains("stays unused").then_some(())
+    });
     // The cluster has no spare volume for its policy, but writes continue.
     put(&scene, store, "THREECOPIES", 10..20);
     let health = wait_for_verdict(store, "reduced");

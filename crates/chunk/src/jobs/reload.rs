@@ -29,6 +29,8 @@ pub(crate) struct VolumeSetReloader {
     configured: Vec<VolumeConfig>,
     /// Paths where a check for a new disk is still running. Each further check would hold another thread.
     inspecting: Arc<Mutex<BTreeSet<PathBuf>>>,
+    /// The abandoned volumes whose paths have been logged as unused.
+    logged_unused: Mutex<BTreeSet<String>>,
 }
 
 impl VolumeSetReloader {
@@ -37,7 +39,13 @@ impl VolumeSetReloader {
         context: OpenContext,
         configured: Vec<VolumeConfig>,
     ) -> Self {
-        Self { volumes, context, configured, inspecting: Arc::default() }
+        Self {
+            volumes,
+            context,
+            configured,
+            inspecting: Arc::default(),
+            logged_unused: Mutex::default(),
+        }
     }
 
     /// Closes the volumes that are no longer configured, have failed or were unmounted, and opens those that are not
@@ -72,9 +80,11 @@ impl VolumeSetReloader {
         let mut new = Vec::new();
         for config in self.configured.iter().filter(|other| other.remote.is_none()) {
             let path = &config.path;
-            if !context.known.volumes.get(path).is_some_and(|old| abandoned.contains(old)) {
+            let Some(identity) =
+                context.known.volumes.get(path).filter(|old| abandoned.contains(*old))
+            else {
                 continue;
-            }
+            };
             let old = served.iter().find(|volume| volume.path() == path);
             // Keep a volume that has not failed: repairs may need the last copies on a disk that is read-only, or
             // hangs for a while.
@@ -86,6 +96,13 @@ impl VolumeSetReloader {
                     self.volumes.release(old, None, OPEN_TIMEOUT).await;
                 }
                 new.push(config.clone());
+            } else if self.logged_unused.lock().insert(identity.clone()) {
+                tracing::warn!(
+                    "{} stays unused until an empty file system is mounted there. To use a \
+                     directory that is not a mount point, remove the path from {} and reload",
+                    path.display(),
+                    KnownVolumes::path(&context.data_dir).display()
+                );
             }
         }
         self.open_missing(context, &new, abandoned).await

@@ -69,6 +69,14 @@ pub async fn run(
     pending.sort_by_key(|volume| volume.liveness != Liveness::Up);
     for volume in pending {
         client.cluster().rebuild_volume(volume.id, options.force).await?;
+        if volume.liveness == Liveness::Down && !volume.is_remote() {
+            output.note(&format!(
+                "the path of volume {} stays unused until a new disk is mounted there. To use a \
+                 directory that is not a mount point, remove the path from volumes.json in the \
+                 server's data directory, and reload the server",
+                volume.id
+            ));
+        }
     }
     let mut exit = Exit::Ok;
     for &volume in volumes {
