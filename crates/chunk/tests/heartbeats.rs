@@ -20,7 +20,7 @@ use std::{
 };
 use support::{
     CLUSTER, ServerFixture,
-    disk::{DiskCall, EDQUOT, EIO, ENOSPC, HANG},
+    disk::{DiskCall, EDQUOT, EIO, ENOMEM, ENOSPC, HANG},
 };
 use tokio::time::Instant;
 use transport::{CAPABILITY, Verbs};
@@ -203,6 +203,17 @@ async fn heartbeats_report_full_and_failed_volumes() {
     let VolumeHeartbeat { report, .. } = directory.last_heartbeat();
     assert_eq!(report.score, 0);
     assert!(report.failed.unwrap().contains("sync a chunk"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_volume_whose_space_is_unknown_is_not_full() {
+    let fixture = ServerFixture::new().await;
+    fixture.disk.fail(DiskCall::Space, ENOMEM);
+    let directory = Arc::new(FakeDirectory::default());
+    let _sender = start_heartbeats(&fixture, &directory);
+    wait_seconds(2).await;
+    let VolumeReport { score, failed, vitals, .. } = directory.last_heartbeat().report;
+    assert_eq!((score, failed, vitals.shortage), (1, None, None));
 }
 
 #[tokio::test(start_paused = true)]

@@ -338,7 +338,7 @@ pub struct ScoreTracker {
 const MAX_SCORE_GAIN: u8 = 5;
 /// The points that a read error costs.
 const ERROR_COST: u32 = 10;
-/// Maximum read errors counted; this many bring the score to 0.
+/// Maximum read errors counted; this many bring any score down to 1.
 const MAX_ERRORS: u32 = 10;
 const ERROR_DECAY_HEARTBEATS: u32 = 6;
 /// The number of concurrent requests that halves the score.
@@ -395,9 +395,8 @@ impl ScoreTracker {
         let usable = u128::from(total.saturating_sub(reserve).max(1));
         let score = (u128::from(free - reserve) * 100 / usable).min(100) as u64;
         let score = score * HALF_SCORE_REQUESTS / (HALF_SCORE_REQUESTS + inputs.in_flight as u64);
-        // A volume with free space scores at least 1, unless it has read errors.
-        let score = score.clamp(1, 100) as u32;
-        score.saturating_sub(self.errors * ERROR_COST) as u8
+        // A working volume with free space scores at least 1, because 0 means full.
+        (score as u32).saturating_sub(self.errors * ERROR_COST).max(1) as u8
     }
 }
 
@@ -459,7 +458,8 @@ mod tests {
         assert_eq!(tracker.update(&busy), 50);
         let mut tracker = ScoreTracker::default();
         let bad = ScoreInputs { read_errors: 1000, ..measures(100 * GIB) };
-        assert_eq!(tracker.update(&bad), 0);
+        assert_eq!(tracker.update(&bad), 1, "the volume is not full");
+        assert_eq!(tracker.update(&ScoreInputs { in_flight: 1 << 20, ..bad }), 1);
         let last = (0..200).map(|_| tracker.update(&measures(100 * GIB))).last();
         assert_eq!(last, Some(100));
         assert_eq!(

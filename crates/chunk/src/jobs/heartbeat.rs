@@ -273,7 +273,7 @@ impl HeartbeatSender {
                     Some(DiskSpace { total: total / sharers, free: free / sharers, ..measured });
                 let space = state.space();
                 let health = volume.health();
-                let score = state.score.update(&ScoreInputs {
+                let inputs = ScoreInputs {
                     space: measured,
                     reserve: health.reserve(total),
                     in_flight: health.in_flight(),
@@ -282,7 +282,9 @@ impl HeartbeatSender {
                     out_of_space: health.is_out_of_space(),
                     failed: health.problem().is_some()
                         || volume.remote.as_ref().is_some_and(|remote| !remote.accepts_chunks()),
-                });
+                };
+                // A busy disk may not have reported its space yet, which is no shortage.
+                let score = state.file_system_space.map_or(0, |_| state.score.update(&inputs));
                 health.set_full_reason(state.score.full_reason());
                 let path = volume.path().display().to_string();
                 let gauge = |name: &'static str| metrics::gauge!(name, "volume" => path.clone());
@@ -316,6 +318,10 @@ impl HeartbeatSender {
                 shortage: state.score.full_reason().map(|shortage| shortage.to_string()),
                 ..Vitals::default()
             };
+            // A score of 0 without a reason counts as full. A hang, for example, may have ended since the measurement.
+            let has_reason =
+                failed.is_some() || vitals.trouble.is_some() || vitals.shortage.is_some();
+            let score = if has_reason { score } else { score.max(1) };
             let report = VolumeReport { id, capacity: total, free, score, failed, vitals };
             let findings = &mut volume.state.lock().damaged;
             let damaged: Vec<_> = findings.iter().take(MAX_REPORTED_CHUNKS).copied().collect();

@@ -22,9 +22,10 @@ pub enum DiskCall {
     SyncDir,
     Rename,
     Link,
+    Space,
 }
 
-const CALLS: usize = 7;
+const CALLS: usize = 8;
 pub const EIO: i32 = 5;
 pub const ENOMEM: i32 = 12;
 pub const EMFILE: i32 = 24;
@@ -148,6 +149,7 @@ impl Disk for FaultyDisk {
         OsDisk.exists(path)
     }
     fn space(&self, path: &Path) -> io::Result<DiskSpace> {
+        self.check(DiskCall::Space)?;
         let read_only = self.read_only.load(Ordering::SeqCst);
         let inodes = self.inodes.lock().map(|free| InodeCounts { total: 10_000, free });
         let space = DiskSpace { read_only, inodes, ..OsDisk.space(path)? };
