@@ -74,7 +74,7 @@ impl BlockStream {
     /// Reads and verifies the next block, which must belong to `stripe`.
     pub(crate) async fn next(&mut self, stripe: &Stripe) -> Result<Fragment, ChunkLoss> {
         let result = self.read_block(stripe).await;
-        if let Err(ChunkLoss::Slow | ChunkLoss::Unreachable(_)) = &result {
+        if result.as_ref().is_err_and(ChunkLoss::is_transient) {
             self.servers.health.record_failure(self.source.volume.id);
         }
         result
@@ -105,11 +105,7 @@ impl BlockStream {
         let frame = timeout(idle_timeout, body.frame()).await.map_err(|_| ChunkLoss::Slow)?;
         let frame = match frame {
             Some(Ok(frame)) => frame,
-            Some(Err(error)) => {
-                return Err(ChunkLoss::Unreachable(format!(
-                    "the transfer was interrupted: {error}"
-                )));
-            }
+            Some(Err(error)) => return Err(ChunkLoss::Interrupted(error.to_string())),
             None => return Err(ChunkLoss::Corrupt("the chunk is truncated".to_owned())),
         };
         // Ignore trailers.

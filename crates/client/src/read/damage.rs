@@ -43,38 +43,54 @@ pub struct Damage {
 
 /// The damage that a download has found so far. Cheap to clone, and still readable after the download.
 #[derive(Debug, Clone, Default)]
-pub struct Damages(Arc<Mutex<Vec<Damage>>>);
+pub struct Damages(Arc<Mutex<DamageLists>>);
+
+#[derive(Debug, Default)]
+struct DamageLists {
+    found: Vec<Damage>,
+    /// Chunks whose transfer broke off. Only their server can tell a bad sector from a broken connection.
+    suspected: Vec<Damage>,
+}
 
 impl Damages {
     /// Returns the damage found so far.
     pub fn list(&self) -> Vec<Damage> {
-        self.0.lock().clone()
+        self.0.lock().found.clone()
+    }
+
+    /// The number of records, suspected damage included.
+    pub(crate) fn count(&self) -> usize {
+        let lists = self.0.lock();
+        lists.found.len() + lists.suspected.len()
     }
 
     /// Records a failed read, unless the server was unreachable or the chunk is already recorded.
     pub(crate) fn record(&self, chunk: ChunkName, volume: VolumeId, loss: &ChunkLoss) {
-        let kind = match loss {
-            ChunkLoss::Missing => DamageKind::Missing,
-            ChunkLoss::Corrupt(_) => DamageKind::Corrupt,
-            ChunkLoss::Slow => DamageKind::Slow,
+        let DamageLists { found, suspected } = &mut *self.0.lock();
+        let (damages, kind) = match loss {
+            ChunkLoss::Missing => (found, DamageKind::Missing),
+            ChunkLoss::Corrupt(_) => (found, DamageKind::Corrupt),
+            ChunkLoss::Slow => (found, DamageKind::Slow),
+            ChunkLoss::Interrupted(_) => (suspected, DamageKind::Corrupt),
             ChunkLoss::Unreachable(_) => return,
         };
-        let mut damages = self.0.lock();
         if !damages.iter().any(|d| d.chunk == chunk && d.volume == volume) {
             damages.push(Damage { chunk, volume, kind, detail: loss.to_string() });
         }
     }
 
-    /// Returns the damage that is worth verifying on the chunk server: missing or corrupt chunks that `object` still
-    /// references. Slow chunks are excluded: verifying them would slow their server further.
+    /// Returns the damage that is worth verifying on the chunk server: missing, corrupt or suspected chunks that
+    /// `object` still references. Slow chunks are excluded: verifying them would slow their server further.
     pub(crate) fn defects_in(&self, object: &Object) -> Vec<Damage> {
         let is_referenced = |damage: &Damage| {
             let mut chunks = object.extents().iter().flat_map(|extent| extent.chunks());
             chunks.any(|chunk| chunk == (damage.volume, damage.chunk))
         };
         let is_defect = |damage: &Damage| damage.kind != DamageKind::Slow;
+        let suspected = self.0.lock().suspected.clone();
         self.list()
             .into_iter()
+            .chain(suspected)
             .filter(|damage| is_defect(damage) && is_referenced(damage))
             .collect()
     }

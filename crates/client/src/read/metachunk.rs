@@ -290,7 +290,7 @@ impl ChunkStream for BlockStream {
     /// that pauses for long.
     async fn read(&mut self, stripe: &Stripe) -> Result<Fragment, ChunkLoss> {
         let mut result = self.next(stripe).await;
-        if matches!(result, Err(ChunkLoss::Unreachable(_))) && self.reopen(stripe) {
+        if matches!(result, Err(ChunkLoss::Interrupted(_))) && self.reopen(stripe) {
             result = self.next(stripe).await;
         }
         result

@@ -112,7 +112,7 @@ pub(crate) fn start(
         hasher: None,
         counters: context.counters.clone(),
     };
-    let reported = context.damages.list().len();
+    let reported = context.damages.count();
     let reader = ReaderTask { context, sink, reported_damages: reported };
     (receiver, AbortOnDropHandle::new(tokio::spawn(reader.run(sections))))
 }
@@ -135,7 +135,7 @@ impl ReaderTask {
     /// Starts a report if the read has found new damage. The report outlives the read.
     fn start_report(&mut self) -> Option<JoinHandle<()>> {
         let ReadContext { metadata, damages, .. } = &self.context;
-        let damage_count = damages.list().len();
+        let damage_count = damages.count();
         if damage_count == std::mem::replace(&mut self.reported_damages, damage_count) {
             return None;
         }

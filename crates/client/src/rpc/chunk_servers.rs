@@ -8,7 +8,8 @@ use http::{HeaderValue, Method, Request, Response, StatusCode, header};
 use http_body_util::{BodyExt, Limited};
 use hyper::body::Incoming;
 use model::{
-    AccountName, BlobId, ChunkName, ContainerName, Hash, ObjectName, PolicyName, TraceId, VolumeId,
+    AccountName, BlobId, ChunkName, ContainerName, ErrorKind, Hash, ObjectName, PolicyName,
+    TraceId, VolumeId,
 };
 use serde::{Deserialize, Serialize};
 use std::{ops::Range, sync::Arc, time::Duration};
@@ -131,6 +132,9 @@ impl From<StoredFooter> for ChunkFooter {
 /// The header with the blob that a chunk's data was first written for.
 const ORIGIN_HEADER: &str = "x-cairn-origin";
 
+/// The header with the kind of a chunk server's error.
+const KIND_HEADER: &str = "x-cairn-kind";
+
 /// Timeout of a request that transfers no bulk data.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -224,6 +228,15 @@ async fn error_message(response: Response<impl http_body::Body<Data = Bytes> + U
             if text.is_empty() { status.to_string() } else { format!("{status}: {text}") }
         }
         Err(_) => status.to_string(),
+    }
+}
+
+/// Classifies the error response to a read. A chunk that the server's disk cannot read is corrupt.
+async fn read_failure(response: Response<impl http_body::Body<Data = Bytes> + Unpin>) -> ChunkLoss {
+    let kind = response.headers().get(KIND_HEADER);
+    match kind.is_some_and(|kind| kind == ErrorKind::Corrupt.as_str()) {
+        true => ChunkLoss::Corrupt(error_message(response).await),
+        false => ChunkLoss::Unreachable(error_message(response).await),
     }
 }
 
@@ -322,7 +335,7 @@ impl ChunkClient {
             StatusCode::RANGE_NOT_SATISFIABLE => {
                 Err(ChunkLoss::Corrupt("the chunk is truncated".to_owned()))
             }
-            _ => Err(ChunkLoss::Unreachable(error_message(response).await)),
+            _ => Err(read_failure(response).await),
         }
     }
 
@@ -399,7 +412,7 @@ impl ChunkClient {
             StatusCode::RANGE_NOT_SATISFIABLE => {
                 return Err(ChunkLoss::Corrupt("the chunk is empty".to_owned()));
             }
-            _ => return Err(ChunkLoss::Unreachable(error_message(response).await)),
+            _ => return Err(read_failure(response).await),
         }
         let total = response.headers().get(header::CONTENT_RANGE);
         let total = total.and_then(|r| r.to_str().ok()?.rsplit_once('/')?.1.parse().ok());

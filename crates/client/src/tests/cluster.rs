@@ -75,6 +75,8 @@ where
                 if hang {
                     futures::future::pending::<()>().await;
                 }
+                // Like the chunk server, send the headers first.
+                tokio::task::yield_now().await;
                 return Some((Err("broken on purpose".into()), (body, 0)));
             }
             let frame = body.frame().await?;

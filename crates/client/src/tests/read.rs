@@ -206,14 +206,18 @@ async fn read_bypasses_a_hung_or_failing_server() {
         let fixture = StoredFixture::new("ec/algo=rs_vand,k=3,m=2", 16, 40 * BLOCK).await;
         fixture.cluster.inject_fault(2, fault);
         let started = Instant::now();
-        fixture.assert_reads(&format!("{fault:?}")).await;
+        let damages = fixture.assert_reads(&format!("{fault:?}")).await;
+        assert!(damages.iter().all(|damage| damage.kind == DamageKind::Slow), "{damages:?}");
         assert!(started.elapsed() < Duration::from_secs(4), "{fault:?} {:?}", started.elapsed());
         [1, 3, 4, 5]
             .into_iter()
             .for_each(|v| fixture.cluster.inject_fault(v, VolumeFault::RejectGet));
         let (read, _) = fixture.read_all().await;
         assert!(matches!(read, Err(Error::Unavailable(_))), "{fault:?}: {read:?}");
-        let reports = fixture.cluster.reports.lock().clone();
+        let mut reports = fixture.cluster.reports.lock().clone();
+        if matches!(fault, VolumeFault::BreakGet(_)) {
+            reports.retain(|damage| damage.volume != VolumeId(2));
+        }
         assert_eq!(reports, [], "{fault:?}: an unreachable chunk may be intact");
         fixture.cluster.clear_faults();
         fixture.assert_reads("healed").await;
@@ -335,4 +339,27 @@ async fn dropping_a_download_cancels_its_requests() {
     drop(download);
     tokio::time::sleep(Duration::from_millis(50)).await;
     assert_eq!(fixture.cluster.counters.bytes_read(), bytes_read);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn chunk_that_the_disk_cannot_open_is_reported() {
+    let fixture = StoredFixture::new("plain/nb_copy=1", 4, BLOCK).await;
+    let (volume, name) = fixture.chunk(0, 0);
+    let path = fixture.cluster.chunk_path(volume, &name);
+    fixture.remove_chunk(0, 0);
+    std::os::unix::fs::symlink(&path, &path).unwrap();
+    let (read, damages) = fixture.read_all().await;
+    assert!(matches!(read, Err(Error::Corrupt(_))), "{read:?}");
+    assert_eq!(damages[0].kind, DamageKind::Corrupt);
+    assert_eq!(*fixture.cluster.reports.lock(), damages);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn chunk_whose_transfer_breaks_off_is_reported_for_verification() {
+    let fixture = StoredFixture::new("plain/nb_copy=1", 4, 4 * BLOCK).await;
+    fixture.cluster.inject_fault(1, VolumeFault::BreakGet(0));
+    let (read, damages) = fixture.read_all().await;
+    assert!(matches!(read, Err(Error::Unavailable(_))), "{read:?}");
+    assert_eq!(damages, [], "the chunk may be intact");
+    assert_eq!(fixture.cluster.reports.lock().len(), 1);
 }

@@ -98,7 +98,14 @@ fn read(
         let reader = reader.clone();
         async move { reader.read(start, bytes).await }
     });
-    stream::iter(pieces).buffered(READS_AHEAD).map(move |read: Result<Bytes, VolumeError>| {
+    let reads = stream::iter(pieces).buffered(READS_AHEAD).then(|read| async move {
+        if read.is_err() {
+            // Let the connection send the headers first, or the receiver would take the server for unreachable.
+            tokio::task::yield_now().await;
+        }
+        read
+    });
+    reads.map(move |read: Result<Bytes, VolumeError>| {
         // The request counts as in flight until its last bytes are handed over.
         let _ = &in_flight;
         match read {

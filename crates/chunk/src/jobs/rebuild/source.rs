@@ -5,6 +5,7 @@ use bytes::Bytes;
 use http::{HeaderValue, Method, Request, StatusCode, header};
 use http_body_util::{BodyExt, Limited};
 use hyper::body::Incoming;
+use model::ErrorKind;
 use std::time::Duration;
 use stripe::read::{BlockBuffer, ChunkLoss, ChunkStream, Fragment};
 use stripe::{BlockSeed, MAX_FOOTER_BYTES, StoredFooter, Stripe, StripeGeometry};
@@ -55,11 +56,7 @@ impl ChunkStream for SourceStream {
             match timeout(STALL_TIMEOUT, body.frame()).await.map_err(|_| ChunkLoss::Slow)? {
                 // Trailers are ignored.
                 Some(Ok(frame)) => frame.into_data().into_iter().for_each(|d| self.blocks.push(d)),
-                Some(Err(error)) => {
-                    return Err(ChunkLoss::Unreachable(format!(
-                        "the response was interrupted: {error}"
-                    )));
-                }
+                Some(Err(error)) => return Err(ChunkLoss::Interrupted(error.to_string())),
                 None => return Err(ChunkLoss::Corrupt("the chunk is truncated".to_owned())),
             }
         }
@@ -108,6 +105,10 @@ async fn get(
         request.headers_mut().insert(SHORT_READ, HeaderValue::from_static("1"));
     }
     let response = pool.send(&source.address, request).await.map_err(|e| unreachable(&e))?;
+    let kind = response.headers().get(crate::http::KIND);
+    if kind.is_some_and(|kind| kind == ErrorKind::Corrupt.as_str()) {
+        return Err(ChunkLoss::Corrupt("its disk cannot read it".to_owned()));
+    }
     match response.status() {
         StatusCode::PARTIAL_CONTENT => Ok(response.into_body()),
         StatusCode::NOT_FOUND => Err(ChunkLoss::Missing),
