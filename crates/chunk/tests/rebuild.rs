@@ -377,3 +377,18 @@ async fn invalid_rebuild_requests_are_rejected() {
     assert_eq!(error.await.unwrap_err().code(), Code::DataLoss);
     assert_eq!(fixture.files_on_spare().await, 0);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn bad_blocks_in_different_stripes_of_all_sources_are_survived() {
+    for method in ["ec/algo=rs_vand,k=4,m=2", "plain/nb_copy=2"] {
+        let fixture = RebuildFixture::new(method, 24 * BLOCK).await;
+        let positions = 0..fixture.method.width() as u8;
+        for position in positions.clone() {
+            fixture.damage(position, |stored| stored[usize::from(position) * BLOCK + 100] ^= 1);
+        }
+        for position in positions {
+            fixture.rebuild(fixture.request(position, 5, u32::MAX)).await.unwrap();
+            fixture.assert_rebuilt(position, 5);
+        }
+    }
+}

@@ -4,7 +4,7 @@
 //! The requested fragments are fetched first, so a healthy read decodes nothing. If a fetch fails, other fragments are
 //! fetched until k of them have the same stripe checksum. If their decoded data does not match that checksum, other
 //! combinations are tried, with one more fragment at a time. A failed position stays excluded for the following
-//! stripes.
+//! stripes, until the reader retries it.
 
 use std::collections::BTreeSet;
 

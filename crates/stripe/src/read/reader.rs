@@ -64,6 +64,9 @@ pub struct StripeReader<S> {
     plan: ReadPlan,
     streams: Vec<Option<S>>,
     fragments: Vec<Option<Fragment>>,
+    /// The positions whose last block was corrupt; their other blocks may be intact. A chunk with wrong data under a
+    /// valid checksum is not among them, because a direct read would accept its blocks.
+    bad_blocks: PositionMask,
 }
 
 impl<S: ChunkStream> StripeReader<S> {
@@ -75,6 +78,7 @@ impl<S: ChunkStream> StripeReader<S> {
             plan: ReadPlan::new(method.data(), is_replicated, order, absent),
             streams: (0..method.width()).map(|_| None).collect(),
             fragments: vec![None; method.width()],
+            bad_blocks: 0,
         })
     }
 
@@ -96,6 +100,7 @@ impl<S: ChunkStream> StripeReader<S> {
         let mut fetches = FuturesUnordered::new();
         let mut hedge_timer = pin!(timer());
         let (mut can_hedge, mut mismatched, mut retried_slow) = (true, false, false);
+        let mut earlier_bad_blocks = self.bad_blocks;
         loop {
             while let Some(command) = commands.pop_front() {
                 let event = match command {
@@ -119,6 +124,9 @@ impl<S: ChunkStream> StripeReader<S> {
                         }
                         mismatched = true;
                         PlanEvent::Mismatch
+                    }
+                    PlanCommand::Exhausted if earlier_bad_blocks != 0 => {
+                        PlanEvent::Retry(std::mem::take(&mut earlier_bad_blocks))
                     }
                     PlanCommand::Exhausted => {
                         let mut retry = sources.relocate().await?;
@@ -186,6 +194,7 @@ impl<S: ChunkStream> StripeReader<S> {
         stream: S,
         result: Result<Fragment, ChunkLoss>,
     ) -> PlanEvent {
+        self.bad_blocks &= !(1 << position);
         match result.and_then(|fragment| sources.accept(fragment)) {
             Ok(fragment) => {
                 let stripe_crc = fragment.stripe_crc;
@@ -193,6 +202,9 @@ impl<S: ChunkStream> StripeReader<S> {
                 PlanEvent::Received { position, stripe_crc }
             }
             Err(loss) => {
+                if matches!(loss, ChunkLoss::Corrupt(_)) {
+                    self.bad_blocks |= 1 << position;
+                }
                 let reason =
                     if loss.is_transient() { ExclusionReason::Slow } else { ExclusionReason::Lost };
                 sources.record_loss(position, loss);
