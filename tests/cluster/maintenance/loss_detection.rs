@@ -114,3 +114,34 @@ fn a_file_that_vanishes_in_a_crash_is_rebuilt_without_a_read() {
         volumes.iter().all(|volume| !chunk_files(volume).is_empty()).then_some(())
     });
 }
+
+#[test]
+fn three_damaged_chunks_are_read_and_repaired_unless_one_stripe_has_all_the_damage() {
+    let scene = Scene::new();
+    let cluster = start_cluster(&scene, "", 1, &[6]);
+    let (store, client) = (&cluster.store, cluster.store.client(TIMEOUT));
+    let data = bytes::Bytes::from_iter((0..2_000_000u32).map(|n| (n % 251) as u8));
+    let (account, container, object) = names("c", "0");
+    let put = client.put_object(&account, &container, &object, data.clone());
+    scene.run(put.policy("EC42".parse().unwrap())).unwrap();
+    let damage_and_read = |distance: u64| {
+        run(store, "worker set repair --pause 1h").ok();
+        for position in 0..3 {
+            let file = std::fs::File::options().write(true).open(chunk_file(&cluster, 0, position));
+            file.unwrap().write_all_at(b"rot!", 5000 + position as u64 * distance).unwrap();
+        }
+        let read = async { client.get_object(&account, &container, &object).await?.bytes().await };
+        let read = scene.run(read).ok();
+        run(store, "worker set repair --resume").ok();
+        read
+    };
+
+    assert!(damage_and_read(140_000).unwrap() == data);
+    run(store, "object repair c 0").ok();
+    run(store, "cluster health --require-tolerance 2 --wait 50s").ok();
+
+    assert!(damage_and_read(0).is_none());
+    eventually("the repair gives up", TIMEOUT, || {
+        store.status()["problem_kinds"].to_string().contains("objects_lost").then_some(())
+    });
+}

@@ -3,7 +3,7 @@
 use super::{RebuildOutcome, RebuildTask, targets::choose_targets};
 use crate::{
     node::{
-        chunk_rpc::VerifyResult,
+        chunk_rpc::{MISSING, VerifyResult},
         worker_state::{
             locks::MetachunkKey,
             losses::RepairOutlook,
@@ -57,6 +57,9 @@ struct PositionAssessment {
     lost: Vec<u8>,
     /// The positions without a readable chunk.
     damaged: Vec<u8>,
+    /// The damaged chunks that may still have intact blocks. Remote volumes are left out, because every futile attempt
+    /// would cost money.
+    salvageable: Vec<(ChunkName, VolumeId)>,
     /// Whether a position is on a volume that is down and may return.
     waits_for_volume: bool,
     /// Whether a chunk server gave no verdict.
@@ -64,6 +67,20 @@ struct PositionAssessment {
 }
 
 impl PositionAssessment {
+    /// Adds the damaged chunks to `sources` if fewer than `needed` are intact, and returns whether it did. The rebuild
+    /// verifies every block, and succeeds if each stripe has enough intact ones.
+    fn add_salvageable(&self, sources: &mut Vec<(ChunkName, VolumeId)>, needed: usize) -> bool {
+        let mut damaged = self.salvageable.clone();
+        damaged
+            .retain(|(chunk, _)| sources.iter().all(|(other, _)| other.position != chunk.position));
+        // Replacing a bad block takes a spare chunk.
+        let is_useful = sources.len() < needed && sources.len() + damaged.len() > needed;
+        if is_useful {
+            sources.extend(damaged);
+        }
+        is_useful
+    }
+
     /// When to recheck the positions that are not lost.
     fn verdict(&self) -> RepairVerdict {
         match (self.unknown, self.waits_for_volume) {
@@ -122,10 +139,13 @@ impl RepairAttempt {
         }
         let mut source_chunks = task.sources(&assessment.damaged);
         self.add_last_copies(metachunk_key, &mut source_chunks).await;
-        let has_enough_sources = |position: &u8| {
-            source_chunks.len() >= metachunk_info.method.data()
-                || source_chunks.iter().any(|source| source.0.position == *position)
-        };
+        let (intact_sources, needed) = (source_chunks.len(), metachunk_info.method.data());
+        let intact: Vec<_> = source_chunks.iter().map(|(chunk, _)| chunk.position).collect();
+        // Intact copies of lost chunks are saved first, because a salvage may fail.
+        let is_salvage = !assessment.lost.iter().any(|position| intact.contains(position))
+            && assessment.add_salvageable(&mut source_chunks, needed);
+        let has_enough_sources =
+            |position: &u8| source_chunks.len() >= needed || intact.contains(position);
         let (rebuildable, unrebuildable): (Vec<u8>, Vec<u8>) =
             assessment.lost.iter().copied().partition(has_enough_sources);
         let draw_candidate = |_| {
@@ -146,7 +166,7 @@ impl RepairAttempt {
             if self.queue_other_lost_chunks(&task, &assessment, 0).await? {
                 return Ok(RepairVerdict::Done);
             }
-            return Ok(assessment.verdict().max(match unrebuildable.is_empty() {
+            return Ok(assessment.verdict().max(match unrebuildable.is_empty() && !is_salvage {
                 true => {
                     self.record_failure(
                         "no target volume: every writable volume already has a chunk of the \
@@ -156,8 +176,7 @@ impl RepairAttempt {
                 }
                 false => {
                     self.record_failure(&format!(
-                        "too few chunks are readable: only {}",
-                        source_chunks.len()
+                        "too few chunks are readable: only {intact_sources}"
                     ));
                     RepairVerdict::TooFewLeft
                 }
@@ -165,22 +184,26 @@ impl RepairAttempt {
         };
         let bytes = metachunk_info.method.chunk_bytes(metachunk_info.locations.length);
         // A metachunk that cannot survive another loss is exempt from the rate limit.
-        if source_chunks.len() > metachunk_info.method.data() {
+        if intact_sources > needed {
             let rate = || node.registry.settings().rate(Worker::Repair);
             let pace = node.workers.rate_limiter(Worker::Repair, Some(target));
             if timeout(RATE_LIMIT_TIMEOUT, pace.acquire(bytes, rate)).await.is_err() {
                 return Ok(RepairVerdict::Done);
             }
         }
-        if self.queue_other_lost_chunks(&task, &assessment, metachunk_info.method.data()).await? {
+        if self.queue_other_lost_chunks(&task, &assessment, needed).await? {
             return Ok(RepairVerdict::Done);
         }
         node.repairs.target_load.add(target, bytes);
-        let RebuildOutcome::Recorded(bytes) =
-            task.run(&guard, &source_chunks, (position, target)).await?
-        else {
+        let bytes = match task.run(&guard, &source_chunks, (position, target)).await {
+            Ok(RebuildOutcome::Recorded(bytes)) => bytes,
             // The metachunk has changed. Retry after a delay.
-            return Ok(RepairVerdict::Failed);
+            Ok(RebuildOutcome::Stale) => return Ok(RepairVerdict::Failed),
+            Err(error) if is_salvage => {
+                self.record_failure(&format!("too few chunks are readable: {error}"));
+                return Ok(assessment.verdict().max(RepairVerdict::TooFewLeft));
+            }
+            Err(error) => return Err(error),
         };
         metrics::counter!("cairn_chunks_repaired_total").increment(1);
         self.progress.record_repair(bytes);
@@ -270,6 +293,9 @@ impl RepairAttempt {
                     tracing::debug!(position, %volume, reason, "a chunk must be rebuilt");
                     assessment.lost.push(position);
                     assessment.damaged.push(position);
+                    if reason != MISSING && !up.is_remote() {
+                        assessment.salvageable.push((task.chunk_name(position), volume));
+                    }
                 }
                 VerifyResult::Unknown(reason) => {
                     tracing::debug!(position, %volume, reason, "cannot verify a chunk");
