@@ -3,7 +3,7 @@
 //! If volumes went offline or chunks were lost after a census, lower bounds replace its numbers.
 
 use crate::{
-    Finding, Survey, WaitingStatus, WorkerHealth, leaders,
+    Finding, Kind, Survey, WaitingStatus, WorkerHealth, leaders,
     survey::{is_in, volumes_in},
 };
 use model::{
@@ -58,7 +58,7 @@ pub enum Verdict {
         /// The number of unreadable metachunks.
         metachunks: u64,
     },
-    /// The censuses do not prove that everything is readable.
+    /// The censuses do not prove that everything is readable, or a repair found too few chunks.
     Unknown {
         /// The number of partitions without a census.
         uncounted: usize,
@@ -121,7 +121,7 @@ pub enum Room {
 }
 
 impl Health {
-    /// Whether the last censuses show that every object is readable.
+    /// Whether the last censuses show that every object is readable, and no repair has found otherwise.
     pub fn is_readable(&self) -> bool {
         !matches!(self.verdict, Verdict::Unknown { .. } | Verdict::Lost { .. })
     }
@@ -217,10 +217,12 @@ impl Survey {
         let current = self.partitions.values().filter(|report| report.current);
         let counts = current.flat_map(|report| &report.census).flat_map(|census| &census.policies);
         let metachunks = counts.map(|count| count.lost).sum();
+        let repair_found_loss =
+            self.problems.iter().any(|problem| problem.kind == Kind::ObjectsLost);
         match policies.iter().map(|row| row.now.losses).min() {
             _ if metachunks > 0 => Verdict::Lost { metachunks },
             Some(..0) => Verdict::Unknown { uncounted },
-            _ if uncounted > 0 => Verdict::Unknown { uncounted },
+            _ if uncounted > 0 || repair_found_loss => Verdict::Unknown { uncounted },
             None => Verdict::Empty,
             Some(survives) if policies.iter().all(|row| row.now.losses >= row.at_best) => {
                 Verdict::Whole { survives }

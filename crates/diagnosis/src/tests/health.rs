@@ -1,7 +1,9 @@
 //! Tests of health, plans and their text, on synthetic censuses.
 
 use super::{map, volume};
-use crate::{CensusBuilder, Finding, Obstacle, Room, Survey, Topic, Verdict, advice};
+use crate::{
+    CensusBuilder, Finding, Kind, Obstacle, Problem, Room, Survey, Topic, Verdict, advice,
+};
 use model::{
     BlobId, ClusterMap, Drive, Extent, Liveness, Metachunk, Method, PartitionReport, Upkeep,
     Volume, VolumeId, WriteId,
@@ -91,6 +93,17 @@ fn host_loss_is_reported_before_a_new_census() {
     let health = survey(&four_hosts(), &with_down(0b11)).health();
     assert_eq!(health.verdict, Verdict::Reduced { survives: 0 });
     assert!(advice(Topic::Health(&health)).verdict.contains("lower bound"));
+}
+
+#[test]
+fn loss_that_only_a_repair_found_fails_every_check() {
+    let mut survey = survey(&four_hosts(), &four_hosts());
+    survey.problems.push(Problem { kind: Kind::ObjectsLost, text: String::new() });
+    let health = survey.health();
+    assert!(!health.is_readable() && !health.tolerates(0) && !health.tolerates_without("host1", 0));
+    for topic in [Topic::Health(&health), Topic::Without(&health, "host1")] {
+        assert!(advice(topic).verdict.starts_with("Some objects may be unreadable"));
+    }
 }
 
 #[test]
