@@ -13,7 +13,9 @@ mod avx2;
 mod gfni256;
 #[cfg(target_arch = "x86_64")]
 mod gfni512;
-#[cfg(target_arch = "x86_64")]
+#[cfg(target_arch = "aarch64")]
+mod neon;
+#[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
 mod passes;
 
 #[cfg(test)]
@@ -31,29 +33,34 @@ pub enum Kernel {
     GfniAvx2,
     /// Products of nibbles looked up 32 at a time: `avx2`.
     Avx2,
+    /// Products of nibbles looked up 16 at a time, on aarch64: `neon`.
+    Neon,
     /// The arithmetic of the `reed-solomon-erasure` crate, on any processor.
     Portable,
 }
 
 impl Kernel {
     /// Every kernel, fastest first.
-    pub const ALL: [Self; 4] = [Self::GfniAvx512, Self::GfniAvx2, Self::Avx2, Self::Portable];
+    pub const ALL: [Self; 5] =
+        [Self::GfniAvx512, Self::GfniAvx2, Self::Avx2, Self::Neon, Self::Portable];
 
     /// Whether this processor supports the kernel.
     pub fn is_available(self) -> bool {
-        #[cfg(target_arch = "x86_64")]
         match self {
+            #[cfg(target_arch = "x86_64")]
             Self::GfniAvx512 => {
                 is_x86_feature_detected!("avx512f")
                     && is_x86_feature_detected!("avx512bw")
                     && is_x86_feature_detected!("gfni")
             }
+            #[cfg(target_arch = "x86_64")]
             Self::GfniAvx2 => is_x86_feature_detected!("avx2") && is_x86_feature_detected!("gfni"),
+            #[cfg(target_arch = "x86_64")]
             Self::Avx2 => is_x86_feature_detected!("avx2"),
-            Self::Portable => true,
+            #[cfg(target_arch = "aarch64")]
+            Self::Neon => std::arch::is_aarch64_feature_detected!("neon"),
+            other => other == Self::Portable,
         }
-        #[cfg(not(target_arch = "x86_64"))]
-        matches!(self, Self::Portable)
     }
 }
 
@@ -63,6 +70,7 @@ impl fmt::Display for Kernel {
             Self::GfniAvx512 => "gfni-avx512",
             Self::GfniAvx2 => "gfni-avx2",
             Self::Avx2 => "avx2",
+            Self::Neon => "neon",
             Self::Portable => "portable",
         })
     }
@@ -106,6 +114,9 @@ impl SupportedKernel {
             // SAFETY: as above.
             #[cfg(target_arch = "x86_64")]
             Kernel::Avx2 => unsafe { avx2::apply(rows, sources, outputs) },
+            // SAFETY: as above.
+            #[cfg(target_arch = "aarch64")]
+            Kernel::Neon => unsafe { neon::apply(rows, sources, outputs) },
             _ => portable::apply(rows, sources, outputs),
         }
     }

@@ -38,6 +38,7 @@ pub(super) fn pack<T>(rows: &[u8], sources: usize, entry: impl Fn(u8) -> T, pack
 }
 
 /// Whether a pass stays inside its slices, which is all that the vector loops rely on.
+#[cfg(target_arch = "x86_64")]
 pub(super) fn in_bounds(sources: &[&[u8]], outputs: &[&mut [u8]], bytes: &Range<usize>) -> bool {
     sources.iter().all(|s| s.len() >= bytes.end) && outputs.iter().all(|o| o.len() >= bytes.end)
 }

@@ -82,3 +82,10 @@ fn the_portable_kernel_is_always_available() {
     assert!(SupportedKernel::best().kernel().is_available());
     assert_eq!(format!("{:>12}", Kernel::GfniAvx512), " gfni-avx512");
 }
+
+#[cfg(target_arch = "aarch64")]
+#[test]
+fn neon_is_tested_and_chosen() {
+    assert!(supported_kernels().any(|supported| supported.kernel() == Kernel::Neon));
+    assert_eq!(SupportedKernel::best().kernel(), Kernel::Neon);
+}
