@@ -35,6 +35,10 @@ const PRIVATE_DER: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x0
 /// The size of the read buffer. Without one, rustls would make a system call for every 4 KiB.
 const READ_BYTES: usize = 64 * 1024;
 
+/// The maximum of encrypted bytes that wait for the socket; an idle connection holds none. The default of 64 KiB is just
+/// short of a block with its framing, whose last bytes would take a second system call and packet.
+const WRITE_BYTES: usize = 160 * 1024;
+
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The public key that a cluster's daemons present.
@@ -140,7 +144,9 @@ impl Connect for TlsConnector {
         async move {
             let io = BufReader::with_capacity(READ_BYTES, connecting.await?);
             // The key alone identifies the server. With an IP address as the name, no SNI is sent.
-            let handshake = tls.connect(ServerName::from(Ipv4Addr::UNSPECIFIED), io);
+            let name = ServerName::from(Ipv4Addr::UNSPECIFIED);
+            let handshake =
+                tls.connect_with(name, io, |tls| tls.set_buffer_limit(Some(WRITE_BYTES)));
             let secured = tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await?;
             let failed =
                 |error: io::Error| io::Error::new(error.kind(), format!("TLS failed: {error}"));
@@ -210,6 +216,38 @@ impl ServerCertVerifier for PinnedKeyVerifier {
 mod tests {
     use super::*;
     use crate::{HttpPool, TcpConnector, full_body};
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+    #[tokio::test]
+    async fn both_ends_take_a_framed_block_in_one_write() {
+        let secret = Secret::new([1; 32]);
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap().to_string();
+        let block = vec![7; 64 * 1024 + 17];
+        let send = async |io: &mut BoxIo| {
+            assert_eq!(io.write_vectored(&[io::IoSlice::new(&block)]).await.unwrap(), block.len());
+            io.flush().await.unwrap();
+        };
+        let receive = async |io: &mut BoxIo| {
+            let mut received = vec![0; block.len()];
+            io.read_exact(&mut received).await.unwrap();
+            assert!(received == block);
+        };
+        let client = async {
+            let connector = TlsConnector::new(Arc::new(TcpConnector), secret.trusted_keys());
+            let mut io = connector.connect(&address).await.unwrap();
+            send(&mut io).await;
+            receive(&mut io).await;
+        };
+        let server = async {
+            let (socket, _) = listener.accept().await.unwrap();
+            let mut io: BoxIo =
+                Box::new(MaybeTlsStream::new(socket, secret.acceptor().unwrap(), Arc::default()));
+            receive(&mut io).await;
+            send(&mut io).await;
+        };
+        tokio::join!(client, server);
+    }
 
     #[tokio::test]
     async fn one_port_serves_tls_and_plaintext_and_only_the_pinned_key_is_trusted() {

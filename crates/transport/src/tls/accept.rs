@@ -1,6 +1,6 @@
 //! Detects TLS from a connection's first byte.
 
-use super::READ_BYTES;
+use super::{READ_BYTES, WRITE_BYTES};
 use crate::{BoxIo, Io};
 use futures::{FutureExt, future::BoxFuture};
 use std::{
@@ -34,7 +34,9 @@ impl MaybeTlsStream {
             if io.fill_buf().await? != [HANDSHAKE] {
                 return Ok(Box::new(io) as BoxIo);
             }
-            let secured = acceptor.accept(BufReader::with_capacity(READ_BYTES, io)).await?;
+            let io = BufReader::with_capacity(READ_BYTES, io);
+            let secured =
+                acceptor.accept_with(io, |tls| tls.set_buffer_limit(Some(WRITE_BYTES))).await?;
             is_secured.store(true, Ordering::Release);
             Ok(Box::new(secured))
         };
