@@ -32,7 +32,7 @@ def cost(subject: Subject, credentials: Path, *arguments: str) -> float:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("binary")
-    parser.add_argument("--rounds", type=positive, default=5, help="rounds, of which the median is shown (5)")
+    parser.add_argument("--rounds", type=positive, default=15, help="rounds, of which the median is shown (15)")
     parser.add_argument("--mib", type=positive, default=256, help="the size of the object (256)")
     options = parser.parse_args()
     with started(options.binary, 1, delete_grace="1s", pack_grace="1s") as subject:
