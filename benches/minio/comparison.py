@@ -58,10 +58,10 @@ def measure(store: Contender, case: Case, turn: int) -> Measurement:
     return Measurement(1000 * cpu_seconds / len(calls), len(calls) / seconds, 1000 * p99)
 
 
-def compare(machines: int, options: argparse.Namespace) -> Results:
+def compare(machines: int, scratch: str, options: argparse.Namespace) -> Results:
     results: Results = defaultdict(list)
     with contextlib.ExitStack() as stack:
-        roots = [Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="cairn-bench-"))) for _ in range(2)]
+        roots = [Path(tempfile.mkdtemp(dir=scratch)) for _ in range(2)]
         stores = [start_cairn(stack, roots[0], machines, options.server), start_minio(stack, roots[1], machines)]
         for store in stores:
             store.create_bucket()
@@ -92,10 +92,12 @@ def main() -> None:
     options = parser.parse_args()
     set_up_network()
     results: Results = {}
-    for machines in options.machines:
-        measured = compare(machines, options)
-        print(table(measured), end="\n\n", flush=True)
-        results |= measured
+    # Nothing is deleted before the end: ext4 without a journal creates files slowly after many deletions.
+    with tempfile.TemporaryDirectory(prefix="cairn-bench-") as scratch:
+        for machines in options.machines:
+            measured = compare(machines, scratch, options)
+            print(table(measured), end="\n\n", flush=True)
+            results |= measured
     if options.chart:
         options.chart.write_text(chart(results))
 
