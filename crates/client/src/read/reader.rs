@@ -110,6 +110,7 @@ pub(crate) fn start(
         batch: Vec::new(),
         batch_bytes: 0,
         hasher: None,
+        remaining_bytes: 0,
         counters: context.counters.clone(),
     };
     let reported = context.damages.count();
@@ -179,8 +180,10 @@ impl ReaderTask {
     ) -> Result<(), Error> {
         for HashedSpan { ranges, hash } in spans {
             self.sink.hasher = hash.map(|_| blake3::Hasher::new());
+            self.sink.remaining_bytes = ranges.iter().map(|range| range.end - range.start).sum();
             self.read(locations, ranges).await?;
             self.sink.check_hash(hash, &locations.object)?;
+            self.sink.flush().await?;
         }
         Ok(())
     }
@@ -204,7 +207,7 @@ impl ReaderTask {
                 MetachunkReader::new(&self.context, locations, piece.extent, piece.metachunk)?;
             Box::pin(reader.read(piece.range, &mut self.sink)).await?;
         }
-        self.sink.flush().await
+        Ok(())
     }
 
     /// Locates the version again if its capabilities need renewal. A failure is ignored, because the old capabilities
@@ -319,20 +322,28 @@ pub(crate) struct ReaderSink {
     batch: Vec<Bytes>,
     batch_bytes: usize,
     hasher: Option<blake3::Hasher>,
+    /// The bytes of the current span that are still to be pushed.
+    remaining_bytes: u64,
     counters: Arc<Counters>,
 }
 
 impl ReaderSink {
-    /// Appends the next bytes.
+    /// Appends the next bytes. The last batch of a span waits for the check of its hash: an HTTP client that has
+    /// received the declared length would never see the error.
     pub(crate) async fn push(&mut self, slices: Vec<Bytes>) -> Result<(), Error> {
         for slice in slices {
             if let Some(hasher) = &mut self.hasher {
                 hasher.update(&slice);
             }
             self.batch_bytes += slice.len();
+            self.remaining_bytes -= slice.len() as u64;
             self.batch.push(slice);
         }
-        if self.batch_bytes >= BATCH_BYTES { self.flush().await } else { Ok(()) }
+        if self.batch_bytes >= BATCH_BYTES && self.remaining_bytes > 0 {
+            self.flush().await
+        } else {
+            Ok(())
+        }
     }
 
     async fn flush(&mut self) -> Result<(), Error> {

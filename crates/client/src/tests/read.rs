@@ -291,15 +291,18 @@ async fn a_cancelled_read_reports_its_damage() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn hash_mismatch_fails_the_end_of_the_stream() {
-    let fixture = StoredFixture::new("plain/nb_copy=2", 2, BLOCK).await;
-    let mut object = fixture.object.clone();
-    object.entry.hash = Some(model::Hash([1; 32]));
-    let whole: Vec<_> = std::iter::once(0..BLOCK as u64).collect();
-    let items: Vec<_> = fixture.cluster.open(&object, &whole).collect().await;
-    assert!(matches!(items.last(), Some(Err(Error::Corrupt(_)))), "{items:?}");
-    let (read, _) = fixture.cluster.read(&object, 0..BLOCK as u64).await;
-    assert!(matches!(read, Err(Error::Corrupt(_))), "a single buffer does not hide the mismatch");
+async fn hash_mismatch_fails_the_stream_before_its_last_bytes() {
+    for length in [BLOCK, 8 * BLOCK] {
+        let fixture = StoredFixture::new("plain/nb_copy=2", 2, length).await;
+        let mut object = fixture.object.clone();
+        object.entry.hash = Some(model::Hash([1; 32]));
+        let whole: Vec<_> = std::iter::once(0..length as u64).collect();
+        let items: Vec<_> = fixture.cluster.open(&object, &whole).collect().await;
+        assert!(matches!(items.last(), Some(Err(Error::Corrupt(_)))));
+        assert!(items.iter().flatten().map(|bytes| bytes.len()).sum::<usize>() < length);
+        let (read, _) = fixture.cluster.read(&object, 0..length as u64).await;
+        assert!(matches!(read, Err(Error::Corrupt(_))));
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
