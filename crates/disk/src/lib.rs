@@ -92,6 +92,15 @@ pub trait File: Send + Sync {
 pub trait Disk: Send + Sync + 'static {
     /// Opens or creates a file.
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>>;
+    /// Whether the file system that holds `path` is known to open a cached file without asking a device or a server.
+    fn can_open_cached(&self, _path: &Path) -> bool {
+        false
+    }
+    /// Opens a regular file for reading if the kernel has its path cached, and returns it with its length. It needs no
+    /// [`offload`] where [`Disk::can_open_cached`] is true. Only [`Disk::open`] reports errors.
+    fn open_cached(&self, _path: &Path) -> Option<(Arc<dyn File>, u64)> {
+        None
+    }
     /// Renames, replacing an existing target.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
     /// Renames; fails with `AlreadyExists` if the target exists.

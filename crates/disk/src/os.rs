@@ -1,6 +1,7 @@
 //! The operating system's file systems.
 
 use crate::{DirEntry, Disk, DiskSpace, File, InodeCounts, OpenMode, mounts};
+use rustix::fs::OFlags;
 use std::{
     fs, io,
     os::{
@@ -19,6 +20,9 @@ struct OsFile(fs::File);
 
 /// Maximum slices per writev (IOV_MAX on Linux).
 const MAX_SLICES: usize = 1024;
+
+/// The magic numbers of ext4, XFS, Btrfs and tmpfs, from statfs(2).
+const LOCAL_FILE_SYSTEMS: [u32; 4] = [0xef53, 0x5846_5342, 0x9123_683e, 0x0102_1994];
 
 impl File for OsFile {
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
@@ -119,7 +123,28 @@ impl Disk for OsDisk {
                 options.write(true).create_new(true);
             }
         }
-        Ok(Arc::new(OsFile(options.open(path)?)))
+        let file = options.open(path)?;
+        if mode == OpenMode::Read {
+            // An update of the access time could make a cached read wait for the journal. Only a file's owner may turn
+            // it off.
+            rustix::fs::fcntl_setfl(&file, OFlags::NOATIME).ok();
+        }
+        Ok(Arc::new(OsFile(file)))
+    }
+
+    fn can_open_cached(&self, path: &Path) -> bool {
+        rustix::fs::statfs(path)
+            .is_ok_and(|stat| LOCAL_FILE_SYSTEMS.contains(&(stat.f_type as u32)))
+    }
+
+    fn open_cached(&self, path: &Path) -> Option<(Arc<dyn File>, u64)> {
+        use rustix::fs::{CWD, Mode, ResolveFlags, openat2};
+        // `NONBLOCK` does not affect the reads of a regular file. Linux before 5.12 rejects `CACHED`.
+        let flags = OFlags::RDONLY | OFlags::CLOEXEC | OFlags::NOATIME | OFlags::NONBLOCK;
+        let file = openat2(CWD, path, flags, Mode::empty(), ResolveFlags::CACHED);
+        let file = fs::File::from(file.ok()?);
+        let length = file.metadata().ok().filter(fs::Metadata::is_file)?.len();
+        Some((Arc::new(OsFile(file)), length))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -261,6 +286,23 @@ mod tests {
             }
             assert!(!file.read_cached(&mut buf, 4));
         }
+    }
+
+    #[test]
+    fn a_cached_open_finds_only_regular_files_that_exist() {
+        let dir = tempfile::tempdir_in("/dev/shm").unwrap();
+        assert!(OsDisk.can_open_cached(dir.path()) && !OsDisk.can_open_cached(Path::new("/proc")));
+        let path = dir.path().join("f");
+        fs::write(&path, b"granite").unwrap();
+        // Any concurrent mount or rename makes the kernel decline.
+        if let Some((file, length)) = OsDisk.open_cached(&path) {
+            assert_eq!((length, file.read_at(&mut [0; 9], 0).unwrap()), (7, 7));
+        }
+        fs::remove_file(&path).unwrap();
+        assert!(OsDisk.open_cached(&path).is_none());
+        assert!(OsDisk.open_cached(dir.path()).is_none());
+        rustix::fs::mkfifoat(rustix::fs::CWD, &path, rustix::fs::Mode::RWXU).unwrap();
+        assert!(OsDisk.open_cached(&path).is_none());
     }
 
     #[test]

@@ -59,6 +59,7 @@ struct FileStore {
     index: ManagedIndex,
     trash: TrashIndex,
     file_cache: FileCache,
+    can_open_cached: bool,
     next_temporary: AtomicU64,
     /// Whether changes are still allowed. Each change holds the lock, so the index is complete when it closes.
     open: RwLock<bool>,
@@ -85,6 +86,7 @@ impl FileEngine {
         let trash = TrashIndex::open(&*disk, &paths.trash())?;
         let (index, complete) = ManagedIndex::open(dependencies, &paths.index());
         let shared = Arc::new(FileStore {
+            can_open_cached: disk.can_open_cached(paths.root()),
             disk,
             paths,
             health,
@@ -132,7 +134,11 @@ impl StorageEngine for FileEngine {
 
     async fn get(&self, name: &ChunkName) -> Result<Arc<dyn ChunkReader>, VolumeError> {
         let name = *name;
-        let reader = self.run(move |shared| FileReader::open(shared, name)).await?;
+        self.shared.health.check()?;
+        let reader = match FileReader::open_without_blocking(&self.shared, name) {
+            Some(reader) => reader,
+            None => self.run(move |shared| FileReader::open(shared, name)).await?,
+        };
         Ok(Arc::new(reader))
     }
 

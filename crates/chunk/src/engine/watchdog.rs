@@ -158,6 +158,14 @@ impl Disk for WatchedDisk {
         };
         Ok(Arc::new(WatchedFile { file: file?, calls: self.calls.clone() }))
     }
+    fn can_open_cached(&self, path: &Path) -> bool {
+        self.read(ReadKind::Statistics, |disk| disk.can_open_cached(path))
+    }
+    /// Not counted, because a cached path shows nothing about the disk.
+    fn open_cached(&self, path: &Path) -> Option<(Arc<dyn File>, u64)> {
+        let (file, length) = self.disk.open_cached(path)?;
+        Some((Arc::new(WatchedFile { file, calls: self.calls.clone() }), length))
+    }
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         self.change(|disk| disk.rename(from, to))
     }

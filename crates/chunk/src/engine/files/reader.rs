@@ -31,6 +31,16 @@ impl FileReader {
         Ok(Self { shared: shared.clone(), file, name, bytes })
     }
 
+    /// Opens a chunk if that needs no access to the disk.
+    pub(super) fn open_without_blocking(shared: &Arc<FileStore>, name: ChunkName) -> Option<Self> {
+        // A file that is kept for short reads must be evicted, and closing it can block.
+        if !shared.can_open_cached || shared.file_cache.get(&name).is_some() {
+            return None;
+        }
+        let (file, bytes) = shared.disk.open_cached(&shared.paths.chunk(&name))?;
+        Some(Self { shared: shared.clone(), file, name, bytes })
+    }
+
     /// Opens a chunk and keeps it open for short reads; blocking.
     pub(super) fn open_and_cache(
         shared: &Arc<FileStore>,
