@@ -134,9 +134,14 @@ pub trait ChunkReader: Send + Sync {
     /// Drops the chunk from the page cache, so that the next reads come from the disk.
     async fn uncache(&self);
 
+    /// Like [`ChunkReader::read`], but only if the bytes are in the page cache.
+    fn read_cached(&self, _offset: u64, _bytes: usize) -> Option<Bytes> {
+        None
+    }
+
     /// Reads exactly `bytes`, at most [`READ_BYTES`], from `offset`.
     async fn read(&self, offset: u64, bytes: usize) -> Result<Bytes, VolumeError>;
 }
 
 /// Maximum bytes per read: four blocks, which makes the overhead of a call negligible.
-pub const READ_BYTES: usize = 256 * 1024;
+pub const READ_BYTES: usize = 4 * stripe::FULL_BLOCK_BYTES;

@@ -121,7 +121,7 @@ impl ChunkHandler {
                 let _upload = volume.admit_upload(AccountTag::of_request(&parts.headers))?;
                 put::put(&volume, name, &parts.headers, body).await
             }
-            "GET" => get::get(&volume, name, &parts.headers).await.map(|result| {
+            "GET" => get::get(&volume, name, parts).await.map(|result| {
                 result.map(|body| match permit {
                     Some(permit) => transport::guarded_body(body, Arc::new(permit)),
                     None => body,

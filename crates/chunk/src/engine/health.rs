@@ -229,9 +229,11 @@ impl HealthMonitor {
     }
 
     /// The size of one read buffer; a request has two. The total for all requests is bounded as far as
-    /// `MIN_BUFFER_BYTES` allows, so that memory does not grow with the load.
+    /// one block per buffer allows, so that memory does not grow with the load. Readers hash and decode whole blocks
+    /// faster than parts of them.
     pub(crate) fn buffer_bytes(&self) -> usize {
-        (self.bytes_per_request() / 2).clamp(MIN_BUFFER_BYTES, READ_BYTES)
+        let blocks = (self.bytes_per_request() / 2 / MIN_BUFFER_BYTES).max(1);
+        (blocks * stripe::FULL_BLOCK_BYTES).min(READ_BYTES)
     }
 
     /// The bytes that one request may buffer before it writes them, within the same bound.
@@ -494,7 +496,7 @@ mod tests {
         let guards: Vec<_> = (0..64).map(|n| volumes[n % 2].admit().unwrap()).collect();
         for volume in &volumes {
             assert_eq!(volume.batch_bytes() * guards.len(), BUFFERS_BYTES);
-            assert_eq!(volume.buffer_bytes() * 2 * guards.len(), BUFFERS_BYTES);
+            assert_eq!(volume.buffer_bytes(), 2 * stripe::FULL_BLOCK_BYTES);
         }
         drop(guards);
         assert_eq!(volumes[1].batch_bytes(), WRITE_BYTES);

@@ -10,13 +10,14 @@ use crate::{
     volume::Volume,
 };
 use bytes::Bytes;
-use futures::{Stream, StreamExt, stream};
-use http::{HeaderMap, HeaderValue, Response, StatusCode, header};
+use futures::{Stream, StreamExt, future::ready, stream};
+use http::{HeaderValue, Response, StatusCode, header, request::Parts};
 use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
 use model::ChunkName;
 use std::{ops::Range, sync::Arc};
-use transport::{Body, SHORT_READ, SHORT_READ_BYTES, full_body};
+use stripe::FULL_BLOCK_BYTES;
+use transport::{Body, InProcessMarker, SHORT_READ, SHORT_READ_BYTES, full_body};
 
 /// Reads in flight or waiting to be sent, per request: one is sent while the next is read.
 const READS_AHEAD: usize = 2;
@@ -24,9 +25,9 @@ const READS_AHEAD: usize = 2;
 pub(super) async fn get(
     volume: &Arc<Volume>,
     name: ChunkName,
-    headers: &HeaderMap,
+    request: &Parts,
 ) -> Result<Response<Body>, ChunkHttpError> {
-    let in_flight = volume.health().admit()?;
+    let (in_flight, headers) = (volume.health().admit()?, &request.headers);
     let requested = header_text(headers, &header::RANGE)?.map(RequestedRange::parse).transpose()?;
     if let Some(RequestedRange::From(first, Some(last))) = requested
         && last - first < SHORT_READ_BYTES as u64
@@ -43,7 +44,12 @@ pub(super) async fn get(
         None => 0..total,
     };
     reader.hint_read_end(range.end);
-    let frames = read(volume.clone(), reader, range.clone(), in_flight);
+    let piece_bytes = volume.health().buffer_bytes();
+    // A receiver in this process verifies each block while it is in the CPU cache. A socket needs larger writes.
+    let is_in_process = request.extensions.get::<InProcessMarker>().is_some();
+    let cached_piece_bytes = if is_in_process { FULL_BLOCK_BYTES } else { piece_bytes };
+    let pieces = read(reader, range.clone(), cached_piece_bytes, piece_bytes);
+    let frames = frames(volume.clone(), pieces, in_flight);
     Ok(data_response(StreamBody::new(frames).boxed_unsync(), range, requested.map(|_| total)))
 }
 
@@ -82,36 +88,65 @@ fn data_response(body: Body, range: Range<u64>, complete_length: Option<u64>) ->
     response
 }
 
-/// Streams a range, with a little read-ahead. An error ends the stream and breaks the connection, so the
-/// receiver sees a body shorter than its `content-length`.
+/// Reads a range: from the page cache without a blocking thread, and after the first miss from the disk.
 fn read(
-    volume: Arc<Volume>,
     reader: Arc<dyn ChunkReader>,
     range: Range<u64>,
-    in_flight: RequestGuard,
-) -> impl Stream<Item = Result<Frame<Bytes>, transport::BoxError>> + Send {
-    // The stream is polled after the handler has returned.
-    let request = tracing::Span::current();
-    let piece_bytes = volume.health().buffer_bytes();
+    cached_piece_bytes: usize,
+    piece_bytes: usize,
+) -> impl Stream<Item = Result<Bytes, VolumeError>> + Send {
+    let mut rest = range;
+    let runs = std::iter::from_fn(move || {
+        let bytes = (rest.end - rest.start).min(cached_piece_bytes as u64);
+        (bytes > 0).then(|| match reader.read_cached(rest.start, bytes as usize) {
+            Some(piece) => {
+                rest.start += bytes;
+                stream::once(ready(Ok(piece))).left_stream()
+            }
+            None => {
+                read_ahead(reader.clone(), std::mem::take(&mut rest), piece_bytes).right_stream()
+            }
+        })
+    });
+    stream::iter(runs).flatten()
+}
+
+/// Reads a range from the disk, a little ahead of the receiver.
+fn read_ahead(
+    reader: Arc<dyn ChunkReader>,
+    range: Range<u64>,
+    piece_bytes: usize,
+) -> impl Stream<Item = Result<Bytes, VolumeError>> + Send {
     let pieces = range.clone().step_by(piece_bytes).map(move |start| {
         let bytes = (range.end - start).min(piece_bytes as u64) as usize;
         let reader = reader.clone();
         async move { reader.read(start, bytes).await }
     });
-    let reads = stream::iter(pieces).buffered(READS_AHEAD).then(|read| async move {
+    stream::iter(pieces).buffered(READS_AHEAD).then(|read| async move {
         if read.is_err() {
             // Let the connection send the headers first, or the receiver would take the server for unreachable.
             tokio::task::yield_now().await;
         }
         read
-    });
-    reads.map(move |read: Result<Bytes, VolumeError>| {
+    })
+}
+
+/// The frames of a response. An error ends the stream and breaks the connection, so the receiver sees a body shorter
+/// than its `content-length`.
+fn frames(
+    volume: Arc<Volume>,
+    pieces: impl Stream<Item = Result<Bytes, VolumeError>> + Send,
+    in_flight: RequestGuard,
+) -> impl Stream<Item = Result<Frame<Bytes>, transport::BoxError>> + Send {
+    // The stream is polled after the handler has returned.
+    let request = tracing::Span::current();
+    let sent = metrics::counter!("cairn_chunk_get_bytes_total");
+    pieces.map(move |read: Result<Bytes, VolumeError>| {
         // The request counts as in flight until its last bytes are handed over.
         let _ = &in_flight;
         match read {
             Ok(bytes) => {
-                let sent = metrics::counter!("cairn_chunk_get_bytes_total");
-                sent.increment(bytes.len() as u64);
+sent.increment(bytes.len() as u64);
                 Ok(Frame::data(bytes))
             }
             Err(error) => {

@@ -63,13 +63,6 @@ impl FileReader {
         Some(Self { shared: shared.clone(), file, name, bytes })
     }
 
-    /// Reads exactly `bytes`, if they are in the page cache.
-    pub(super) fn read_cached(&self, offset: u64, bytes: usize) -> Option<Bytes> {
-        offset.checked_add(bytes as u64).filter(|end| *end <= self.bytes)?;
-        let mut buffer = BUFFERS.take(bytes.min(READ_BYTES));
-        self.file.read_cached(buffer.as_mut(), offset).then(|| buffer.freeze())
-    }
-
     /// Reads; blocking.
     pub(super) fn read_blocking(&self, offset: u64, bytes: usize) -> Result<Bytes, VolumeError> {
         self.shared.health.check()?;
@@ -103,6 +96,13 @@ impl ChunkReader for FileReader {
         if let Err(error) = offload(&*self.shared.disk, move || file.start_writeback(0, 0)).await {
             tracing::debug!(chunk = %self.name, %error, "cannot drop a chunk from the page cache");
         }
+    }
+
+    fn read_cached(&self, offset: u64, bytes: usize) -> Option<Bytes> {
+        self.shared.health.check().ok()?;
+        offset.checked_add(bytes as u64).filter(|end| *end <= self.bytes)?;
+        let mut buffer = BUFFERS.take(bytes.min(READ_BYTES));
+        self.file.read_cached(buffer.as_mut(), offset).then(|| buffer.freeze())
     }
 
     async fn read(&self, offset: u64, bytes: usize) -> Result<Bytes, VolumeError> {
