@@ -120,6 +120,12 @@ pub trait ChunkWriter: Send {
 
     /// Makes the chunk durable and visible under its name.
     async fn commit(self: Box<Self>) -> Result<(), VolumeError>;
+
+    /// Appends the last bytes, and commits.
+    async fn finish(mut self: Box<Self>, slices: Vec<Bytes>) -> Result<(), VolumeError> {
+        self.write(slices).await?;
+        self.commit().await
+    }
 }
 
 /// A chunk being read.

@@ -32,7 +32,7 @@ use std::{
 };
 use tokio::{
     sync::mpsc,
-    time::{Instant, MissedTickBehavior, interval},
+    time::{Instant, MissedTickBehavior, interval_at},
 };
 use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 
@@ -229,7 +229,7 @@ impl WritePlanDriver {
         let (mut plan, mut commands) =
             WritePlan::new(self.context.quorum, &volumes, spares, Duration::ZERO);
         plan.remote = placement.volumes.iter().flatten().any(|volume| volume.remote);
-        let mut ticks = interval(TICK);
+        let mut ticks = interval_at(Instant::now() + TICK, TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             for command in commands {

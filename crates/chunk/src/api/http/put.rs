@@ -51,8 +51,7 @@ where
         }
         // Nothing is durable before the final check, so a chunk that fails it never existed.
         let verified = verifier.finish().map_err(verify_error)?;
-        writer.write(batch).await?;
-        writer.commit().await?;
+        writer.finish(batch).await?;
         metrics::counter!("cairn_chunk_puts_total").increment(1);
         metrics::counter!("cairn_chunk_put_bytes_total").increment(verified.bytes);
         return Ok(created(verified.bytes));

@@ -45,8 +45,20 @@ impl ChunkWriter for FileWriter {
         Ok(())
     }
 
-    async fn commit(mut self: Box<Self>) -> Result<(), VolumeError> {
+    async fn commit(self: Box<Self>) -> Result<(), VolumeError> {
+        self.finish(Vec::new()).await
+    }
+
+    async fn finish(mut self: Box<Self>, slices: Vec<Bytes>) -> Result<(), VolumeError> {
         let name = self.name;
-        self.with_temporary(move |temporary| temporary.commit(&name)).await
+        self.with_temporary(move |mut temporary| {
+            if !slices.is_empty() {
+                temporary.append(&slices)?;
+            }
+            // The buffers are free for other requests during the sync.
+            drop(slices);
+            temporary.commit(&name)
+        })
+        .await
     }
 }
