@@ -4,7 +4,7 @@
 //! A handler that has to wait moves to its own task, as it would behind a connection: it may hold locks or permits, so
 //! it must keep running while its caller is busy with something else.
 
-use crate::{App, BUFFERS, Body, BoxError};
+use crate::{App, Body, BoxError};
 use bytes::Bytes;
 use futures::FutureExt;
 use http::{Request, Response};
@@ -53,8 +53,8 @@ pub(crate) async fn call_in_process(
 
 /// The body of an upload, as its handler would get it from a connection.
 ///
-/// The first read stands for `100 Continue`. The bytes are copied, so that the sender's buffers are released: a handler
-/// collects more bytes for one disk write than the sender may have in flight.
+/// The first read stands for `100 Continue`. The frames are the sender's own buffers, and the sender stalls while a
+/// handler keeps them.
 pub(crate) struct UploadBody<F> {
     pub(crate) body: Body,
     pub(crate) on_continue: Option<F>,
@@ -71,12 +71,7 @@ impl<F: FnOnce() + Unpin> hyper::body::Body for UploadBody<F> {
         if let Some(on_continue) = self.on_continue.take() {
             on_continue();
         }
-        let copy = |data: Bytes| {
-            let mut buffer = BUFFERS.take(data.len());
-            buffer.as_mut().copy_from_slice(&data);
-            buffer.freeze()
-        };
-        Pin::new(&mut self.body).poll_frame(cx).map_ok(|frame| frame.map_data(copy))
+        Pin::new(&mut self.body).poll_frame(cx)
     }
 }
 

@@ -236,9 +236,10 @@ impl HealthMonitor {
         (blocks * stripe::FULL_BLOCK_BYTES).min(READ_BYTES)
     }
 
-    /// The bytes that one request may buffer before it writes them, within the same bound.
+    /// The bytes that one request writes at a time, within the same bound. An upload fills a second buffer meanwhile.
+    /// A power of two keeps writes aligned to pages, and buffers reusable.
     pub(crate) fn batch_bytes(&self) -> usize {
-        self.bytes_per_request().clamp(MIN_BUFFER_BYTES, WRITE_BYTES)
+        1 << self.bytes_per_request().clamp(MIN_BUFFER_BYTES, WRITE_BYTES).ilog2()
     }
 
     fn bytes_per_request(&self) -> usize {

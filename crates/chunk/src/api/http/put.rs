@@ -5,14 +5,15 @@ use super::{
     response::{ORIGIN, created, header_text},
 };
 use crate::volume::Volume;
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
+use futures::{TryFutureExt, future::try_join};
 use http::{HeaderMap, Response, header};
 use http_body::Body as HttpBody;
 use http_body_util::BodyExt;
 use model::{BlobId, ChunkName, Error};
 use std::{pin::Pin, time::Duration};
 use stripe::{ChunkVerifier, MAX_CHUNK_BYTES, VerifyError};
-use transport::Body;
+use transport::{BUFFERS, Body};
 
 /// The timeout for a stalled body.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
@@ -41,59 +42,63 @@ where
     let _in_flight = volume.health().admit_change()?;
     let mut writer = volume.engine()?.put(&name, content_length).await?;
     let mut verifier = ChunkVerifier::new(&name, origin);
-    // Data that arrives during a write waits in the socket. A second batch would double the memory, which with
-    // many streams is better spent on larger batches and fewer thread switches.
+    let (mut batches, mut unwritten) = (BatchReader { body, frame: Bytes::new() }, Vec::new());
     loop {
-        let ReceivedBatch { batch, ended } = receive(volume, body, &mut verifier).await?;
-        if !ended {
-            writer.write(batch).await?;
-            continue;
+        // The next batch arrives while the disk writes the previous one.
+        let batch_bytes = volume.health().batch_bytes();
+        let writing = writer.write(unwritten).err_into();
+        let ((), batch) = try_join(writing, batches.next(batch_bytes)).await?;
+        verifier.push(batch.clone()).map_err(verify_error)?;
+        let is_last = batch.len() < batch_bytes;
+        unwritten = vec![batch];
+        if is_last {
+            break;
         }
-        // Nothing is durable before the final check, so a chunk that fails it never existed.
-        let verified = verifier.finish().map_err(verify_error)?;
-        writer.finish(batch).await?;
-        metrics::counter!("cairn_chunk_puts_total").increment(1);
-        metrics::counter!("cairn_chunk_put_bytes_total").increment(verified.bytes);
-        return Ok(created(verified.bytes));
     }
+    // Nothing is durable before the final check, so a chunk that fails it never existed.
+    let verified = verifier.finish().map_err(verify_error)?;
+    writer.finish(unwritten).await?;
+    metrics::counter!("cairn_chunk_puts_total").increment(1);
+    metrics::counter!("cairn_chunk_put_bytes_total").increment(verified.bytes);
+    Ok(created(verified.bytes))
 }
 
-struct ReceivedBatch {
-    batch: Vec<Bytes>,
-    ended: bool,
+/// Copies a body into batches that start at a page boundary. The copy also releases the sender's buffers: a sender in
+/// this process has fewer bytes in flight than a batch holds.
+struct BatchReader<'a, B> {
+    body: &'a mut Pin<Box<B>>,
+    /// Received bytes that are in no batch yet.
+    frame: Bytes,
 }
 
-/// Receives and checks the next batch.
-async fn receive<B>(
-    volume: &Volume,
-    body: &mut Pin<Box<B>>,
-    verifier: &mut ChunkVerifier,
-) -> Result<ReceivedBatch, ChunkHttpError>
-where
-    B: HttpBody<Data = Bytes> + Send,
-    B::Error: std::fmt::Display + Send,
-{
-    // Large enough to amortize the switch to a blocking thread and the system call.
-    let batch_bytes = volume.health().batch_bytes();
-    let (mut batch, mut bytes) = (Vec::new(), 0);
-    while bytes < batch_bytes {
-        let frame = tokio::time::timeout(STALL_TIMEOUT, body.frame()).await;
-        let frame = frame.map_err(|_| {
-            ChunkHttpError::from(Error::unavailable(format!(
-                "the body stalled for {STALL_TIMEOUT:?}"
-            )))
-        })?;
-        let Some(frame) = frame else { return Ok(ReceivedBatch { batch, ended: true }) };
-        let frame = frame.map_err(|e| {
-            ChunkHttpError::invalid(format!("the request body was interrupted: {e}"))
-        })?;
-        // Trailers are ignored.
-        let Ok(data) = frame.into_data() else { continue };
-        bytes += data.len();
-        verifier.push(data.clone()).map_err(verify_error)?;
-        batch.push(data);
+impl<B: HttpBody<Data = Bytes, Error: std::fmt::Display>> BatchReader<'_, B> {
+    /// The next `bytes` of the body, or fewer at its end.
+    async fn next(&mut self, bytes: usize) -> Result<Bytes, ChunkHttpError> {
+        let (mut buffer, mut filled) = (BUFFERS.take(bytes), 0);
+        while filled < bytes && self.receive().await? {
+            let run = self.frame.len().min(bytes - filled);
+            self.frame.copy_to_slice(&mut buffer.as_mut()[filled..filled + run]);
+            filled += run;
+        }
+        Ok(buffer.freeze().slice(..filled))
     }
-    Ok(ReceivedBatch { batch, ended: false })
+
+    /// Waits until `frame` has data. Returns false at the end of the body.
+    async fn receive(&mut self) -> Result<bool, ChunkHttpError> {
+        while self.frame.is_empty() {
+            // Even an empty slice holds its buffer.
+            self.frame = Bytes::new();
+            let frame = tokio::time::timeout(STALL_TIMEOUT, self.body.frame()).await;
+            let stalled = |_| Error::unavailable(format!("the body stalled for {STALL_TIMEOUT:?}"));
+            let Some(frame) = frame.map_err(stalled)? else { return Ok(false) };
+            let frame = frame.map_err(|e| {
+                ChunkHttpError::invalid(format!("the request body was interrupted: {e}"))
+            })?;
+            // Trailers are ignored.
+            self.frame = frame.into_data().unwrap_or_default();
+        }
+        Ok(true)
+    }
 }
 
 /// Discards the rest of a rejected body in the background, within limits. Otherwise the connection would be
