@@ -1,4 +1,4 @@
-//! The model and the serial number of a disk, from sysfs.
+//! The model, the serial number and the kind of a disk, from sysfs.
 
 use rustix::fs::{major, minor};
 use std::{fs, path::Path};
@@ -15,9 +15,11 @@ pub struct DiskHardware {
     pub model: String,
     /// The serial number.
     pub serial: String,
+    /// Whether the disk is a hard disk; `None` if that is unknown.
+    pub spins: Option<bool>,
 }
 
-/// Identifies the disk under a device. For a device that spans several disks, only the number is known.
+/// Identifies the disk under a device. For a device that spans several disks, model and serial number are unknown.
 pub(crate) fn identify(sysfs: &Path, device: u64) -> DiskHardware {
     let device = format!("{}:{}", major(device), minor(device));
     let mut device_dir = sysfs.join("dev/block").join(&device);
@@ -40,8 +42,13 @@ pub(crate) fn identify(sysfs: &Path, device: u64) -> DiskHardware {
     // Where NVMe, virtio, and SCSI or SATA disks show their serial number, and the header bytes to skip.
     let serials = [("device/serial", 0), ("serial", 0), ("device/vpd_pg80", 4)];
     let serial = serials.into_iter().find_map(|(file, skip)| read(file, skip));
+    // Virtio disks claim to rotate whatever is behind them, and loop devices repeat that claim.
+    let name = device_dir.canonicalize().unwrap_or_default();
+    let name = name.file_name().unwrap_or_default().to_string_lossy();
+    let is_virtual = name.starts_with("vd") || name.starts_with("loop");
     DiskHardware {
         device,
+        spins: read("queue/rotational", 0).map(|flag| flag == "1" && !is_virtual),
         model: read("device/model", 0).unwrap_or_default(),
         serial: serial.unwrap_or_default(),
     }
@@ -51,6 +58,20 @@ pub(crate) fn identify(sysfs: &Path, device: u64) -> DiskHardware {
 mod tests {
     use super::*;
     use std::os::unix::fs::symlink;
+
+    #[test]
+    fn only_a_physical_disk_spins() {
+        let sysfs = tempfile::tempdir().unwrap();
+        let path = |name: String| sysfs.path().join(name);
+        fs::create_dir_all(path("dev/block".into())).unwrap();
+        let disks = [("sda", "1\n", true), ("nvme0n1", "0\n", false), ("vda", "1\n", false)];
+        for (major, (name, flag, spins)) in (1..).zip(disks) {
+            fs::create_dir_all(path(format!("{name}/queue"))).unwrap();
+            fs::write(path(format!("{name}/queue/rotational")), flag).unwrap();
+            symlink(path(name.into()), path(format!("dev/block/{major}:0"))).unwrap();
+            assert_eq!(identify(sysfs.path(), rustix::fs::makedev(major, 0)).spins, Some(spins));
+        }
+    }
 
     #[test]
     fn an_encrypted_partition_resolves_to_its_disk() {
@@ -65,7 +86,7 @@ mod tests {
         symlink(path("sdb/sdb1"), path("dm-0/slaves/sdb1")).unwrap();
         symlink(path("dm-0"), path("dev/block/254:0")).unwrap();
         let hardware_of = |major| identify(sysfs.path(), rustix::fs::makedev(major, 0));
-        let DiskHardware { device, model, serial } = hardware_of(254);
+        let DiskHardware { device, model, serial, .. } = hardware_of(254);
         assert_eq!([device, model, serial], ["254:0", "ST8000NM017B", "ZA1B2C3D"]);
         assert_eq!(
             hardware_of(7),

@@ -21,6 +21,9 @@ struct OsFile(fs::File);
 /// Maximum slices per writev (IOV_MAX on Linux).
 const MAX_SLICES: usize = 1024;
 
+/// The alignment that `O_DIRECT` needs on common devices.
+const DIRECT_ALIGNMENT: usize = 4096;
+
 /// The magic numbers of ext4, XFS, Btrfs and tmpfs, from statfs(2).
 const LOCAL_FILE_SYSTEMS: [u32; 4] = [0xef53, 0x5846_5342, 0x9123_683e, 0x0102_1994];
 
@@ -78,6 +81,23 @@ impl File for OsFile {
             offset += total as u64;
         }
         Ok(())
+    }
+
+    fn write_uncached(&self, buf: &[u8], offset: u64) -> io::Result<()> {
+        use rustix::{fs::fcntl_setfl, io::Errno};
+        let is_aligned = (buf.as_ptr().addr() | offset as usize).is_multiple_of(DIRECT_ALIGNMENT);
+        let mut written = 0;
+        if is_aligned && fcntl_setfl(&self.0, OFlags::DIRECT).is_ok() {
+            let pages = &buf[..buf.len() - buf.len() % DIRECT_ALIGNMENT];
+            let result = rustix::io::pwrite(&self.0, pages, offset);
+            fcntl_setfl(&self.0, OFlags::empty())?;
+            written = match result {
+                // `INVAL`: this file system needs a larger alignment.
+                Err(Errno::INVAL | Errno::INTR) => 0,
+                result => result?,
+            };
+        }
+        self.0.write_all_at(&buf[written..], offset + written as u64)
     }
 
     fn sync_data(&self) -> io::Result<()> {
@@ -303,6 +323,22 @@ mod tests {
         assert!(OsDisk.open_cached(dir.path()).is_none());
         rustix::fs::mkfifoat(rustix::fs::CWD, &path, rustix::fs::Mode::RWXU).unwrap();
         assert!(OsDisk.open_cached(&path).is_none());
+    }
+
+    #[test]
+    fn uncached_writes_are_complete_at_any_alignment() {
+        let memory: Vec<u8> = (0..5 * DIRECT_ALIGNMENT).map(|at| (at % 251) as u8).collect();
+        let aligned = &memory[memory.as_ptr().align_offset(DIRECT_ALIGNMENT)..];
+        let pieces = [&aligned[..8192], &aligned[1..4097], &aligned[..9000], &aligned[..4096]];
+        for parent in [std::env::temp_dir(), "/dev/shm".into()] {
+            let dir = tempfile::tempdir_in(parent).unwrap();
+            let path = dir.path().join("f");
+            let file = OsDisk.open(&path, OpenMode::CreateNew).unwrap();
+            for piece in pieces {
+                file.write_uncached(piece, file.len().unwrap()).unwrap();
+            }
+            assert!(fs::read(path).unwrap() == pieces.concat());
+        }
     }
 
     #[test]

@@ -60,6 +60,8 @@ struct FileStore {
     trash: TrashIndex,
     file_cache: FileCache,
     can_open_cached: bool,
+    /// Whether large writes bypass the page cache. A hard disk needs the cache to merge concurrent writes.
+    writes_uncached: bool,
     next_temporary: AtomicU64,
     /// Whether changes are still allowed. Each change holds the lock, so the index is complete when it closes.
     open: RwLock<bool>,
@@ -85,7 +87,9 @@ impl FileEngine {
         }
         let trash = TrashIndex::open(&*disk, &paths.trash())?;
         let (index, complete) = ManagedIndex::open(dependencies, &paths.index());
+        let spins = disk.hardware(paths.root()).spins;
         let shared = Arc::new(FileStore {
+            writes_uncached: spins == Some(false),
             can_open_cached: disk.can_open_cached(paths.root()),
             disk,
             paths,

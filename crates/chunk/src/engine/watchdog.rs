@@ -1,7 +1,7 @@
 //! Detects hung disks by watching the progress of calls. A hung disk returns no error; its calls just never
 //! finish.
 
-use disk::{DirEntry, Disk, DiskSpace, File, OpenMode};
+use disk::{DirEntry, Disk, DiskHardware, DiskSpace, File, OpenMode};
 use std::{
     io,
     path::Path,
@@ -196,6 +196,9 @@ impl Disk for WatchedDisk {
     fn file_system(&self, path: &Path) -> io::Result<Option<u64>> {
         self.read(ReadKind::Statistics, |disk| disk.file_system(path))
     }
+    fn hardware(&self, path: &Path) -> DiskHardware {
+        self.read(ReadKind::Statistics, |disk| disk.hardware(path))
+    }
     fn lock(&self, path: &Path) -> io::Result<Box<dyn Send + Sync>> {
         self.change(|disk| disk.lock(path))
     }
@@ -229,6 +232,9 @@ impl File for WatchedFile {
     }
     fn write_all_at(&self, bufs: &[io::IoSlice<'_>], offset: u64) -> io::Result<()> {
         self.calls.changes.run(|| self.file.write_all_at(bufs, offset))
+    }
+    fn write_uncached(&self, buf: &[u8], offset: u64) -> io::Result<()> {
+        self.calls.changes.run(|| self.file.write_uncached(buf, offset))
     }
     fn sync_data(&self) -> io::Result<()> {
         self.calls.changes.run(|| self.calls.timed(|| self.file.sync_data()))

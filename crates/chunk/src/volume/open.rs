@@ -146,7 +146,7 @@ impl OpenContext {
                     io::ErrorKind::WouldBlock => VolumeOpenError::Locked { path: path.clone() },
                     _ => VolumeOpenError::Io { action: "lock", path: paths.lock(), source },
                 })?;
-            let disk::DiskHardware { device, model, serial } = raw_disk.hardware(&path);
+            let disk::DiskHardware { device, model, serial, .. } = raw_disk.hardware(&path);
             let drive = match &bucket {
                 Some(remote) => Drive { path: remote.bucket.settings().url(), ..Drive::default() },
                 None => Drive { path: path.display().to_string(), device, model, serial },

@@ -14,6 +14,9 @@ use std::{
 /// Writeback starts after this many bytes, so that the final sync is short.
 const WRITEBACK_BYTES: u64 = 8 << 20;
 
+/// For a smaller write, the wait for the device costs more CPU time than the page cache.
+const MIN_UNCACHED_BYTES: usize = 256 * 1024;
+
 /// A file under `tmp/`. It is removed if it is dropped before the commit. Its methods block.
 pub(super) struct TemporaryChunk {
     shared: Arc<FileStore>,
@@ -46,8 +49,15 @@ impl TemporaryChunk {
 
     pub(super) fn append(&mut self, slices: &[Bytes]) -> Result<(), VolumeError> {
         self.shared.health.check()?;
-        let bufs: Vec<_> = slices.iter().map(|s| IoSlice::new(s)).collect();
-        let written = self.file.write_all_at(&bufs, self.bytes);
+        let written = match slices {
+            [batch] if self.shared.writes_uncached && batch.len() >= MIN_UNCACHED_BYTES => {
+                self.file.write_uncached(batch, self.bytes)
+            }
+            _ => {
+                let bufs: Vec<_> = slices.iter().map(|s| IoSlice::new(s)).collect();
+                self.file.write_all_at(&bufs, self.bytes)
+            }
+        };
         written.map_err(|e| self.shared.on_write_error("write a chunk", e))?;
         self.bytes += slices.iter().map(|s| s.len() as u64).sum::<u64>();
         let dirty_bytes = self.bytes - self.writeback_offset;
