@@ -24,6 +24,19 @@ async fn put(fixture: &ServerFixture, n: u32) -> BufferedResponse {
 }
 
 #[tokio::test]
+async fn a_read_uses_the_disk_only_from_the_first_miss_of_the_page_cache() {
+    let fixture = ServerFixture::new().await;
+    let stored = chunk(&name(1), name(1).blob, 4 << 20);
+    assert_eq!(fixture.put(&name(1), stored.clone()).await.status, StatusCode::CREATED);
+    fixture.disk.fail(DiskCall::Open, EIO);
+    for (cached_bytes, read_errno) in [(1, 0), (300_000, 0), (u64::MAX, EIO)] {
+        fixture.disk.cached_bytes.store(cached_bytes, Ordering::SeqCst);
+        fixture.disk.fail(DiskCall::Read, read_errno);
+        assert!(fixture.get(&name(1)).await.body == stored, "{cached_bytes} cached bytes");
+    }
+}
+
+#[tokio::test]
 async fn a_failed_write_or_sync_takes_the_volume_out_of_service() {
     for (call, errno, status) in [
         (DiskCall::SyncData, ENOMEM, StatusCode::SERVICE_UNAVAILABLE),

@@ -59,7 +59,9 @@ struct FileStore {
     index: ManagedIndex,
     trash: TrashIndex,
     file_cache: FileCache,
-    can_open_cached: bool,
+    /// Whether cached chunks are opened and streamed without a blocking thread. A miss may start read-ahead in the
+    /// calling thread, which on a hard disk can wait for a seek or a full queue.
+    reads_inline: bool,
     /// Whether large writes bypass the page cache. A hard disk needs the cache to merge concurrent writes.
     writes_uncached: bool,
     next_temporary: AtomicU64,
@@ -90,7 +92,7 @@ impl FileEngine {
         let spins = disk.hardware(paths.root()).spins;
         let shared = Arc::new(FileStore {
             writes_uncached: spins == Some(false),
-            can_open_cached: disk.can_open_cached(paths.root()),
+            reads_inline: spins != Some(true) && disk.can_open_cached(paths.root()),
             disk,
             paths,
             health,
@@ -155,7 +157,7 @@ impl StorageEngine for FileEngine {
         let name = *name;
         let cached = FileReader::from_cache(&self.shared, name);
         if let Some(reader) = &cached
-            && let Some(read) = reader.read_cached(offset, bytes)
+            && let Some(read) = reader.read_page_cache(offset, bytes)
         {
             return Ok((read, reader.bytes()));
         }

@@ -47,6 +47,8 @@ pub struct FaultyDisk {
     pub hanging_path: Mutex<Option<PathBuf>>,
     /// Directory syncs so far.
     pub dir_syncs: AtomicU64,
+    /// How many bytes at the start of each file are in the page cache. With 0, no path is cached either.
+    pub cached_bytes: AtomicU64,
 }
 
 impl FaultyDisk {
@@ -83,9 +85,14 @@ fn check(faults: &[AtomicU64; CALLS], call: DiskCall) -> io::Result<()> {
 struct FaultyFile {
     file: Arc<dyn File>,
     faults: Arc<[AtomicU64; CALLS]>,
+    cached_bytes: u64,
 }
 
 impl File for FaultyFile {
+    fn read_cached(&self, buf: &mut [u8], offset: u64) -> bool {
+        offset + buf.len() as u64 <= self.cached_bytes
+            && self.file.read_at(buf, offset).is_ok_and(|read| read == buf.len())
+    }
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
         check(&self.faults, DiskCall::Read)?;
         self.file.read_at(buf, offset)
@@ -117,7 +124,16 @@ impl Disk for FaultyDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
         self.check(DiskCall::Open)?;
         let file = OsDisk.open(path, mode)?;
-        Ok(Arc::new(FaultyFile { file, faults: self.faults.clone() }))
+        Ok(Arc::new(FaultyFile { file, faults: self.faults.clone(), cached_bytes: 0 }))
+    }
+    fn can_open_cached(&self, _: &Path) -> bool {
+        true
+    }
+    fn open_cached(&self, path: &Path) -> Option<(Arc<dyn File>, u64)> {
+        let cached_bytes = Some(self.cached_bytes.load(Ordering::SeqCst)).filter(|n| *n > 0)?;
+        let file = OsDisk.open(path, OpenMode::Read).ok()?;
+        let length = file.len().ok()?;
+        Some((Arc::new(FaultyFile { file, faults: self.faults.clone(), cached_bytes }), length))
     }
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         OsDisk.rename(from, to)

@@ -17,6 +17,7 @@ use http_body_util::{BodyExt, StreamBody};
 use model::ChunkName;
 use std::{ops::Range, sync::Arc};
 use stripe::FULL_BLOCK_BYTES;
+use tokio::task::coop::cooperative;
 use transport::{Body, InProcessMarker, SHORT_READ, SHORT_READ_BYTES, full_body};
 
 /// Reads in flight or waiting to be sent, per request: one is sent while the next is read.
@@ -101,7 +102,7 @@ fn read(
         (bytes > 0).then(|| match reader.read_cached(rest.start, bytes as usize) {
             Some(piece) => {
                 rest.start += bytes;
-                stream::once(ready(Ok(piece))).left_stream()
+                stream::once(cooperative(ready(Ok(piece)))).left_stream()
             }
             None => {
                 read_ahead(reader.clone(), std::mem::take(&mut rest), piece_bytes).right_stream()
@@ -146,7 +147,7 @@ fn frames(
         let _ = &in_flight;
         match read {
             Ok(bytes) => {
-sent.increment(bytes.len() as u64);
+                sent.increment(bytes.len() as u64);
                 Ok(Frame::data(bytes))
             }
             Err(error) => {

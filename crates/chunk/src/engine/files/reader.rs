@@ -34,7 +34,7 @@ impl FileReader {
     /// Opens a chunk if that needs no access to the disk.
     pub(super) fn open_without_blocking(shared: &Arc<FileStore>, name: ChunkName) -> Option<Self> {
         // A file that is kept for short reads must be evicted, and closing it can block.
-        if !shared.can_open_cached || shared.file_cache.get(&name).is_some() {
+        if !shared.reads_inline || shared.file_cache.get(&name).is_some() {
             return None;
         }
         let (file, bytes) = shared.disk.open_cached(&shared.paths.chunk(&name))?;
@@ -61,6 +61,13 @@ impl FileReader {
     pub(super) fn from_cache(shared: &Arc<FileStore>, name: ChunkName) -> Option<Self> {
         let (file, bytes) = shared.file_cache.get(&name)?;
         Some(Self { shared: shared.clone(), file, name, bytes })
+    }
+
+    /// Reads exactly `bytes`, if they are in the page cache.
+    pub(super) fn read_page_cache(&self, offset: u64, bytes: usize) -> Option<Bytes> {
+        offset.checked_add(bytes as u64).filter(|end| *end <= self.bytes)?;
+        let mut buffer = BUFFERS.take(bytes.min(READ_BYTES));
+        self.file.read_cached(buffer.as_mut(), offset).then(|| buffer.freeze())
     }
 
     /// Reads; blocking.
@@ -99,10 +106,8 @@ impl ChunkReader for FileReader {
     }
 
     fn read_cached(&self, offset: u64, bytes: usize) -> Option<Bytes> {
-        self.shared.health.check().ok()?;
-        offset.checked_add(bytes as u64).filter(|end| *end <= self.bytes)?;
-        let mut buffer = BUFFERS.take(bytes.min(READ_BYTES));
-        self.file.read_cached(buffer.as_mut(), offset).then(|| buffer.freeze())
+        self.shared.health.check().ok().filter(|()| self.shared.reads_inline)?;
+        self.read_page_cache(offset, bytes)
     }
 
     async fn read(&self, offset: u64, bytes: usize) -> Result<Bytes, VolumeError> {
