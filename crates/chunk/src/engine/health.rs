@@ -16,7 +16,8 @@ use std::{
     },
 };
 
-/// Total buffer bytes of all requests of a server. With more requests, each buffer shrinks.
+/// Total buffer bytes of all requests of a server. With more requests, each buffer shrinks. Uploads use up to twice
+/// this, because they fill one batch while they write another.
 const BUFFERS_BYTES: usize = 16 << 20;
 
 /// The smallest buffer of a request; smaller ones cost more in calls than they save.
@@ -236,8 +237,7 @@ impl HealthMonitor {
         (blocks * stripe::FULL_BLOCK_BYTES).min(READ_BYTES)
     }
 
-    /// The bytes that one request writes at a time, within the same bound. An upload fills a second buffer meanwhile.
-    /// A power of two keeps writes aligned to pages, and buffers reusable.
+    /// The bytes that one request writes at a time. A power of two keeps writes aligned to pages, and buffers reusable.
     pub(crate) fn batch_bytes(&self) -> usize {
         1 << self.bytes_per_request().clamp(MIN_BUFFER_BYTES, WRITE_BYTES).ilog2()
     }

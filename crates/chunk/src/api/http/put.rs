@@ -50,7 +50,7 @@ where
         let ((), batch) = try_join(writing, batches.next(batch_bytes)).await?;
         verifier.push(batch.clone()).map_err(verify_error)?;
         let is_last = batch.len() < batch_bytes;
-        unwritten = vec![batch];
+        unwritten = Vec::from_iter((!batch.is_empty()).then_some(batch));
         if is_last {
             break;
         }
@@ -74,6 +74,9 @@ struct BatchReader<'a, B> {
 impl<B: HttpBody<Data = Bytes, Error: std::fmt::Display>> BatchReader<'_, B> {
     /// The next `bytes` of the body, or fewer at its end.
     async fn next(&mut self, bytes: usize) -> Result<Bytes, ChunkHttpError> {
+        if !self.receive().await? {
+            return Ok(Bytes::new());
+        }
         let (mut buffer, mut filled) = (BUFFERS.take(bytes), 0);
         while filled < bytes && self.receive().await? {
             let run = self.frame.len().min(bytes - filled);

@@ -155,6 +155,9 @@ pub(super) struct RemoteWriter {
 #[async_trait]
 impl ChunkWriter for RemoteWriter {
     async fn write(&mut self, slices: Vec<Bytes>) -> Result<(), VolumeError> {
+        if slices.is_empty() {
+            return Ok(());
+        }
         let (file, offset, mut checksum) = (self.file.clone(), self.bytes, self.checksum.clone());
         self.bytes += slices.iter().map(|slice| slice.len() as u64).sum::<u64>();
         let written = self.upload.remote.in_local_dir("spool a chunk", move |_, _| {
