@@ -16,6 +16,8 @@ pub struct Config {
     pub idle_timeout: Duration,
     /// How long a client may stall before it reads more of a response.
     pub send_timeout: Duration,
+    /// Whether a GET verifies a whole object against its BLAKE3, in addition to the checksums of its blocks.
+    pub hash_downloads: bool,
     /// The memory budget for transfers. A chunk server in the same process shares it.
     pub memory: Budget,
     /// Domains whose subdomains identify accounts and containers.
@@ -135,6 +137,7 @@ impl Default for Config {
             idle_timeout: Duration::from_secs(60),
             // `curl --limit-rate` reads about 10 MB in a burst, and then sleeps until its average is below the limit.
             send_timeout: Duration::from_secs(15 * 60),
+            hash_downloads: false,
             memory: Budget::new(1 << 30),
             storage_domains: Vec::new(),
             // The default region name of OpenStack's installers.

@@ -65,6 +65,11 @@ section! {
               help_default = format!("--idle-timeout if that is set, otherwise {}",
               TimeSpan(Config::default().send_timeout)))]
         send_timeout: Option<TimeSpan>,
+        /// Verify each GET of a whole object against its BLAKE3, in addition to the checksums of its
+        /// blocks
+        #[arg(long, value_name = "BOOL", variable = "CAIRN_HASH_DOWNLOADS", num_args = 0..=1,
+              default_missing_value = "true", help_default = Config::default().hash_downloads)]
+        hash_downloads: Option<bool>,
         /// Maximum bucket creations and deletions per second, per account and gateway [default:
         /// unlimited]
         #[arg(long, value_name = "NUMBER", variable = "CAIRN_CONTAINER_RATE")]
@@ -133,6 +138,7 @@ impl GatewaySection {
                 default.idle_timeout,
             )?,
             send_timeout: at_least_a_second("send timeout", send_timeout, default.send_timeout)?,
+            hash_downloads: self.hash_downloads.unwrap_or(default.hash_downloads),
             memory: limits.transfer_memory()?,
             storage_domains: self.storage_domains.clone(),
             regions: if self.regions.is_empty() { default.regions } else { self.regions.clone() },

@@ -83,7 +83,7 @@ impl GetObject {
         }
         timer.record_since_start(|s| &mut s.resolve);
         let Self { client, handle, cipher_text, .. } = self;
-        Ok(OpenObject { client, handle, located, timer, cipher_text })
+        Ok(OpenObject { client, handle, located, timer, cipher_text, checks_hash: true })
     }
 
     async fn run(mut self) -> Result<Download, Error> {
@@ -100,6 +100,7 @@ pub struct OpenObject {
     located: Arc<LocatedRevision>,
     timer: StageTimer,
     cipher_text: bool,
+    checks_hash: bool,
 }
 
 impl OpenObject {
@@ -139,6 +140,13 @@ impl OpenObject {
         Ok(page.parts.into_iter().next().map(|located| (located.offset, located.part)))
     }
 
+    /// Verifies a whole object as a range is verified: by the checksums of its blocks, without its BLAKE3. Small
+    /// objects are always verified by their BLAKE3.
+    #[must_use]
+    pub fn without_hash_check(self) -> Self {
+        Self { checks_hash: false, ..self }
+    }
+
     /// Starts reading the ranges in order. Without ranges, reads the whole object.
     ///
     /// # Errors
@@ -168,6 +176,7 @@ impl OpenObject {
                 object.clone(),
                 volumes.clone(),
                 resolved,
+                self.checks_hash,
             )?,
         };
         Ok(download.with_timer(self.timer.clone()))

@@ -245,7 +245,7 @@ impl TruncateObject {
         let bytes = range.end - range.start;
         let handle = self.handle.clone();
         let retained_data =
-            start_download(&self.client, handle, object.clone(), volumes, vec![range])?;
+            start_download(&self.client, handle, object.clone(), volumes, vec![range], true)?;
         let blob_write = BlobWrite {
             client: &self.client,
             handle: &self.handle,

@@ -17,8 +17,8 @@ pub(super) struct MultipartRead {
     pub(super) version: Arc<VersionMetadata>,
     pub(super) object: Object,
     pub(super) parts: PartPager,
-    /// Whether the whole object is read. Each part is then verified against its hash.
-    pub(super) is_whole_object: bool,
+    /// Whether each part is verified against its hash, which requires a read of the whole object.
+    pub(super) checks_hash: bool,
 }
 
 impl MultipartRead {
@@ -38,7 +38,7 @@ impl MultipartRead {
             ranges: Vec::from_iter(Some(from - start..to - start)),
             hash,
         };
-        let spans = if self.is_whole_object {
+        let spans = if self.checks_hash {
             let parts = page.parts.iter();
             parts
                 .map(|located| {

@@ -13,13 +13,14 @@ use crate::{
 use model::Object;
 use std::{ops::Range, sync::Arc};
 
-/// Starts reading ranges of a located version.
+/// Starts reading ranges of a located version. With `checks_hash`, a whole object is verified against its hash.
 pub(crate) fn start_download(
     client: &Arc<ClientContext>,
     handle: ContainerHandle,
     object: Object,
     volumes: Vec<VolumeRef>,
     ranges: Vec<Range<u64>>,
+    checks_hash: bool,
 ) -> Result<Download, Error> {
     let (name, size) = (&object.entry.name, object.entry.size);
     let mapped_bytes: u64 = object.extents().iter().map(model::Extent::length).sum();
@@ -39,15 +40,15 @@ pub(crate) fn start_download(
         metadata: version.clone(),
         damages: damages.clone(),
     };
-    let is_whole_object = matches!(ranges.as_slice(), [one] if *one == (0..size));
+    let checks_hash = checks_hash && matches!(ranges.as_slice(), [one] if *one == (0..size));
     let sections = match parts {
-        Some(parts) => MultipartRead { version, object: object.clone(), parts, is_whole_object }
+        Some(parts) => MultipartRead { version, object: object.clone(), parts, checks_hash }
             .sections(ranges.clone()),
         None => ReadSection::single(
             version,
             ChunkLocations::new(object.clone(), volumes),
             &ranges,
-            is_whole_object,
+            checks_hash,
         ),
     };
     let (parts, task) = reader::start(context, sections);

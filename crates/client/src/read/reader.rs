@@ -82,15 +82,15 @@ pub(crate) struct HashedSpan {
 pub(crate) type SectionStream = BoxStream<'static, Result<ReadSection, Error>>;
 
 impl ReadSection {
-    /// Creates the only section of an object that was located in one call. `is_whole_object` means that the ranges
-    /// cover the object, so that its hash can be verified.
+    /// Creates the only section of an object that was located in one call. With `checks_hash` the ranges must
+    /// cover the object, and its hash is verified.
     pub(crate) fn single(
         metadata: Arc<dyn ReadMetadata>,
         locations: ChunkLocations,
         ranges: &[Range<u64>],
-        is_whole_object: bool,
+        checks_hash: bool,
     ) -> SectionStream {
-        let hash = locations.object.entry.hash.filter(|_| is_whole_object);
+        let hash = locations.object.entry.hash.filter(|_| checks_hash);
         let spans = vec![HashedSpan { ranges: ranges.to_vec(), hash }];
         stream::iter([Ok(Self { metadata, locations, spans })]).boxed()
     }

@@ -46,7 +46,7 @@ pub trait DataSource: Send + Sync {
 impl DataSource for Arc<OpenObject> {
     fn read(&self, range: Range<u64>) -> Result<DataStream, Error> {
         let span = ByteRange::Span { first: range.start, last: range.end.saturating_sub(1) };
-        // A range that covers the object is read as a full read, which verifies the object's hash.
+        // A range that covers the object is read as a full read, which can verify the object's hash.
         let byte_range = if range == (0..self.object().entry.size) { None } else { Some(span) };
         Ok(OpenObject::read(self, byte_range)?.map_err(Error::from).boxed())
     }

@@ -42,6 +42,9 @@ pub struct ResolvingReader {
 pub struct ResolveOptions {
     /// Whether to read the data as well as the metadata.
     pub read_data: bool,
+    /// Whether the data is the response to a GET. Data that is copied is always verified against its hash, because the
+    /// copy gets a new one.
+    pub is_download: bool,
     /// Whether to follow manifests.
     pub follow_manifests: bool,
     /// Whether to follow symlinks.
@@ -56,6 +59,7 @@ impl Default for ResolveOptions {
     fn default() -> Self {
         Self {
             read_data: true,
+            is_download: false,
             follow_manifests: true,
             follow_links: true,
             follow_dynamic_links: true,
@@ -264,6 +268,12 @@ impl ResolvingReader {
                 (DataKind::DynamicLarge, data)
             }
             (None, None) => {
+                if options.is_download
+                    && self.gateway.as_ref().is_some_and(|gateway| !gateway.config.hash_downloads)
+                {
+                    opened = opened
+                        .map(|opened| Arc::new(Arc::unwrap_or_clone(opened).without_hash_check()));
+                }
                 let source = opened.clone().map(|opened| match reserving {
                     Some(gateway) => gateway.with_reservation(
                         &full_name.account,

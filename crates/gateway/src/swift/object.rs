@@ -82,6 +82,7 @@ async fn get(call: &SwiftCall, access: &ClusterAccess, which: Which) -> SwiftRes
     let options = ResolveOptions {
         // Part offsets are in the manifest's body.
         read_data: call.method == Method::GET || call.query.has("part-number"),
+        is_download: true,
         follow_manifests: !call.wants_manifest(),
         follow_links: !call.wants_link(),
         ..ResolveOptions::default()

@@ -55,6 +55,7 @@ pub async fn get(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     let number = part_number(call)?;
     let options = ResolveOptions {
         read_data: call.method == Method::GET || number.is_some(),
+        is_download: true,
         ..ResolveOptions::default()
     };
     let (_, mut resolved) =
