@@ -32,7 +32,7 @@ async fn a_read_uses_the_disk_only_from_the_first_miss_of_the_page_cache() {
     for (cached_bytes, read_errno) in [(1, 0), (300_000, 0), (u64::MAX, EIO)] {
         fixture.disk.cached_bytes.store(cached_bytes, Ordering::SeqCst);
         fixture.disk.fail(DiskCall::Read, read_errno);
-        assert!(fixture.get(&name(1)).await.body == stored, "{cached_bytes} cached bytes");
+        assert!(fixture.get(&name(1)).await.body.unwrap() == stored, "{cached_bytes} cached bytes");
     }
 }
 
