@@ -350,6 +350,7 @@ fn containers_can_be_purged_snapshotted_frozen_and_emptied() {
     // `account refresh` rebuilds the counters that `account flush` cleared.
     assert!(ok("account flush default").stderr.contains("data remains"));
     assert!(ok("container list").stdout.is_empty());
+    assert!(ok("account delete default").stderr.contains("remains"));
     ok("account refresh --all");
     assert_eq!(json("account show default")["objects"], 4);
     let refreshed = json("container refresh c");

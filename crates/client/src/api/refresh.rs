@@ -116,6 +116,12 @@ impl Client {
         refreshing.try_flatten_stream().boxed()
     }
 
+    /// Counts an account's containers, including those missing from its listing. Scans all containers of the cluster.
+    #[boxed]
+    pub async fn count_containers(&self, account: &AccountName) -> Result<usize, Error> {
+        Ok(self.find_containers(Some(account)).await?.get(account).map_or(0, BTreeSet::len))
+    }
+
     /// Finds the containers of one account or of all accounts, including those missing from their account's listing.
     async fn find_containers(
         &self,

@@ -89,6 +89,16 @@ pub async fn run(command: AccountCommand, output: Output) -> anyhow::Result<Exit
                     output
                         .show(&view, |view| format!("deleted account {}", printable(view.account)))
                 });
+                if result.is_ok()
+                    && !output.json
+                    && let Ok(count @ 1..) = client.count_containers(&account).await
+                {
+                    output.note(&format!(
+                        "warning: the data of {} remains; `cairn account refresh --all` restores \
+                         the account",
+                        words::format_count(count as u64, "bucket")
+                    ));
+                }
                 batch.record(merge_output_error(result))?;
             }
             return Ok(batch.exit());
