@@ -6,15 +6,23 @@ mod support;
 use bytes::Bytes;
 use chunk::{ChunkDependencies, ChunkServer};
 use disk::OsDisk;
+use futures::future::BoxFuture;
 use model::{BlobId, ChunkName, Method, WriteId};
 use proto::v1::{self, volumes_server::Volumes as _};
 use reed_solomon_erasure::galois_8::ReedSolomon;
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    path::PathBuf,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
 use stripe::{BlockSeed, StoredFooter, StripeGeometry, StripeHasher, StripesHash};
 use support::{BufferedResponse, make_volume, names_in};
 use tokio::sync::oneshot;
 use tonic::{Code, Request, Status};
-use transport::{App, serve};
+use transport::{App, Body, HttpHandler, serve};
 
 const BLOCK: usize = 65_536;
 const BLOB: BlobId = BlobId([3; 16]);
@@ -29,7 +37,20 @@ struct RebuildFixture {
     method: Method,
     length: usize,
     chunks: Vec<(ChunkName, Vec<u8>)>,
+    handler: Arc<CountingHandler>,
     _stop: oneshot::Sender<()>,
+}
+
+struct CountingHandler {
+    inner: Box<dyn HttpHandler>,
+    requests: AtomicUsize,
+}
+
+impl HttpHandler for CountingHandler {
+    fn handle(&self, request: http::Request<Body>) -> BoxFuture<'_, http::Response<Body>> {
+        self.requests.fetch_add(1, Ordering::Relaxed);
+        self.inner.handle(request)
+    }
 }
 
 /// The chunks of a metachunk as FORMAT.md describes them, encoded by the reference library.
@@ -100,15 +121,17 @@ impl RebuildFixture {
         let server =
             ChunkServer::open_with(config, ChunkDependencies::new(Arc::new(OsDisk))).await.unwrap();
         let grpc = tonic::service::Routes::new(server.grpc_service(support::pool()));
-        let handler = Arc::new(server.http_handler(support::capabilities()));
-        let app = App::new(support::key(), grpc, Some(handler), Arc::new(|| Ok(())), None);
+        let inner = Box::new(server.http_handler(support::capabilities()));
+        let handler = Arc::new(CountingHandler { inner, requests: AtomicUsize::new(0) });
+        let app = App::new(support::key(), grpc, Some(handler.clone()), Arc::new(|| Ok(())), None);
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
         let (stop, stopped) = oneshot::channel::<()>();
         tokio::spawn(serve(listener, app, async move { drop(stopped.await) }, Duration::ZERO));
         let service = chunk::grpc::ControlService::new(server.volumes().clone(), support::pool());
         let chunks = encode(method, length, BLOB);
-        let fixture = Self { dir, server, service, address, method, length, chunks, _stop: stop };
+        let fixture =
+            Self { dir, server, service, address, method, length, chunks, handler, _stop: stop };
         for (name, body) in &fixture.chunks {
             fixture.put(u32::from(name.position) + 1, name, body.clone()).await;
         }
@@ -349,6 +372,51 @@ async fn a_deletion_cancels_the_rebuild_of_its_chunk() {
     assert_eq!(rebuilt.unwrap_err().code(), Code::Aborted);
     assert!(failures.is_empty());
     assert_eq!(fixture.files_on_spare().await, 0);
+}
+
+#[tokio::test]
+async fn a_small_chunk_takes_one_request_per_source() {
+    let (erasure, copies) = ("ec/algo=rs_vand,k=4,m=2", "plain/nb_copy=3");
+    for (method, sources, expected) in [(erasure, !0b10, 4), (erasure, !0, 1), (copies, !0b10, 1)] {
+        let fixture = RebuildFixture::new(method, 2 * BLOCK).await;
+        let mut counts = Vec::new();
+        // Hedged reads add requests on a busy machine.
+        for write in 5..10 {
+            fixture.rebuild(fixture.request(1, write, sources)).await.unwrap();
+            fixture.assert_rebuilt(1, write);
+            counts.push(fixture.handler.requests.swap(0, Ordering::Relaxed));
+            std::fs::remove_file(fixture.path(fixture.spare_volume(), &new_name(1, write)))
+                .unwrap();
+        }
+        assert!(counts.contains(&expected), "{method}: {counts:?}");
+    }
+}
+
+#[tokio::test]
+async fn damage_in_the_source_of_the_footer_is_reported() {
+    let edits: [fn(&mut Vec<u8>); 4] = [
+        |stored| stored[9] ^= 1,
+        |stored| stored.insert(0, 1),
+        |stored| stored.truncate(100),
+        |stored| *stored.last_mut().unwrap() ^= 1,
+    ];
+    for edit in edits {
+        let fixture = RebuildFixture::new("ec/algo=rs_vand,k=2,m=2", 3 * BLOCK).await;
+        fixture.damage(1, edit);
+        assert_eq!(fixture.rebuild(fixture.request(0, 5, 0b1110)).await.unwrap().lost, [1]);
+        fixture.assert_rebuilt(0, 5);
+    }
+}
+
+#[tokio::test]
+async fn a_chunk_that_the_index_lacks_is_not_replaced() {
+    let fixture = RebuildFixture::new("ec/algo=rs_vand,k=2,m=1", 100).await;
+    let path = fixture.path(fixture.spare_volume(), &new_name(0, 5));
+    std::fs::write(&path, &fixture.chunks[0].1).unwrap();
+    assert_eq!(fixture.rebuild(fixture.request(0, 5, 0b110)).await.unwrap().read, 0);
+    std::fs::write(&path, b"not a chunk").unwrap();
+    let error = fixture.rebuild(fixture.request(0, 5, 0b110)).await.unwrap_err();
+    assert_eq!(error.code(), Code::AlreadyExists, "{error}");
 }
 
 #[tokio::test]

@@ -123,8 +123,8 @@ impl Rebuilder {
                         }
                     }
                 }
-                PreparedChunk::Written(writer, rebuilt) => {
-                    writer.commit().await?;
+                PreparedChunk::Written(writer, last_slices, rebuilt) => {
+                    writer.finish(last_slices).await?;
                     metrics::counter!("cairn_chunk_rebuilds_total").increment(1);
                     metrics::counter!("cairn_chunk_rebuild_bytes_total").increment(rebuilt.bytes);
                     return Ok(rebuilt);
@@ -139,10 +139,13 @@ impl Rebuilder {
         spec: &RebuildSpec,
         use_replicas: bool,
     ) -> Result<PreparedChunk, Error> {
-        if let Some(bytes) = existing_length(volume, spec).await? {
+        let candidates = replica_candidates(volume, spec).await?;
+        // A chunk that an earlier call has rebuilt is itself a candidate, if a local index has it.
+        let may_exist = !candidates.is_empty() || volume.remote.is_some();
+        if may_exist && let Some(bytes) = existing_length(volume, spec).await? {
             return Ok(PreparedChunk::Exists(bytes));
         }
-        if use_replicas && let Some(replica) = find_replica(volume, spec).await? {
+        if use_replicas && let Some(replica) = find_replica(volume, spec, candidates).await {
             return Ok(PreparedChunk::Replica(replica));
         }
         // A replica of the chunk is the cheapest source, but reading it does not prove that its stripes match the
@@ -151,6 +154,10 @@ impl Rebuilder {
             Err(error) if error.kind == ErrorKind::Corrupt && spec.has_replica_source() => {
                 tracing::warn!(chunk = %spec.name, %error, "a replica is corrupt; rebuilding from the other chunks");
                 self.write(volume, spec, false).await
+            }
+            // The index lacks the chunk.
+            Err(error) if error.kind == ErrorKind::AlreadyExists => {
+                existing_length(volume, spec).await?.map(PreparedChunk::Exists).ok_or(error)
             }
             prepared => prepared,
         }
@@ -165,10 +172,8 @@ impl Rebuilder {
     ) -> Result<PreparedChunk, Error> {
         let geometry = StripeGeometry::new(spec.method);
         let mut sources = SourceSet::new(&self.pool, spec);
-        let mut reader = sources.reader(replica)?;
-        let footer = sources.footer().await?;
-        let bytes = footer.body_bytes() + footer.encode().len() as u64;
-        let mut writer = volume.engine()?.put(&spec.name, Some(bytes)).await?;
+        let (mut reader, footer) = sources.start(replica).await?;
+        let mut writer = volume.engine()?.put(&spec.name, Some(chunk_length(&footer))).await?;
         let mut verifier = ChunkVerifier::new(&spec.name, spec.origin);
         let seed = BlockSeed::of(&spec.name, spec.origin);
         let mut stripes_hash = StripesHash::new();
@@ -185,9 +190,9 @@ impl Rebuilder {
         let footer = sources.matching_footer(footer, stripes_hash.finish()).await?;
         batch.push(footer.encode().into(), &mut verifier)?;
         let verified = verifier.finish().map_err(|e| corrupt(spec, e))?;
-        batch.write(&mut *writer).await?;
         let (read, lost) = sources.outcome();
-        Ok(PreparedChunk::Written(writer, RebuiltChunk { bytes: verified.bytes, read, lost }))
+        let rebuilt = RebuiltChunk { bytes: verified.bytes, read, lost };
+        Ok(PreparedChunk::Written(writer, batch.slices, rebuilt))
     }
 }
 
@@ -196,8 +201,8 @@ enum PreparedChunk {
     Exists(u64),
     /// The volume has the same bytes under another name.
     Replica(ChunkName),
-    /// The chunk is written but not committed.
-    Written(Box<dyn ChunkWriter>, RebuiltChunk),
+    /// The chunk is written except for these last slices, and not committed.
+    Written(Box<dyn ChunkWriter>, Vec<Bytes>, RebuiltChunk),
 }
 
 /// Slices that are not written yet.
@@ -224,10 +229,6 @@ impl SliceBatch {
         if self.bytes < self.limit {
             return Ok(());
         }
-        self.write(writer).await
-    }
-
-    async fn write(&mut self, writer: &mut dyn ChunkWriter) -> Result<(), VolumeError> {
         self.bytes = 0;
         writer.write(std::mem::take(&mut self.slices)).await
     }
@@ -250,22 +251,30 @@ async fn existing_length(volume: &Volume, spec: &RebuildSpec) -> Result<Option<u
     }
 }
 
-/// Finds a local replica: a chunk with the same data under another name, from a copy of the object or from
-/// a rebuild whose outcome was unknown.
-async fn find_replica(volume: &Volume, spec: &RebuildSpec) -> Result<Option<ChunkName>, Error> {
-    let engine = volume.engine()?;
+/// The indexed chunks whose names suggest the same data: from a copy of the object, or from a rebuild whose outcome
+/// was unknown.
+async fn replica_candidates(volume: &Volume, spec: &RebuildSpec) -> Result<Vec<ChunkName>, Error> {
+    let (engine, mut candidates) = (volume.engine()?, Vec::new());
     for prefix in spec.replica_prefixes() {
         // An incomplete index finds nothing, which only costs the reads from the sources.
         let Ok(names) = engine.list(&prefix, MAX_REPLICA_CANDIDATES).await else { continue };
-        for replica in names.into_iter().filter(|name| name.to_string().starts_with(&prefix)) {
-            if let Ok(footer) = verify(volume, &replica).await
-                && spec.matches_chunk(&footer)
-            {
-                return Ok(Some(replica));
-            }
+        candidates.extend(names.into_iter().filter(|name| name.to_string().starts_with(&prefix)));
+    }
+    Ok(candidates)
+}
+
+/// Finds a local replica: an intact chunk with the same data under another name.
+async fn find_replica(
+    volume: &Volume,
+    spec: &RebuildSpec,
+    candidates: Vec<ChunkName>,
+) -> Option<ChunkName> {
+    for replica in candidates {
+        if verify(volume, &replica).await.is_ok_and(|footer| spec.matches_chunk(&footer)) {
+            return Some(replica);
         }
     }
-    Ok(None)
+    None
 }
 
 fn chunk_length(footer: &StoredFooter) -> u64 {

@@ -8,12 +8,15 @@ use bytes::Bytes;
 use model::{Error, Hash, Method};
 use std::time::Duration;
 use stripe::read::{ChunkLoss, ChunkSources, Fragment, PositionMask, StripeData, StripeReader};
-use stripe::{StoredFooter, Stripe, fragment_crc};
-use tokio::time::sleep;
+use stripe::{FULL_BLOCK_BYTES, StoredFooter, Stripe, StripeGeometry, fragment_crc};
+use tokio::time::{sleep, timeout};
 use transport::HttpPool;
 
 /// The delay before a hedged read from one more source.
 const HEDGE_DELAY: Duration = Duration::from_secs(1);
+
+/// The largest chunk whose blocks are requested together with its footer.
+const MAX_PREFETCH_BYTES: usize = 4 * FULL_BLOCK_BYTES;
 
 /// The sources of one rebuild, their failures, and the number of bytes read from them.
 pub(super) struct SourceSet<'a> {
@@ -21,15 +24,21 @@ pub(super) struct SourceSet<'a> {
     spec: &'a RebuildSpec,
     losses: Vec<(usize, ChunkLoss)>,
     bytes_read: u64,
+    /// The position that the footer came from, and all its blocks.
+    prefetched: Option<(usize, Bytes)>,
 }
 
 impl<'a> SourceSet<'a> {
     pub(super) fn new(pool: &'a HttpPool, spec: &'a RebuildSpec) -> Self {
-        Self { pool, spec, losses: Vec::new(), bytes_read: 0 }
+        Self { pool, spec, losses: Vec::new(), bytes_read: 0, prefetched: None }
     }
 
-    /// Creates the reader. It uses a replica of the chunk under an older name only if `use_replica` is set.
-    pub(super) fn reader(&self, use_replica: bool) -> Result<StripeReader<SourceStream>, Error> {
+    /// Creates the reader and the target's footer. The reader uses a replica of the chunk under an older name only if
+    /// `use_replica` is set.
+    pub(super) async fn start(
+        &mut self,
+        use_replica: bool,
+    ) -> Result<(StripeReader<SourceStream>, StoredFooter), Error> {
         let spec = self.spec;
         let (method, width) = (spec.method, spec.method.width());
         let target = usize::from(spec.name.position);
@@ -50,14 +59,38 @@ impl<'a> SourceSet<'a> {
         };
         let mut order: Vec<usize> = (0..width).collect();
         order.sort_by_key(|position| rank(*position));
-        StripeReader::new(method, order, absent)
+        let first = if is_replicated || absent >> target & 1 == 1 {
+            order.iter().copied().find(|position| absent >> position & 1 == 0)
+        } else {
+            Some(target)
+        };
+        let footer = match self.prefetch(first.unwrap_or(target)).await {
+            Some(footer) => footer,
+            None => self.footer().await?,
+        };
+        Ok((StripeReader::new(method, order, absent)?, footer))
+    }
+
+    /// Reads a small source in one request, keeps its blocks for the reader, and returns the target's footer. A failure
+    /// is not recorded, because separate requests may still read parts of the source.
+    async fn prefetch(&mut self, position: usize) -> Option<StoredFooter> {
+        let bytes = StripeGeometry::new(self.spec.method).body_bytes(self.spec.length);
+        let bytes = usize::try_from(bytes).ok().filter(|bytes| *bytes <= MAX_PREFETCH_BYTES)?;
+        let read = footer(self.pool, self.source(position)?, self.spec, bytes);
+        let (footer, blocks) = timeout(HEDGE_DELAY, read).await.ok()?.ok()?;
+        self.prefetched = (blocks.len() == bytes).then_some((position, blocks));
+        Some(self.for_target(footer))
+    }
+
+    fn source(&self, position: usize) -> Option<&'a RebuildSource> {
+        self.spec.sources.iter().find(|source| usize::from(source.name.position) == position)
     }
 
     /// The target's footer, derived from the first source that has a valid one.
-    pub(super) async fn footer(&mut self) -> Result<StoredFooter, Error> {
+    async fn footer(&mut self) -> Result<StoredFooter, Error> {
         for source in self.usable() {
-            match footer(self.pool, &source, self.spec).await {
-                Ok(footer) => return Ok(self.for_target(footer)),
+            match footer(self.pool, &source, self.spec, 0).await {
+                Ok((footer, _)) => return Ok(self.for_target(footer)),
                 Err(loss) => self.record_loss(usize::from(source.name.position), loss),
             }
         }
@@ -75,7 +108,7 @@ impl<'a> SourceSet<'a> {
             return Ok(first);
         }
         for source in self.usable() {
-            if let Ok(footer) = footer(self.pool, &source, self.spec).await
+            if let Ok((footer, _)) = footer(self.pool, &source, self.spec, 0).await
                 && footer.stripes_hash == stripes
             {
                 return Ok(self.for_target(footer));
@@ -148,8 +181,10 @@ impl ChunkSources<SourceStream> for SourceSet<'_> {
     type Error = Error;
 
     fn open(&mut self, position: usize, stripe: &Stripe) -> Option<SourceStream> {
-        let source = self.spec.sources.iter().find(|s| usize::from(s.name.position) == position)?;
-        Some(SourceStream::new(self.pool, source.clone(), self.spec, stripe.number()))
+        let (source, first) = (self.source(position)?.clone(), stripe.number());
+        let prefetched = self.prefetched.take_if(|(from, _)| *from == position && first == 0);
+        let blocks = prefetched.map(|(_, blocks)| blocks);
+        Some(SourceStream::new(self.pool, source, self.spec, first, blocks))
     }
 
     /// Checks a replica's data against the stripe checksum, which the block's own checksum does not cover.
