@@ -275,7 +275,8 @@ async fn move_chunk(
     }) else {
         return Ok(RebuildOutcome::Stale);
     };
-    let task = RebuildTask { leader, map: &map, entry: &entry, metachunk: &metachunk_info };
+    let task =
+        RebuildTask { leader, map: &map, entry: &entry, metachunk: &metachunk_info, gate: None };
     let mut sources = task.sources(&[]);
     sources.sort_by_key(|(chunk, _)| chunk.position != position);
     task.run(&guard, &sources, (position, target)).await

@@ -1,6 +1,6 @@
 //! The repair of one metachunk.
 
-use super::{RebuildOutcome, RebuildTask, targets::choose_targets};
+use super::{RebuildOutcome, RebuildTask, gate::CommandGate, targets::choose_targets};
 use crate::{
     node::{
         chunk_rpc::{MISSING, VerifyResult},
@@ -43,6 +43,7 @@ pub struct AttemptResult {
 pub struct RepairAttempt {
     pub leader: PartitionLeader,
     pub progress: Arc<RepairProgress>,
+    pub gate: Option<Arc<CommandGate>>,
     pub meter: WorkMeter,
     pub outlook: RepairOutlook,
     pub queued: QueuedRepair,
@@ -128,8 +129,13 @@ impl RepairAttempt {
             return Ok(RepairVerdict::Done);
         };
         let map = &*self.outlook.map;
-        let task =
-            RebuildTask { leader: &self.leader, map, entry: repair, metachunk: &metachunk_info };
+        let task = RebuildTask {
+            leader: &self.leader,
+            map,
+            entry: repair,
+            metachunk: &metachunk_info,
+            gate: self.gate.as_deref(),
+        };
         let assessment = self.assess(&task).await;
         if assessment.intact != 0 {
             self.mark_intact(assessment.intact).await?;

@@ -4,6 +4,7 @@
 //! so the next leader abandons the announced chunks that it finds, and starts again.
 
 mod entry;
+mod gate;
 mod postponed;
 mod rebuild;
 mod targets;
@@ -16,6 +17,7 @@ use crate::{
     node::worker_state::{locks::MetachunkKey, losses::RepairOutlook, progress::RepairProgress},
 };
 use entry::AttemptResult;
+use gate::{CommandGate, GROUP_SIZE};
 use model::{Error, Liveness, VolumeId};
 use postponed::{AttemptStart, PostponedRepairs};
 use state::{
@@ -62,6 +64,7 @@ pub(super) struct RepairWorker {
     /// Metachunks whose repair is running or scheduled, with their tolerance.
     active: BTreeMap<MetachunkKey, (u8, AttemptStart)>,
     postponed: PostponedRepairs,
+    gate: Arc<CommandGate>,
     /// Where the last scan stopped, unless it reached the end of the queue.
     resume: Option<RepairKey>,
     /// The entry after which the next repair waits for a slot.
@@ -95,6 +98,7 @@ impl RepairWorker {
             tasks: JoinSet::new(),
             active: BTreeMap::new(),
             postponed: PostponedRepairs::default(),
+            gate: Arc::default(),
             resume: None,
             front: None,
             up: BTreeSet::new(),
@@ -245,7 +249,10 @@ impl RepairWorker {
         let start = self.postponed.start(queued.repair.positions);
         self.active.insert(MetachunkKey::of(&queued.repair), (queued.key.tolerance, start));
         self.report_activity();
+        // A metachunk that cannot survive another loss does not wait for other repairs.
+        let shares_entries = self.active.len() > GROUP_SIZE && queued.key.tolerance > 0;
         let entry = entry::RepairAttempt {
+            gate: shares_entries.then(|| self.gate.clone()),
             leader: self.leader.clone(),
             progress: self.progress.clone(),
             meter: self.meter.clone(),

@@ -3,7 +3,7 @@
 //! The new chunk's name is committed to the Raft log first (`BeginRebuilds`), so this leader or the next always either
 //! adds the chunk to the chunk map or abandons it, which deletes it.
 
-use super::{ABANDON_GRACE, targets::sources};
+use super::{ABANDON_GRACE, gate::CommandGate, targets::sources};
 use crate::{
     node::{chunk_rpc::find_volume, worker_state::locks::RepairGuard},
     worker::PartitionLeader,
@@ -25,6 +25,8 @@ pub struct RebuildTask<'a> {
     pub map: &'a ClusterMap,
     pub entry: &'a RepairRecord,
     pub metachunk: &'a RepairMetachunk,
+    /// Where the announcement and the swap wait for the commands of other rebuilds.
+    pub gate: Option<&'a CommandGate>,
 }
 
 /// The result of a rebuild that did not fail.
@@ -61,7 +63,7 @@ impl RebuildTask<'_> {
         let chunk = ChunkName { write, ..self.chunk_name(position) };
         guard.announce(chunk);
         let rebuilds = vec![AnnouncedChunk { chunk, volume: target }];
-        self.leader.propose(Command::BeginRebuilds { rebuilds }).await?;
+        self.propose(Command::BeginRebuilds { rebuilds }).await?;
         let rebuilt = match self.rebuild(source_chunks, chunk, target).await {
             Ok(rebuilt) => rebuilt,
             Err(error) => {
@@ -72,8 +74,8 @@ impl RebuildTask<'_> {
                 return Err(error);
             }
         };
-        match self.leader.propose(self.swap_command(chunk, target)).await.map_err(Error::from) {
-            Ok(_) => {}
+        match self.propose(self.swap_command(chunk, target)).await {
+            Ok(()) => {}
             // The chunk may have been recorded. If it was not, the next check of the announced chunks abandons it.
             Err(error) if error.kind == ErrorKind::Indeterminate => return Err(error),
             Err(error) => {
@@ -88,6 +90,14 @@ impl RebuildTask<'_> {
         let lost: Vec<_> = source_chunks.iter().copied().filter(is_lost).collect();
         self.leader.confirm_damage(&lost).await?;
         Ok(RebuildOutcome::Recorded(rebuilt.bytes))
+    }
+
+    async fn propose(&self, command: Command) -> Result<(), Error> {
+        if let Some(gate) = self.gate {
+            gate.wait().await;
+        }
+        self.leader.propose(command).await?;
+        Ok(())
     }
 
     fn swap_command(&self, chunk: ChunkName, volume: VolumeId) -> Command {
