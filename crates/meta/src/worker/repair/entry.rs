@@ -15,7 +15,7 @@ use crate::{
     worker::PartitionLeader,
 };
 use futures::future::join_all;
-use model::{ChunkName, Error, Liveness, VolumeId, Worker};
+use model::{ChunkName, Error, Liveness, Method, VolumeId, Worker};
 use state::{
     Command, IntactPositions,
     read::{self, QueuedRepair, RepairRecord},
@@ -243,6 +243,10 @@ impl RepairAttempt {
             timeout(CHECK_TIMEOUT, check).await.ok()?.then_some((chunk, id))
         };
         let mut others = task.sources(&assessment.damaged);
+        if let Method::Erasure { data, .. } = task.metachunk.method {
+            // A rebuild reads data chunks before parity chunks, whatever the scores of their volumes.
+            others.sort_by_key(|(chunk, _)| chunk.position >= data);
+        }
         others.drain(..if is_damaged { 0 } else { sources.min(others.len()) });
         others.retain(|(chunk, _)| self.queued.repair.positions >> chunk.position & 1 == 0);
         let lost = join_all(others.into_iter().map(is_lost)).await;
