@@ -1,7 +1,7 @@
 //! Decodes a stripe from fragments, and verifies the result.
 
+use crate::Stripe;
 use crate::read::{Fragment, PositionMask, has};
-use crate::{Stripe, StripeHasher};
 use bytes::Bytes;
 use erasure::{Codec, Error};
 use model::{MAX_WIDTH, Method};
@@ -43,11 +43,11 @@ impl StripeDecoder {
         for (j, bytes) in rebuilt {
             data[j] = bytes.into();
         }
-        let mut hasher = StripeHasher::new(stripe.fragment_bytes());
+        let mut hasher = crc32fast::Hasher::new();
         for (j, fragment) in data.iter().enumerate() {
-            hasher.push(&fragment[..stripe.fragment(j).len()]);
+            hasher.update(&fragment[..stripe.fragment(j).len()]);
         }
-        Ok((Some(hasher.finish()) == expected).then_some(data))
+        Ok((Some(hasher.finalize()) == expected).then_some(data))
     }
 
     /// Computes the fragment at a position from all data fragments of its stripe.
