@@ -71,10 +71,10 @@ pub trait File: Send + Sync {
     }
     /// Writes all slices consecutively, starting at `offset`.
     fn write_all_at(&self, bufs: &[io::IoSlice<'_>], offset: u64) -> io::Result<()>;
-    /// Writes past the page cache as far as `buf` and `offset` are aligned to pages and the file system allows it. The
+    /// Writes past the page cache as far as `bufs` and `offset` are aligned to pages and the file system allows it. The
     /// data still needs [`File::sync_data`]. No other call may use this file meanwhile.
-    fn write_uncached(&self, buf: &[u8], offset: u64) -> io::Result<()> {
-        self.write_all_at(&[io::IoSlice::new(buf)], offset)
+    fn write_uncached(&self, bufs: &[io::IoSlice<'_>], offset: u64) -> io::Result<()> {
+        self.write_all_at(bufs, offset)
     }
     /// Makes the data, and the size if it changed, survive a power loss (fdatasync).
     fn sync_data(&self) -> io::Result<()>;

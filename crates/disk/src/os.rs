@@ -83,13 +83,15 @@ impl File for OsFile {
         Ok(())
     }
 
-    fn write_uncached(&self, buf: &[u8], offset: u64) -> io::Result<()> {
+    fn write_uncached(&self, bufs: &[io::IoSlice<'_>], offset: u64) -> io::Result<()> {
         use rustix::{fs::fcntl_setfl, io::Errno};
-        let is_aligned = (buf.as_ptr().addr() | offset as usize).is_multiple_of(DIRECT_ALIGNMENT);
+        let is_aligned = |buf: &&io::IoSlice<'_>| {
+            (buf.as_ptr().addr() | buf.len() | offset as usize).is_multiple_of(DIRECT_ALIGNMENT)
+        };
+        let aligned = bufs.iter().take(MAX_SLICES).take_while(is_aligned).count();
         let mut written = 0;
-        if is_aligned && fcntl_setfl(&self.0, OFlags::DIRECT).is_ok() {
-            let pages = &buf[..buf.len() - buf.len() % DIRECT_ALIGNMENT];
-            let result = rustix::io::pwrite(&self.0, pages, offset);
+        if aligned > 0 && fcntl_setfl(&self.0, OFlags::DIRECT).is_ok() {
+            let result = rustix::io::pwritev(&self.0, &bufs[..aligned], offset);
             fcntl_setfl(&self.0, OFlags::empty())?;
             written = match result {
                 // `INVAL`: this file system needs a larger alignment.
@@ -97,7 +99,9 @@ impl File for OsFile {
                 result => result?,
             };
         }
-        self.0.write_all_at(&buf[written..], offset + written as u64)
+        let mut rest = &mut bufs.to_vec()[..];
+        io::IoSlice::advance_slices(&mut rest, written);
+        self.write_all_at(rest, offset + written as u64)
     }
 
     fn sync_data(&self) -> io::Result<()> {
@@ -329,13 +333,19 @@ mod tests {
     fn uncached_writes_are_complete_at_any_alignment() {
         let memory: Vec<u8> = (0..5 * DIRECT_ALIGNMENT).map(|at| (at % 251) as u8).collect();
         let aligned = &memory[memory.as_ptr().align_offset(DIRECT_ALIGNMENT)..];
-        let pieces = [&aligned[..8192], &aligned[1..4097], &aligned[..9000], &aligned[..4096]];
+        let pieces = [
+            &aligned[..8192],
+            &aligned[1..4097],
+            &aligned[..4096],
+            &aligned[..9000],
+            &aligned[..4096],
+        ];
         for parent in [std::env::temp_dir(), "/dev/shm".into()] {
             let dir = tempfile::tempdir_in(parent).unwrap();
             let path = dir.path().join("f");
             let file = OsDisk.open(&path, OpenMode::CreateNew).unwrap();
-            for piece in pieces {
-                file.write_uncached(piece, file.len().unwrap()).unwrap();
+            for pair in pieces.map(io::IoSlice::new).chunks(2) {
+                file.write_uncached(pair, file.len().unwrap()).unwrap();
             }
             assert!(fs::read(path).unwrap() == pieces.concat());
         }

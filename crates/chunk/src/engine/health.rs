@@ -237,9 +237,9 @@ impl HealthMonitor {
         (blocks * stripe::FULL_BLOCK_BYTES).min(READ_BYTES)
     }
 
-    /// The bytes that one request writes at a time. A power of two keeps writes aligned to pages, and buffers reusable.
+    /// The bytes that one request writes at a time.
     pub(crate) fn batch_bytes(&self) -> usize {
-        1 << self.bytes_per_request().clamp(MIN_BUFFER_BYTES, WRITE_BYTES).ilog2()
+        self.bytes_per_request().clamp(MIN_BUFFER_BYTES, WRITE_BYTES)
     }
 
     fn bytes_per_request(&self) -> usize {

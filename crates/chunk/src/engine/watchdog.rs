@@ -233,8 +233,8 @@ impl File for WatchedFile {
     fn write_all_at(&self, bufs: &[io::IoSlice<'_>], offset: u64) -> io::Result<()> {
         self.calls.changes.run(|| self.file.write_all_at(bufs, offset))
     }
-    fn write_uncached(&self, buf: &[u8], offset: u64) -> io::Result<()> {
-        self.calls.changes.run(|| self.file.write_uncached(buf, offset))
+    fn write_uncached(&self, bufs: &[io::IoSlice<'_>], offset: u64) -> io::Result<()> {
+        self.calls.changes.run(|| self.file.write_uncached(bufs, offset))
     }
     fn sync_data(&self) -> io::Result<()> {
         self.calls.changes.run(|| self.calls.timed(|| self.file.sync_data()))

@@ -18,6 +18,9 @@ use transport::{BUFFERS, Body};
 /// The timeout for a stalled body.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// The size of the buffers that a batch consists of. With one size, every freed buffer can be reused.
+const PIECE_BYTES: usize = 64 * 1024;
+
 pub(super) async fn put<B>(
     volume: &Volume,
     name: ChunkName,
@@ -41,66 +44,68 @@ where
     }
     let _in_flight = volume.health().admit_change()?;
     let mut writer = volume.engine()?.put(&name, content_length).await?;
-    let mut verifier = ChunkVerifier::new(&name, origin);
-    let (mut batches, mut unwritten) = (BatchReader { body, frame: Bytes::new() }, Vec::new());
-    loop {
-        // The next batch arrives while the disk writes the previous one.
-        let batch_bytes = volume.health().batch_bytes();
-        let writing = writer.write(unwritten).err_into();
-        let ((), batch) = try_join(writing, batches.next(batch_bytes)).await?;
-        verifier.push(batch.clone()).map_err(verify_error)?;
-        let is_last = batch.len() < batch_bytes;
-        unwritten = Vec::from_iter((!batch.is_empty()).then_some(batch));
-        if is_last {
-            break;
-        }
+    let verifier = ChunkVerifier::new(&name, origin);
+    let mut batches = BatchReader { body, verifier, frame: Bytes::new(), has_ended: false };
+    let mut batch = batches.next(volume.health().batch_bytes()).await?;
+    while !batches.has_ended {
+        // The next batch arrives while the disk writes this one.
+        let receiving = batches.next(volume.health().batch_bytes());
+        ((), batch) = try_join(writer.write(batch).err_into(), receiving).await?;
     }
     // Nothing is durable before the final check, so a chunk that fails it never existed.
-    let verified = verifier.finish().map_err(verify_error)?;
-    writer.finish(unwritten).await?;
+    let verified = batches.verifier.finish().map_err(verify_error)?;
+    writer.finish(batch).await?;
     metrics::counter!("cairn_chunk_puts_total").increment(1);
     metrics::counter!("cairn_chunk_put_bytes_total").increment(verified.bytes);
     Ok(created(verified.bytes))
 }
 
-/// Copies a body into batches that start at a page boundary. The copy also releases the sender's buffers: a sender in
-/// this process has fewer bytes in flight than a batch holds.
+/// Copies a body into buffers that are aligned to pages, and verifies it. The copy also releases the sender's buffers:
+/// a sender in this process has fewer bytes in flight than a batch holds.
 struct BatchReader<'a, B> {
     body: &'a mut Pin<Box<B>>,
     /// Received bytes that are in no batch yet.
     frame: Bytes,
+    has_ended: bool,
+    verifier: ChunkVerifier,
 }
 
 impl<B: HttpBody<Data = Bytes, Error: std::fmt::Display>> BatchReader<'_, B> {
-    /// The next `bytes` of the body, or fewer at its end.
-    async fn next(&mut self, bytes: usize) -> Result<Bytes, ChunkHttpError> {
-        if !self.receive().await? {
-            return Ok(Bytes::new());
+    /// The next `bytes` of the body, rounded down to whole buffers, or the rest of the body.
+    async fn next(&mut self, bytes: usize) -> Result<Vec<Bytes>, ChunkHttpError> {
+        let mut batch = Vec::new();
+        while batch.len() < (bytes / PIECE_BYTES).max(1) && self.receive().await? {
+            let (mut buffer, mut filled) = (BUFFERS.take(PIECE_BYTES), 0);
+            while filled < PIECE_BYTES && self.receive().await? {
+                let run = self.frame.len().min(PIECE_BYTES - filled);
+                self.frame.copy_to_slice(&mut buffer.as_mut()[filled..filled + run]);
+                filled += run;
+            }
+            let piece = buffer.freeze().slice(..filled);
+            self.verifier.push(piece.clone()).map_err(verify_error)?;
+            batch.push(piece);
         }
-        let (mut buffer, mut filled) = (BUFFERS.take(bytes), 0);
-        while filled < bytes && self.receive().await? {
-            let run = self.frame.len().min(bytes - filled);
-            self.frame.copy_to_slice(&mut buffer.as_mut()[filled..filled + run]);
-            filled += run;
-        }
-        Ok(buffer.freeze().slice(..filled))
+        Ok(batch)
     }
 
     /// Waits until `frame` has data. Returns false at the end of the body.
     async fn receive(&mut self) -> Result<bool, ChunkHttpError> {
-        while self.frame.is_empty() {
+        while self.frame.is_empty() && !self.has_ended {
             // Even an empty slice holds its buffer.
             self.frame = Bytes::new();
             let frame = tokio::time::timeout(STALL_TIMEOUT, self.body.frame()).await;
             let stalled = |_| Error::unavailable(format!("the body stalled for {STALL_TIMEOUT:?}"));
-            let Some(frame) = frame.map_err(stalled)? else { return Ok(false) };
+            let Some(frame) = frame.map_err(stalled)? else {
+                self.has_ended = true;
+                break;
+            };
             let frame = frame.map_err(|e| {
                 ChunkHttpError::invalid(format!("the request body was interrupted: {e}"))
             })?;
             // Trailers are ignored.
             self.frame = frame.into_data().unwrap_or_default();
         }
-        Ok(true)
+        Ok(!self.has_ended)
     }
 }
 

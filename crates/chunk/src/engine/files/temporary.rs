@@ -49,17 +49,14 @@ impl TemporaryChunk {
 
     pub(super) fn append(&mut self, slices: &[Bytes]) -> Result<(), VolumeError> {
         self.shared.health.check()?;
-        let written = match slices {
-            [batch] if self.shared.writes_uncached && batch.len() >= MIN_UNCACHED_BYTES => {
-                self.file.write_uncached(batch, self.bytes)
-            }
-            _ => {
-                let bufs: Vec<_> = slices.iter().map(|s| IoSlice::new(s)).collect();
-                self.file.write_all_at(&bufs, self.bytes)
-            }
+        let bufs: Vec<_> = slices.iter().map(|s| IoSlice::new(s)).collect();
+        let bytes: usize = slices.iter().map(Bytes::len).sum();
+        let written = match self.shared.writes_uncached && bytes >= MIN_UNCACHED_BYTES {
+            true => self.file.write_uncached(&bufs, self.bytes),
+            false => self.file.write_all_at(&bufs, self.bytes),
         };
         written.map_err(|e| self.shared.on_write_error("write a chunk", e))?;
-        self.bytes += slices.iter().map(|s| s.len() as u64).sum::<u64>();
+        self.bytes += bytes as u64;
         let dirty_bytes = self.bytes - self.writeback_offset;
         if dirty_bytes >= WRITEBACK_BYTES {
             // Only a hint: if it fails, the sync writes everything.
