@@ -197,7 +197,9 @@ impl RepairAttempt {
                 return Ok(RepairVerdict::Done);
             }
         }
-        if self.queue_other_lost_chunks(&task, &assessment, needed).await? {
+        // A rebuild that copies the chunk itself reads no other chunk.
+        let other_sources = if intact.contains(&position) { 0 } else { needed };
+        if self.queue_other_lost_chunks(&task, &assessment, other_sources).await? {
             return Ok(RepairVerdict::Done);
         }
         node.repairs.target_load.add(target, bytes);
