@@ -47,7 +47,7 @@ pub use io::{BoxIo, Io};
 pub use keys::{AccessKey, Keys, SecretError, read_private, write_private};
 pub use listen::{Listener, MAX_CONNECTIONS, accept, limit_connections, serve, serve_tcp};
 pub use local::InProcessMarker;
-pub use pool::{HttpPool, PoolError, SHORT_READ, SHORT_READ_BYTES};
+pub use pool::{ERROR_KIND, HttpPool, PoolError, SHORT_READ, SHORT_READ_BYTES};
 pub use seal::SealingKey;
 pub use secret::Secret;
 pub use time::ClusterTime;

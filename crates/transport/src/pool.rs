@@ -45,6 +45,9 @@ const _: () = assert!(IDLE_TIMEOUT.as_secs() + 10 <= HEADER_TIMEOUT.as_secs());
 /// Bytes a connection reads ahead.
 const BUFFER_BYTES: usize = 128 * 1024;
 
+/// The header with the kind of a chunk server's error.
+pub const ERROR_KIND: HeaderName = HeaderName::from_static("x-cairn-kind");
+
 /// The header of a *short read*: a range GET that a chunk server may serve from a file opened seconds ago.
 /// So the response does not prove that the chunk is still on the disk.
 pub const SHORT_READ: HeaderName = HeaderName::from_static("x-cairn-short");

@@ -17,7 +17,8 @@ use stripe::read::ChunkLoss;
 use stripe::{MAX_FOOTER_BYTES, StoredFooter};
 use tokio::time::timeout;
 use transport::{
-    ACCOUNT_HEADER, AccountTag, CAPABILITY, DESTINATION_CAPABILITY, HttpPool, PoolError, SHORT_READ,
+    ACCOUNT_HEADER, AccountTag, CAPABILITY, DESTINATION_CAPABILITY, ERROR_KIND, HttpPool,
+    PoolError, SHORT_READ,
 };
 
 /// A volume's address and state.
@@ -132,9 +133,6 @@ impl From<StoredFooter> for ChunkFooter {
 /// The header with the blob that a chunk's data was first written for.
 const ORIGIN_HEADER: &str = "x-cairn-origin";
 
-/// The header with the kind of a chunk server's error.
-const KIND_HEADER: &str = "x-cairn-kind";
-
 /// Timeout of a request that transfers no bulk data.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -233,7 +231,7 @@ async fn error_message(response: Response<impl http_body::Body<Data = Bytes> + U
 
 /// Classifies the error response to a read. A chunk that the server's disk cannot read is corrupt.
 async fn read_failure(response: Response<impl http_body::Body<Data = Bytes> + Unpin>) -> ChunkLoss {
-    let kind = response.headers().get(KIND_HEADER);
+    let kind = response.headers().get(ERROR_KIND);
     match kind.is_some_and(|kind| kind == ErrorKind::Corrupt.as_str()) {
         true => ChunkLoss::Corrupt(error_message(response).await),
         false => ChunkLoss::Unreachable(error_message(response).await),

@@ -6,7 +6,7 @@ use model::{Error, ErrorKind};
 use transport::{Body, full_body};
 
 /// The header with an error's kind.
-pub const KIND: HeaderName = HeaderName::from_static("x-cairn-kind");
+pub const KIND: HeaderName = transport::ERROR_KIND;
 /// The header with the number of bytes stored.
 pub const BYTES: HeaderName = HeaderName::from_static("x-cairn-bytes");
 /// The header with the blob ID under which a chunk's data was first written.

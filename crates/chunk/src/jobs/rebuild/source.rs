@@ -9,7 +9,7 @@ use std::time::Duration;
 use stripe::read::{BlockBuffer, ChunkLoss, ChunkStream, Fragment};
 use stripe::{BlockSeed, MAX_FOOTER_BYTES, StoredFooter, Stripe, StripeGeometry};
 use tokio::time::timeout;
-use transport::{Body, HttpPool, full_body};
+use transport::{Body, ERROR_KIND, HttpPool, full_body};
 
 /// The timeout for a source that sends nothing.
 const STALL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -106,7 +106,7 @@ async fn get(pool: &HttpPool, source: &RebuildSource, range: String) -> Result<B
         .body(())
         .map_err(|e| unreachable(&e))?;
     let response = pool.fetch(&source.address, request).await.map_err(|e| unreachable(&e))?;
-    let kind = response.headers().get(crate::http::KIND);
+    let kind = response.headers().get(ERROR_KIND);
     if kind.is_some_and(|kind| kind == ErrorKind::Corrupt.as_str()) {
         return Err(ChunkLoss::Corrupt("its disk cannot read it".to_owned()));
     }
