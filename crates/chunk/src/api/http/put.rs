@@ -46,11 +46,10 @@ where
     let mut writer = volume.engine()?.put(&name, content_length).await?;
     let verifier = ChunkVerifier::new(&name, origin);
     let mut batches = BatchReader { body, verifier, frame: Bytes::new(), has_ended: false };
-    let mut batch = batches.next(volume.health().batch_bytes()).await?;
+    let mut batch = batches.next(volume).await?;
     while !batches.has_ended {
         // The next batch arrives while the disk writes this one.
-        let receiving = batches.next(volume.health().batch_bytes());
-        ((), batch) = try_join(writer.write(batch).err_into(), receiving).await?;
+        ((), batch) = try_join(writer.write(batch).err_into(), batches.next(volume)).await?;
     }
     // Nothing is durable before the final check, so a chunk that fails it never existed.
     let verified = batches.verifier.finish().map_err(verify_error)?;
@@ -71,10 +70,11 @@ struct BatchReader<'a, B> {
 }
 
 impl<B: HttpBody<Data = Bytes, Error: std::fmt::Display>> BatchReader<'_, B> {
-    /// The next `bytes` of the body, rounded down to whole buffers, or the rest of the body.
-    async fn next(&mut self, bytes: usize) -> Result<Vec<Bytes>, ChunkHttpError> {
+    /// The next batch. It ends early if further requests reduce its share of the memory.
+    async fn next(&mut self, volume: &Volume) -> Result<Vec<Bytes>, ChunkHttpError> {
         let mut batch = Vec::new();
-        while batch.len() < (bytes / PIECE_BYTES).max(1) && self.receive().await? {
+        let pieces = || (volume.health().batch_bytes() / PIECE_BYTES).max(1);
+        while batch.len() < pieces() && self.receive().await? {
             let (mut buffer, mut filled) = (BUFFERS.take(PIECE_BYTES), 0);
             while filled < PIECE_BYTES && self.receive().await? {
                 let run = self.frame.len().min(PIECE_BYTES - filled);
