@@ -60,8 +60,8 @@ pub trait StorageEngine: Send + Sync + 'static {
     /// Adds the stored chunks that the index lacks.
     async fn index_unlisted_chunks(&self) -> Result<(), VolumeError>;
 
-    /// Reconciles the index with the stored chunks, and returns some of the names whose chunks have vanished.
-    /// An engine without an index has nothing to do.
+    /// Reconciles the index with the stored chunks, and returns some of the names whose chunks have vanished or are
+    /// empty. An engine without an index has nothing to do.
     async fn reconcile_index(&self) -> Result<Vec<ChunkName>, VolumeError> {
         Ok(Vec::new())
     }

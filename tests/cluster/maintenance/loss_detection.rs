@@ -29,6 +29,14 @@ fn one_lost_chunk_triggers_a_search_for_others() {
     reconcile(store);
     wait_until_settled(&scene, store, &volumes);
 
+    let emptied = chunk_file(&cluster, 0, 4);
+    std::fs::write(&emptied, "").unwrap();
+    eventually("the empty parity is replaced", TIMEOUT, || {
+        reconcile(store);
+        (!emptied.exists()).then_some(())
+    });
+    wait_until_settled(&scene, store, &volumes);
+
     // A repair checks the parity that no reader has touched.
     run(store, "worker set comparison --pause 1h").ok();
     let (data, parity) = (chunk_file(&cluster, 1, 0), chunk_file(&cluster, 1, 5));

@@ -1,10 +1,12 @@
-//! Reconciles the index with the files. Only directories are read, because a `stat` costs one seek per chunk.
+//! Reconciles the index with the files. Only directories and the lengths of a sample of the files are read, because a
+//! `stat` costs one seek per chunk.
 //!
 //! The index is not in the order of the directories. So the names of as many directories as fit into memory are
 //! collected, and the whole index is scanned for each such group.
 
 use super::{FileEngine, FileStore};
 use crate::{VolumeError, engine::StorageEngine};
+use disk::OpenMode;
 use model::ChunkName;
 use std::{
     hash::{BuildHasher, BuildHasherDefault, DefaultHasher},
@@ -17,6 +19,9 @@ const MAX_GROUP_NAMES: usize = 4 << 20;
 
 /// Directories that one blocking call reads.
 const DIRECTORIES_PER_CALL: u32 = 16;
+
+/// Files per directory that are checked for being empty, which a repair of the file system can leave behind.
+const SAMPLED_FILES: usize = 4;
 
 /// Names in one page of the index.
 const PAGE_NAMES: usize = 4096;
@@ -32,12 +37,12 @@ impl FileEngine {
             while next < total && files.len() < MAX_GROUP_NAMES {
                 let directories = next..total.min(next + DIRECTORIES_PER_CALL);
                 next = directories.end;
-                files.extend(
-                    self.run(move |store| {
-                        store.index_and_hash(directories).map_err(|e| store.index_error(e))
-                    })
-                    .await?,
-                );
+                let read = self.run(move |store| {
+                    store.read_directories(directories).map_err(|e| store.index_error(e))
+                });
+                let (hashes, empty) = read.await?;
+                files.extend(hashes);
+                vanished.extend(empty);
             }
             files.sort_unstable();
             let mut after = String::new();
@@ -61,13 +66,19 @@ impl FileEngine {
 }
 
 impl FileStore {
-    /// Indexes the files of some directories, and returns the hashes of their names.
-    fn index_and_hash(&self, directories: Range<u32>) -> io::Result<Vec<u64>> {
-        let mut hashes = Vec::new();
+    /// Indexes the files of some directories. Returns the hashes of their names, and the sampled files that are empty.
+    fn read_directories(&self, directories: Range<u32>) -> io::Result<(Vec<u64>, Vec<ChunkName>)> {
+        let is_empty = |name: &ChunkName| {
+            let file = self.disk.open(&self.paths.chunk(name), OpenMode::Read);
+            file.and_then(|file| file.is_empty()).unwrap_or(false)
+        };
+        let (mut hashes, mut empty) = (Vec::new(), Vec::new());
         for number in directories {
-            hashes.extend(self.index_directory(number)?.iter().map(hash));
+            let names = self.index_directory(number)?;
+            hashes.extend(names.iter().map(hash));
+            empty.extend(names.into_iter().take(SAMPLED_FILES).filter(is_empty));
         }
-        Ok(hashes)
+        Ok((hashes, empty))
     }
 
     /// Drops the names without a file from the index, and returns them. Names that do have a file were written after
