@@ -159,7 +159,12 @@ fn has_problem(health: &Health, kind: Kind) -> bool {
 /// The verdict as text: whether everything is readable, which further failures the objects survive, and the next step
 /// if there is one.
 pub(super) fn verdict(health: &Health, warnings: &[Warning], hosts: HostLoss) -> String {
-    let state = state(health, warnings, hosts);
+    let mut state = state(health, warnings, hosts);
+    if health.waiting > 0
+        && matches!(health.verdict, Verdict::Whole { .. } | Verdict::Reduced { .. })
+    {
+        state += " Small objects that are not packed yet are only as safe as the metadata.";
+    }
     match next_step(health, warnings) {
         Some(step) => format!("{state} Next: {step}."),
         None => state,

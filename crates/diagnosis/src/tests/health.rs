@@ -334,6 +334,15 @@ fn verdict_claims_host_tolerance_only_if_the_metadata_keeps_a_majority() {
 }
 
 #[test]
+fn verdict_excepts_small_objects_that_are_not_packed() {
+    let mut survey = Survey { nodes: super::nodes(), ..survey(&four_hosts(), &four_hosts()) };
+    survey.nodes[0].replicas[1].waiting =
+        Some(crate::WaitingStatus { contents: 1, bytes: 2, oldest_seconds: 3, trouble: None });
+    let verdict = crate::SafetyReport::new(&survey).advice.verdict;
+    assert!(verdict.ends_with("only as safe as the metadata."), "{verdict}");
+}
+
+#[test]
 fn single_disk_store_gets_one_setup_note_and_no_alarm() {
     let mut map = on_hosts([1; 8]);
     for volume in &mut map.volumes {
