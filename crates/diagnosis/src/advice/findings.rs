@@ -56,6 +56,12 @@ pub(super) fn note_of(finding: &Finding, health: &Health) -> Option<Note> {
             let step = match (out, start_server_step(finding)) {
                 (true, _) => format!("replace {disk}: mount the new one at its path"),
                 (false, Some(step)) => step,
+                (false, None) if super::safety::has_problem(health, crate::Kind::Recovering) => {
+                    format!(
+                        "wait until it switches to the restored node (`cairn recovery show`); run \
+                     `cairn volume rebuild {id}` only if {disk} is dead"
+                    )
+                }
                 (false, None) => format!(
                     "bring back {disk}; if it is dead, run `cairn volume rebuild {id}` and \
                      mount a new disk at its path"

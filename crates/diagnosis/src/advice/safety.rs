@@ -150,7 +150,7 @@ fn host_loss(survey: &Survey, health: &Health) -> HostLoss {
     }
 }
 
-fn has_problem(health: &Health, kind: Kind) -> bool {
+pub(super) fn has_problem(health: &Health, kind: Kind) -> bool {
     let matches =
         |finding: &Finding| matches!(finding, Finding::Problem { problem, .. } if *problem == kind);
     health.findings.iter().any(matches)

@@ -343,6 +343,17 @@ fn verdict_excepts_small_objects_that_are_not_packed() {
 }
 
 #[test]
+fn a_volume_that_is_down_after_a_restore_is_awaited() {
+    let mut survey = Survey { nodes: super::nodes(), ..survey(&with_down(1), &with_down(1)) };
+    let advises_waiting = |survey: &Survey| {
+        format!("{:?}", crate::SafetyReport::new(survey).advice).contains("wait until it switches")
+    };
+    assert!(!advises_waiting(&survey));
+    survey.nodes[0].recovering = true;
+    assert!(advises_waiting(&survey));
+}
+
+#[test]
 fn single_disk_store_gets_one_setup_note_and_no_alarm() {
     let mut map = on_hosts([1; 8]);
     for volume in &mut map.volumes {
