@@ -349,7 +349,7 @@ fn a_volume_that_is_down_after_a_restore_is_awaited() {
         format!("{:?}", crate::SafetyReport::new(survey).advice).contains("wait until it switches")
     };
     assert!(!advises_waiting(&survey));
-    survey.nodes[0].recovering = true;
+    survey.problems.push(Problem { kind: Kind::Recovering, text: String::new() });
     assert!(advises_waiting(&survey));
 }
 
