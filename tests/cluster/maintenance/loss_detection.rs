@@ -29,14 +29,6 @@ fn one_lost_chunk_triggers_a_search_for_others() {
     reconcile(store);
     wait_until_settled(&scene, store, &volumes);
 
-    let emptied = chunk_file(&cluster, 0, 4);
-    std::fs::write(&emptied, "").unwrap();
-    eventually("the empty parity is replaced", TIMEOUT, || {
-        reconcile(store);
-        (!emptied.exists()).then_some(())
-    });
-    wait_until_settled(&scene, store, &volumes);
-
     // A repair checks the parity that no reader has touched.
     run(store, "worker set comparison --pause 1h").ok();
     let (data, parity) = (chunk_file(&cluster, 1, 0), chunk_file(&cluster, 1, 5));
@@ -70,6 +62,20 @@ fn one_lost_chunk_triggers_a_search_for_others() {
     });
     run(store, "cluster health --require-tolerance 2 --wait 50s").ok();
     check_objects(&scene, store, 0..6);
+}
+
+#[test]
+fn an_empty_chunk_file_is_rebuilt_without_a_read() {
+    let scene = Scene::new();
+    let cluster = start_cluster(&scene, "", 1, &[6]);
+    put(&scene, &cluster.store, "EC42", 0..1);
+    // The next pass of the scrub is then weeks away.
+    run(&cluster.store, "worker run scrub --wait 50s").ok();
+    let emptied = chunk_file(&cluster, 0, 4);
+    std::fs::write(&emptied, "").unwrap();
+    reconcile(&cluster.store);
+    eventually("the empty parity is replaced", TIMEOUT, || (!emptied.exists()).then_some(()));
+    wait_until_settled(&scene, &cluster.store, &cluster.all_volumes());
 }
 
 #[test]
