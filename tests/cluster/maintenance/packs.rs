@@ -77,7 +77,8 @@ fn orphan_pack_is_not_purged_while_restored_metadata_lacks_a_pack() {
     cluster.restart(&[node]);
     let (store, trash) =
         (&cluster.store, || volumes.iter().map(|volume| trash_count(volume)).sum::<usize>());
-    store.wait_until_healthy();
+    // The cluster may never be healthy: the restored metadata names a pack that is gone.
+    wait_for_health(store, "the node serves", |health| health["counted"] == true);
     run(store, "worker set comparison --period 1s").ok();
     eventually("the new pack is in the trash", TIMEOUT, || (trash() == 6).then_some(()));
     let since = std::time::Instant::now();
