@@ -174,6 +174,8 @@ fn flipped_bit_is_detected_and_reads_stay_correct() {
     // A truncated chunk counts as missing when the chunks are checked.
     let head = |level| cluster.store.cli(&["object", "head", "c", "o", "--trust-level", level]);
     head("complete").ok();
+    // Pause repair, because an examination after the earlier damage could find this chunk first.
+    cluster.store.cli(&["worker", "set", "repair", "--pause", "1h"]).ok();
     let file = chunk_files(&cluster.all_volumes()[0]).remove(0);
     let truncated_file = std::fs::OpenOptions::new().write(true).open(file).unwrap();
     truncated_file.set_len(truncated_file.metadata().unwrap().len() - 1).unwrap();

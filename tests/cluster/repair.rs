@@ -128,6 +128,8 @@ fn read_repair_rebuilds_corrupt_and_missing_chunks() {
     let scene = Scene::new();
     let cluster = TestCluster::start(&scene, 1, &[9]);
     let live_volumes = cluster.all_volumes();
+    // Pause the scrub, or its periodic check of the files could find the losses first.
+    cluster.store.cli(&["worker", "set", "scrub", "--pause", "1h"]).ok();
     for (policy, damaged) in [("EC63S", [0, 1]), ("THREECOPIES", [0, 1])] {
         let bytes = seeded_bytes(21, 2_000_000);
         put(&cluster, &scene, "c", policy, &bytes, policy);
@@ -160,6 +162,8 @@ fn read_repair_rebuilds_corrupt_and_missing_chunks() {
         check_bytes(&cluster, "c", policy, &bytes);
         cluster.store.cli(&["object", "delete", "c", policy]).ok();
     }
+    // The earlier losses started examinations, which must not find the next one.
+    cluster.store.cli(&["worker", "set", "comparison", "--pause", "1h"]).ok();
     // Reads do not touch parity, so only `object repair` finds this loss.
     let bytes = seeded_bytes(22, 1_000_000);
     put(&cluster, &scene, "c", "parity", &bytes, "EC63");
@@ -170,6 +174,7 @@ fn read_repair_rebuilds_corrupt_and_missing_chunks() {
     let report = cluster.store.cli(&["object", "repair", "c", "parity", "--json"]).json();
     assert_eq!((&report["before"]["lost"], &report["after"]["lost"]), (&1.into(), &0.into()));
     assert_eq!(report["after"]["whole"], 9, "{report}");
+    cluster.store.cli(&["worker", "set", "comparison", "--resume"]).ok();
     assert_fully_repaired(&cluster, &["c"], &live_volumes);
 }
 
