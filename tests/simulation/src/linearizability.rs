@@ -67,7 +67,7 @@ impl<O: Timed, S: Clone + Eq + Hash, F: FnMut(&S, &O, &O) -> Vec<S>> Search<'_, 
         remaining.filter(|(_, operation)| operation.span().0 < next.span().1).any(
             |(n, operation)| {
                 let states = (self.after)(state, operation, next);
-                states.iter().any(|state| self.from(done | (1 << n), state))
+                states.iter().any(|state| self.can_complete(done | (1 << n), state))
             },
         )
     }
