@@ -1,5 +1,5 @@
 //! 10. An object has at most one null revision (version or delete marker), and a request for the version id `null`
-//! finds it.
+//!     finds it.
 //!
 //! Checked after every log entry that changes a container.
 
