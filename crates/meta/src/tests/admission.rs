@@ -232,6 +232,8 @@ async fn a_copy_with_snapshots_newer_than_its_log_says_which_to_remove() {
         take_snapshot(&node).await;
     }
     purge_log(&node).await;
+    // The purge is certain to be in the log's file only after a later entry.
+    create_accounts(&node, 90..91).await;
     // Imitate a copy of a running node: the log first, and the rest after another snapshot.
     let (log, first) = (cluster.path(0).join("log"), cluster.dir.path().join("first"));
     copy_dir(&log, &first);
@@ -253,7 +255,7 @@ async fn a_copy_with_snapshots_newer_than_its_log_says_which_to_remove() {
     std::fs::remove_file(newest).unwrap();
     let nodes = cluster.start().await;
     create_accounts(&leader(&nodes).await, 80..90).await;
-    assert_eq!(account_count(&nodes[0]), 70);
+    assert_eq!(account_count(&nodes[0]), 71);
     close_all(nodes).await;
 }
 

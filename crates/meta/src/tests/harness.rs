@@ -297,9 +297,10 @@ pub(super) async fn wait_for(description: &str, mut holds: impl FnMut() -> bool)
 /// Takes a snapshot of the data partition and waits for it.
 pub(super) async fn take_snapshot(node: &Node) {
     let partition = data_partition(node);
-    let upto = partition.metrics().last_applied;
+    // The metrics may not show the last acknowledged entry yet.
+    let upto = Some(*partition.watch_applied().borrow());
     partition.raft().trigger().snapshot().await.unwrap();
-    wait_for("a snapshot", || partition.metrics().snapshot >= upto).await;
+    wait_for("a snapshot", || partition.metrics().snapshot.map(|id| id.index) >= upto).await;
 }
 
 /// Purges the log up to the older snapshot, as the maintenance worker does.
