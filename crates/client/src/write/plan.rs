@@ -2,8 +2,9 @@
 //! drop a position, and whether enough chunks are durable.
 //!
 //! All positions open concurrently. A position that fails before its server requests the body is reopened on a spare;
-//! after that it is dropped. A position counts as failed after five seconds without progress while others advance. The
-//! limit is two seconds if a spare can replace it or a quorum is already durable, unless the others were slow too.
+//! after that it is dropped. A position counts as failed after five seconds without progress while a quorum advances.
+//! The limit is two seconds if a spare can replace it or a quorum is already durable, unless the others were slow too.
+//! A position that the quorum may need gets 30 seconds: dropping it would fail a write to servers that are only busy.
 //!
 //! The plan waits for every position. It succeeds if a quorum acknowledged, and fails as soon as a quorum is
 //! impossible.
@@ -11,7 +12,7 @@
 use model::VolumeId;
 use std::{collections::VecDeque, time::Duration};
 
-/// How long a position may stall while others advance.
+/// How long a position may stall while a quorum advances.
 pub(crate) const STALL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The shorter limit for a position that is cheap to drop. It is extended to `SLOWDOWN_FACTOR` times the time that the
@@ -19,8 +20,8 @@ pub(crate) const STALL_TIMEOUT: Duration = Duration::from_secs(5);
 const MIN_STALL_TIMEOUT: Duration = Duration::from_secs(2);
 const SLOWDOWN_FACTOR: u32 = 4;
 
-/// How long all positions may stall together while data is queued.
-pub(crate) const ALL_STALLED_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a position may stall if the quorum may need it.
+const NEEDED_STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How long a position on a remote volume may stall.
 const REMOTE_STALL_TIMEOUT: Duration = Duration::from_secs(60);
@@ -232,12 +233,13 @@ impl WritePlan {
             _ => false,
         };
         let replaceable = position.state == PositionState::Opening && !self.spares.is_empty();
-        let timeout = match self.positions.iter().any(is_ahead) {
+        let ahead = self.positions.iter().filter(|other| is_ahead(other)).count();
+        let timeout = match ahead >= if replaceable { 1 } else { self.quorum } {
             _ if self.remote && position.is_sent && self.durable() < self.quorum => {
                 REMOTE_UPLOAD_TIMEOUT
             }
             _ if self.remote => REMOTE_STALL_TIMEOUT,
-            false => ALL_STALLED_TIMEOUT,
+            false => NEEDED_STALL_TIMEOUT,
             true if replaceable || self.durable() >= self.quorum => {
                 (self.slowest_step * SLOWDOWN_FACTOR).clamp(MIN_STALL_TIMEOUT, STALL_TIMEOUT)
             }

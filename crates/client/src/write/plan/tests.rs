@@ -187,6 +187,21 @@ fn event_sequences_produce_the_expected_commands() {
             vec![stalled(1), succeed_on(&[1, 0, 3])],
         ),
         (
+            "positions that the quorum needs may lag behind another",
+            2,
+            &[],
+            connected()
+                .chain([
+                    (1, progress(9, true, &[9, 9, 9])),
+                    (1, A(0)),
+                    (29, progress(9, true, &[9, 9, 9])),
+                    (29, A(1)),
+                    (29, A(2)),
+                ])
+                .collect(),
+            vec![succeed_on(&[1, 2, 3])],
+        ),
+        (
             "all positions may stall together, up to a timeout",
             2,
             &[],
