@@ -9,7 +9,7 @@ import resource
 import subprocess
 
 import pytest
-from daemon import Daemon
+from daemon import Daemon, log_errors
 from harness import MIB, content, eventually, md5
 from wire import Request, Response, sha256
 
@@ -68,9 +68,9 @@ def run_on_new_store(start):
 
 
 def chunk_files(store):
-    """Counts the chunk files, including those that are still being written."""
+    """Lists the chunk files, including those that are still being written."""
     folders = [f"{volume}/{name}" for volume in store.ready["volumes"] for name in ("chunks", "tmp")]
-    return sum(len(files) for folder in folders for _, _, files in os.walk(folder))
+    return [f"{path}/{name}" for folder in folders for path, _, files in os.walk(folder) for name in files]
 
 
 def test_aborting_half_of_64_uploads_leaves_no_chunks_of_them(run_on_new_store):
@@ -79,26 +79,35 @@ def test_aborting_half_of_64_uploads_leaves_no_chunks_of_them(run_on_new_store):
 
 def abort_half_of_64_uploads(store, gateway, main, bucket):
     # Together they are more than the limit.
-    data, before = content("crowd", 5 * MIB), chunk_files(store)
+    data, before = content("crowd", 5 * MIB), len(chunk_files(store))
     headers = {"content-length": len(data), "x-amz-content-sha256": sha256(data)}
     keys = [f"{number:02}" for number in range(64)]
 
     def volumes_hold(objects):
-        assert chunk_files(store) - before == objects * CHUNKS
+        assert len(chunk_files(store)) - before == objects * CHUNKS
+
+    def volumes_received(size):
+        stored = 0
+        for path in chunk_files(store):
+            with contextlib.suppress(FileNotFoundError):
+                stored += os.path.getsize(path)
+        assert stored >= len(keys) * size * 1.5
 
     with contextlib.ExitStack() as stack:
         connections = [stack.enter_context(gateway.put(main, f"/{bucket}/{key}", headers).open()) for key in keys]
         for at in range(0, len(data), MIB):
             for connection in connections:
                 connection.sendall(data[at:min(at + MIB, len(data) - 1)])
+            # The sockets would hold all bodies, more than a busy machine writes before the chunks time out.
+            eventually(lambda size=at: volumes_received(size))
         eventually(lambda: volumes_hold(64))
         # Otherwise the first fsync waits for all these bytes, and on a slow disk the volumes time out.
         subprocess.run(["sync", "--file-system", store.data], check=True)
         for ending, broken in zip(connections[::2], connections[1::2], strict=True):
             ending.sendall(data[-1:])
             broken.close()
-        etags = {Response(connection).headers["etag"] for connection in connections[::2]}
-    assert etags == {f'"{md5(data)}"'}
+        responses = [Response(connection) for connection in connections[::2]]
+    assert {response.headers["etag"] for response in responses} == {f'"{md5(data)}"'}, log_errors(gateway.log())
     eventually(lambda: volumes_hold(32))
     assert main.keys(bucket) == keys[::2]
     assert main.read(bucket, keys[0]) == data
