@@ -58,7 +58,7 @@ class Scenario:
 
     def ordinary_policies_avoid_the_bucket(self):
         for number in range(20):
-            self.cli("object", "put", "cold", f"disk{number}", "-", "--policy", "SINGLE", data=os.urandom(20_000))
+            self.cli("object", "put", "cold", f"disk{number}", "-", "--policy", "SINGLE", data=os.urandom(140_000))
         self.cli("rebalance", "--wait", "60s")
         expect(not self.provider.files(CHUNKS), "an ordinary policy wrote to the bucket")
 

@@ -1,7 +1,8 @@
 //! The client library as applications use it, together with the command line.
 
 use crate::harness::{
-    Daemon, Scene, Store, empty_volume, names, seeded_bytes, server_arguments, volumes_of, within,
+    CHUNKED_BYTES, Daemon, Scene, Store, empty_volume, names, seeded_bytes, server_arguments,
+    volumes_of, within,
 };
 use client::{
     Client, Credentials, Error, InContainer, ListedName, ObjectEntry, ObjectName, Source,
@@ -199,7 +200,8 @@ fn a_request_is_found_in_the_logs_of_servers_by_its_trace_id() {
     let (account, container, object) = names("c", "o");
     let traced_client = client.traced("order-7".parse().unwrap());
     scene.run(async {
-        let put = traced_client.put_object(&account, &container, &object, seeded_bytes(1, 20_000));
+        let put =
+            traced_client.put_object(&account, &container, &object, seeded_bytes(1, CHUNKED_BYTES));
         put.policy("TWOCOPIES".parse().unwrap()).await.unwrap();
         client.get_object(&account, &container, &object).await.unwrap().bytes().await.unwrap();
         let missing_name = "none".parse().unwrap();

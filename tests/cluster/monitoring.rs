@@ -1,13 +1,13 @@
 //! Health checks, metrics and graceful shutdown, as monitoring systems and service managers use them.
 
-use crate::harness::{DaemonId, Scene, TestCluster, get};
+use crate::harness::{CHUNKED_BYTES, DaemonId, Scene, TestCluster, get};
 use std::time::Instant;
 
 #[test]
 fn daemons_serve_health_and_metrics_and_exit_on_sigterm() {
     let scene = Scene::new();
     let mut cluster = TestCluster::start(&scene, 3, &[2, 1]);
-    let bytes = scene.file("some", &[7; 20_000]);
+    let bytes = scene.file("some", &[7; CHUNKED_BYTES]);
     let file_path = bytes.to_str().unwrap();
     cluster.store.cli(&["object", "put", "c", "o", file_path, "--policy", "THREECOPIES"]).ok();
     for daemon_id in cluster.daemon_ids() {

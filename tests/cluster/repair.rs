@@ -1,8 +1,8 @@
 //! Lost chunks are rebuilt automatically. The tests verify the chunks on disk, and that no orphans remain.
 
 use crate::harness::{
-    DaemonId, Scene, TestCluster, WriteLoad, chunk_files, chunk_path, eventually, read_volume_id,
-    seeded_bytes,
+    CHUNKED_BYTES, DaemonId, Scene, TestCluster, WriteLoad, chunk_files, chunk_path, eventually,
+    read_volume_id, seeded_bytes,
 };
 use serde_json::Value;
 use std::{
@@ -188,7 +188,7 @@ fn fill(
     (0..objects)
         .map(|n| {
             let (name, bytes) =
-                (format!("o{n}"), seeded_bytes(n, 100_000 + 700_000 * (n as usize % 3)));
+                (format!("o{n}"), seeded_bytes(n, CHUNKED_BYTES + 700_000 * (n as usize % 3)));
             put(cluster, scene, "c", &name, &bytes, policies[n as usize % policies.len()]);
             (name, bytes)
         })

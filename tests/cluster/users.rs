@@ -1,8 +1,8 @@
 //! Users, roles, logins and capabilities.
 
 use crate::harness::{
-    CliOutput, Daemon, DaemonId, Scene, Store, TestCluster, chunk_files, eventually, names,
-    read_volume_id, request, seeded_bytes, server_arguments,
+    CHUNKED_BYTES, CliOutput, Daemon, DaemonId, Scene, Store, TestCluster, chunk_files, eventually,
+    names, read_volume_id, request, seeded_bytes, server_arguments,
 };
 use client::{ChunkName, Client, Error, UserKey, UserName};
 use std::{
@@ -336,7 +336,7 @@ fn chunk_request(
 fn chunk_server_requires_a_valid_capability() {
     let scene = Scene::new();
     let mut cluster = TestCluster::start(&scene, 1, &[3]);
-    let file = scene.file("file", &seeded_bytes(5, 100_000));
+    let file = scene.file("file", &seeded_bytes(5, CHUNKED_BYTES));
     let alice = cluster.store.with_user(&scene, "acme:alice", "writer");
     let put = ["object", "put", "c", "o", file.to_str().unwrap(), "--policy", "TWOCOPIES"];
     alice.cli(&put).ok();
@@ -360,7 +360,7 @@ fn chunk_server_requires_a_valid_capability() {
     assert_eq!(status("DELETE", Some(mint(cluster_secret(), u64::MAX))), 403, "another verb");
     assert_eq!(status("GET", Some(mint(cluster_secret(), 1_700_000_000))), 403, "expired");
     assert_eq!(status("GET", Some(mint(Secret::new([1; 32]), u64::MAX))), 403, "foreign");
-    assert_eq!(alice.cli(&["object", "get", "c", "o", "-"]).ok().stdout.len(), 100_000);
+    assert_eq!(alice.cli(&["object", "get", "c", "o", "-"]).ok().stdout.len(), CHUNKED_BYTES);
     for daemon_id in cluster.daemon_ids() {
         assert!(!cluster.daemon(daemon_id).log().contains(&alice.key()));
     }

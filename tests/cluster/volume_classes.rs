@@ -1,6 +1,8 @@
 //! Volume classes: a policy's chunks stay on the volumes of its class.
 
-use crate::harness::{Scene, TestShell, chunk_files, eventually, read_volume_id, seeded_bytes};
+use crate::harness::{
+    CHUNKED_BYTES, Scene, TestShell, chunk_files, eventually, read_volume_id, seeded_bytes,
+};
 use std::{path::PathBuf, time::Duration};
 
 #[test]
@@ -27,7 +29,7 @@ fn writes_packs_repairs_and_moves_stay_in_their_class() {
     shell.assert_prints("policy set FAST plain/nb_copy=2 --class fast", "on volumes of class fast");
     shell.assert_prints("policy set FAST plain/nb_copy=2", "on volumes of class fast");
     shell.assert_prints("policy set WIDE ec/algo=rs_vand,k=4,m=2 --class fast", "class fast");
-    let file = scene.file("file", &seeded_bytes(1, 100_000)).display().to_string();
+    let file = scene.file("file", &seeded_bytes(1, CHUNKED_BYTES)).display().to_string();
     shell
         .run(&format!("object put c wide {file} --policy WIDE"))
         .assert_error(2, &["class fast", "4 exist"]);
@@ -49,5 +51,5 @@ fn writes_packs_repairs_and_moves_stay_in_their_class() {
         (count_chunks(&fast[2..]) == 22).then_some(())
     });
     assert_eq!(count_chunks(&plain), 3);
-    assert!(shell.run("object get c fast9 -").ok().stdout == seeded_bytes(1, 100_000));
+    assert!(shell.run("object get c fast9 -").ok().stdout == seeded_bytes(1, CHUNKED_BYTES));
 }

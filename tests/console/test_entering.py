@@ -38,7 +38,7 @@ def test_a_new_user_uploads_a_folder_looks_shares_and_deletes(new_tab, tmp_path)
     (trip / "empty").mkdir()
     for number in range(120):
         (trip / "raw" / f"{number}.bin").write_bytes(bytes([number]) * number)
-    (trip / "notes.txt").write_text("a heap of stones\n" * 2000)
+    (trip / "notes.txt").write_text("a heap of stones\n" * 8000)  # too large to be stored inline
 
     with printed_link(tmp_path / "data") as link:
         tab = new_tab(link.split("/enter")[0])

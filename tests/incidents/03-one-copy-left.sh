@@ -3,7 +3,7 @@
 # Passes if the store is restored first from the surviving node, and then from the volumes.
 . "$(dirname "$0")/lib.sh"
 cluster 3 4 0
-objects things 10 20000
+objects things 10 140000
 "$CAIRN" member list --voters 3 --wait 60s >/dev/null
 kill9 meta2 meta3; rm -rf "$T/meta2" "$T/meta3"; stop meta1
 "$CAIRN" backup --offline "$T/meta1" --out "$T/backup" || exit 1

@@ -3,7 +3,7 @@
 . "$(dirname "$0")/lib.sh"
 META_FLAGS+=(--volume-grace 20s)
 cluster 1 4 0
-objects cold 20 100000
+objects cold 20 140000
 "$CAIRN" worker set scrub --period 5s    # instead of 30 days
 rot() { # flips a byte in the chunk at a position of every object
     for o in $(seq 20); do

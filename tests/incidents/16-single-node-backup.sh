@@ -3,7 +3,7 @@
 # Passes if each backup can be restored, and contains the objects that were written before it.
 . "$(dirname "$0")/lib.sh"
 cluster 1 4 0
-objects things 10 20000
+objects things 10 140000
 churn things
 for i in {0..9}; do "$CAIRN" backup "$T/backup$i" || exit 1; done
 kill9 writer

@@ -61,7 +61,8 @@ cluster() {
     done
     say "the cluster did not start"; exit 99
 }
-# objects CONTAINER COUNT SIZE: stores files of random bytes and keeps them in $T/src/CONTAINER
+# objects CONTAINER COUNT SIZE: stores files of random bytes and keeps them in $T/src/CONTAINER.
+# Above 128 KiB, each gets chunks of its own.
 objects() {
     local n
     mkdir -p "$T/src/$1"

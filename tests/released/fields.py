@@ -89,7 +89,7 @@ def fields(path: str, value: Any) -> Iterator[str]:
 
 def printed(server: Server) -> set[str]:
     Path("small").write_bytes(b"small")
-    Path("large").write_bytes(b"large" * 20_000)
+    Path("large").write_bytes(b"large" * 40_000)
     Path("tree").mkdir()
     Path("tree/file").write_bytes(b"file")
     ready = server.daemon.ready()

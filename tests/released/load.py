@@ -62,7 +62,7 @@ class Writer(ABC):
         try:
             self.verify_current(target)
             if target.possible == [None] or draw < 0.45:
-                target.possible.append(content := self.random.randbytes(self.random.choice((9, 4096, 70_000))))
+                target.possible.append(content := self.random.randbytes(self.random.choice((9, 4096, 140_000))))
                 version = self.put(target.name, content)
                 if self.versioned:
                     target.versions[version] = content

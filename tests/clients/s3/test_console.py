@@ -166,7 +166,7 @@ def test_a_shortcut_replaces_no_policy(server, container):
 
 
 def test_a_reader_sees_chunks_and_a_reseller_no_backups(server, container):
-    server.cairn("object", "put", "-a", "a", container, "large", "-", input=bytes(100_000))
+    server.cairn("object", "put", "-a", "a", container, "large", "-", input=bytes(200_000))
     reader = ConsoleSession(server, "a:reader", container)
     assert "survives the loss of any 2 volumes" in reader.get("object?name=large").text
     server.cairn("user", "create", "seller", "--role", "reseller", "--key", "a key")

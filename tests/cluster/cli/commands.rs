@@ -1,8 +1,8 @@
 //! The effects, output and exit codes of commands. `errors` covers invalid requests.
 
 use crate::harness::{
-    CliOutput, Daemon, DaemonId, Scene, Store, TestCluster, eventually, seeded_bytes,
-    server_arguments,
+    CHUNKED_BYTES, CliOutput, Daemon, DaemonId, Scene, Store, TestCluster, eventually,
+    seeded_bytes, server_arguments,
 };
 use std::{
     path::Path,
@@ -75,7 +75,7 @@ fn account_quota_accepts_units() {
 fn messages_identify_the_error_and_report_the_tolerance() {
     let scene = Scene::new();
     let (_server, store) = start_server(&scene);
-    let file = scene.file("file", &seeded_bytes(1, 20_000));
+    let file = scene.file("file", &seeded_bytes(1, CHUNKED_BYTES));
     let file_path = file.to_str().unwrap();
     store.cli(&["object", "put", "c", "o", file_path]).ok();
     for line in
@@ -184,7 +184,7 @@ fn shared_disk_is_counted_once_and_volumes_keep_their_reserve() {
     };
     let mut full = chunk("full", "secret", &["--reserve", "1PiB"]);
     full.ready();
-    let file = scene.file("file", &seeded_bytes(1, 20_000));
+    let file = scene.file("file", &seeded_bytes(1, CHUNKED_BYTES));
     let put = ["object", "put", "c", "o", file.to_str().unwrap(), "--policy", "THREECOPIES"];
     eventually("the volume is known to be full", TIMEOUT, || {
         let problems = cluster.store.status()["problems"].to_string();

@@ -1,7 +1,7 @@
 //! Recursive uploads and downloads of directories, with special files and with interruptions.
 
 use crate::harness::{
-    CliOutput, Daemon, Scene, Store, TestCluster, as_soon_as, chunk_files, eventually,
+    CliOutput, Daemon, Scene, Store, TestCluster, TestShell, as_soon_as, chunk_files, eventually,
     seeded_bytes, server_arguments, volumes_of,
 };
 use rustix::process::{Pid, Signal, kill_process};
@@ -22,11 +22,11 @@ use std::{
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-fn start_server(scene: &Scene) -> (Daemon, Store, Vec<PathBuf>) {
+fn start_server(scene: &Scene) -> (Daemon, Store) {
     let mut server = scene.daemon("server", &server_arguments(scene, &scene.path("data")));
     let ready = server.ready();
     let store = Store { credentials: ready["credentials"].as_str().unwrap().into() };
-    (server, store, volumes_of(&ready))
+    (server, store)
 }
 
 /// Writes a file with an mtime in the past, old enough that the command trusts it to detect changes.
@@ -204,7 +204,8 @@ fn signal(child: &Child, signal: Signal) {
 #[test]
 fn interrupted_transfers_resume() {
     let scene = Scene::new();
-    let (_server, store, volumes) = start_server(&scene);
+    let (mut server, shell) = TestShell::start_with(&scene, &["--small-bytes=0"]);
+    let (store, volumes) = (shell.store, volumes_of(&server.ready()));
     let (tree, download_dir) = (large_directory(&scene), scene.path("back"));
     let (tree_path, download_path) = (tree.to_str().unwrap(), download_dir.to_str().unwrap());
     let count_listed =
@@ -272,7 +273,7 @@ fn interrupted_transfers_resume() {
 #[test]
 fn files_that_cannot_be_uploaded_are_reported() {
     let scene = Scene::new();
-    let (_server, store, _) = start_server(&scene);
+    let (_server, store) = start_server(&scene);
     let tree = scene.path("tree");
     let tree_path = tree.to_str().unwrap();
     write(&tree.join("good"), b"good", 100);
@@ -343,7 +344,7 @@ fn while_file_changes<T>(
 #[test]
 fn changing_file_is_stored_consistently_or_rejected() {
     let scene = Scene::new();
-    let (_server, store, _) = start_server(&scene);
+    let (_server, store) = start_server(&scene);
     let (tree, bytes) = (scene.path("tree"), seeded_bytes(5, 8_000_000));
     let log = tree.join("log");
     let (tree_path, log_path) = (tree.to_str().unwrap(), log.to_str().unwrap());
@@ -376,7 +377,7 @@ fn changing_file_is_stored_consistently_or_rejected() {
 #[test]
 fn download_never_writes_outside_the_target_directory() {
     let scene = Scene::new();
-    let (_server, store, _) = start_server(&scene);
+    let (_server, store) = start_server(&scene);
     let file = scene.file("file", b"hostile");
     let unsafe_names = [
         "../up",

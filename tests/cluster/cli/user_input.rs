@@ -1,12 +1,12 @@
 //! Sizes, dates and durations as people type them, and names that contain terminal escape sequences.
 
-use crate::harness::{Scene, TestShell, empty_volume, volumes_of};
+use crate::harness::{CHUNKED_BYTES, Scene, TestShell, empty_volume, volumes_of};
 
 #[test]
 fn units_and_dates_are_parsed_and_control_characters_are_escaped() {
     let scene = Scene::new();
     let (mut server, shell) = TestShell::start(&scene);
-    let file = scene.file("file", &[7; 20_000]).display().to_string();
+    let file = scene.file("file", &[7; CHUNKED_BYTES]).display().to_string();
 
     shell.text("container create books --lock --quota 1.5TiB");
     assert_eq!(shell.json("container show books")["quota"], 3_u64 << 39);

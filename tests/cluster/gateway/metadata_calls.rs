@@ -1,7 +1,7 @@
 //! The metadata calls that one request makes.
 
 use super::TestGateway;
-use crate::harness::{Scene, get};
+use crate::harness::{CHUNKED_BYTES, Scene, get};
 use std::collections::BTreeMap;
 
 const EXPIRY_HEADER: &str = "x-delete-at: 9000000000\r\n";
@@ -56,7 +56,7 @@ fn requests_make_the_same_calls_with_versions_as_without() {
     gateway.set_versioning("paused", false);
     for container in ["c", "enabled", "paused"] {
         let path = format!("{container}/o");
-        let large = ("PUT", &*path, "", &[7; 20_000][..]);
+        let large = ("PUT", &*path, "", &[7; CHUNKED_BYTES][..]);
         assert_eq!(gateway.metadata_calls(large, 201), ["prepare", "store_object"]);
         for (method, headers, status, expected) in [
             ("PUT", "", 201, &["store_small"][..]),

@@ -1,6 +1,6 @@
 //! Writers that run while a test injects faults, and a check of their objects afterwards.
 
-use super::{scene::Scene, test_data::seeded_bytes, wait::eventually};
+use super::{CHUNKED_BYTES, scene::Scene, test_data::seeded_bytes, wait::eventually};
 use client::{Client, Error, ObjectName, PolicyName, Source};
 use parking_lot::Mutex;
 use std::{
@@ -14,7 +14,7 @@ use std::{
 use tokio::task::JoinHandle;
 
 /// Object sizes, used in rotation: empty, small enough for a pack, within one stripe, and with several stripes.
-const SIZES: [usize; 5] = [1, 70_000, 0, 400_000, 5_000];
+const SIZES: [usize; 5] = [1, CHUNKED_BYTES, 0, 400_000, 5_000];
 
 /// One in this many writes overwrites the same object.
 const OVERWRITE_EVERY: u64 = 3;

@@ -3,7 +3,7 @@
 //! Each client uses its own names and has one request in flight. An object must therefore reflect its last acknowledged
 //! change, or a later change whose outcome is unknown. A change that was definitely rejected must have no effect.
 
-use super::{Scene, names, test_data::seeded_bytes};
+use super::{CHUNKED_BYTES, Scene, names, test_data::seeded_bytes};
 use client::{Client, Error, Source};
 use parking_lot::Mutex;
 use rand::{RngExt, rngs::StdRng, seq::IndexedRandom};
@@ -22,7 +22,7 @@ const NAMES: usize = 20;
 
 /// Policies, and object sizes: empty, within one block, within one stripe, and with several stripes.
 const POLICIES: [&str; 3] = ["EC42", "THREECOPIES", "SINGLE"];
-const SIZES: [usize; 7] = [0, 1, 4_000, 60_000, 70_000, 400_000, 1_500_000];
+const SIZES: [usize; 7] = [0, 1, 4_000, 60_000, CHUNKED_BYTES, 400_000, 1_500_000];
 
 /// A client's pause after a failure.
 const FAILURE_PAUSE: Duration = Duration::from_millis(20);

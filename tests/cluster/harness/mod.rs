@@ -32,7 +32,7 @@ pub use replicas::{caught_up, leader_of, leaders};
 pub use scene::Scene;
 pub use shell::TestShell;
 pub use slow_link::SlowLink;
-pub use test_data::seeded_bytes;
+pub use test_data::{CHUNKED_BYTES, seeded_bytes};
 pub use volume::{chunk_files, chunk_path, empty_volume, read_volume_id, volumes_of};
 pub use wait::{as_soon_as, eventually, within};
 pub use writers::{NumberedObject, ObjectWriters};

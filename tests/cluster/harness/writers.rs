@@ -1,6 +1,6 @@
 //! Writers that never overwrite, so that every object can be checked after a restore.
 
-use super::{Scene, eventually, names, seeded_bytes};
+use super::{CHUNKED_BYTES, Scene, eventually, names, seeded_bytes};
 use client::{Client, Source};
 use parking_lot::Mutex;
 use std::{
@@ -19,7 +19,7 @@ const TIMEOUT: Duration = Duration::from_secs(180);
 const WRITERS: u64 = 4;
 
 /// Object sizes, used in rotation. The last is small enough for a pack.
-const SIZES: [usize; 3] = [20_000, 150_000, 3_000];
+const SIZES: [usize; 3] = [CHUNKED_BYTES, 150_000, 3_000];
 
 /// The time between two objects of a writer.
 const PAUSE: Duration = Duration::from_millis(100);

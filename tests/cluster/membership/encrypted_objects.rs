@@ -1,6 +1,6 @@
 //! Encrypted objects whose keys were lost with the metadata.
 
-use crate::harness::{Scene, Store, names, seeded_bytes, server_arguments_with};
+use crate::harness::{CHUNKED_BYTES, Scene, Store, names, seeded_bytes, server_arguments_with};
 use client::{Encryption, KeyHolder, Protection, Sealed};
 use serde_json::{Value, json};
 
@@ -24,7 +24,7 @@ fn lost_metadata_is_reported_and_recovery_skips_encrypted_objects() {
     let encryption = Encryption { by: KeyHolder::Customer, key: Sealed(vec![0; 60]) };
     let sealed = Protection { encryption: Some(encryption), ..Protection::default() };
     for (kind, protection) in [("plain", Protection::default()), ("sealed", sealed)] {
-        for (layout, size) in [("packed", 20), ("chunks", 20_000)] {
+        for (layout, size) in [("packed", 20), ("chunks", CHUNKED_BYTES)] {
             let (account, container, object) = names("c", &format!("{kind}-{layout}"));
             let put = client.put_object(&account, &container, &object, seeded_bytes(1, size));
             scene.run(put.protection(protection.clone()).autocreate(true)).unwrap();

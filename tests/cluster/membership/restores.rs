@@ -1,7 +1,7 @@
 //! The metadata is lost, and is restored from a backup.
 
 use super::*;
-use crate::harness::{ObjectWriters, Store, caught_up};
+use crate::harness::{CHUNKED_BYTES, ObjectWriters, Store, caught_up};
 use std::time::Instant;
 
 const BACKUP: &str = "cairn backup /backups/cairn.backup";
@@ -50,7 +50,7 @@ fn all_nodes_are_destroyed_under_load_and_restored_after_a_full_drain() {
     NumberedObject::check(&scene, &client, &listed);
     let later: Vec<_> = all_acknowledged
         .into_iter()
-        .filter(|object| !listed.contains(object) && object.bytes().len() > 16 << 10)
+        .filter(|object| !listed.contains(object) && object.bytes().len() >= CHUNKED_BYTES)
         .collect();
     operator.salvage_and_check(&later[later.len() - 6..]);
     operator.run("cairn recovery finish").ok();

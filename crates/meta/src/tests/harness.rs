@@ -130,6 +130,8 @@ impl NodeCluster {
         // No chunk server sends heartbeats.
         config.volume_silence = Duration::from_secs(3600);
         config.snapshot_log_bytes = 16 * 1024;
+        // Below the maximum, so that a valid request can exceed it.
+        config.small_bytes = 16 * 1024;
         let ahead = self.clock_offsets[n].clone();
         let clock = move || clock().saturating_add_signed(ahead.load(Ordering::Relaxed));
         let disk = NodeDisk { free: self.free.clone(), gate: self.gates[n].clone() };

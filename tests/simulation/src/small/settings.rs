@@ -16,7 +16,7 @@ pub struct Settings {
 impl Settings {
     /// Outside the small-object scenario, a quarter of the seeds store all data as chunks.
     pub fn new(mut rng: Rng, small_scenario: bool) -> Self {
-        let limits = [0, 1000, meta::Config::DEFAULT_SMALL_BYTES, MAX_SMALL_BYTES];
+        let limits = [0, 1000, 16 << 10, MAX_SMALL_BYTES];
         let small_bytes = limits[rng.within(if small_scenario { 2..4 } else { 0..4 }) as usize];
         let pack_bytes = 4096 << rng.below(4);
         let moves_per_command = [1, 2, 2, 512][rng.below(4) as usize];
