@@ -119,7 +119,7 @@ impl ChunkHandler {
         let result = match parts.method.as_str() {
             "PUT" => {
                 let _upload = volume.admit_upload(AccountTag::of_request(&parts.headers))?;
-                put::put(&volume, name, &parts.headers, body).await
+                put::put(&volume, name, parts, &self.memory, body).await
             }
             "GET" => get::get(&volume, name, parts).await.map(|result| {
                 result.map(|body| match permit {

@@ -20,6 +20,10 @@ use std::{
 /// this, because they fill one batch while they write another.
 const BUFFERS_BYTES: usize = 16 << 20;
 
+/// Replaces `BUFFERS_BYTES` for uploads from this process, given enough transfer memory. A single server receives all
+/// chunks of an upload, and this allows full batches for eight uploads of six chunks.
+const MAX_IN_PROCESS_BYTES: usize = 48 << 20;
+
 /// The smallest buffer of a request; smaller ones cost more in calls than they save.
 const MIN_BUFFER_BYTES: usize = 64 * 1024;
 
@@ -233,17 +237,25 @@ impl HealthMonitor {
     /// one block per buffer allows, so that memory does not grow with the load. Readers hash and decode whole blocks
     /// faster than parts of them.
     pub(crate) fn buffer_bytes(&self) -> usize {
-        let blocks = (self.bytes_per_request() / 2 / MIN_BUFFER_BYTES).max(1);
+        let blocks = (self.share_of(BUFFERS_BYTES) / 2 / MIN_BUFFER_BYTES).max(1);
         (blocks * stripe::FULL_BLOCK_BYTES).min(READ_BYTES)
     }
 
     /// The bytes that one request writes at a time.
     pub(crate) fn batch_bytes(&self) -> usize {
-        self.bytes_per_request().clamp(MIN_BUFFER_BYTES, WRITE_BYTES)
+        self.share_of(BUFFERS_BYTES).clamp(MIN_BUFFER_BYTES, WRITE_BYTES)
     }
 
-    fn bytes_per_request(&self) -> usize {
-        BUFFERS_BYTES / self.server_in_flight.load(Ordering::Relaxed).max(1)
+    /// Like [`Self::batch_bytes`], for a sender in this process, which has `transfer_memory` bytes for transfers.
+    pub(crate) fn in_process_batch_bytes(&self, transfer_memory: u64) -> usize {
+        // Two batches per request then fit into the cache of unused buffers, which is an eighth of that memory.
+        let total = (transfer_memory / 16).clamp(BUFFERS_BYTES as u64, MAX_IN_PROCESS_BYTES as u64);
+        self.share_of(total as usize).clamp(MIN_BUFFER_BYTES, WRITE_BYTES)
+    }
+
+    /// One request's share of `total_bytes`.
+    fn share_of(&self, total_bytes: usize) -> usize {
+        total_bytes / self.server_in_flight.load(Ordering::Relaxed).max(1)
     }
 
     /// Like [`HealthMonitor::admit`], for a request that changes the volume.
@@ -501,5 +513,14 @@ mod tests {
         }
         drop(guards);
         assert_eq!(volumes[1].batch_bytes(), WRITE_BYTES);
+    }
+
+    #[test]
+    fn in_process_batches_grow_with_the_transfer_memory_within_bounds() {
+        let volume = HealthMonitor::new(Path::new("/v"), None, Arc::default());
+        assert_eq!(volume.in_process_batch_bytes(u64::MAX), WRITE_BYTES);
+        let guards: Vec<_> = (0..64).map(|_| volume.admit().unwrap()).collect();
+        let total_mib = |mib: u64| (volume.in_process_batch_bytes(mib << 20) * guards.len()) >> 20;
+        assert_eq!([16, 256, 512, 768, 8192].map(total_mib), [16, 16, 32, 48, 48]);
     }
 }

@@ -7,13 +7,13 @@ use super::{
 use crate::volume::Volume;
 use bytes::{Buf, Bytes};
 use futures::{TryFutureExt, future::try_join};
-use http::{HeaderMap, Response, header};
+use http::{Response, header, request::Parts};
 use http_body::Body as HttpBody;
 use http_body_util::BodyExt;
 use model::{BlobId, ChunkName, Error};
 use std::{pin::Pin, time::Duration};
 use stripe::{ChunkVerifier, MAX_CHUNK_BYTES, VerifyError};
-use transport::{BUFFERS, Body};
+use transport::{BUFFERS, Body, Budget, InProcessMarker};
 
 /// The timeout for a stalled body.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
@@ -24,18 +24,19 @@ const PIECE_BYTES: usize = 64 * 1024;
 pub(super) async fn put<B>(
     volume: &Volume,
     name: ChunkName,
-    headers: &HeaderMap,
+    request: &Parts,
+    memory: &Budget,
     body: &mut Pin<Box<B>>,
 ) -> Result<Response<Body>, ChunkHttpError>
 where
     B: HttpBody<Data = Bytes> + Send,
     B::Error: std::fmt::Display + Send,
 {
-    let origin = match header_text(headers, &ORIGIN)? {
+    let origin = match header_text(&request.headers, &ORIGIN)? {
         Some(text) => text.parse::<BlobId>()?,
         None => name.blob,
     };
-    let content_length = header_text(headers, &header::CONTENT_LENGTH)?;
+    let content_length = header_text(&request.headers, &header::CONTENT_LENGTH)?;
     let content_length = content_length.map(str::parse::<u64>).transpose();
     let content_length =
         content_length.map_err(|_| ChunkHttpError::invalid("content-length is not a number"))?;
@@ -46,10 +47,15 @@ where
     let mut writer = volume.engine()?.put(&name, content_length).await?;
     let verifier = ChunkVerifier::new(&name, origin);
     let mut batches = BatchReader { body, verifier, frame: Bytes::new(), has_ended: false };
-    let mut batch = batches.next(volume).await?;
+    let is_in_process = request.extensions.get::<InProcessMarker>().is_some();
+    let batch_bytes = || match is_in_process {
+        true => volume.health().in_process_batch_bytes(memory.capacity()),
+        false => volume.health().batch_bytes(),
+    };
+    let mut batch = batches.next(batch_bytes).await?;
     while !batches.has_ended {
         // The next batch arrives while the disk writes this one.
-        ((), batch) = try_join(writer.write(batch).err_into(), batches.next(volume)).await?;
+        ((), batch) = try_join(writer.write(batch).err_into(), batches.next(batch_bytes)).await?;
     }
     // Nothing is durable before the final check, so a chunk that fails it never existed.
     let verified = batches.verifier.finish().map_err(verify_error)?;
@@ -71,9 +77,12 @@ struct BatchReader<'a, B> {
 
 impl<B: HttpBody<Data = Bytes, Error: std::fmt::Display>> BatchReader<'_, B> {
     /// The next batch. It ends early if further requests reduce its share of the memory.
-    async fn next(&mut self, volume: &Volume) -> Result<Vec<Bytes>, ChunkHttpError> {
+    async fn next(
+        &mut self,
+        batch_bytes: impl Fn() -> usize,
+    ) -> Result<Vec<Bytes>, ChunkHttpError> {
         let mut batch = Vec::new();
-        let pieces = || (volume.health().batch_bytes() / PIECE_BYTES).max(1);
+        let pieces = || (batch_bytes() / PIECE_BYTES).max(1);
         while batch.len() < pieces() && self.receive().await? {
             let (mut buffer, mut filled) = (BUFFERS.take(PIECE_BYTES), 0);
             while filled < PIECE_BYTES && self.receive().await? {
