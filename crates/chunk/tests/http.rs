@@ -258,6 +258,27 @@ async fn a_short_read_returns_the_same_as_any_range_read() {
 }
 
 #[tokio::test]
+async fn short_reads_of_a_hard_disk_always_use_a_blocking_thread() {
+    for spins in [false, true] {
+        let fixture = ServerFixture::new().await;
+        *fixture.disk.spins.lock() = Some(spins);
+        fixture.server.close().await;
+        let fixture = fixture.restart().await;
+        fixture.put(&name(1), chunk(&name(1), name(1).blob, 100)).await;
+        fixture.disk.cached_bytes.store(u64::MAX, std::sync::atomic::Ordering::SeqCst);
+        let succeeds =
+            async || short_read(&fixture, &name(1), "bytes=0-9").await.status.is_success();
+        // With a paused clock, the file stays open.
+        tokio::time::pause();
+        assert!(succeeds().await);
+        // Only blocking reads fail.
+        fixture.disk.fail(support::disk::DiskCall::Read, support::disk::EIO);
+        assert_eq!(succeeds().await, !spins);
+        tokio::time::resume();
+    }
+}
+
+#[tokio::test]
 async fn the_file_cache_hides_no_deletion_and_no_loss() {
     let fixture = ServerFixture::new().await;
     let status = async |n| short_read(&fixture, &name(n), "bytes=0-9").await.status;

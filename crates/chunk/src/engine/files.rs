@@ -59,8 +59,10 @@ struct FileStore {
     index: ManagedIndex,
     trash: TrashIndex,
     file_cache: FileCache,
-    /// Whether cached chunks are opened and streamed without a blocking thread. A miss may start read-ahead in the
-    /// calling thread, which on a hard disk can wait for a seek or a full queue.
+    /// A hard disk is read only by blocking threads. A miss of the page cache may start read-ahead in the calling
+    /// thread, which can then wait for a seek or a full queue.
+    is_hard_disk: bool,
+    /// Whether cached chunks are opened and streamed without a blocking thread.
     reads_inline: bool,
     /// Whether large writes bypass the page cache. A hard disk needs the cache to merge concurrent writes.
     writes_uncached: bool,
@@ -90,9 +92,11 @@ impl FileEngine {
         let trash = TrashIndex::open(&*disk, &paths.trash())?;
         let (index, complete) = ManagedIndex::open(dependencies, &paths.index());
         let spins = disk.hardware(paths.root()).spins;
+        let is_hard_disk = spins == Some(true);
         let shared = Arc::new(FileStore {
+            is_hard_disk,
             writes_uncached: spins == Some(false),
-            reads_inline: spins != Some(true) && disk.can_open_cached(paths.root()),
+            reads_inline: !is_hard_disk && disk.can_open_cached(paths.root()),
             disk,
             paths,
             health,
@@ -157,6 +161,7 @@ impl StorageEngine for FileEngine {
         let name = *name;
         let cached = FileReader::from_cache(&self.shared, name);
         if let Some(reader) = &cached
+            && !self.shared.is_hard_disk
             && let Some(read) = reader.read_page_cache(offset, bytes)
         {
             return Ok((read, reader.bytes()));

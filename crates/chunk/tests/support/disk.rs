@@ -1,6 +1,6 @@
 //! The machine's disk, with faults on demand.
 
-use disk::{DirEntry, Disk, DiskSpace, File, InodeCounts, OpenMode, OsDisk};
+use disk::{DirEntry, Disk, DiskHardware, DiskSpace, File, InodeCounts, OpenMode, OsDisk};
 use parking_lot::Mutex;
 use std::{
     io,
@@ -49,6 +49,8 @@ pub struct FaultyDisk {
     pub dir_syncs: AtomicU64,
     /// How many bytes at the start of each file are in the page cache. With 0, no path is cached either.
     pub cached_bytes: AtomicU64,
+    /// Whether to report a hard disk; `None` for an unknown device.
+    pub spins: Mutex<Option<bool>>,
 }
 
 impl FaultyDisk {
@@ -124,7 +126,11 @@ impl Disk for FaultyDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
         self.check(DiskCall::Open)?;
         let file = OsDisk.open(path, mode)?;
-        Ok(Arc::new(FaultyFile { file, faults: self.faults.clone(), cached_bytes: 0 }))
+        let cached_bytes = self.cached_bytes.load(Ordering::SeqCst);
+        Ok(Arc::new(FaultyFile { file, faults: self.faults.clone(), cached_bytes }))
+    }
+    fn hardware(&self, _: &Path) -> DiskHardware {
+        DiskHardware { spins: *self.spins.lock(), ..DiskHardware::default() }
     }
     fn can_open_cached(&self, _: &Path) -> bool {
         true
