@@ -8,10 +8,38 @@ use super::{
     error_status,
     objects::quota::quota_account,
 };
+use metrics::{Counter, Histogram};
 use proto::v1::{
     self, buckets_server::Buckets, metadata_server::Metadata, uploads_server::Uploads,
 };
+use std::{sync::OnceLock, time::Duration};
 use tonic::{Request, Response, Status};
+
+/// The metric handles of one method: a look-up by labels costs more than the update. A daemon installs its recorder
+/// before it serves calls.
+struct CallMetrics {
+    call: &'static str,
+    seconds: OnceLock<Histogram>,
+    ok: OnceLock<Counter>,
+    refused: OnceLock<Counter>,
+}
+
+impl CallMetrics {
+    const fn new(call: &'static str) -> Self {
+        Self { call, seconds: OnceLock::new(), ok: OnceLock::new(), refused: OnceLock::new() }
+    }
+
+    fn record(&self, duration: Duration, is_ok: bool) {
+        let call = self.call;
+        let seconds = || metrics::histogram!("cairn_metadata_seconds", "call" => call);
+        self.seconds.get_or_init(seconds).record(duration);
+        let (calls, outcome) = if is_ok { (&self.ok, "ok") } else { (&self.refused, "refused") };
+        let calls = calls.get_or_init(|| {
+            metrics::counter!("cairn_metadata_calls_total", "call" => call, "outcome" => outcome)
+        });
+        calls.increment(1);
+    }
+}
 
 /// Implements a service. `with` lists functions of the request whose results are passed to the handler too.
 macro_rules! calls {
@@ -31,14 +59,8 @@ macro_rules! calls {
                         self.check_legacy_request(legacy_request).await.map_err(error_status)?;
                     }
                     let result = Services::$name(self, message $($(, $fact)+)?).await;
-                    let outcome = if result.is_ok() { "ok" } else { "refused" };
-                    let call = stringify!($name);
-                    metrics::histogram!("cairn_metadata_seconds", "call" => call)
-                        .record(started.elapsed().as_secs_f64());
-                    metrics::counter!(
-                        "cairn_metadata_calls_total", "call" => call, "outcome" => outcome
-                    )
-                    .increment(1);
+                    static METRICS: CallMetrics = CallMetrics::new(stringify!($name));
+                    METRICS.record(started.elapsed(), result.is_ok());
                     result.map(Response::new).map_err(error_status)
                 }
             )*
