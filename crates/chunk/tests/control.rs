@@ -291,3 +291,23 @@ async fn a_start_removes_temporaries_and_nothing_else() {
     assert_eq!(list_all(&fixture).await, [stored.to_string()]);
     assert_eq!(verify(&fixture, &stored).await.0, Verdict::Whole);
 }
+
+#[tokio::test]
+async fn check_footers_names_missing_truncated_and_empty_chunks() {
+    let fixture = ServerFixture::new().await;
+    for n in 1..12 {
+        put(&fixture, n).await;
+    }
+    for (n, length) in [(3, 200_000), (10, 0)] {
+        let file = fs::File::options().write(true).open(fixture.paths().chunk(&name(n)));
+        file.unwrap().set_len(length).unwrap();
+    }
+    let check = async |volume, chunks| {
+        let request = Request::new(v1::CheckFootersRequest { volume, chunks });
+        service(&fixture).check_footers(request).await.map(|found| found.into_inner().suspects)
+    };
+    let text = |n| name(n).to_string();
+    assert_eq!(check(1, (0..12).map(text).collect()).await.unwrap(), [0, 3, 10].map(text));
+    assert_eq!(check(1, vec!["no name".into()]).await.unwrap_err().code(), Code::InvalidArgument);
+    assert!(check(2, vec![text(1)]).await.is_err());
+}

@@ -4,24 +4,24 @@
 
 use crate::{
     VolumeError,
-    engine::TrashOperation,
+    engine::{ChunkReader, TrashOperation},
     error::VerifyFailure,
     jobs::rebuild::{RebuildSpec, Rebuilder},
-    volume::{
-        Volume,
-        set::VolumeSet,
-        verify::{read_footer, verify},
-    },
+    volume::{Volume, set::VolumeSet, verify::verify},
 };
+use futures::future::join_all;
 use model::{ChunkName, Error, Label, VolumeId, WriteId};
 use proto::{to_status, v1};
 use std::{ops::Bound, sync::Arc, time::Duration};
-use stripe::StoredFooter;
+use stripe::{MAX_FOOTER_BYTES, StoredFooter};
 use tonic::{Request, Response, Status};
 use transport::HttpPool;
 
 /// Maximum chunks per request.
 const MAX_CHUNKS: usize = 10_000;
+
+/// Footers that one request reads concurrently.
+const CONCURRENT_FOOTERS: usize = 8;
 
 /// The control service of a server's volumes.
 pub struct ControlService {
@@ -63,7 +63,7 @@ impl v1::volumes_server::Volumes for ControlService {
     ) -> Result<Response<v1::ListVolumesResponse>, Status> {
         let served = self.volumes.all();
         let described = served.iter().map(|volume| describe(volume));
-        let mut volumes = futures::future::join_all(described).await;
+        let mut volumes = join_all(described).await;
         // Volumes whose disks are missing are listed too, so that operators see them.
         volumes.extend(self.volumes.unserved().iter().map(|(path, error)| {
             let (path, failed) = (path.display().to_string(), error.to_string());
@@ -211,9 +211,7 @@ impl v1::volumes_server::Volumes for ControlService {
         let volume = self.volumes.get(VolumeId(volume)).map_err(status)?;
         let _in_flight = volume.health().admit().map_err(status)?;
         let reader = volume.engine().map_err(status)?.get(&name).await.map_err(status)?;
-        let footer =
-            read_footer(&*reader).await.ok().and_then(|tail| StoredFooter::parse(&tail).ok());
-        let label = footer.map(|(footer, _)| {
+        let label = valid_footer(&*reader).await.map(|footer| {
             let StoredFooter {
                 origin,
                 content,
@@ -241,6 +239,38 @@ impl v1::volumes_server::Volumes for ControlService {
             .map(|label| format!("{}/{}/{}", label.account, label.container, label.object));
         Ok(Response::new(v1::DescribeChunkResponse { bytes: reader.bytes(), written_for, label }))
     }
+
+    async fn check_footers(
+        &self,
+        request: Request<v1::CheckFootersRequest>,
+    ) -> Result<Response<v1::CheckFootersResponse>, Status> {
+        let v1::CheckFootersRequest { volume, chunks } = request.into_inner();
+        let names = parse_names(&chunks).map_err(status)?;
+        let volume = self.volumes.get(VolumeId(volume)).map_err(status)?;
+        let _in_flight = volume.health().admit().map_err(status)?;
+        let engine = &volume.engine().map_err(status)?;
+        let check = |name: ChunkName| async move {
+            let footer = async { valid_footer(&*engine.get(&name).await.ok()?).await };
+            footer.await.is_none().then(|| name.to_string())
+        };
+        let mut suspects = Vec::new();
+        for names in names.chunks(CONCURRENT_FOOTERS) {
+            let checks: Vec<_> = names.iter().copied().map(check).collect();
+            suspects.extend(join_all(checks).await.into_iter().flatten());
+        }
+        Ok(Response::new(v1::CheckFootersResponse { suspects }))
+    }
+}
+
+/// Reads a chunk's footer, without a blocking thread if it is in the page cache.
+async fn valid_footer(reader: &dyn ChunkReader) -> Option<StoredFooter> {
+    let bytes = reader.bytes().min(MAX_FOOTER_BYTES as u64);
+    let (offset, bytes) = (reader.bytes() - bytes, bytes as usize);
+    let tail = match reader.read_cached(offset, bytes) {
+        Some(tail) => tail,
+        None => reader.read(offset, bytes).await.ok()?,
+    };
+    Some(StoredFooter::parse(&tail).ok()?.0)
 }
 
 fn parse_names(chunks: &[String]) -> Result<Vec<ChunkName>, Error> {
