@@ -69,8 +69,28 @@ impl Node {
         }
     }
 
-    /// Whether a chunk is missing, or its footer is unreadable. This check costs the chunk server one short read.
-    pub(crate) async fn looks_lost(&self, volume: &Volume, chunk: ChunkName) -> bool {
+    /// Returns the chunks that are missing, or whose footers are unreadable. Each costs the chunk server one short read.
+    pub(crate) async fn check_footers(
+        &self,
+        volume: &Volume,
+        chunks: Vec<ChunkName>,
+    ) -> Vec<ChunkName> {
+        let names = chunks.iter().map(ToString::to_string).collect();
+        let request = v1::CheckFootersRequest { volume: volume.id.0, chunks: names };
+        let call = |mut server: VolumesClient<PeerConnection>| async move {
+            server.check_footers(request).await
+        };
+        if chunks.len() > 1
+            && let Ok(response) = self.call_volume(volume, call).await
+        {
+            return response.suspects.iter().filter_map(|name| name.parse().ok()).collect();
+        }
+        // A chunk server of an older release only has the call for one chunk.
+        let check = |chunk| async move { self.looks_lost(volume, chunk).await.then_some(chunk) };
+        join_all(chunks.into_iter().map(check)).await.into_iter().flatten().collect()
+    }
+
+    async fn looks_lost(&self, volume: &Volume, chunk: ChunkName) -> bool {
         let request = v1::VerifyChunkRequest { volume: volume.id.0, chunk: chunk.to_string() };
         self.call_volume(volume, |mut server| async move { server.describe_chunk(request).await })
             .await

@@ -92,7 +92,7 @@ pub(crate) struct OtherGeneration {
 pub struct RepairState {
     /// Tracks which volumes are down, and which count as lost.
     pub losses: LossTracker,
-    /// Maximum number of concurrent repairs. A partition also schedules at most this many repairs with the same
+    /// The number of the scheduler's slots. A partition also schedules only enough repairs to fill them for each
     /// tolerance (the number of further chunk losses that a metachunk survives).
     pub(crate) max_concurrent: usize,
     /// Orders the repairs of all partitions, lowest tolerance first.
@@ -106,7 +106,7 @@ pub struct RepairState {
 }
 
 impl RepairState {
-    /// Allows `max_concurrent` repairs at a time.
+    /// Creates the state with `max_concurrent` slots.
     pub fn new(max_concurrent: usize) -> Self {
         let max_concurrent = max_concurrent.max(1);
         let (losses, locks, last_copies, target_load, progress) = Default::default();

@@ -4,6 +4,9 @@ use parking_lot::Mutex;
 use std::{collections::BTreeMap, sync::Arc};
 use tokio::sync::Notify;
 
+/// The most repairs of small chunks that share a slot.
+const MAX_SHARES_PER_SLOT: usize = 8;
+
 /// The priority of a task. The lowest value runs first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RepairPriority {
@@ -20,6 +23,7 @@ pub enum RepairPriority {
 
 /// Runs a bounded number of tasks, in order of priority.
 pub struct RepairScheduler {
+    shares_per_slot: usize,
     state: Mutex<SchedulerState>,
 }
 
@@ -27,39 +31,52 @@ pub struct RepairScheduler {
 type QueueTicket = (RepairPriority, u64);
 
 struct SchedulerState {
-    free: usize,
+    free_shares: usize,
     arrivals: u64,
-    waiting: BTreeMap<QueueTicket, Arc<Notify>>,
+    waiting: BTreeMap<QueueTicket, (usize, Arc<Notify>)>,
 }
 
 /// A task's slot, or its place in the queue. Released on drop.
 pub struct RepairSlot<'a> {
     scheduler: &'a RepairScheduler,
     ticket: QueueTicket,
+    shares: usize,
 }
 
 impl RepairScheduler {
-    /// Allows `max_concurrent` tasks at a time.
-    pub fn new(max_concurrent: usize) -> Self {
+    /// Creates a scheduler. With few slots, each also has few shares, so that one slot means one task at a time.
+    pub fn new(slots: usize) -> Self {
+        let shares_per_slot = slots.min(MAX_SHARES_PER_SLOT);
         Self {
+            shares_per_slot,
             state: Mutex::new(SchedulerState {
-                free: max_concurrent,
+                free_shares: slots.saturating_mul(shares_per_slot),
                 arrivals: 0,
                 waiting: BTreeMap::new(),
             }),
         }
     }
 
-    /// Waits for a slot.
+    /// The number of shares into which a slot is divided.
+    pub fn shares_per_slot(&self) -> usize {
+        self.shares_per_slot
+    }
+
+    /// Waits for a whole slot.
     pub async fn acquire(&self, priority: RepairPriority) -> RepairSlot<'_> {
+        self.acquire_shares(priority, self.shares_per_slot).await
+    }
+
+    /// Waits for a part of a slot. A task never overtakes a more urgent one that needs more shares.
+    pub async fn acquire_shares(&self, priority: RepairPriority, shares: usize) -> RepairSlot<'_> {
         let wakeup = Arc::new(Notify::new());
         let slot = {
             let mut state = self.state.lock();
             state.arrivals += 1;
             let ticket = (priority, state.arrivals);
-            state.waiting.insert(ticket, wakeup.clone());
+            state.waiting.insert(ticket, (shares, wakeup.clone()));
             state.wake_next();
-            RepairSlot { scheduler: self, ticket }
+            RepairSlot { scheduler: self, ticket, shares }
         };
         wakeup.notified().await;
         slot
@@ -68,11 +85,12 @@ impl RepairScheduler {
 
 impl SchedulerState {
     fn wake_next(&mut self) {
-        while self.free > 0
-            && let Some((_, next)) = self.waiting.pop_first()
+        while let Some(next) = self.waiting.first_entry()
+            && next.get().0 <= self.free_shares
         {
-            self.free -= 1;
-            next.notify_one();
+            let (shares, wakeup) = next.remove();
+            self.free_shares -= shares;
+            wakeup.notify_one();
         }
     }
 }
@@ -81,9 +99,9 @@ impl Drop for RepairSlot<'_> {
     fn drop(&mut self) {
         let mut state = self.scheduler.state.lock();
         if state.waiting.remove(&self.ticket).is_none() {
-            state.free += 1;
-            state.wake_next();
+            state.free_shares += self.shares;
         }
+        state.wake_next();
     }
 }
 
@@ -91,6 +109,23 @@ impl Drop for RepairSlot<'_> {
 mod tests {
     use super::*;
     use futures::{FutureExt, future::join_all};
+
+    #[test]
+    fn small_tasks_share_a_slot_and_do_not_overtake_a_large_one() {
+        let scheduler = RepairScheduler::new(2);
+        let small = || scheduler.acquire_shares(RepairPriority::Move, 1);
+        let mut running: Vec<_> = (0..4).map(|_| small().now_or_never().unwrap()).collect();
+        assert!(small().now_or_never().is_none());
+        running.pop();
+        let mut large = Box::pin(scheduler.acquire(RepairPriority::Move));
+        let mut later = Box::pin(small());
+        assert!(large.as_mut().now_or_never().is_none());
+        assert!(later.as_mut().now_or_never().is_none());
+        drop(large);
+        assert!(later.now_or_never().is_some());
+        running.pop();
+        assert!(scheduler.acquire(RepairPriority::Move).now_or_never().is_some());
+    }
 
     #[tokio::test]
     async fn repairs_run_by_tolerance_then_age_and_before_moves() {

@@ -1,6 +1,11 @@
 //! The repair of one metachunk.
 
-use super::{RebuildOutcome, RebuildTask, gate::CommandGate, targets::choose_targets};
+use super::{
+    RebuildOutcome, RebuildTask,
+    footers::FooterChecks,
+    gate::CommandGates,
+    targets::{choose_targets, verified_by_rebuild},
+};
 use crate::{
     node::{
         chunk_rpc::{MISSING, VerifyResult},
@@ -15,7 +20,7 @@ use crate::{
     worker::PartitionLeader,
 };
 use futures::future::join_all;
-use model::{ChunkName, Error, Liveness, Method, VolumeId, Worker};
+use model::{ChunkName, Error, Liveness, VolumeId, Worker};
 use state::{
     Command, IntactPositions,
     read::{self, QueuedRepair, RepairRecord},
@@ -43,7 +48,10 @@ pub struct AttemptResult {
 pub struct RepairAttempt {
     pub leader: PartitionLeader,
     pub progress: Arc<RepairProgress>,
-    pub gate: Option<Arc<CommandGate>>,
+    pub gate: Option<Arc<CommandGates>>,
+    pub footers: Arc<FooterChecks>,
+    /// The shares of a slot that the repair takes.
+    pub shares: usize,
     pub meter: WorkMeter,
     pub outlook: RepairOutlook,
     pub queued: QueuedRepair,
@@ -118,7 +126,7 @@ impl RepairAttempt {
         let (PartitionLeader { node, partition }, QueuedRepair { key, repair }) =
             (&self.leader, &self.queued);
         let priority = RepairPriority::Repair { survivable: key.tolerance, queued: repair.queued };
-        let _slot = node.repairs.scheduler.acquire(priority).await;
+        let _slot = node.repairs.scheduler.acquire_shares(priority, self.shares).await;
         let guard = node.repairs.locks.lock(metachunk_key).await;
         let metachunk_info =
             read::metachunk_of_repair(&*partition.linearizable_view().await?, repair);
@@ -169,7 +177,7 @@ impl RepairAttempt {
         let candidates: Vec<_> = (0..CANDIDATES).filter_map(draw_candidate).collect();
         let Some((position, target)) = node.repairs.target_load.least_loaded(map, &candidates)
         else {
-            if self.queue_other_lost_chunks(&task, &assessment, 0).await? {
+            if self.queue_other_lost_chunks(&task, &assessment, &[]).await? {
                 return Ok(RepairVerdict::Done);
             }
             return Ok(assessment.verdict().max(match unrebuildable.is_empty() && !is_salvage {
@@ -197,9 +205,8 @@ impl RepairAttempt {
                 return Ok(RepairVerdict::Done);
             }
         }
-        // A rebuild that copies the chunk itself reads no other chunk.
-        let other_sources = if intact.contains(&position) { 0 } else { needed };
-        if self.queue_other_lost_chunks(&task, &assessment, other_sources).await? {
+        let verified = verified_by_rebuild(metachunk_info.method, &intact, position);
+        if self.queue_other_lost_chunks(&task, &assessment, &verified).await? {
             return Ok(RepairVerdict::Done);
         }
         node.repairs.target_load.add(target, bytes);
@@ -224,14 +231,14 @@ impl RepairAttempt {
     /// Checks the metachunk's chunks that are not queued for repair. Returns whether it queued any.
     ///
     /// If a chunk is damaged or missing, all the others are read in full. After the loss of a volume, that would double
-    /// the reads of the rebuild. So in that case only the footers are read, except those of the first `sources` chunks,
+    /// the reads of the rebuild. So in that case only the footers are read, except those of the `verified` positions,
     /// which the rebuild verifies itself. Chunks on remote volumes, where reads cost money, are also checked by footer
     /// only.
     async fn queue_other_lost_chunks(
         &self,
         task: &RebuildTask<'_>,
         assessment: &PositionAssessment,
-        sources: usize,
+        verified: &[u8],
     ) -> Result<bool, Error> {
         let (node, is_damaged) = (&self.leader.node, !assessment.damaged.is_empty());
         let is_lost = |(chunk, id): (ChunkName, VolumeId)| async move {
@@ -239,17 +246,16 @@ impl RepairAttempt {
             let check = async {
                 match is_damaged && !volume.is_remote() {
                     true => matches!(node.verify_chunk(volume, chunk).await, VerifyResult::Lost(_)),
-                    false => node.looks_lost(volume, chunk).await,
+                    false => {
+                        let call = |chunks| node.check_footers(volume, chunks);
+                        self.footers.looks_lost(id, chunk, call).await
+                    }
                 }
             };
             timeout(CHECK_TIMEOUT, check).await.ok()?.then_some((chunk, id))
         };
         let mut others = task.sources(&assessment.damaged);
-        if let Method::Erasure { data, .. } = task.metachunk.method {
-            // A rebuild reads data chunks before parity chunks, whatever the scores of their volumes.
-            others.sort_by_key(|(chunk, _)| chunk.position >= data);
-        }
-        others.drain(..if is_damaged { 0 } else { sources.min(others.len()) });
+        others.retain(|(chunk, _)| is_damaged || !verified.contains(&chunk.position));
         others.retain(|(chunk, _)| self.queued.repair.positions >> chunk.position & 1 == 0);
         let lost = join_all(others.into_iter().map(is_lost)).await;
         let lost: Vec<_> = lost.into_iter().flatten().collect();

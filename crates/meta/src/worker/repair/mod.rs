@@ -4,6 +4,7 @@
 //! so the next leader abandons the announced chunks that it finds, and starts again.
 
 mod entry;
+mod footers;
 mod gate;
 mod postponed;
 mod rebuild;
@@ -17,12 +18,13 @@ use crate::{
     node::worker_state::{locks::MetachunkKey, losses::RepairOutlook, progress::RepairProgress},
 };
 use entry::AttemptResult;
-use gate::{CommandGate, GROUP_SIZE};
+use footers::FooterChecks;
+use gate::CommandGates;
 use model::{Error, Liveness, VolumeId};
 use postponed::{AttemptStart, PostponedRepairs};
 use state::{
     Command, RepairKey,
-    read::{self, QueuedRepair},
+    read::{self, QueuedRepair, RepairRecord},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -47,6 +49,16 @@ const MAX_ABANDONED: usize = 1000;
 /// How long a request in flight may still create an abandoned chunk. The chunk is deleted after this time.
 pub const ABANDON_GRACE: Duration = Duration::from_secs(10);
 
+/// The largest chunk whose repair shares a slot with others.
+const SMALL_CHUNK_BYTES: u64 = 1 << 20;
+
+/// A repair that is running or waits for a slot.
+struct ActiveRepair {
+    tolerance: u8,
+    shares: usize,
+    start: AttemptStart,
+}
+
 /// Where a scan of the queue stopped.
 enum ScanEnd {
     /// At the end of the queue.
@@ -61,10 +73,12 @@ pub(super) struct RepairWorker {
     leader: PartitionLeader,
     progress: Arc<RepairProgress>,
     tasks: JoinSet<AttemptResult>,
-    /// Metachunks whose repair is running or scheduled, with their tolerance.
-    active: BTreeMap<MetachunkKey, (u8, AttemptStart)>,
+    active: BTreeMap<MetachunkKey, ActiveRepair>,
+    /// The shares of all slots of the node.
+    max_shares: usize,
     postponed: PostponedRepairs,
-    gate: Arc<CommandGate>,
+    gate: Arc<CommandGates>,
+    footers: Arc<FooterChecks>,
     /// Where the last scan stopped, unless it reached the end of the queue.
     resume: Option<RepairKey>,
     /// The entry after which the next repair waits for a slot.
@@ -92,13 +106,17 @@ impl BackgroundTask for RepairWorker {
 
 impl RepairWorker {
     pub(super) fn new(leader: PartitionLeader) -> Self {
+        let repairs = &leader.node.repairs;
+        let max_shares = repairs.max_concurrent.saturating_mul(repairs.scheduler.shares_per_slot());
         Self {
             progress: leader.node.repairs.progress(leader.partition.id()),
             leader,
             tasks: JoinSet::new(),
             active: BTreeMap::new(),
             postponed: PostponedRepairs::default(),
-            gate: Arc::default(),
+            max_shares,
+            gate: Arc::new(CommandGates::new(max_shares)),
+            footers: Arc::default(),
             resume: None,
             front: None,
             up: BTreeSet::new(),
@@ -125,6 +143,9 @@ impl RepairWorker {
         let collecting = async {
             while let Some(result) = self.tasks.join_next().await {
                 self.record_result(result)?;
+                while let Some(result) = self.tasks.try_join_next() {
+                    self.record_result(result)?;
+                }
                 if outlook.paused.is_none() && self.leader.partition.is_leader() {
                     self.refill(&outlook)?;
                 }
@@ -233,8 +254,9 @@ impl RepairWorker {
                 }
                 // Count only repairs that are at least as urgent. Less urgent ones may wait for a slot for a long
                 // time, and must not block this one.
-                let ahead = self.active.values().filter(|active| active.0 <= queued.key.tolerance);
-                if ahead.count() >= max_concurrent {
+                let ahead =
+                    self.active.values().filter(|active| active.tolerance <= queued.key.tolerance);
+                if ahead.map(|active| active.shares).sum::<usize>() >= self.max_shares {
                     return Ok(ScanEnd::Full(before));
                 }
                 self.start(queued, outlook);
@@ -245,14 +267,37 @@ impl RepairWorker {
         }
     }
 
+    /// Whether a repair only replaces small chunks of lost volumes, or dropped ones. Any other repair reads much more,
+    /// or waits for a provider.
+    fn is_small(&self, repair: &RepairRecord, outlook: &RepairOutlook) -> bool {
+        let view = self.leader.partition.local_view();
+        // The attempt reads the metachunk again, and reports any error.
+        let Ok(Some(metachunk)) = read::metachunk_of_repair(&*view, repair) else { return false };
+        let is_costly = |position: u8, id: VolumeId| {
+            let needs_verification =
+                repair.positions >> position & 1 == 1 && !outlook.lost.contains(&id);
+            needs_verification || outlook.map.volume(id).is_some_and(model::Volume::is_remote)
+        };
+        let mut volumes = (0..).zip(&metachunk.locations.volumes);
+        metachunk.method.chunk_bytes(metachunk.locations.length) <= SMALL_CHUNK_BYTES
+            && !volumes.any(|(position, id)| id.is_some_and(|id| is_costly(position, id)))
+    }
+
     fn start(&mut self, queued: QueuedRepair, outlook: &RepairOutlook) {
         let start = self.postponed.start(queued.repair.positions);
-        self.active.insert(MetachunkKey::of(&queued.repair), (queued.key.tolerance, start));
+        let (repairs, tolerance) = (&self.leader.node.repairs, queued.key.tolerance);
+        let is_small = self.is_small(&queued.repair, outlook);
+        let shares = if is_small { 1 } else { repairs.scheduler.shares_per_slot() };
+        self.active
+            .insert(MetachunkKey::of(&queued.repair), ActiveRepair { tolerance, shares, start });
         self.report_activity();
         // A metachunk that cannot survive another loss does not wait for other repairs.
-        let shares_entries = self.active.len() > GROUP_SIZE && queued.key.tolerance > 0;
+        let shares_entries =
+            is_small && self.active.len() > repairs.max_concurrent && tolerance > 0;
         let entry = entry::RepairAttempt {
             gate: shares_entries.then(|| self.gate.clone()),
+            footers: self.footers.clone(),
+            shares,
             leader: self.leader.clone(),
             progress: self.progress.clone(),
             meter: self.meter.clone(),
@@ -272,7 +317,7 @@ impl RepairWorker {
             self.active.clear();
             Error::internal(format!("a repair task failed unexpectedly: {error}"))
         })?;
-        if let Some((_, start)) = self.active.remove(&result.metachunk_key) {
+        if let Some(ActiveRepair { start, .. }) = self.active.remove(&result.metachunk_key) {
             self.progress.record_attempt(result.metachunk_key, result.verdict);
             self.postponed.record(result.metachunk_key, start, result.verdict);
         }

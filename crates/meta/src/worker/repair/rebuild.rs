@@ -3,7 +3,7 @@
 //! The new chunk's name is committed to the Raft log first (`BeginRebuilds`), so this leader or the next always either
 //! adds the chunk to the chunk map or abandons it, which deletes it.
 
-use super::{ABANDON_GRACE, gate::CommandGate, targets::sources};
+use super::{ABANDON_GRACE, gate::CommandGates, targets::sources};
 use crate::{
     node::{chunk_rpc::find_volume, worker_state::locks::RepairGuard},
     worker::PartitionLeader,
@@ -26,7 +26,7 @@ pub struct RebuildTask<'a> {
     pub entry: &'a RepairRecord,
     pub metachunk: &'a RepairMetachunk,
     /// Where the announcement and the swap wait for the commands of other rebuilds.
-    pub gate: Option<&'a CommandGate>,
+    pub gate: Option<&'a CommandGates>,
 }
 
 /// The result of a rebuild that did not fail.
@@ -63,6 +63,9 @@ impl RebuildTask<'_> {
         let chunk = ChunkName { write, ..self.chunk_name(position) };
         guard.announce(chunk);
         let rebuilds = vec![AnnouncedChunk { chunk, volume: target }];
+        if let Some(gate) = self.gate {
+            gate.announcements.wait().await;
+        }
         self.propose(Command::BeginRebuilds { rebuilds }).await?;
         let rebuilt = match self.rebuild(source_chunks, chunk, target).await {
             Ok(rebuilt) => rebuilt,
@@ -74,6 +77,9 @@ impl RebuildTask<'_> {
                 return Err(error);
             }
         };
+        if let Some(gate) = self.gate {
+            gate.swaps.wait().await;
+        }
         match self.propose(self.swap_command(chunk, target)).await {
             Ok(()) => {}
             // The chunk may have been recorded. If it was not, the next check of the announced chunks abandons it.
@@ -93,9 +99,6 @@ impl RebuildTask<'_> {
     }
 
     async fn propose(&self, command: Command) -> Result<(), Error> {
-        if let Some(gate) = self.gate {
-            gate.wait().await;
-        }
         self.leader.propose(command).await?;
         Ok(())
     }

@@ -50,6 +50,21 @@ pub fn sources(map: &ClusterMap, metachunk: &Metachunk, damaged: &[u8]) -> Vec<(
     sources.into_iter().map(|(position, volume, _)| (position, volume)).collect()
 }
 
+/// The positions among `sources`, which are ordered best first, that a rebuild of `target` reads and thus verifies.
+pub fn verified_by_rebuild(method: Method, sources: &[u8], target: u8) -> Vec<u8> {
+    // A rebuild that copies the chunk itself reads no other chunk.
+    if sources.contains(&target) {
+        return vec![target];
+    }
+    let mut read = sources.to_vec();
+    if let Method::Erasure { data, .. } = method {
+        // A rebuild reads data chunks before parity chunks, whatever the scores of their volumes.
+        read.sort_by_key(|position| *position >= data);
+    }
+    read.truncate(method.data());
+    read
+}
+
 #[cfg(test)]
 #[path = "targets_tests.rs"]
 mod tests;

@@ -175,3 +175,12 @@ fn width_fits(
     }
     hosts.values().map(|disks| bound.min(*disks)).sum::<usize>() >= method.width()
 }
+
+#[test]
+fn a_rebuild_verifies_only_the_chunks_that_it_reads() {
+    let erasure = Method::Erasure { data: 3, parity: 3 };
+    assert_eq!(verified_by_rebuild(erasure, &[5, 4, 3, 2, 1], 0), [2, 1, 5], "data comes first");
+    assert_eq!(verified_by_rebuild(erasure, &[5, 4, 2, 1, 0], 3), [2, 1, 0]);
+    assert_eq!(verified_by_rebuild(erasure, &[0, 1, 2, 3, 4, 5], 4), [4], "a copy reads no other");
+    assert_eq!(verified_by_rebuild("plain/nb_copy=3".parse().unwrap(), &[2, 0], 1), [2]);
+}
