@@ -9,6 +9,7 @@ mod health;
 mod interrupted_moves;
 mod loss_detection;
 mod packs;
+mod repair_footers;
 mod repair_priority;
 
 use crate::harness::{
