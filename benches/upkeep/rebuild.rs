@@ -78,20 +78,20 @@ pub async fn run() -> anyhow::Result<()> {
         .iter()
         .filter_map(|(chunk, _)| files_by_metachunk.remove(&(chunk.blob, chunk.metachunk)))
         .collect();
-    let scratch = volume.with_extension("floor");
-    let floor = || {
+    // The floor and the cluster choose different sources, and both must find them in the page cache.
+    sources.iter().flatten().try_for_each(|file| std::fs::read(file).map(drop))?;
+    // Nothing is deleted before the end: ext4 may step over every recently freed inode when it creates a file.
+    let floor = |round: &str| {
+        let scratch = volume.with_extension(round);
         std::fs::create_dir(&scratch)?;
         let before = cpu_seconds(std::process::id())?;
         floor::rebuild(&sources, &scratch)?;
-        let spent = cpu_seconds(std::process::id())? - before;
-        std::fs::remove_dir_all(&scratch)?;
-        anyhow::Ok(spent)
+        anyhow::Ok(cpu_seconds(std::process::id())? - before)
     };
-    let mut floors = vec![floor()?, floor()?];
+    let mut floors = vec![floor("floor1")?, floor("floor2")?];
 
     let before = volume_io(&bench_cluster)?;
     drop(server);
-    std::fs::remove_dir_all(&volume)?;
     let pause = || tokio::time::sleep(Duration::from_millis(500));
     let (mut cpu, mut started, mut reads) = (bench_cluster.cpu()?, Instant::now(), 0);
     while !cluster
@@ -116,7 +116,7 @@ pub async fn run() -> anyhow::Result<()> {
     }
     let (seconds, [meta, servers]) = (started.elapsed().as_secs_f64(), bench_cluster.cpu()?);
     let (meta, servers, after) = (meta - cpu[0], servers - cpu[1], volume_io(&bench_cluster)?);
-    floors.push(floor()?);
+    floors.push(floor("floor3")?);
 
     let shares = [0, 1]
         .map(|kind| after.iter().zip(&before).map(|(a, b)| a[kind] - b[kind]).collect::<Vec<_>>());
