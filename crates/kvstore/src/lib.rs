@@ -67,6 +67,12 @@ pub trait Store: Send + Sync + 'static {
     /// A consistent view of all batches written so far.
     fn snapshot(&self) -> Box<dyn Read>;
 
+    /// The current pairs of a range in ascending order, for a scan that may take minutes. Unlike a snapshot, it keeps
+    /// only the data that it will return, and nothing that is written and replaced meanwhile.
+    fn scan(&self, from: Bound<&[u8]>, to: Bound<&[u8]>) -> Pairs<'static> {
+        Box::new(self.snapshot().range(from, to, false).collect::<Vec<_>>().into_iter())
+    }
+
     /// Writes a batch atomically. The last change of a key in the batch wins.
     ///
     /// If a key or value exceeds its limit ([`MAX_KEY_BYTES`], [`MAX_VALUE_BYTES`]), the whole batch is rejected and

@@ -129,6 +129,7 @@ impl WriteBuffer {
 }
 
 /// A snapshot of a buffer.
+#[derive(Clone)]
 pub struct BufferSnapshot {
     buffer: Arc<RwLock<WriteBuffer>>,
     epoch: BatchEpoch,
@@ -159,8 +160,8 @@ impl BufferSnapshot {
     }
 
     /// The entries of a range. The buffer's lock is released between entries.
-    pub fn range(
-        &self,
+    pub fn into_range(
+        self,
         range: KeyBounds,
         descending: bool,
     ) -> impl Iterator<Item = (Slice, BufferedValue)> {

@@ -5,9 +5,10 @@ use super::budget::BudgetShare;
 use super::buffer::{BufferSize, BufferSnapshot, WriteBuffer};
 use super::flush::BufferFlusher;
 use super::view::PartitionSnapshot;
-use crate::{Change, Error, Read, Store, SyncNeed, check};
+use crate::{Change, Error, Pairs, Read, Store, SyncNeed, check};
 use ::fjall::{AbstractTree, Keyspace};
 use parking_lot::{Mutex, RwLock};
+use std::ops::Bound;
 use std::sync::{Arc, OnceLock};
 
 /// A sync is overdue once the buffer reaches this percentage of its share.
@@ -84,6 +85,16 @@ impl PartitionStore {
         })
     }
 
+    fn view(&self) -> PartitionSnapshot {
+        let layers = self.layers.read();
+        PartitionSnapshot {
+            active: BufferSnapshot::take(&layers.active),
+            sealed: layers.sealed.as_ref().map(BufferSnapshot::take),
+            keyspace: layers.keyspace.clone(),
+            snapshot: self.shared.database.snapshot(),
+        }
+    }
+
     /// Records the size of the active buffer in the budgets.
     fn record_buffer_size(&self, size: BufferSize) {
         self.record_share.set(size.records);
@@ -150,13 +161,11 @@ fn generation(keyspace: &str, partition: &str) -> Option<u64> {
 
 impl Store for PartitionStore {
     fn snapshot(&self) -> Box<dyn Read> {
-        let layers = self.layers.read();
-        Box::new(PartitionSnapshot {
-            active: BufferSnapshot::take(&layers.active),
-            sealed: layers.sealed.as_ref().map(BufferSnapshot::take),
-            keyspace: layers.keyspace.clone(),
-            snapshot: self.shared.database.snapshot(),
-        })
+        Box::new(self.view())
+    }
+
+    fn scan(&self, from: Bound<&[u8]>, to: Bound<&[u8]>) -> Pairs<'static> {
+        self.view().merged_pairs(from, to, false)
     }
 
     fn write(&self, batch: Vec<Change>) -> Result<(), Error> {

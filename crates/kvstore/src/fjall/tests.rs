@@ -157,3 +157,21 @@ fn skipping_tombstones_hides_no_key_from_an_earlier_or_a_later_view() {
     assert_eq!(first(&*emptied), Some(key(3000)));
     assert_eq!(first(&*store.snapshot()), Some(key(7)));
 }
+
+#[test]
+fn a_scan_keeps_its_pairs_but_no_later_garbage() {
+    let directory = TempDir::new().unwrap();
+    let store = open(&directory);
+    store.write(vec![large_insert(0), large_insert(1)]).unwrap();
+    store.sync().unwrap();
+    store.write(vec![removal(0), large_insert(2)]).unwrap();
+    let scan = store.scan(Unbounded, Unbounded);
+    store.write((3..130).map(large_insert).collect()).unwrap();
+    store.sync().unwrap();
+    store.write((0..130).map(removal).collect()).unwrap();
+    store.compact().unwrap();
+    assert!(bytes_on_disk(directory.path()) < 256 << 10);
+    store.clear().unwrap();
+    let scanned = scan.map(Result::unwrap).map(|(key, value)| (key, Some(value)));
+    assert!(scanned.eq([1, 2].map(large_insert)));
+}

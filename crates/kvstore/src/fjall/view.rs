@@ -3,7 +3,8 @@
 use super::buffer::{BufferSnapshot, BufferedValue};
 use crate::gaps::{self, KeyRange};
 use crate::{Error, MAX_KEY_BYTES, Pairs, RESERVED_KEY, Read, bounds};
-use ::fjall::{Keyspace, Readable, Slice, Snapshot};
+use ::fjall::{AbstractTree, Keyspace, Readable, Slice, Snapshot};
+use lsm_tree::Guard;
 use std::cmp::Ordering;
 use std::ops::Bound;
 use std::time::{Duration, Instant};
@@ -27,19 +28,29 @@ impl PartitionSnapshot {
         std::iter::once(&self.active).chain(&self.sealed)
     }
 
-    fn merged_pairs(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, descending: bool) -> Pairs<'_> {
+    /// The iterator holds the buffers and tables that it reads, so it outlives this snapshot.
+    pub fn merged_pairs(
+        &self,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        descending: bool,
+    ) -> Pairs<'static> {
         let Some(range) = bounds::normalise(from, to) else {
             return Box::new(std::iter::empty());
         };
         let stored = self.keyspace_pairs(range.clone(), descending);
         self.buffers().rev().fold(stored, |older, buffer| {
-            overlay(older, buffer.range(range.clone(), descending), descending)
+            overlay(older, buffer.clone().into_range(range.clone(), descending), descending)
         })
     }
 
-    fn keyspace_pairs(&self, range: bounds::KeyBounds, descending: bool) -> Pairs<'_> {
-        let mut pairs = self.snapshot.range(&self.keyspace, range);
+    fn keyspace_pairs(&self, range: bounds::KeyBounds, descending: bool) -> Pairs<'static> {
+        // The tree's iterator, unlike the snapshot's, does not stop the garbage collection of the whole database.
+        let keyspace = self.keyspace.clone();
+        let mut pairs = keyspace.tree.range(range, self.snapshot.seqno(), None);
         let pairs = std::iter::from_fn(move || {
+            // The files of a cleared keyspace are deleted with its last handle.
+            let _files = &keyspace;
             let pair = if descending { pairs.next_back() } else { pairs.next() }?;
             let pair = pair.into_inner().map(|(key, value)| (key.to_vec(), value.to_vec()));
             Some(pair.map_err(|error| Error::engine("read", error)))
