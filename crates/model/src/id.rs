@@ -229,6 +229,15 @@ impl AccountName {
     }
 }
 
+impl ContentId {
+    /// The default id of inline data, which has no blob. Its first six bytes are the time in milliseconds: the index of
+    /// content ids then grows at one end, and compactions need not rewrite it.
+    pub fn ascending(micros: u64, mut random: [u8; 16]) -> Self {
+        random[..6].copy_from_slice(&(micros / 1000).to_be_bytes()[2..]);
+        Self(random)
+    }
+}
+
 impl From<BlobId> for ContentId {
     /// The default content id, used if the writer chose none.
     fn from(blob: BlobId) -> Self {

@@ -81,9 +81,9 @@ impl Services {
                 let incarnation =
                     if object.incarnation == 0 { current_incarnation } else { object.incarnation };
                 object.policy = policy.name.to_string();
-                object
-                    .content
-                    .get_or_insert_with(|| ContentId(self.node.seams.random_bytes()).0.to_vec());
+                object.content.get_or_insert_with(|| {
+                    ContentId::ascending(self.node.now(), self.node.seams.random_bytes()).0.to_vec()
+                });
                 let command =
                     self.store_command(id, object, VersionPayload::Bytes { incarnation, bytes })?;
                 self.propose_write(partition, &request_id, command, quota_account).await?
