@@ -96,7 +96,7 @@ impl Node {
                 keys,
                 packs: PackerSlot::default(),
                 downloads: Default::default(),
-                repairs: RepairState::new(config.repairs_at_once),
+                repairs: RepairState::new(config.repairs_at_once, config.groups_small_repairs),
                 workers: WorkerState::default(),
                 policies: PoliciesInUse::default(),
                 backlog: InlineBacklog::default(),

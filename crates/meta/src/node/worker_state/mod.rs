@@ -107,13 +107,13 @@ pub struct RepairState {
 
 impl RepairState {
     /// Creates the state with `max_concurrent` slots.
-    pub fn new(max_concurrent: usize) -> Self {
+    pub fn new(max_concurrent: usize, are_shared: bool) -> Self {
         let max_concurrent = max_concurrent.max(1);
         let (losses, locks, last_copies, target_load, progress) = Default::default();
         Self {
             losses,
             max_concurrent,
-            scheduler: RepairScheduler::new(max_concurrent),
+            scheduler: RepairScheduler::new(max_concurrent, are_shared),
             locks,
             last_copies,
             target_load,

@@ -44,9 +44,9 @@ pub struct RepairSlot<'a> {
 }
 
 impl RepairScheduler {
-    /// Creates a scheduler. With few slots, each also has few shares, so that one slot means one task at a time.
-    pub fn new(slots: usize) -> Self {
-        let shares_per_slot = slots.min(MAX_SHARES_PER_SLOT);
+    /// Creates a scheduler. Unless the slots are shared, each runs one task at a time.
+    pub fn new(slots: usize, are_shared: bool) -> Self {
+        let shares_per_slot = if are_shared { slots.min(MAX_SHARES_PER_SLOT) } else { 1 };
         Self {
             shares_per_slot,
             state: Mutex::new(SchedulerState {
@@ -111,8 +111,16 @@ mod tests {
     use futures::{FutureExt, future::join_all};
 
     #[test]
+    fn unshared_slots_limit_small_tasks_too() {
+        let scheduler = RepairScheduler::new(2, false);
+        let small = |_| scheduler.acquire_shares(RepairPriority::Move, 1).now_or_never();
+        let running: Vec<_> = (0..4).filter_map(small).collect();
+        assert_eq!(running.len(), 2);
+    }
+
+    #[test]
     fn small_tasks_share_a_slot_and_do_not_overtake_a_large_one() {
-        let scheduler = RepairScheduler::new(2);
+        let scheduler = RepairScheduler::new(2, true);
         let small = || scheduler.acquire_shares(RepairPriority::Move, 1);
         let mut running: Vec<_> = (0..4).map(|_| small().now_or_never().unwrap()).collect();
         assert!(small().now_or_never().is_none());
@@ -130,7 +138,7 @@ mod tests {
     #[tokio::test]
     async fn repairs_run_by_tolerance_then_age_and_before_moves() {
         let repair = |survivable, queued| RepairPriority::Repair { survivable, queued };
-        let (scheduler, order) = (RepairScheduler::new(1), Mutex::new(Vec::new()));
+        let (scheduler, order) = (RepairScheduler::new(1, true), Mutex::new(Vec::new()));
         let first = scheduler.acquire(RepairPriority::Move).await;
         assert!(
             scheduler.acquire(repair(0, 0)).now_or_never().is_none(),
