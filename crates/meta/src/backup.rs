@@ -170,7 +170,7 @@ impl BackupReader {
 
     /// Reads the next partition.
     fn read_partition(&mut self, each: &mut EachPair<'_>) -> io::Result<()> {
-        let (_, hash) = raft::scan_at(&*self.file, &mut self.offset, each)?;
+        let hash = raft::scan_at(&*self.file, &mut self.offset, each)?;
         self.hash.update(hash.as_bytes());
         Ok(())
     }

@@ -49,6 +49,8 @@ pub struct Config {
     pub cache_bytes: u64,
     /// Bytes of log since a partition's last snapshot that trigger the next one.
     pub snapshot_log_bytes: u64,
+    /// The size of a state store from which on its snapshots are incremental.
+    pub large_partition_bytes: u64,
     /// Maximum preallocated size of a log segment; 1 KiB to 1 GiB.
     pub log_segment_bytes: u64,
     /// Lifetime of a token. It bounds how long a deleted user or a replaced key keeps access.
@@ -102,6 +104,7 @@ impl Config {
             repair_room: 5,
             cache_bytes: 32 * 1024 * 1024,
             snapshot_log_bytes: 64 * 1024 * 1024,
+            large_partition_bytes: 256 * 1024 * 1024,
             log_segment_bytes: 64 * 1024 * 1024,
             token_lifetime: Duration::from_secs(15 * 60),
             capability_lifetime: Duration::from_secs(60 * 60),

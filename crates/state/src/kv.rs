@@ -26,6 +26,11 @@ use std::ops::Bound;
 /// They are not part of the state or of its hash.
 pub const DRIVER_PREFIX: u8 = 0;
 
+/// The first bytes of the keys of records that last for minutes: inline data and recorded replies. Incremental snapshots
+/// store these apart, so the list is part of their format.
+pub const SHORT_LIVED_KINDS: [u8; 3] =
+    [RecordKind::Waiting as u8, RecordKind::Request as u8, RecordKind::RequestExpiry as u8];
+
 macro_rules! kinds {
     ($($(#[$meta:meta])* $name:ident = $byte:literal,)*) => {
         /// The kind of a record: the first byte of its key. Numbers are never reused.

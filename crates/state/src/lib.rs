@@ -59,6 +59,6 @@ pub use compat::format1::{VERSIONS_ENABLED, pointed_version};
 pub use digest::StateHash;
 pub use entry::{Entry, MAX_ENTRY_BYTES};
 pub use error::{Failure, Fatal};
-pub use kv::DRIVER_PREFIX;
+pub use kv::{DRIVER_PREFIX, SHORT_LIVED_KINDS};
 pub use machine::{AppliedEntry, apply};
 pub use txn::overlaid;

@@ -4,16 +4,16 @@ use super::{BackupHeader, encoder};
 use crate::{
     consensus::{
         partition::{DEADLINE, Partition},
-        raft::SnapshotEncoder,
+        raft::{SnapshotEncoder, as_changes},
     },
     node::Node,
     startup::admission::RETRY_DELAY,
 };
 use bytes::Bytes;
 use futures::{Stream, StreamExt, stream};
-use kvstore::Read;
+use kvstore::Change;
 use model::{Error, PartitionId};
-use std::collections::VecDeque;
+use std::{collections::VecDeque, io, ops::Bound::Unbounded};
 use tokio::time::Instant;
 
 impl Node {
@@ -40,31 +40,33 @@ impl Node {
     }
 }
 
+type Records = Box<dyn Iterator<Item = io::Result<Change>> + Send>;
+
 struct BackupWriter {
     node: Node,
     remaining: VecDeque<PartitionId>,
     /// The partition that is being written.
-    current: Option<(SnapshotEncoder, Box<dyn Read>)>,
+    current: Option<(SnapshotEncoder, Records)>,
     /// `None` once the final hash is written.
     hash: Option<blake3::Hasher>,
 }
 
 impl BackupWriter {
     async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
-        let failed = |error: std::io::Error| Error::internal(format!("the backup failed: {error}"));
+        let failed = |error: io::Error| Error::internal(format!("the backup failed: {error}"));
         loop {
-            let Some((mut encoder, view)) = self.current.take() else {
+            let Some((mut encoder, mut records)) = self.current.take() else {
                 let Some(id) = self.remaining.pop_front() else {
                     return Ok(self.hash.take().map(|hash| hash.finalize().as_bytes().to_vec()));
                 };
                 self.current =
-                    Some((encoder().map_err(failed)?, current_view(&self.node, id).await?));
+                    Some((encoder().map_err(failed)?, current_records(&self.node, id).await?));
                 continue;
             };
-            let next = move || (encoder.next(&*view), encoder, view);
-            let (bytes, encoder, view) = disk::offload(&*self.node.seams.disk, next).await;
+            let next = move || (encoder.next(&mut records), encoder, records);
+            let (bytes, encoder, records) = disk::offload(&*self.node.seams.disk, next).await;
             if let Some(bytes) = bytes.map_err(failed)? {
-                self.current = Some((encoder, view));
+                self.current = Some((encoder, records));
                 return Ok(Some(bytes));
             }
             self.hash.iter_mut().for_each(|hash| _ = hash.update(encoder.hash().as_bytes()));
@@ -72,8 +74,8 @@ impl BackupWriter {
     }
 }
 
-/// Returns an up-to-date view of a partition, waiting for an election if necessary.
-async fn current_view(node: &Node, id: PartitionId) -> Result<Box<dyn Read>, Error> {
+/// Returns the up-to-date records of a partition, waiting for an election if necessary.
+async fn current_records(node: &Node, id: PartitionId) -> Result<Records, Error> {
     let (partition, started) = (node.partition(id)?, Instant::now());
     while let Err(error) = node.catch_up(partition).await {
         if started.elapsed() >= DEADLINE {
@@ -84,5 +86,5 @@ async fn current_view(node: &Node, id: PartitionId) -> Result<Box<dyn Read>, Err
         }
         tokio::time::sleep(RETRY_DELAY).await;
     }
-    Ok(partition.local_view())
+    Ok(Box::new(as_changes(partition.store().scan(Unbounded, Unbounded))))
 }

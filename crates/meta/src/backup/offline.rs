@@ -3,7 +3,7 @@
 use super::{BackupHeader, encoder};
 use crate::{
     Config, Error, Seams,
-    consensus::raft::{LogId, LogStore, SnapshotDir, StateMachine},
+    consensus::raft::{LogId, LogStore, SnapshotDir, StateMachine, as_changes},
     node::{open_log, open_stores},
     seams::PartitionStores,
     storage::identity::NodeIdentity,
@@ -12,7 +12,7 @@ use boxed::boxed;
 use kvstore::{Change, Read};
 use model::{ClusterId, PartitionId};
 use state::read;
-use std::{io, path::PathBuf, sync::Arc};
+use std::{io, ops::Bound::Unbounded, path::PathBuf, sync::Arc};
 use wal::Wal;
 
 /// Writes a backup to `out`. Each partition is taken from the directory with the longest log, including all entries of
@@ -60,7 +60,8 @@ pub async fn offline(
         };
         let (view, mut encoder) =
             (state::overlaid(&*view, changes), encoder().map_err(write_failed)?);
-        while let Some(bytes) = encoder.next(&view).map_err(write_failed)? {
+        let mut pairs = as_changes(view.range(Unbounded, Unbounded, false));
+        while let Some(bytes) = encoder.next(&mut pairs).map_err(write_failed)? {
             out.write_all(&bytes).map_err(write_failed)?;
         }
         hash.update(encoder.hash().as_bytes());

@@ -80,8 +80,10 @@ pub async fn restore(
     if let RestoreSource::Backup(path) = restore_source {
         let mut reader = BackupReader::open(disk, path)?;
         for id in reader.header.partitions_in_file_order() {
-            raft::fill_store(&*stores[&id], Vec::new(), |each| reader.read_partition(each))
-                .map_err(write_failed)?;
+            raft::fill_store(&*stores[&id], Vec::new(), |each| {
+                reader.read_partition(&mut |key, value| each(key, Some(value)))
+            })
+            .map_err(write_failed)?;
         }
     }
     let unusable =

@@ -248,7 +248,10 @@ async fn a_copy_with_snapshots_newer_than_its_log_says_which_to_remove() {
     assert!(why.contains("remove `state` from it"), "{why}");
     std::fs::remove_dir_all(cluster.dir_once_closed(0).await.join("state")).unwrap();
     let why = start_error(&cluster, 1).await;
-    assert!(why.contains("remove `state` and the newest file of `snapshots/p1`"), "{why}");
+    assert!(
+        why.contains("the `.snapshot` file with the highest number in `snapshots/p1`"),
+        "{why}"
+    );
     std::fs::remove_dir_all(cluster.path(0).join("state")).unwrap();
     let snapshots = std::fs::read_dir(cluster.path(0).join("snapshots/p1")).unwrap();
     let newest = snapshots.map(|entry| entry.unwrap().path()).max().unwrap();

@@ -66,13 +66,18 @@ async fn sync_stores(node: &Node) {
 }
 
 /// Takes a snapshot once the log since the last one exceeds both the size of the state and the configured minimum, so
-/// that snapshots are a bounded share of all writes. Then purges the log.
+/// that snapshots are a bounded share of all writes. The cost of an incremental snapshot does not depend on the
+/// state's size, so neither does its interval. Then purges the log.
 pub(crate) async fn snapshot_and_purge(node: &Node, partition: &Partition) {
     let id = partition.id();
     let last = partition.metrics().snapshot.map_or(0, |log_id| log_id.index);
     let written = node.wal.bytes_after(id.0, last);
+    let mut state_bytes = partition.store().size();
+    if partition.feature_level() >= model::level::INCREMENTAL_SNAPSHOTS {
+        state_bytes = state_bytes.min(node.config.large_partition_bytes);
+    }
     // Under steady writes a snapshot is due every time. The log is still purged, up to the existing snapshots.
-    if written > node.config.snapshot_log_bytes.max(partition.store().size()) {
+    if written > node.config.snapshot_log_bytes.max(state_bytes) {
         take_snapshot(node, partition).await;
     }
     purge_log(node, partition).await;
@@ -112,10 +117,21 @@ pub(super) async fn purge_log(node: &Node, partition: &Partition) {
     };
     let purged = node.wal.purged(id.0).map_or(0, |(index, _)| index);
     if purge_limit > purged
+        && !follower_needs_log(node, partition, purge_limit)
         && let Err(error) = partition.raft().trigger().purge_log(purge_limit).await
     {
         tracing::warn!(partition = %id, %error, "cannot purge the log");
     }
+}
+
+/// Whether a large partition keeps its log for a follower that is behind `index`. Installing a snapshot can take longer
+/// than the interval between incremental snapshots, and the follower would then need the next one, forever.
+fn follower_needs_log(node: &Node, partition: &Partition, index: u64) -> bool {
+    let state_bytes = partition.store().size();
+    let mut matched = partition.metrics().replication.unwrap_or_default().into_values();
+    state_bytes > node.config.large_partition_bytes
+        && node.wal.bytes_after(partition.id().0, 0) < 2 * state_bytes
+        && matched.any(|last| last.is_none_or(|last| last.index < index))
 }
 
 /// The free bytes that a snapshot of a partition requires. A snapshot may use the reserve if the reserve can hold

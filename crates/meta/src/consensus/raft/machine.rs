@@ -3,18 +3,20 @@
 
 use super::{
     BatchReplies, LogId, LogStore, Membership, SnapshotDir, SnapshotFile, StorageError, TypeConfig,
+    changed_keys::ChangedKeys,
     sequence,
-    snapshot::{self, Meta, SnapshotFormat},
+    snapshot::{self, IncrementalSource, Meta, SnapshotFormat},
 };
 use crate::storage::applied_state::AppliedState;
 use disk::Disk;
-use kvstore::{Change, Store, SyncNeed};
-use model::PartitionId;
+use kvstore::{Change, Pairs, Store, SyncNeed};
+use model::{PartitionId, level};
 use openraft::{
     AnyError, Entry, EntryPayload, RaftLogReader, RaftSnapshotBuilder, Snapshot, SnapshotMeta,
     StorageIOError, storage::RaftStateMachine,
 };
-use std::{io, sync::Arc};
+use parking_lot::Mutex;
+use std::{io, ops::Bound::Unbounded, sync::Arc};
 use tokio::{sync::watch, task::JoinHandle};
 
 /// Key of the last applied log id. Keys that begin with a zero byte belong to this Raft driver, not to [`state`].
@@ -36,6 +38,10 @@ pub struct StateMachine {
     applied_state: Arc<AppliedState>,
     /// The last sync that the store requested.
     syncing: Option<JoinHandle<()>>,
+    /// The size of the store from which on snapshots are incremental.
+    pub large_bytes: u64,
+    /// Set while snapshots are incremental.
+    changed_keys: Option<ChangedKeys>,
 }
 
 impl StateMachine {
@@ -65,6 +71,8 @@ impl StateMachine {
             changed,
             applied_state,
             syncing: None,
+            large_bytes: u64::MAX,
+            changed_keys: None,
         };
         state_machine.load()?;
         if state_machine.applied.is_none() {
@@ -94,8 +102,8 @@ impl StateMachine {
                 true => (
                     "newest snapshot",
                     format!(
-                        "`state` and the newest file of `snapshots/p{partition}` (both, if \
-                         two have its number)"
+                        "`state` and the `.snapshot` file with the highest number in \
+                         `snapshots/p{partition}` (both, if two have that number)"
                     ),
                 ),
                 false => ("state", "`state`".to_owned()),
@@ -248,6 +256,7 @@ impl StateMachine {
             .transpose()
             .map_err(io::Error::other)?
             .unwrap_or_default();
+        self.changed_keys = ChangedKeys::load(&*view)?;
         let status = state::read::status(&*view).map_err(io::Error::other)?;
         self.applied_state.update(&status);
         self.changed.send_replace(self.applied.map_or(0, |id| id.index));
@@ -290,6 +299,10 @@ impl StateMachine {
                 let applied_state = state::read::status(batch_state.view());
                 status = Some(applied_state.map_err(io::Error::other)?);
                 changes = batch_state.into_changes().map_err(io::Error::other)?;
+                if let Some(changed_keys) = &mut self.changed_keys {
+                    let purged = self.log.purged().unwrap_or(0);
+                    changed_keys.record(&*view, entry.log_id.index, purged, &mut changes)?;
+                }
             }
         }
         changes.extend(raft_records(Some(entry.log_id), &self.membership)?);
@@ -361,12 +374,22 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotWriter {
-        let last_log_id = self.applied;
+        let (last_log_id, level) = (self.applied, self.applied_state.level());
+        if level >= level::INCREMENTAL_SNAPSHOTS && self.store.size() >= self.large_bytes {
+            let since = last_log_id.map_or(0, |id| id.index);
+            self.changed_keys.get_or_insert(ChangedKeys { since });
+        }
+        let source = match self.changed_keys {
+            Some(keys) => SnapshotSource::Incremental(IncrementalSource::of(&*self.store, keys)),
+            None => SnapshotSource::Full(
+                SnapshotFormat::at_level(level),
+                self.store.scan(Unbounded, Unbounded),
+            ),
+        };
         SnapshotWriter {
             disk: self.disk.clone(),
             snapshots: self.snapshots.clone(),
-            format: SnapshotFormat::at_level(self.applied_state.level()),
-            view: Some(self.store.snapshot()),
+            source: Mutex::new(Some(source)),
             meta: SnapshotMeta {
                 last_log_id,
                 last_membership: self.membership.clone(),
@@ -416,24 +439,32 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 }
 
+enum SnapshotSource {
+    Full(SnapshotFormat, Pairs<'static>),
+    Incremental(IncrementalSource),
+}
+
 /// Writes one snapshot, concurrently with the state machine.
 pub struct SnapshotWriter {
     disk: Arc<dyn Disk>,
     snapshots: SnapshotDir,
-    format: SnapshotFormat,
-    view: Option<Box<dyn kvstore::Read>>,
+    /// Locked only because openraft requires `Sync`.
+    source: Mutex<Option<SnapshotSource>>,
     meta: Meta,
 }
 
 impl RaftSnapshotBuilder<TypeConfig> for SnapshotWriter {
     async fn build_snapshot(&mut self) -> Result<Snapshot<TypeConfig>, StorageError> {
-        let (snapshots, meta, format) = (self.snapshots.clone(), self.meta.clone(), self.format);
-        let Some(view) = self.view.take() else {
+        let (snapshots, meta) = (self.snapshots.clone(), self.meta.clone());
+        let Some(source) = self.source.get_mut().take() else {
             let error = io::Error::other("a snapshot builder can be used only once");
             return Err(StorageIOError::write_snapshot(None, AnyError::new(&error)).into());
         };
-        let written =
-            disk::offload(&*self.disk, move || snapshots.write(format, &meta, &*view)).await;
+        let write = move || match source {
+            SnapshotSource::Full(format, pairs) => snapshots.write(format, &meta, pairs),
+            SnapshotSource::Incremental(source) => snapshots.write_incremental(&meta, source),
+        };
+        let written = disk::offload(&*self.disk, write).await;
         let file = written.map_err(|e| {
             StorageIOError::write_snapshot(Some(self.meta.signature()), AnyError::new(&e))
         })?;

@@ -1,6 +1,7 @@
 //! The openraft integration: log, state machine, snapshots and network. The rest of the crate uses
 //! [`crate::consensus::partition::Partition`], so that an upgrade of openraft is a contained change.
 
+mod changed_keys;
 mod log;
 mod machine;
 mod network;
@@ -14,7 +15,8 @@ pub use network::NetworkFactory;
 pub use restore::create_group;
 pub use runtime::with_seed;
 pub use snapshot::{
-    EachPair, SnapshotDir, SnapshotEncoder, SnapshotFile, SnapshotFormat, fill_store, scan_at,
+    EachPair, SnapshotDir, SnapshotEncoder, SnapshotFile, SnapshotFormat, as_changes, fill_store,
+    scan_at,
 };
 
 use bytes::Bytes;

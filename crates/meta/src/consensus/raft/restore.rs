@@ -8,7 +8,7 @@ use super::{
 use kvstore::Store;
 use model::level;
 use openraft::{BasicNode, CommittedLeaderId, Vote, storage::RaftLogStorage};
-use std::{collections::BTreeMap, io};
+use std::{collections::BTreeMap, io, ops::Bound::Unbounded};
 
 /// Any term works, because no node of the old cluster is a member.
 const TERM: u64 = 1;
@@ -30,7 +30,11 @@ pub async fn create_group(
     let driver_records = raft_records(Some(last), &last_membership)?;
     store.write(driver_records).and_then(|()| store.sync()).map_err(io::Error::other)?;
     let meta = Meta { last_log_id: Some(last), last_membership, snapshot_id: last.to_string() };
-    snapshots.write(SnapshotFormat::at_level(level::HIGHEST), &meta, &*store.snapshot())?;
+    snapshots.write(
+        SnapshotFormat::at_level(level::HIGHEST),
+        &meta,
+        store.scan(Unbounded, Unbounded),
+    )?;
     snapshots.copy_newest()?;
     log.purge(last).await.map_err(io::Error::other)?;
     log.save_vote(&Vote::new(TERM, id)).await.map_err(io::Error::other)

@@ -2,8 +2,9 @@
 
 use bytes::Bytes;
 use disk::{Disk, File, OpenMode};
-use format::{damaged, scan};
-use kvstore::{Change, Read, Store};
+use format::{EachChange, damaged};
+use incremental::base_number;
+use kvstore::{Change, Pairs, Store};
 use openraft::SnapshotMeta;
 use parking_lot::Mutex;
 use std::{
@@ -16,10 +17,12 @@ use std::{
 };
 
 mod format;
+mod incremental;
 #[cfg(test)]
 mod tests;
 
-pub use format::{EachPair, SnapshotEncoder, SnapshotFormat, scan_at};
+pub use format::{EachPair, SnapshotEncoder, SnapshotFormat, as_changes, scan_at};
+pub use incremental::IncrementalSource;
 
 /// Bytes of a snapshot that are copied at a time.
 const COPY_BYTES: usize = 256 * 1024;
@@ -44,6 +47,8 @@ pub struct SnapshotFile {
     disk: Arc<dyn Disk>,
     path: PathBuf,
     file: Arc<dyn File>,
+    /// The base file of an incremental snapshot, and a length that covers this snapshot. Reads continue there.
+    base: Option<(Arc<dyn File>, u64)>,
     verified: LastVerified,
     /// For a temporary file: deletes it on drop.
     _temporary: Option<Arc<TemporaryFile>>,
@@ -75,9 +80,23 @@ impl SnapshotFile {
         &self.path
     }
 
+    fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
+        let read = self.file.read_at(buf, offset)?;
+        let Some((base, base_bytes)) = self.base.as_ref().filter(|_| read < buf.len()) else {
+            return Ok(read);
+        };
+        let offset = offset.saturating_sub(self.file.len()?);
+        let wanted = base_bytes.saturating_sub(offset).min((buf.len() - read) as u64) as usize;
+        Ok(read + base.read_at(&mut buf[read..read + wanted], offset)?)
+    }
+
+    fn scan(&self, each: &mut EachChange<'_>) -> io::Result<Meta> {
+        format::scan(&|buf, offset| self.read_at(buf, offset), each)
+    }
+
     /// Up to `len` bytes from `offset`; empty at the end.
     pub async fn read(&self, offset: u64, len: usize) -> io::Result<Bytes> {
-        let file = self.file.clone();
+        let file = self.clone();
         disk::offload(&*self.disk, move || {
             let mut buf = vec![0; len];
             let read = file.read_at(&mut buf, offset)?;
@@ -113,6 +132,8 @@ pub struct SnapshotDir {
     dir: PathBuf,
     /// Numbers the temporary files, so that concurrent senders get different ones.
     temporaries: Arc<AtomicU64>,
+    /// Held while a base file is written or removed. Lock it before `rename_lock`.
+    write_lock: Arc<Mutex<()>>,
     /// Held while a snapshot is renamed and older ones are deleted.
     rename_lock: Arc<Mutex<()>>,
     /// Avoids rereading the whole file. Openraft requests a snapshot on every attempt to reach a follower that needs
@@ -124,19 +145,36 @@ impl SnapshotDir {
     /// Opens a partition's snapshot directory, creating it if necessary. Removes unfinished snapshots.
     pub fn open(disk: Arc<dyn Disk>, dir: PathBuf) -> io::Result<Self> {
         disk.create_dir_all(&dir)?;
-        for entry in disk.read_dir(&dir)? {
-            if entry.name.ends_with(".tmp") {
+        let entries = disk.read_dir(&dir)?;
+        // The base of a snapshot that was set aside stays, because it may be the last copy of the state.
+        let snapshots = entries.iter().filter(|entry| entry.name.contains(".snapshot"));
+        let used: Vec<_> = snapshots.map(|entry| base_number(&entry.name)).collect();
+        for entry in entries {
+            let is_unused =
+                entry.name.ends_with(".base") && !used.contains(&base_number(&entry.name));
+            if is_unused || entry.name.ends_with(".tmp") {
                 disk.remove_file(&dir.join(entry.name))?;
             }
         }
-        let (temporaries, keeping, verified) = Default::default();
-        Ok(Self { disk, dir, temporaries, rename_lock: keeping, verified })
+        let (temporaries, write_lock, rename_lock, verified) = Default::default();
+        Ok(Self { disk, dir, temporaries, write_lock, rename_lock, verified })
     }
 
-    /// Names of the complete snapshots, oldest first: they carry the log index in fixed width.
+    /// Names of the complete snapshots, oldest first: they carry the log index in fixed width. Of snapshots that share
+    /// a base, as a crash may leave them, only the newest counts.
     fn names(&self) -> io::Result<Vec<String>> {
+        let mut names: Vec<String> = Vec::new();
+        for name in self.all_names()? {
+            let base = base_number(&name);
+            names.retain(|older| base.is_none() || base_number(older) != base);
+            names.push(name);
+        }
+        Ok(names)
+    }
+
+    fn all_names(&self) -> io::Result<impl Iterator<Item = String>> {
         let entries = self.disk.read_dir(&self.dir)?;
-        Ok(entries.into_iter().map(|e| e.name).filter(|n| n.ends_with(".snapshot")).collect())
+        Ok(entries.into_iter().map(|entry| entry.name).filter(|name| name.ends_with(".snapshot")))
     }
 
     /// The index up to which the log may be purged: that of the oldest snapshot, once there are enough snapshots.
@@ -166,7 +204,7 @@ impl SnapshotDir {
         let temporary = TemporaryFile { disk: self.disk.clone(), path: path.clone() };
         let _temporary = Some(Arc::new(temporary));
         let (disk, verified) = (self.disk.clone(), self.verified.clone());
-        Ok(SnapshotFile { disk, path, file, verified, _temporary })
+        Ok(SnapshotFile { disk, path, file, base: None, verified, _temporary })
     }
 
     /// The log index of the newest snapshot, intact or not.
@@ -175,31 +213,33 @@ impl SnapshotDir {
         Ok(names.last().and_then(|name| index_in(name)))
     }
 
-    /// Writes a snapshot of `view`, verifies it by reading it back, and retains it.
+    /// Writes a snapshot of `pairs`, verifies it by reading it back, and retains it.
     pub fn write(
         &self,
         format: SnapshotFormat,
         meta: &Meta,
-        view: &dyn Read,
+        pairs: Pairs<'_>,
     ) -> io::Result<SnapshotFile> {
         let target = self.temporary("written")?;
-        format::write(target.file.clone(), format, meta, view)?;
-        self.verify_and_retain(target, meta)
+        SnapshotEncoder::new(format, meta)?.write(&*target.file, 0, as_changes(pairs))?;
+        let retained = self.verify_and_retain(target, meta)?;
+        let _writing = self.write_lock.lock();
+        self.remove_unused_bases().map(|()| retained)
     }
 
     /// Replaces the older snapshot with a copy of the newest. The log can then be purged up to the newest.
     pub fn copy_newest(&self) -> io::Result<()> {
         let Some((meta, newest)) = self.newest()? else { return Ok(()) };
         let copy = self.temporary("written")?;
-        let mut bytes = vec![0; COPY_BYTES];
-        for offset in (0..newest.file.len()?).step_by(COPY_BYTES) {
-            let read = newest.file.read_at(&mut bytes, offset)?;
+        let (mut bytes, mut offset) = (vec![0; COPY_BYTES], 0);
+        while let read @ 1.. = newest.read_at(&mut bytes, offset)? {
             copy.file.write_all_at(&[IoSlice::new(&bytes[..read])], offset)?;
+            offset += read as u64;
         }
-        // This name sorts before that of the original.
         self.verify_and_retain_as(copy, &meta, "copy.snapshot")
-            .map(drop)
-            .inspect_err(|_| newest.require_verification())
+            .inspect_err(|_| newest.require_verification())?;
+        let _writing = self.write_lock.lock();
+        self.remove_unused_bases()
     }
 
     /// Verifies a received or written file, and adds it to the retained snapshots.
@@ -215,22 +255,22 @@ impl SnapshotDir {
         meta: &Meta,
         suffix: &str,
     ) -> io::Result<SnapshotFile> {
-        file.file.sync_data()?;
-        // Reading cached pages would not verify the disk. They are clean after the sync, and can be dropped.
-        if let Err(error) = file.file.start_writeback(0, file.file.len()?) {
-            tracing::debug!(%error, "cannot drop a snapshot from the page cache; it may be verified from memory");
-        }
-        let header = scan(&*file.file, &mut |_, _| Ok(()))?;
-        if header != *meta {
+        sync_for_verification(&*file.file)?;
+        if file.scan(&mut |_, _| Ok(()))? != *meta {
             return Err(damaged("its header describes another snapshot"));
         }
+        self.retain(file, meta, suffix)
+    }
+
+    /// Gives a verified file its name, and removes the snapshots that are no longer needed.
+    fn retain(&self, file: SnapshotFile, meta: &Meta, suffix: &str) -> io::Result<SnapshotFile> {
         let index = meta.last_log_id.map_or(0, |id| id.index);
         let path = self.dir.join(format!("{index:020}.{suffix}"));
         let _guard = self.rename_lock.lock();
         self.disk.rename(&file.path, &path)?;
         self.disk.sync_dir(&self.dir)?;
-        let names = self.names()?;
-        for old in names.iter().rev().skip(RETAINED) {
+        let retained: Vec<_> = self.names()?.into_iter().rev().take(RETAINED).collect();
+        for old in self.all_names()?.filter(|name| !retained.contains(name)) {
             self.disk.remove_file(&self.dir.join(old))?;
         }
         self.disk.sync_dir(&self.dir)?;
@@ -250,16 +290,25 @@ impl SnapshotDir {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                 Err(error) => return Err(error),
             };
-            let verified = self.verified.lock().clone().filter(|(verified, _)| *verified == path);
+            // A snapshot whose base is missing fails the verification.
+            let base =
+                base_number(name).map(|n| self.disk.open(&self.base_path(n), OpenMode::Read));
+            let (base, is_complete) = match base {
+                Some(Ok(base)) => (Some((base.clone(), base.len()?)), true),
+                Some(Err(error)) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+                missing => (None, missing.is_none()),
+            };
+            let (disk, verified) = (self.disk.clone(), self.verified.clone());
+            let file =
+                SnapshotFile { disk, path: path.clone(), file, base, verified, _temporary: None };
+            let verified = self.verified.lock().clone();
             let meta = match verified {
-                Some((_, meta)) => Ok(meta),
-                None => scan(&*file, &mut |_, _| Ok(())),
+                Some((verified, meta)) if is_complete && verified == path => Ok(meta),
+                _ => file.scan(&mut |_, _| Ok(())),
             };
             match meta {
                 Ok(meta) => {
-                    *self.verified.lock() = Some((path.clone(), meta.clone()));
-                    let (disk, verified) = (self.disk.clone(), self.verified.clone());
-                    let file = SnapshotFile { disk, path, file, verified, _temporary: None };
+                    *self.verified.lock() = Some((path, meta.clone()));
                     return Ok(Some((meta, file)));
                 }
                 Err(error) => {
@@ -272,6 +321,15 @@ impl SnapshotDir {
     }
 }
 
+/// Syncs a file, and drops it from the page cache: reading cached pages would not verify the disk.
+fn sync_for_verification(file: &dyn File) -> io::Result<()> {
+    file.sync_data()?;
+    if let Err(error) = file.start_writeback(0, file.len()?) {
+        tracing::debug!(%error, "cannot drop a snapshot from the page cache; it may be verified from memory");
+    }
+    Ok(())
+}
+
 /// Replaces everything in `store` with a snapshot, in batches of bounded size. The Raft driver's records (first byte
 /// zero) are skipped. `driver_records` replaces them in the final batch, so that a partly filled store has no applied
 /// index.
@@ -280,14 +338,14 @@ pub fn restore(
     store: &dyn Store,
     driver_records: Vec<Change>,
 ) -> io::Result<()> {
-    fill_store(store, driver_records, |each| scan(&*file.file, each).map(drop))
+    fill_store(store, driver_records, |each| file.scan(each).map(drop))
 }
 
-/// As [`restore`], with the pairs that `read` yields.
+/// As [`restore`], with the changes that `read` yields.
 pub fn fill_store(
     store: &dyn Store,
     driver_records: Vec<Change>,
-    read: impl FnOnce(&mut EachPair<'_>) -> io::Result<()>,
+    read: impl FnOnce(&mut EachChange<'_>) -> io::Result<()>,
 ) -> io::Result<()> {
     store.clear().map_err(io::Error::other)?;
     let mut batch = Vec::new();
@@ -296,8 +354,8 @@ pub fn fill_store(
         if key.first() == Some(&0) {
             return Ok(());
         }
-        bytes += key.len() + value.len();
-        batch.push((key.to_vec(), Some(value.to_vec())));
+        bytes += key.len() + value.map_or(0, <[u8]>::len);
+        batch.push((key.to_vec(), value.map(Vec::from)));
         if bytes >= 1 << 20 {
             bytes = 0;
             store.write(std::mem::take(&mut batch)).map_err(io::Error::other)?;

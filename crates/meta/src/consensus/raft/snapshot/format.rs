@@ -1,22 +1,29 @@
 //! The bytes of a snapshot file.
 //!
-//! A file is the magic `CAIRNSP1`, a length-prefixed header (openraft's metadata of the
+//! A file is one *section*: the magic `CAIRNSP1`, a length-prefixed header (openraft's metadata of the
 //! snapshot), then blocks of key-value pairs, then an empty block and the BLAKE3 of all before
 //! it. A block is its length (u32 LE), the CRC-32 of its bytes (u32 LE), and pairs, each as two
 //! length-prefixed (u32 LE) byte strings.
 //!
 //! With the magic `CAIRNSP2`, the bytes of each block but the empty one are the length of its pairs
 //! (u32 LE) and the pairs in LZ4's block format.
+//!
+//! `CAIRNSP3` is like `CAIRNSP2`, but its header ends with a [`BaseInfo`], and a value of length 2^32 - 1 removes its
+//! key. The *base* follows this section, in the same file or in another: more such sections, each padded to 4 KiB, to
+//! be applied in order. The header of each describes the base before it, so that none can be missing or foreign.
 
 use super::Meta;
 use disk::File;
-use kvstore::Read;
+use kvstore::{Change, Pair};
 use model::level;
-use std::{
-    io::{self, IoSlice},
-    ops::Bound,
-    sync::Arc,
-};
+use serde::{Deserialize, Serialize};
+use std::io::{self, IoSlice};
+
+/// The sections of a base start at multiples of this, so that a torn append cannot damage the section before it.
+const ALIGN_BYTES: u64 = 4096;
+
+/// The length that stands for a removed value.
+const REMOVED: u32 = u32::MAX;
 
 /// A block is written once it has this many bytes.
 const BLOCK_BYTES: usize = 256 * 1024;
@@ -27,6 +34,25 @@ const MAX_BLOCK_BYTES: usize = 64 * 1024 * 1024;
 /// A callback for each key-value pair of a snapshot.
 pub type EachPair<'a> = dyn FnMut(&[u8], &[u8]) -> io::Result<()> + 'a;
 
+/// A callback for each key of a snapshot, with its value unless the key is removed.
+pub type EachChange<'a> = dyn FnMut(&[u8], Option<&[u8]>) -> io::Result<()> + 'a;
+
+/// Reads as [`File::read_at`] does.
+pub type ReadAt<'a> = dyn Fn(&mut [u8], u64) -> io::Result<usize> + 'a;
+
+/// The extent of a base.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+pub struct BaseInfo {
+    /// Its length. Later bytes of its file are ignored.
+    pub bytes: u64,
+    /// The hash of its last section.
+    pub last_hash: [u8; blake3::OUT_LEN],
+    /// The length of its first section, the full copy.
+    pub full_bytes: u64,
+    /// Its length when all of it was last verified.
+    pub scrubbed_bytes: u64,
+}
+
 /// The versions of the format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SnapshotFormat {
@@ -34,10 +60,12 @@ pub enum SnapshotFormat {
     Plain,
     /// `CAIRNSP2`.
     Compressed,
+    /// `CAIRNSP3`.
+    Incremental,
 }
 
 impl SnapshotFormat {
-    /// The newest format that all replicas of a partition at a feature level can read.
+    /// The newest format without a base that all replicas at a feature level can read.
     pub fn at_level(level: u32) -> Self {
         if level >= level::SMALL_OBJECTS { Self::Compressed } else { Self::Plain }
     }
@@ -46,53 +74,80 @@ impl SnapshotFormat {
         match self {
             Self::Plain => b"CAIRNSP1",
             Self::Compressed => b"CAIRNSP2",
+            Self::Incremental => b"CAIRNSP3",
         }
     }
 }
 
-/// Writes the pairs of a view into an empty file.
-pub fn write(
-    file: Arc<dyn File>,
-    format: SnapshotFormat,
-    meta: &Meta,
-    view: &dyn Read,
-) -> io::Result<()> {
-    let (mut encoder, mut offset) = (SnapshotEncoder::new(format, meta)?, 0);
-    while let Some(bytes) = encoder.next(view)? {
-        file.write_all_at(&[IoSlice::new(&bytes)], offset)?;
-        offset += bytes.len() as u64;
-    }
-    Ok(())
+/// Adapts a store's pairs for a [`SnapshotEncoder`].
+pub fn as_changes(
+    pairs: impl Iterator<Item = Result<Pair, kvstore::Error>>,
+) -> impl Iterator<Item = io::Result<Change>> {
+    pairs.map(|pair| pair.map(|(key, value)| (key, Some(value))).map_err(io::Error::other)).fuse()
 }
 
-/// Encodes a snapshot, one block at a time.
+/// Pads a section of a base that ends at `end`. Returns the new end.
+pub fn pad(file: &dyn File, end: u64) -> io::Result<u64> {
+    let padded = end.next_multiple_of(ALIGN_BYTES);
+    if padded > end {
+        file.write_all_at(&[IoSlice::new(&vec![0; (padded - end) as usize])], end)?;
+    }
+    Ok(padded)
+}
+
+/// Encodes a section, one block at a time.
 pub struct SnapshotEncoder {
     format: SnapshotFormat,
     /// The bytes before the next block; `None` after the last.
     pending: Option<Vec<u8>>,
-    from: Bound<Vec<u8>>,
     hash: blake3::Hasher,
 }
 
 impl SnapshotEncoder {
-    /// Starts a snapshot with this header.
+    /// Starts a snapshot that has no base.
     pub fn new(format: SnapshotFormat, meta: &Meta) -> io::Result<Self> {
-        let header = postcard::to_stdvec(meta).map_err(io::Error::other)?;
-        let pending =
-            Some([format.magic(), &(header.len() as u32).to_le_bytes()[..], &header].concat());
-        Ok(Self { format, pending, from: Bound::Unbounded, hash: blake3::Hasher::new() })
+        Self::with_header(format, meta)
     }
 
-    /// The next bytes. Every call must get the same view.
-    pub fn next(&mut self, view: &dyn Read) -> io::Result<Option<Vec<u8>>> {
+    /// Starts a section that builds on `base`.
+    pub fn incremental(meta: &Meta, base: BaseInfo) -> io::Result<Self> {
+        Self::with_header(SnapshotFormat::Incremental, &(meta, base))
+    }
+
+    fn with_header(format: SnapshotFormat, header: &impl Serialize) -> io::Result<Self> {
+        let header = postcard::to_stdvec(header).map_err(io::Error::other)?;
+        let pending =
+            Some([format.magic(), &(header.len() as u32).to_le_bytes()[..], &header].concat());
+        Ok(Self { format, pending, hash: blake3::Hasher::new() })
+    }
+
+    /// Writes the whole section at `offset`. Returns its end and its hash.
+    pub fn write(
+        mut self,
+        file: &dyn File,
+        mut offset: u64,
+        mut changes: impl Iterator<Item = io::Result<Change>>,
+    ) -> io::Result<(u64, [u8; blake3::OUT_LEN])> {
+        while let Some(bytes) = self.next(&mut changes)? {
+            file.write_all_at(&[IoSlice::new(&bytes)], offset)?;
+            // Only a hint. Without it, the log's syncs would wait behind the sync of the whole file.
+            let _ = file.start_writeback(offset, bytes.len() as u64);
+            offset += bytes.len() as u64;
+        }
+        Ok((offset, self.hash().into()))
+    }
+
+    /// The next bytes. Every call must get the same fused iterator.
+    pub fn next(
+        &mut self,
+        changes: &mut dyn Iterator<Item = io::Result<Change>>,
+    ) -> io::Result<Option<Vec<u8>>> {
         let Some(mut bytes) = self.pending.take() else { return Ok(None) };
-        let pairs = self.next_pairs(view)?;
+        let pairs = next_pairs(changes)?;
         let is_last = pairs.is_empty();
-        let block = match self.format {
-            SnapshotFormat::Compressed if !is_last => {
-                lz4_flex::block::compress_prepend_size(&pairs)
-            }
-            _ => pairs,
+        let block = match is_last || self.format == SnapshotFormat::Plain {
+            true => pairs,
+            false => lz4_flex::block::compress_prepend_size(&pairs),
         };
         bytes.extend((block.len() as u32).to_le_bytes());
         bytes.extend(crc32fast::hash(&block).to_le_bytes());
@@ -109,22 +164,19 @@ impl SnapshotEncoder {
     pub fn hash(&self) -> blake3::Hash {
         self.hash.finalize()
     }
+}
 
-    fn next_pairs(&mut self, view: &dyn Read) -> io::Result<Vec<u8>> {
-        let (mut block, from) = (Vec::new(), self.from.clone());
-        for pair in view.range(from.as_ref().map(Vec::as_slice), Bound::Unbounded, false) {
-            let (key, value) = pair.map_err(io::Error::other)?;
-            for part in [&key, &value] {
-                block.extend_from_slice(&(part.len() as u32).to_le_bytes());
-                block.extend_from_slice(part);
-            }
-            self.from = Bound::Excluded(key);
-            if block.len() >= BLOCK_BYTES {
-                break;
-            }
+fn next_pairs(changes: &mut dyn Iterator<Item = io::Result<Change>>) -> io::Result<Vec<u8>> {
+    let mut block = Vec::new();
+    while block.len() < BLOCK_BYTES
+        && let Some((key, value)) = changes.next().transpose()?
+    {
+        for part in [Some(key), value] {
+            block.extend(part.as_ref().map_or(REMOVED, |part| part.len() as u32).to_le_bytes());
+            block.extend(part.unwrap_or_default());
         }
-        Ok(block)
     }
+    Ok(block)
 }
 
 pub fn damaged(why: &str) -> io::Error {
@@ -132,7 +184,7 @@ pub fn damaged(why: &str) -> io::Error {
 }
 
 struct SnapshotReader<'a> {
-    file: &'a dyn File,
+    read_at: &'a ReadAt<'a>,
     offset: u64,
     hash: blake3::Hasher,
 }
@@ -143,7 +195,7 @@ impl SnapshotReader<'_> {
             return Err(damaged("a length is out of range"));
         }
         let mut buf = vec![0; len];
-        if self.file.read_at(&mut buf, self.offset)? != len {
+        if (self.read_at)(&mut buf, self.offset)? != len {
             return Err(damaged("it is truncated"));
         }
         self.offset += len as u64;
@@ -157,27 +209,78 @@ impl SnapshotReader<'_> {
     }
 }
 
-/// Reads and verifies a whole snapshot, and passes each pair to `each`.
-pub fn scan(file: &dyn File, each: &mut EachPair<'_>) -> io::Result<Meta> {
-    Ok(scan_at(file, &mut 0, each)?.0)
+/// Reads and verifies a whole snapshot, and passes each change to `each`.
+pub fn scan(read_at: &ReadAt<'_>, each: &mut EachChange<'_>) -> io::Result<Meta> {
+    let mut end = 0;
+    let Section { meta, base, .. } = scan_section(read_at, &mut end, each)?;
+    scan_base(&|buf, offset| read_at(buf, end + offset), BaseInfo::default(), base, each)?;
+    Ok(meta)
 }
 
-/// As [`scan`], for a snapshot that starts at `offset`. Advances `offset` past it, and also returns its hash.
+/// Reads and verifies the sections by which a base grew from one extent to another.
+pub fn scan_base(
+    read_at: &ReadAt<'_>,
+    from: BaseInfo,
+    to: BaseInfo,
+    each: &mut EachChange<'_>,
+) -> io::Result<()> {
+    let (mut offset, mut last_hash) = (from.bytes, from.last_hash);
+    while offset < to.bytes {
+        let section = scan_section(read_at, &mut offset, each)?;
+        if section.base.last_hash != last_hash {
+            return Err(damaged("the sections of its base do not follow each other"));
+        }
+        (offset, last_hash) = (offset.next_multiple_of(ALIGN_BYTES), section.hash.into());
+    }
+    match last_hash == to.last_hash {
+        true => Ok(()),
+        false => Err(damaged("its base belongs to another snapshot")),
+    }
+}
+
+/// As [`scan`], for a snapshot without a base that starts at `offset`. Advances `offset` past it, and returns its hash.
 pub fn scan_at(
     file: &dyn File,
     offset: &mut u64,
     each: &mut EachPair<'_>,
-) -> io::Result<(Meta, blake3::Hash)> {
-    let mut reader = SnapshotReader { file, offset: *offset, hash: blake3::Hasher::new() };
+) -> io::Result<blake3::Hash> {
+    let section = scan_section(&|buf, at| file.read_at(buf, at), offset, &mut |key, value| {
+        each(key, value.ok_or_else(|| damaged("a key has no value"))?)
+    })?;
+    match section.format {
+        SnapshotFormat::Incremental => Err(damaged("it needs a base")),
+        _ => Ok(section.hash),
+    }
+}
+
+/// A section that passed verification.
+pub struct Section {
+    pub format: SnapshotFormat,
+    meta: Meta,
+    pub base: BaseInfo,
+    hash: blake3::Hash,
+}
+
+/// Reads and verifies the section at `offset`, and advances `offset` past it.
+pub fn scan_section(
+    read_at: &ReadAt<'_>,
+    offset: &mut u64,
+    each: &mut EachChange<'_>,
+) -> io::Result<Section> {
+    let mut reader = SnapshotReader { read_at, offset: *offset, hash: blake3::Hasher::new() };
     let magic = reader.take(SnapshotFormat::Plain.magic().len())?;
-    let format = [SnapshotFormat::Plain, SnapshotFormat::Compressed]
+    let format = [SnapshotFormat::Plain, SnapshotFormat::Compressed, SnapshotFormat::Incremental]
         .into_iter()
         .find(|format| magic == format.magic());
     let format =
         format.ok_or_else(|| damaged("it does not start with a snapshot's magic number"))?;
     let header = reader.read_u32()? as usize;
     let header = reader.take(header)?;
-    let meta = postcard::from_bytes(&header).map_err(|_| damaged("its header is unreadable"))?;
+    let header = match format {
+        SnapshotFormat::Incremental => postcard::from_bytes(&header),
+        _ => postcard::from_bytes(&header).map(|meta| (meta, BaseInfo::default())),
+    };
+    let (meta, base) = header.map_err(|_| damaged("its header is unreadable"))?;
     loop {
         let len = reader.read_u32()? as usize;
         let crc = reader.read_u32()?;
@@ -190,7 +293,7 @@ pub fn scan_at(
         }
         match format {
             SnapshotFormat::Plain => for_each_pair(&block, each)?,
-            SnapshotFormat::Compressed => for_each_pair(&decompress(&block)?, each)?,
+            _ => for_each_pair(&decompress(&block)?, each)?,
         }
     }
     let expected = reader.hash.finalize();
@@ -199,7 +302,7 @@ pub fn scan_at(
         return Err(damaged("its hash does not match"));
     }
     *offset = reader.offset;
-    Ok((meta, expected))
+    Ok(Section { format, meta, base, hash: expected })
 }
 
 fn decompress(block: &[u8]) -> io::Result<Vec<u8>> {
@@ -209,22 +312,21 @@ fn decompress(block: &[u8]) -> io::Result<Vec<u8>> {
     pairs.ok_or_else(|| damaged("a block cannot be decompressed"))
 }
 
-fn for_each_pair(mut block: &[u8], each: &mut EachPair<'_>) -> io::Result<()> {
-    let mut part = || -> io::Result<Option<&[u8]>> {
-        if block.is_empty() {
-            return Ok(None);
-        }
-        let (len, rest) =
-            block.split_first_chunk().ok_or_else(|| damaged("a key-value pair is truncated"))?;
-        let len = u32::from_le_bytes(*len) as usize;
-        let (bytes, rest) =
-            rest.split_at_checked(len).ok_or_else(|| damaged("a key-value pair is truncated"))?;
-        block = rest;
-        Ok(Some(bytes))
-    };
-    while let Some(key) = part()? {
-        let value = part()?.ok_or_else(|| damaged("a key has no value"))?;
-        each(key, value)?;
+fn for_each_pair(mut block: &[u8], each: &mut EachChange<'_>) -> io::Result<()> {
+    while !block.is_empty() {
+        let key = take_part(&mut block)?.ok_or_else(|| damaged("a value has no key"))?;
+        each(key, take_part(&mut block)?)?;
     }
     Ok(())
+}
+
+/// Takes a key or a value from the start of a block. `None` stands for a removed value.
+fn take_part<'a>(block: &mut &'a [u8]) -> io::Result<Option<&'a [u8]>> {
+    let truncated = || damaged("a key-value pair is truncated");
+    let len;
+    (len, *block) = block.split_first_chunk().ok_or_else(truncated)?;
+    match u32::from_le_bytes(*len) {
+        REMOVED => Ok(None),
+        len => block.split_off(..len as usize).map(Some).ok_or_else(truncated),
+    }
 }

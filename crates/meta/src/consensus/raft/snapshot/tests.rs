@@ -65,7 +65,8 @@ fn with_snapshot() -> (tempfile::TempDir, SnapshotDir, Meta, SnapshotFile) {
     let meta = Meta { last_log_id, last_membership: Default::default(), snapshot_id: "7".into() };
     let store = MemoryStore::default();
     store.write((1..100).map(|n| (vec![n], Some(vec![n; 1000]))).collect()).unwrap();
-    let file = snapshots.write(SnapshotFormat::Plain, &meta, &*store.snapshot()).unwrap();
+    let file =
+        snapshots.write(SnapshotFormat::Plain, &meta, store.scan(Unbounded, Unbounded)).unwrap();
     (dir, snapshots, meta, file)
 }
 
@@ -100,8 +101,9 @@ fn both_formats_restore_the_same_pairs() {
     let (_dir, snapshots, meta, plain) = with_snapshot();
     let (first, second) = (MemoryStore::default(), MemoryStore::default());
     restore(&plain, &first, Vec::new()).unwrap();
-    let compressed =
-        snapshots.write(SnapshotFormat::Compressed, &meta, &*first.snapshot()).unwrap();
+    let compressed = snapshots
+        .write(SnapshotFormat::Compressed, &meta, first.scan(Unbounded, Unbounded))
+        .unwrap();
     assert!(compressed.file.len().unwrap() < plain.file.len().unwrap() / 10);
     restore(&compressed, &second, Vec::new()).unwrap();
     let view = second.snapshot();

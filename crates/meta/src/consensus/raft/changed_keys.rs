@@ -1,0 +1,102 @@
+//! The keys that each log entry changed, from which an incremental snapshot is written.
+//!
+//! The lists are stored in the entry's own batch, so they match the state after any crash. They are removed once the
+//! entry is purged from the log.
+
+use kvstore::{Change, Read};
+use std::{
+    collections::BTreeSet,
+    io,
+    ops::Bound::{Excluded, Included},
+};
+
+/// Key of the log index after which every entry has its lists.
+const SINCE_KEY: &[u8] = &[0, 3];
+
+/// A list's key is this prefix, the log index and the number of the list.
+const LIST_PREFIX: &[u8] = &[0, 4];
+
+/// Maximum keys in one list.
+const LIST_KEYS: usize = 512;
+
+/// Maximum entries whose lists one batch removes.
+const REMOVED_ENTRIES: u64 = 16;
+
+/// The keys that a snapshot sorts and deduplicates at a time.
+const GROUP_KEYS: usize = 100_000;
+
+/// Records changed keys in a store.
+#[derive(Clone, Copy)]
+pub struct ChangedKeys {
+    /// All entries after this log index are recorded.
+    pub since: u64,
+}
+
+impl ChangedKeys {
+    /// `None` if this store records no changes.
+    pub fn load(view: &dyn Read) -> io::Result<Option<Self>> {
+        let Some(bytes) = view.get(SINCE_KEY).map_err(io::Error::other)? else { return Ok(None) };
+        Ok(Some(Self { since: postcard::from_bytes(&bytes).map_err(io::Error::other)? }))
+    }
+
+    /// Adds the lists to the batch of the entry at `index`, and removes some lists of entries up to `purged`.
+    pub fn record(
+        &mut self,
+        view: &dyn Read,
+        index: u64,
+        purged: u64,
+        batch: &mut Vec<Change>,
+    ) -> io::Result<()> {
+        let keys = batch.iter().map(|(key, _)| &key[..]).filter(|key| is_in_base(key));
+        let mut records = Vec::new();
+        for (number, keys) in (0..).zip(keys.collect::<Vec<_>>().chunks(LIST_KEYS)) {
+            let list = postcard::to_stdvec(keys).map_err(io::Error::other)?;
+            records.push((list_key(index, number), Some(list)));
+        }
+        let since = purged.clamp(self.since, self.since + REMOVED_ENTRIES);
+        if since > self.since {
+            for list in lists(view, self.since, since) {
+                records.push((list.map_err(io::Error::other)?.0, None));
+            }
+            self.since = since;
+        }
+        let since = postcard::to_stdvec(&since).map_err(io::Error::other)?;
+        batch.extend(records.into_iter().chain([(SINCE_KEY.to_vec(), Some(since))]));
+        Ok(())
+    }
+}
+
+/// Whether a key belongs into the base file of an incremental snapshot.
+pub fn is_in_base(key: &[u8]) -> bool {
+    let is_lasting = |kind| !state::SHORT_LIVED_KINDS.contains(kind);
+    key.first().is_some_and(|kind| *kind != state::DRIVER_PREFIX && is_lasting(kind))
+}
+
+/// The current values of the keys that the entries after a log index changed. A key may be repeated.
+pub fn changes_after(view: &dyn Read, index: u64) -> impl Iterator<Item = io::Result<Change>> {
+    let (mut lists, mut group) = (lists(view, index, u64::MAX).fuse(), BTreeSet::<Vec<u8>>::new());
+    let mut next = move || {
+        if group.is_empty() {
+            while group.len() < GROUP_KEYS
+                && let Some(list) = lists.next()
+            {
+                let (_, list) = list.map_err(io::Error::other)?;
+                let keys: Vec<&[u8]> = postcard::from_bytes(&list).map_err(io::Error::other)?;
+                group.extend(keys.into_iter().map(Vec::from));
+            }
+        }
+        let Some(key) = group.pop_first() else { return Ok(None) };
+        let value = view.get(&key).map_err(io::Error::other)?;
+        Ok(Some((key, value)))
+    };
+    std::iter::from_fn(move || next().transpose())
+}
+
+/// The lists of the entries after `after`, up to `last`.
+fn lists(view: &dyn Read, after: u64, last: u64) -> kvstore::Pairs<'_> {
+    view.range(Excluded(&list_key(after, u32::MAX)), Included(&list_key(last, u32::MAX)), false)
+}
+
+fn list_key(index: u64, number: u32) -> Vec<u8> {
+    [LIST_PREFIX, &index.to_be_bytes(), &number.to_be_bytes()].concat()
+}
