@@ -53,6 +53,8 @@ pub(super) struct NodeCluster {
     pub(super) free: FreeSpaceControl,
     /// Gates that make the disk of each node hang.
     pub(super) gates: Vec<WriteGate>,
+    /// Whether even the smallest partition takes incremental snapshots.
+    pub(super) is_incremental: bool,
 }
 
 /// A running node with its gRPC server.
@@ -94,7 +96,7 @@ impl NodeCluster {
         let ahead = (0..nodes).map(|_| Arc::default()).collect();
         let gates = (0..nodes).map(|_| WriteGate::default()).collect();
         let (dir, free) = (tempfile::tempdir().unwrap(), FreeSpaceControl::default());
-        Self { dir, addresses, clock_offsets: ahead, free, gates }
+        Self { dir, addresses, clock_offsets: ahead, free, gates, is_incremental: false }
     }
 
     pub(super) fn path(&self, n: usize) -> std::path::PathBuf {
@@ -130,6 +132,9 @@ impl NodeCluster {
         // No chunk server sends heartbeats.
         config.volume_silence = Duration::from_secs(3600);
         config.snapshot_log_bytes = 16 * 1024;
+        if self.is_incremental {
+            config.large_partition_bytes = 0;
+        }
         // Below the maximum, so that a valid request can exceed it.
         config.small_bytes = 16 * 1024;
         let ahead = self.clock_offsets[n].clone();
@@ -160,6 +165,15 @@ impl NodeCluster {
         let results = timeout(TEST_TIMEOUT, futures::future::join_all(bootstraps)).await.unwrap();
         for result in results {
             result.unwrap();
+        }
+        if self.is_incremental {
+            let node = &leader(&nodes).await;
+            let level = model::level::INCREMENTAL_SNAPSHOTS;
+            let raise = || async move {
+                let command = Command::RaiseFeatureLevel { level };
+                data_partition(&current_leader(node)).propose(node.now(), None, command).await
+            };
+            retry(raise).await;
         }
         nodes
     }
@@ -337,7 +351,13 @@ pub(super) fn copy_dir(from: &Path, to: &Path) {
 /// A cluster of three in which one follower is stopped while the leader continues and purges its log. Returns the
 /// cluster, the running nodes, and the index of the stopped one.
 pub(super) async fn with_lagging_follower() -> (NodeCluster, Vec<RunningNode>, usize) {
-    let cluster = NodeCluster::new(3);
+    let_follower_lag(NodeCluster::new(3)).await
+}
+
+/// As [`with_lagging_follower`], for a given cluster.
+pub(super) async fn let_follower_lag(
+    cluster: NodeCluster,
+) -> (NodeCluster, Vec<RunningNode>, usize) {
     let mut nodes = cluster.start().await;
     let first = leader(&nodes).await;
     create_accounts(&first, 0..20).await;

@@ -1,8 +1,8 @@
 //! Replicas that catch up from snapshots, and log purging.
 
 use super::harness::{
-    NodeCluster, account_count, close_all, create_accounts, data_partition, leader, take_snapshot,
-    wait_for, with_lagging_follower,
+    NodeCluster, account_count, close_all, create_accounts, data_partition, leader,
+    let_follower_lag, purge_log, take_snapshot, wait_for, with_lagging_follower,
 };
 use crate::{
     Node,
@@ -16,7 +16,44 @@ use state::read;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_behind_the_purged_log_is_sent_a_snapshot() {
-    let (cluster, mut nodes, lagging) = with_lagging_follower().await;
+    assert_replica_catches_up(NodeCluster::new(3)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_catches_up_from_an_incremental_snapshot() {
+    assert_replica_catches_up(NodeCluster { is_incremental: true, ..NodeCluster::new(3) }).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lost_store_is_rebuilt_from_snapshots_that_were_extended_across_restarts() {
+    let cluster = NodeCluster { is_incremental: true, ..NodeCluster::new(1) };
+    for round in 0..4 {
+        let nodes = cluster.start().await;
+        let node = leader(&nodes).await;
+        create_accounts(&node, round * 20..(round + 1) * 20).await;
+        take_snapshot(&node).await;
+        create_accounts(&node, 100 + round..101 + round).await;
+        if round > 0 {
+            purge_log(&node).await;
+        }
+        drop(node);
+        close_all(nodes).await;
+    }
+    let dir = cluster.dir_once_closed(0).await;
+    let has_base = |number: u8| dir.join(format!("snapshots/p1/{number}.base")).exists();
+    assert_eq!([1, 2, 3].map(has_base), [true, true, false], "only two full copies were written");
+
+    std::fs::remove_dir_all(dir.join("state")).unwrap();
+    let nodes = cluster.start().await;
+    let view = data_partition(&leader(&nodes).await).local_view();
+    assert_eq!(account_count(&nodes[0]), 84);
+    assert_eq!(read::compute_state_hash(&*view).unwrap(), read::state_hash(&*view).unwrap());
+    drop(view);
+    close_all(nodes).await;
+}
+
+async fn assert_replica_catches_up(cluster: NodeCluster) {
+    let (cluster, mut nodes, lagging) = let_follower_lag(cluster).await;
     let leader_node = leader(&nodes).await;
 
     let restarted = cluster.open(lagging).await;

@@ -58,6 +58,7 @@ impl Machine {
         config.volume_silence = Duration::from_millis(2500);
         config.volume_grace = Duration::from_secs(1);
         config.snapshot_log_bytes = 48 * 1024;
+        config.large_partition_bytes = 16 * 1024;
         config.log_segment_bytes = 64 * 1024;
         config.reserve_bytes = 1024 * 1024;
         config.small_bytes = context.small.small_bytes;
