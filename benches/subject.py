@@ -34,13 +34,15 @@ class Subject:
     def call(self, protocol: str, method: str, path: str, body: bytes = b"", min_bytes: int = 0) -> traffic.Call:
         if protocol == SWIFT:
             path, headers = ROOT + path, self.token | {"host": "bench"}
-        elif self.key:
-            payload = {"x-amz-content-sha256": digest(body) if protocol == SIGNED else "UNSIGNED-PAYLOAD"}
-            request = Request(self.s3, None, method, path, headers=payload)
-            headers = request.sign(self.key["access_key"], self.key["secret_key"]).headers
         else:
-            raise Failed(f"{self.server.binary} does not serve S3")
+            headers = self.sign(method, path, digest(body) if protocol == SIGNED else "UNSIGNED-PAYLOAD").headers
         return traffic.prepare(method, path, headers, body, min_bytes)
+
+    def sign(self, method: str, path: str, payload: str) -> Request:
+        if not self.key:
+            raise Failed(f"{self.server.binary} does not serve S3")
+        request = Request(self.s3, None, method, path, headers={"x-amz-content-sha256": payload})
+        return request.sign(self.key["access_key"], self.key["secret_key"])
 
     def send(self, protocol: str, calls: Iterable[traffic.Call], at_once: int = 0) -> list[float]:
         return traffic.send([self.server.swift.url if protocol == SWIFT else self.s3], calls, at_once or self.at_once)
