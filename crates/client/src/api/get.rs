@@ -9,6 +9,7 @@ use crate::{
         open::start_download,
         parts::{LocatedParts, PartPager, PartQuery},
         small_reader::SmallRead,
+        version::error_for_caller,
     },
     rpc::{container_handle::ContainerHandle, context::ClientContext},
     timings::{StageTimer, Timings},
@@ -82,8 +83,8 @@ impl GetObject {
             )));
         }
         timer.record_since_start(|s| &mut s.resolve);
-        let Self { client, handle, cipher_text, .. } = self;
-        Ok(OpenObject { client, handle, located, timer, cipher_text, checks_hash: true })
+        let Self { client, handle, which, cipher_text, .. } = self;
+        Ok(OpenObject { client, handle, which, located, timer, cipher_text, checks_hash: true })
     }
 
     async fn run(mut self) -> Result<Download, Error> {
@@ -97,6 +98,7 @@ impl GetObject {
 pub struct OpenObject {
     client: Arc<ClientContext>,
     handle: ContainerHandle,
+    which: Which,
     located: Arc<LocatedRevision>,
     timer: StageTimer,
     cipher_text: bool,
@@ -128,7 +130,8 @@ impl OpenObject {
     /// uploader chose.
     ///
     /// # Errors
-    /// [`Error::NoSuchObject`] if the version was removed and the grace period for its deletion has passed.
+    /// [`Error::NoSuchObject`] if the version was removed and the grace period for its deletion has passed;
+    /// [`Error::Unavailable`] instead if another version has taken its place.
     #[boxed]
     pub async fn part(&self, n: u32) -> Result<Option<(u64, Part)>, Error> {
         let n = u64::from(n);
@@ -136,7 +139,11 @@ impl OpenObject {
         let Some(parts) = parts.filter(|parts| (1..=parts.count).contains(&n)) else {
             return Ok(None);
         };
-        let page = parts.without_chunk_maps().page(&PartQuery::Ordinals(n - 1..n)).await?;
+        let name = &self.object().entry.name;
+        let page = match parts.without_chunk_maps().page(&PartQuery::Ordinals(n - 1..n)).await {
+            Ok(page) => page,
+            Err(error) => return Err(error_for_caller(&self.handle, name, self.which, error).await),
+        };
         Ok(page.parts.into_iter().next().map(|located| (located.offset, located.part)))
     }
 
@@ -173,6 +180,7 @@ impl OpenObject {
             None => start_download(
                 &self.client,
                 self.handle.clone(),
+                self.which,
                 object.clone(),
                 volumes.clone(),
                 resolved,
@@ -183,13 +191,17 @@ impl OpenObject {
     }
 
     fn read_small(&self, ranges: Vec<Range<u64>>) -> Download {
-        let Self { client, handle, located, .. } = self.clone();
+        let Self { client, handle, which, located, .. } = self.clone();
         let damages = Damages::default();
         let (read_damages, length) =
             (damages.clone(), ranges.iter().map(|r| r.end - r.start).sum());
         let data = Box::pin(async move {
-            let bytes =
-                SmallRead::new(&client, &handle, &located).with_damages(read_damages).run().await?;
+            let read = SmallRead::new(&client, &handle, &located).with_damages(read_damages);
+            let name = &located.object.entry.name;
+            let bytes = match read.run().await {
+                Ok(bytes) => bytes,
+                Err(error) => return Err(error_for_caller(&handle, name, which, error).await),
+            };
             Counters::add(&client.counters.bytes_read, length);
             Ok(bytes)
         });

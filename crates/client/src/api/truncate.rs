@@ -23,6 +23,7 @@ use crate::{
 };
 use model::{
     AccountName, BlobId, ContainerName, ErrorKind, Extent, Object, ObjectName, Subject, Version,
+    Which,
 };
 use proto::v1::{self, metadata_client::MetadataClient};
 use serde::Serialize;
@@ -244,8 +245,15 @@ impl TruncateObject {
         let range = cut.start..self.size;
         let bytes = range.end - range.start;
         let handle = self.handle.clone();
-        let retained_data =
-            start_download(&self.client, handle, object.clone(), volumes, vec![range], true)?;
+        let retained_data = start_download(
+            &self.client,
+            handle,
+            Which::Number(object.entry.version),
+            object.clone(),
+            volumes,
+            vec![range],
+            true,
+        )?;
         let blob_write = BlobWrite {
             client: &self.client,
             handle: &self.handle,

@@ -10,13 +10,14 @@ use crate::{
     },
     rpc::{container_handle::ContainerHandle, context::ClientContext},
 };
-use model::Object;
+use model::{Object, Which};
 use std::{ops::Range, sync::Arc};
 
 /// Starts reading ranges of a located version. With `checks_hash`, a whole object is verified against its hash.
 pub(crate) fn start_download(
     client: &Arc<ClientContext>,
     handle: ContainerHandle,
+    requested: Which,
     object: Object,
     volumes: Vec<VolumeRef>,
     ranges: Vec<Range<u64>>,
@@ -32,7 +33,7 @@ pub(crate) fn start_download(
     }
     let damages = Damages::default();
     let servers = client.chunk_servers.for_account(&handle.account);
-    let version = Arc::new(VersionMetadata::new(handle, &object));
+    let version = Arc::new(VersionMetadata::new(handle, &object).requested_as(requested));
     let context = ReadContext {
         servers,
         memory: client.memory.clone(),

@@ -36,6 +36,10 @@ pub(crate) trait ReadMetadata: Send + Sync {
     fn postpone_deletion(&self) -> BoxFuture<'static, Option<Duration>> {
         Box::pin(async { None })
     }
+    /// Converts the error that ended the read into the error that the caller receives.
+    fn error_for_caller(&self, error: Error) -> BoxFuture<'_, Error> {
+        Box::pin(async { error })
+    }
 }
 
 /// The state shared by all steps of a read.
@@ -144,7 +148,8 @@ impl ReaderTask {
     }
 
     async fn run(mut self, sections: SectionStream) {
-        let deletion_guard = keep(self.context.metadata.clone());
+        let version = self.context.metadata.clone();
+        let deletion_guard = keep(version.clone());
         let outcome = tokio::select! {
             biased;
             outcome = self.read_all(sections) => outcome,
@@ -152,7 +157,10 @@ impl ReaderTask {
         };
         let last_message = match outcome {
             Ok(()) => ReaderMessage::End,
-            Err(error) => ReaderMessage::Failed(error.traced(self.context.servers.trace.as_ref())),
+            Err(error) => {
+                let error = version.error_for_caller(error).await;
+                ReaderMessage::Failed(error.traced(self.context.servers.trace.as_ref()))
+            }
         };
         // Sending fails only if the caller has dropped the download.
         self.sink.sender.send(last_message).await.ok();

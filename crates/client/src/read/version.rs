@@ -4,7 +4,7 @@
 use crate::{
     ChunkState, Damage, DamageKind, Error, VolumeRef,
     read::{
-        locate::{LocateMode, LocatedRevision, locate_revision},
+        locate::{LocateMode, LocatedRevision, fetch_metadata, locate_revision},
         reader::{DAMAGES_PER_REPORT, REPORT_WAIT, ReadMetadata},
     },
     rpc::{container_handle::ContainerHandle, metadata::call},
@@ -26,6 +26,8 @@ pub(crate) struct VersionMetadata {
     handle: ContainerHandle,
     object: ObjectName,
     version: Version,
+    /// How the caller addressed the version.
+    requested: Which,
     /// The version's blob IDs, or the ID of its multipart upload.
     ids: Vec<BlobId>,
 }
@@ -35,7 +37,12 @@ impl VersionMetadata {
         let upload = object.entry.parts.map(|parts| BlobId(parts.upload.0));
         let blobs = object.extents().iter().map(|extent| extent.blob);
         let ids = upload.into_iter().chain(blobs).take(MAX_KEPT_BLOBS).collect();
-        Self { handle, object: object.entry.name.clone(), version: object.entry.version, ids }
+        let (object, version) = (object.entry.name.clone(), object.entry.version);
+        Self { handle, object, version, requested: Which::Number(version), ids }
+    }
+
+    pub(crate) fn requested_as(self, requested: Which) -> Self {
+        Self { requested, ..self }
     }
 
     pub(crate) fn locate_with(
@@ -53,6 +60,10 @@ impl ReadMetadata for VersionMetadata {
     fn locate(&self) -> BoxFuture<'static, Result<(Object, Vec<VolumeRef>), Error>> {
         let located = self.locate_with(LocateMode::OwnChunks);
         Box::pin(async move { located.await.map(|located| (located.object, located.volumes)) })
+    }
+
+    fn error_for_caller(&self, error: Error) -> BoxFuture<'_, Error> {
+        Box::pin(error_for_caller(&self.handle, &self.object, self.requested, error))
     }
 
     fn postpone_deletion(&self) -> BoxFuture<'static, Option<Duration>> {
@@ -92,6 +103,24 @@ impl ReadMetadata for VersionMetadata {
             call!(handle.metadata, route, Read, MetadataClient::report_damage, request).await?;
             Ok(())
         })
+    }
+}
+
+/// Converts the error of reading a located version. If the version was overwritten, the `requested` object still
+/// exists, so the caller must retry and not conclude that the object is missing.
+pub(crate) async fn error_for_caller(
+    handle: &ContainerHandle,
+    object: &ObjectName,
+    requested: Which,
+    error: Error,
+) -> Error {
+    if !matches!(error, Error::NoSuchObject(_)) || requested.number().is_some() {
+        return error;
+    }
+    match Box::pin(fetch_metadata(handle, object, requested, false)).await {
+        Ok(successor) if successor.entry.marker => error,
+        Ok(_) => Error::unavailable("the object was replaced while it was read"),
+        Err(error) => error,
     }
 }
 

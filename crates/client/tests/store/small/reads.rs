@@ -2,7 +2,7 @@
 
 use super::{network::LossyNetwork, place, read};
 use crate::cluster::{StoreFixture, object, stones, test_data};
-use cairn_client::{ByteRange, Error, Role, Rules, TrustLevel};
+use cairn_client::{ByteRange, Error, Role, Rules, TrustLevel, Which};
 use std::{fs, path::PathBuf, time::Duration};
 
 /// Starts a cluster whose only pack holds `o` and then `p`.
@@ -128,6 +128,32 @@ async fn read_follows_an_object_whose_pack_was_deleted() {
     assert_eq!(read().await.unwrap(), test_data(100));
     stones.truncate_object(&o, 10).await.unwrap();
     assert!(matches!(read().await, Err(Error::Unavailable(_))));
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn failed_read_of_an_overwritten_object_does_not_report_it_missing() {
+    let cluster = StoreFixture::start_packing().await;
+    let (stones, o) = (stones(&cluster.client), object("o"));
+    cluster.pause_repairs().await;
+    // The first object is packed, and the second has chunks of its own.
+    for size in [100, 200_000] {
+        let version = stones.put_object(&o, test_data(size)).await.unwrap().version;
+        cluster.pack().await;
+        let mut opened = Vec::new();
+        for which in [Which::Current, Which::Null, Which::Number(version)] {
+            opened.push(stones.get_object(&o).which(which).open().await.unwrap());
+        }
+        let read = |n: usize| opened[n].read([ByteRange::From(0)]).unwrap().bytes();
+        files(&cluster).await.iter().for_each(|file| fs::remove_file(file).unwrap());
+
+        stones.put_object(&o, "new").await.unwrap();
+        assert!(matches!(read(0).await, Err(Error::Unavailable(_))));
+        assert!(matches!(read(1).await, Err(Error::Unavailable(_))));
+        assert!(matches!(read(2).await, Err(Error::NoSuchObject(_))));
+        stones.delete_object(&o).await.unwrap();
+        assert!(matches!(read(0).await, Err(Error::NoSuchObject(_))));
+    }
     cluster.stop().await;
 }
 
