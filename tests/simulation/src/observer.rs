@@ -53,6 +53,8 @@ struct State {
     partitions: BTreeMap<String, BTreeSet<(VolumeId, ChunkName)>>,
     /// Chunks that have belonged to a part or a pack, and have not been removed.
     part_chunks: BTreeSet<(VolumeId, ChunkName)>,
+    /// The part chunks that restored metadata neither referenced nor had queued for deletion when its recovery ended.
+    forgotten_chunks: BTreeSet<(VolumeId, ChunkName)>,
     ledger: Ledger,
     records: RecordWatcher,
     tracker: SmallObjectTracker,
@@ -253,6 +255,12 @@ impl Observer {
         if state.restored && is_first {
             let referenced = state::read::referenced_chunks(view).unwrap_or_default();
             state.partitions.insert(partition.to_owned(), referenced.into_iter().collect());
+            if partition != DIRECTORY
+                && let Err(error) = state.follow_recovery(partition, view)
+            {
+                let message = format!("{node} {partition}: cannot read the records: {error}");
+                state.violate(Invariant::Replicas, message);
+            }
         }
         if is_first && !state.restored && partition != DIRECTORY {
             state.follow_losses(view, !keys.is_empty());
@@ -314,6 +322,11 @@ impl Observer {
         self.0.lock().part_chunks.clone()
     }
 
+    /// Whether a restore lost the only record of a chunk of a part or a pack.
+    pub fn is_forgotten(&self, chunk: &(VolumeId, ChunkName)) -> bool {
+        self.0.lock().forgotten_chunks.contains(chunk)
+    }
+
     /// The chunk files on all volumes that are not lost, including those in the trash.
     pub fn files(&self) -> Vec<(VolumeId, ChunkName)> {
         let location = |location: &mut VolumeLocation| {
@@ -350,6 +363,17 @@ impl Observer {
 }
 
 impl State {
+    /// Updates the forgotten chunks while a recovery is in progress.
+    fn follow_recovery(&mut self, partition: &str, view: &dyn Read) -> Result<(), state::Failure> {
+        if state::read::recovery(view)?.is_some_and(|recovery| recovery.finished.is_none()) {
+            let queue = state::read::due_deletions(view, 0, u64::MAX, usize::MAX)?;
+            let mut known = self.partitions[partition].clone();
+            known.extend(queue.into_iter().flat_map(|deletion| deletion.chunks));
+            self.forgotten_chunks = &self.part_chunks - &known;
+        }
+        Ok(())
+    }
+
     fn violate(&mut self, invariant: Invariant, message: String) {
         if self.only.is_none_or(|only| only == invariant) {
             self.violations.push(Violation { invariant, at_micros: self.now_micros, message });

@@ -192,3 +192,15 @@ fn breaking_any_one_rule_loses_a_chunk_in_some_order() {
         assert!(World::new(broken).explore(WRITER, RECONCILIATION).0 > 0, "{broken:?}");
     }
 }
+
+/// A restore loses the record of a move, so no deletion is ever queued for the copy.
+#[test]
+fn unknown_copy_of_a_deleted_blob_is_garbage_once_the_tombstone_expires() {
+    let mut world = World::new(BrokenRule::Nothing);
+    [Step::Commit, Step::Copy, Step::List].into_iter().for_each(|step| world.step(step));
+    let overwrite = world.partition.build_commit(&world.commit.container, "o", 100);
+    world.partition.apply_ok(overwrite);
+    assert_eq!(world.find_garbage(), Files::new());
+    world.partition.time += 3 * 24 * 3600 * 1_000_000;
+    assert_eq!(world.find_garbage(), [world.moved_file()[1]].into());
+}

@@ -5,7 +5,9 @@
 
 use super::{DoneCounter, OPERATOR, SETTLE_TIMEOUT, START_TIMEOUT, ScenarioRunner, after_one_step};
 use crate::{
-    faults::FaultSchedule, invariant::convergence::removed_volumes, machine::ClusterContext,
+    faults::FaultSchedule,
+    invariant::{Invariant, convergence::removed_volumes, orphan_parts},
+    machine::ClusterContext,
     workload::WorkloadClient,
 };
 use parking_lot::Mutex;
@@ -13,6 +15,9 @@ use std::{sync::Arc, time::Duration};
 
 /// How long faults are injected while no client works.
 const FAULT_PERIOD: Duration = Duration::from_secs(15);
+
+/// How long a partition keeps the tombstone of a deleted blob.
+const TOMBSTONE_TTL: Duration = Duration::from_secs(3 * 24 * 3600);
 
 impl ScenarioRunner<'_, '_> {
     pub(super) fn change_and_restore(&mut self) -> Result<(), String> {
@@ -32,7 +37,29 @@ impl ScenarioRunner<'_, '_> {
         self.lose_and_restore()?;
         self.grow(2, 3)?;
         self.settle(None)?;
-        self.finish()
+        self.finish()?;
+        self.collect_forgotten_chunks()
+    }
+
+    /// Lets the tombstones expire, and checks that the remaining orphans leave their disks, including the trash.
+    fn collect_forgotten_chunks(&mut self) -> Result<(), String> {
+        let observer = self.cluster.context.observer.clone();
+        let orphans = orphan_parts::find(&self.cluster.active_machines(), &observer);
+        orphans.iter().for_each(|_| observer.count("chunks left to garbage collection"));
+        self.cluster.advance_clocks(TOMBSTONE_TTL);
+        let end = self.cluster.elapsed() + SETTLE_TIMEOUT;
+        while let Some((volume, chunk)) =
+            observer.files().into_iter().find(|file| orphans.contains(file))
+        {
+            if self.cluster.elapsed() > end {
+                let message =
+                    format!("volume {volume} keeps chunk {chunk} after its tombstone expired");
+                observer.report_violation(Invariant::OrphanParts, message);
+                break;
+            }
+            self.run_for(Duration::from_secs(1), None)?;
+        }
+        Ok(())
     }
 
     pub(super) fn names_of_metas(&self) -> Vec<String> {
