@@ -98,6 +98,8 @@ struct PartitionInner {
     cursors: Mutex<WorkerCursors>,
     /// When the last message from a leader arrived.
     last_leader_message: parking_lot::Mutex<Instant>,
+    /// The result of the last [`Partition::observe_silence`].
+    observed_silence: parking_lot::Mutex<Duration>,
     /// Until when this replica yields leadership.
     yields_until: parking_lot::Mutex<Instant>,
 }
@@ -144,6 +146,7 @@ impl Partition {
                 readers,
                 cursors,
                 last_leader_message,
+                observed_silence: Duration::MAX.into(),
                 yields_until,
             }),
         }
@@ -208,6 +211,17 @@ impl Partition {
     /// The time since a leader's last message.
     pub fn leader_silence(&self) -> Duration {
         self.inner.last_leader_message.lock().elapsed()
+    }
+
+    /// Samples [`Self::leader_silence`], but counts only this process's `running_time` since the previous sample.
+    pub fn observe_silence(&self, running_time: Duration) {
+        let mut observed = self.inner.observed_silence.lock();
+        *observed = self.leader_silence().min(observed.saturating_add(running_time));
+    }
+
+    /// How long the leader was silent while this process ran, as of the last sample. Unlimited before the first sample.
+    pub fn observed_silence(&self) -> Duration {
+        *self.inner.observed_silence.lock()
     }
 
     /// Its voters and learners, according to this replica's log.

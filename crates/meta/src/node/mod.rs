@@ -156,11 +156,16 @@ impl Node {
     }
 
     /// Enables elections and heartbeats on each replica, unless it must yield leadership.
+    ///
+    /// A follower's elections stay off until it has observed its leader's silence. Openraft's timer also runs while the
+    /// process is suspended, and openraft has no pre-vote, so a follower that resumes would depose a working leader.
     pub(crate) fn update_leadership(&self) {
         for partition in self.partitions.values() {
             let (consensus, may_lead) =
                 (partition.raft().runtime_config(), !partition.is_yielding());
-            consensus.elect(may_lead && self.admission.is_admitted());
+            let has_leader = partition.observed_silence() < replica::MIN_OBSERVED_SILENCE
+                && partition.leader_address().is_some();
+            consensus.elect(may_lead && !has_leader && self.admission.is_admitted());
             consensus.heartbeat(may_lead);
         }
     }

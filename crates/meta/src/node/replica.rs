@@ -18,6 +18,10 @@ use wal::Wal;
 /// How long after a leader's last message its followers reject other candidates.
 pub(crate) const LEASE: Duration = Duration::from_millis(1500);
 
+/// The silence that a follower must observe before openraft may start an election. It is more than one sample below
+/// openraft's shortest timeout, 2.9 s, so it delays no election on a node that keeps running.
+pub(super) const MIN_OBSERVED_SILENCE: Duration = Duration::from_millis(2200);
+
 pub(super) struct ReplicaOpener<'a> {
     pub(super) config: &'a Config,
     pub(super) seams: &'a Seams,

@@ -32,16 +32,24 @@ const YIELD_DURATION: Duration = Duration::from_secs(4);
 
 pub(in crate::worker) async fn run(node: Node) {
     let mut yields_at = Instant::now() + YIELD_DELAYS.0;
+    let mut checked_at = Instant::now();
     loop {
         let voters = node.directory().peer_set().voters().len();
-        sleep(if voters > 1 { CHECK_INTERVAL } else { SOLO_CHECK_INTERVAL }).await;
+        let interval = if voters > 1 { CHECK_INTERVAL } else { SOLO_CHECK_INTERVAL };
+        sleep(interval).await;
+        // A longer gap means that this process was suspended. The leader's messages may still wait in its sockets.
+        let running_time = checked_at.elapsed().min(interval + PROBE_TIMEOUT);
+        checked_at = Instant::now();
+        for partition in node.partitions.values() {
+            partition.observe_silence(running_time);
+        }
         yield_if_not_voter(&node);
         node.update_leadership();
         node.note_peers();
         let silent = node
             .partitions
             .values()
-            .filter(|partition| partition.leader_silence() > LEASE && !partition.is_leader());
+            .filter(|partition| partition.observed_silence() > LEASE && !partition.is_leader());
         join_all(silent.map(|partition| elect_if_leader_is_gone(&node, partition))).await;
         match excess_partition(&node, voters) {
             None => yields_at = Instant::now() + YIELD_DELAYS.0,
