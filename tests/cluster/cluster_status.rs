@@ -15,7 +15,6 @@ const CONFIG: &str = r#"
 [metadata]
 partitions = 2
 delete_grace = "1s"
-volume_silence = "3s"
 "#;
 
 fn has_problem(status: &Value, kind: &str) -> bool {

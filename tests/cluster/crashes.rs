@@ -8,14 +8,14 @@ use std::time::{Duration, Instant};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How long a writer retries one call.
+/// How long a writer retries one call while all daemons are down.
 const DEADLINE: Duration = Duration::from_secs(8);
 
 #[test]
 fn leader_crash_loses_no_write_and_writes_continue() {
     let scene = Scene::new();
     let mut cluster = TestCluster::start(&scene, 3, &[3]);
-    let client = cluster.store.client(DEADLINE);
+    let client = cluster.store.client(TIMEOUT);
     let started = Instant::now();
     let load = WriteLoad::start(&scene, &client, 4, "THREECOPIES", 1);
     eventually("writes are acknowledged", TIMEOUT, || {

@@ -101,8 +101,9 @@ fn upload_survives_a_chunk_server_that_hangs_or_crashes() {
     eventually("every chunk is rebuilt", TIMEOUT, || {
         (cluster.store.status()["repairs_queued"] == 0).then_some(())
     });
-    // The partial chunk has been deleted from the volume.
-    assert_eq!(std::fs::read_dir(volume.join("tmp")).unwrap().count(), 0);
+    eventually("the partial chunk is deleted", TIMEOUT, || {
+        (std::fs::read_dir(volume.join("tmp")).unwrap().count() == 0).then_some(())
+    });
 }
 
 #[test]

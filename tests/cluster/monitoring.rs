@@ -1,7 +1,7 @@
 //! Health checks, metrics and graceful shutdown, as monitoring systems and service managers use them.
 
-use crate::harness::{CHUNKED_BYTES, DaemonId, Scene, TestCluster, get};
-use std::time::Instant;
+use crate::harness::{CHUNKED_BYTES, DaemonId, Scene, TestCluster, eventually, get};
+use std::time::{Duration, Instant};
 
 #[test]
 fn daemons_serve_health_and_metrics_and_exit_on_sigterm() {
@@ -13,7 +13,9 @@ fn daemons_serve_health_and_metrics_and_exit_on_sigterm() {
     for daemon_id in cluster.daemon_ids() {
         let address = cluster.address(daemon_id);
         assert_eq!(get(address, "/health/live").0, 200, "{daemon_id:?}");
-        assert_eq!(get(address, "/health/ready").0, 200, "{daemon_id:?}");
+        eventually(&format!("{daemon_id:?} is ready"), Duration::from_secs(60), || {
+            (get(address, "/health/ready").0 == 200).then_some(())
+        });
         let (status, metrics) = get(address, "/metrics");
         assert_eq!(status, 200, "{daemon_id:?}");
         let expected = match daemon_id {

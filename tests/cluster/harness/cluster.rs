@@ -25,7 +25,6 @@ const CONFIG: &str = r#"
 [metadata]
 partitions = 4
 delete_grace = "1s"
-volume_silence = "3s"
 
 [[policy]]
 name = "EC63S"

@@ -33,6 +33,7 @@ struct WriteAttempt {
     started: Instant,
     acknowledged: bool,
     duration: Duration,
+    error: Option<String>,
 }
 
 /// The attempted writes of every object, in order. Writes of one object never overlap.
@@ -118,6 +119,14 @@ impl WriteHistory {
         (acknowledged.len(), failed.len())
     }
 
+    /// Asserts that every write was acknowledged, and prints the errors otherwise.
+    #[track_caller]
+    pub fn assert_none_failed(&self) {
+        let errors: Vec<_> = self.0.values().flatten().filter_map(|w| w.error.as_ref()).collect();
+        let (acknowledged, failed) = self.counts();
+        assert!(failed == 0, "{acknowledged} writes acknowledged, {failed} failed: {errors:#?}");
+    }
+
     /// The longest time that an acknowledged write took.
     pub fn longest_write(&self) -> Duration {
         self.0.values().flatten().map(|write| write.duration).max().unwrap_or_default()
@@ -185,6 +194,7 @@ impl LoadWriter {
             started: Instant::now(),
             acknowledged: false,
             duration: Duration::ZERO,
+            error: None,
         };
         let key = (self.number, object.clone());
         self.record.lock().entry(key.clone()).or_default().push(write);
@@ -198,7 +208,12 @@ impl LoadWriter {
                     (write.acknowledged, write.duration) = (true, write.started.elapsed());
                 }
             }
-            Err(_) => tokio::time::sleep(FAILURE_PAUSE).await,
+            Err(error) => {
+                if let Some(write) = self.record.lock().get_mut(&key).and_then(|w| w.last_mut()) {
+                    write.error = Some(format!("after {:.1?}: {error}", write.started.elapsed()));
+                }
+                tokio::time::sleep(FAILURE_PAUSE).await;
+            }
         }
     }
 }

@@ -107,7 +107,10 @@ fn a_rebalance_that_leaves_chunks_unspread_fails_and_can_be_repeated() {
     files.iter().for_each(|file| std::fs::rename(aside_path(file), file).unwrap());
     run(store, "worker set repair --resume").ok();
     run(store, "rebalance --wait 2m").ok();
-    assert_eq!(chunk_files(&volumes[2]).len(), 2);
+    // A failed move may leave a chunk, which is deleted later.
+    eventually("the second host has one copy of each object", TIMEOUT, || {
+        (chunk_files(&volumes[2]).len() == 2).then_some(())
+    });
     check_objects(&scene, store, 0..2);
 }
 

@@ -33,7 +33,6 @@ const CONFIG: &str = r#"
 [metadata]
 partitions = 2
 delete_grace = "1s"
-volume_silence = "3s"
 small_bytes = 0
 "#;
 

@@ -196,7 +196,10 @@ fn one_server_grows_to_three_and_can_then_fail() {
     operator.run("cairn rebalance --wait 1h").ok();
     // Each machine has a third of the capacity, so each should get one copy of everything. A small chunk may stay on a
     // volume of the first machine that has less than its share.
-    let sizes = |volume| chunk_files(volume).into_iter().map(|file| file.metadata().unwrap().len());
+    let sizes = |volume| {
+        // A merged pack may be deleted meanwhile.
+        chunk_files(volume).into_iter().filter_map(|file| Some(file.metadata().ok()?.len()))
+    };
     for volume in &volumes {
         let large = sizes(volume).filter(|size| *size >= 150_000).count();
         assert_eq!(large, 4, "{:?}", sizes(volume).collect::<Vec<_>>());

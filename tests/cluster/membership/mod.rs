@@ -28,7 +28,6 @@ const CONFIG: &str = r#"
 partitions = 2
 default_policy = "THREECOPIES"
 delete_grace = "1s"
-volume_silence = "3s"
 pack_after = "200ms"
 pack_grace = 0
 upload_limit = "10s"

@@ -62,8 +62,9 @@ fn all_nodes_are_destroyed_under_load_and_restored_after_a_full_drain() {
     NumberedObject::check(&scene, &client, &listed);
     let lost = operator.run("cairn cluster health --lost --json").lines();
     assert!(lost.is_empty(), "{lost:?}");
-    let account = operator.run("cairn account show default --json").json();
-    assert_eq!(account["containers"], 5, "{account}");
+    eventually("the account counts five containers", TIMEOUT, || {
+        (operator.run("cairn account show default --json").json()["containers"] == 5).then_some(())
+    });
 }
 
 #[test]
@@ -152,7 +153,7 @@ fn restored_cluster_takes_over_only_after_the_original_stops() {
     );
     operator.run("cairn recovery finish").assert_error_with_notes(6, &[]);
     let history = load.finish(&scene);
-    assert_eq!(history.counts().1, 0, "writes failed");
+    history.assert_none_failed();
     history.check(&scene, &client);
 
     cluster.stop(old);

@@ -16,15 +16,14 @@ use std::{
 
 const TIMEOUT: Duration = Duration::from_secs(180);
 
-/// How long a writer retries one call.
-const DEADLINE: Duration = Duration::from_secs(8);
+/// How long a call is retried. Checks must outlast an election.
+const DEADLINE: Duration = Duration::from_secs(30);
 
 /// Frequent snapshots, so that logs are truncated during a test.
 const CONFIG: &str = r#"
 [metadata]
 partitions = 4
 delete_grace = "200ms"
-volume_silence = "3s"
 reserve = "16MiB"
 snapshot_log = "16KiB"
 "#;
@@ -98,7 +97,7 @@ impl<'a> ReplicaTest<'a> {
         self.cluster.restart(&[NODE]);
         self.wait_for_node();
         self.cluster.kill(OTHER);
-        let fresh_client = self.cluster.store.client(Duration::from_secs(30));
+        let fresh_client = self.cluster.store.client(DEADLINE);
         self.check_with(&fresh_client);
         self.cluster.restart(&[OTHER]);
     }
@@ -466,7 +465,7 @@ fn corrupt_state_store_returns_no_wrong_data_and_is_rebuilt_from_the_log() {
                 let log = test.cluster.daemon(NODE).log_since_start();
                 eprintln!("{kind}: started, moved aside: {}", log.contains("moving it aside"));
                 test.cluster.kill(OTHER);
-                test.check_with(&test.cluster.store.client(Duration::from_secs(30)));
+                test.check_with(&test.cluster.store.client(DEADLINE));
                 test.cluster.restart(&[OTHER]);
                 test.write();
                 test.wait_for_node();

@@ -1,16 +1,19 @@
 //! A metadata node hangs (SIGSTOP), or its disk does. Commands and writers must continue within seconds.
 
 use crate::harness::{
-    DaemonId, Scene, TestCluster, TestMount, WriteLoad, eventually, get, leader_of, leaders,
-    seeded_bytes,
+    CHUNKED_BYTES, DaemonId, Scene, TestCluster, TestMount, WriteLoad, caught_up, eventually, get,
+    leader_of, leaders, seeded_bytes,
 };
 use rustix::process::Signal;
 use std::time::{Duration, Instant};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How long a writer retries one call.
-const DEADLINE: Duration = Duration::from_secs(10);
+/// The election timeout of a follower that has lost its last election to a longer log. Other followers wait half as long.
+const LONGEST_ELECTION_TIMEOUT: Duration = Duration::from_millis(6500);
+
+/// How long a writer retries one call. Writers wait for the same election as commands.
+const DEADLINE: Duration = MAX_COMMAND_TIME;
 
 /// How long a command may take: one second lost on the hung node, plus an election, on a busy machine.
 const MAX_COMMAND_TIME: Duration = Duration::from_secs(20);
@@ -20,12 +23,12 @@ const CONFIG: &str = r#"
 [metadata]
 partitions = 1
 delete_grace = "1s"
-volume_silence = "3s"
 "#;
 
 /// Runs commands, each in a new process that does not know yet which node hangs.
 #[track_caller]
 fn assert_commands_work(cluster: &TestCluster, file: &str, round: &str) {
+    let timeout = format!("--timeout={}s", MAX_COMMAND_TIME.as_secs());
     for n in 0..6 {
         let object = format!("{round}{n}");
         for command in [
@@ -35,7 +38,7 @@ fn assert_commands_work(cluster: &TestCluster, file: &str, round: &str) {
             &["volume", "list"],
         ] {
             let started = Instant::now();
-            cluster.store.cli(command).ok();
+            cluster.store.cli(&[command, &[timeout.as_str()]].concat()).ok();
             assert!(
                 started.elapsed() < MAX_COMMAND_TIME,
                 "{command:?} took {:?}",
@@ -50,7 +53,7 @@ fn commands_work_while_a_metadata_node_hangs() {
     let scene = Scene::new();
     let mut cluster = TestCluster::start_in(&scene, &scene.path(""), CONFIG, 3, &[3]);
     let client = cluster.store.client(DEADLINE);
-    let file = scene.file("file", &seeded_bytes(1, 100_000));
+    let file = scene.file("file", &seeded_bytes(1, CHUNKED_BYTES));
     let load = WriteLoad::start(&scene, &client, 2, "THREECOPIES", 1);
     let wait_for_writes = |since| {
         eventually("writes are acknowledged", TIMEOUT, || {
@@ -78,8 +81,32 @@ fn commands_work_while_a_metadata_node_hangs() {
     }
     let history = load.finish(&scene);
     history.check(&scene, &client);
-    let (acknowledged, failed) = history.counts();
-    assert!(failed == 0, "{acknowledged} writes acknowledged, {failed} failed");
+    history.assert_none_failed();
+}
+
+#[test]
+fn follower_that_resumes_does_not_depose_its_leader() {
+    let scene = Scene::new();
+    let mut cluster = TestCluster::start_in(&scene, &scene.path(""), CONFIG, 3, &[3]);
+    let client = cluster.store.client(DEADLINE);
+    let terms = |cluster: &TestCluster| {
+        cluster.store.wait_until_healthy();
+        let status = cluster.store.status();
+        Vec::from_iter(status["partitions"].as_array().unwrap().iter().map(|p| p["term"].as_u64()))
+    };
+    // A busy machine may cause an election of its own during any one suspension.
+    eventually("a suspension leaves the terms unchanged", TIMEOUT, || {
+        let (before, leading) = (terms(&cluster), leaders(&scene, &client));
+        let follower =
+            (0..3).map(DaemonId::Meta).find(|&node| !leading.contains(cluster.address(node)))?;
+        cluster.daemon(follower).freeze();
+        std::thread::sleep(LONGEST_ELECTION_TIMEOUT);
+        cluster.daemon(follower).signal(Signal::CONT);
+        eventually("the follower catches up", TIMEOUT, || {
+            caught_up(&scene, &client, cluster.address(follower))
+        });
+        (terms(&cluster) == before).then_some(())
+    });
 }
 
 #[test]
@@ -94,10 +121,13 @@ fn metadata_node_with_a_hung_disk_is_reported_and_steps_down() {
     }
     let cluster = TestCluster::start_in(&scene, &scene.path(""), CONFIG, 3, &[3]);
     let client = cluster.store.client(DEADLINE);
-    let file = scene.file("file", &seeded_bytes(1, 100_000));
+    let file = scene.file("file", &seeded_bytes(1, CHUNKED_BYTES));
     let put = |object: &str| {
         let file = file.to_str().unwrap();
-        cluster.store.cli(&["object", "put", "c", object, file, "--policy", "THREECOPIES"]).ok();
+        cluster
+            .store
+            .cli(&["object", "put", "c", object, file, "--policy", "THREECOPIES", "--timeout=20s"])
+            .ok();
     };
     put("before");
     let leader = || leader_of(&scene, &client, "c");
@@ -118,6 +148,8 @@ fn metadata_node_with_a_hung_disk_is_reported_and_steps_down() {
 
     drop(frozen);
     cluster.store.wait_until_healthy();
-    assert_eq!(get(&address, "/health/ready").0, 200);
+    eventually("the node is ready", TIMEOUT, || {
+        (get(&address, "/health/ready").0 == 200).then_some(())
+    });
     put("again");
 }

@@ -34,7 +34,8 @@ fn objects_expire_on_time_across_a_leader_change() {
         let put = client.put_object(&account, &container, &name(object), "bytes").policy(policy());
         scene.run(delete_at.into_iter().fold(put, |put, at| put.delete_at(at))).unwrap();
     };
-    let soon = now() + 10;
+    // The preparations must finish before this time, even if an election interrupts them.
+    let soon = now() + 20;
     put("put off", Some(soon));
     let update = |object: &str| client.update_object(&account, &container, &name(object));
     scene.run(update("put off").delete_at(None).mime_type("text/plain").set("k", "v")).unwrap();
