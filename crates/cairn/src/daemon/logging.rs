@@ -1,20 +1,13 @@
-//! Log lines on standard error.
+//! Chooses the filter and the format of the log.
 
-mod format;
-mod lines;
-
-pub use lines::FlushGuard;
+pub use logging::FlushGuard;
 
 use crate::{
     arguments::GlobalArgs,
     config::{LogFormat, SettingsFile},
     failure::usage,
 };
-use lines::LogWriter;
-use tracing_subscriber::EnvFilter;
-
-/// The tracing target of the access log.
-const ACCESS_TARGET: &str = "access";
+use logging::EnvFilter;
 
 /// Added to filters that do not mention the Raft library, which logs every failed message as an error. The metadata
 /// node itself logs the cause of such failures once.
@@ -38,15 +31,9 @@ pub fn start(
     };
     let filter = EnvFilter::try_new(directives)
         .map_err(|error| usage!("{filter:?} is not a log filter ({error}); write info or debug"))?;
-    let format = section.format.unwrap_or(LogFormat::Text);
-    let out = LogWriter::new(std::io::stderr(), format);
-    // Colour codes would be indistinguishable from escape sequences in logged object names.
-    let builder =
-        tracing_subscriber::fmt().with_env_filter(filter).with_writer(out.clone()).with_ansi(false);
-    let started = match format {
-        LogFormat::Text => builder.event_format(format::TextFormat::default()).try_init(),
-        LogFormat::Json => builder.json().try_init(),
+    let format = match section.format {
+        Some(LogFormat::Json) => logging::LogFormat::Json,
+        Some(LogFormat::Text) | None => logging::LogFormat::Text,
     };
-    started.map_err(|error| anyhow::anyhow!("cannot start logging: {error}"))?;
-    Ok(FlushGuard(out))
+    logging::start(filter, format).map_err(|error| anyhow::anyhow!("cannot start logging: {error}"))
 }

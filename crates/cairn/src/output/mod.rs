@@ -3,7 +3,6 @@
 #![allow(clippy::print_stdout, clippy::print_stderr)]
 
 mod advice;
-mod escape;
 mod progress;
 mod table;
 pub mod time;
@@ -11,7 +10,7 @@ mod transfers;
 
 pub use advice::Advised;
 pub use diagnosis::words;
-pub use escape::{printable, printable_json, printable_lines};
+pub use logging::{printable, printable_json, printable_lines};
 pub use progress::TransferProgress;
 pub use table::Table;
 pub use transfers::{BatchProgress, FileProgress};

@@ -1,7 +1,7 @@
 //! The text format of log lines. The default formatter styles every field even without colours, which doubles the cost
 //! of a line of the access log.
 
-use super::ACCESS_TARGET;
+use crate::ACCESS_TARGET;
 use std::fmt;
 use tracing::{Event, Subscriber, field::Field};
 use tracing_subscriber::{

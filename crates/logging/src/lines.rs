@@ -1,11 +1,7 @@
 //! Writes a busy gateway's access log in batches. Every other line is written immediately, after the
 //! buffered lines.
 
-use super::ACCESS_TARGET;
-use crate::{
-    config::LogFormat,
-    output::{printable, printable_json},
-};
+use crate::{ACCESS_TARGET, LogFormat, printable, printable_json};
 use parking_lot::Mutex;
 use std::{
     io::{self, Write},
@@ -58,7 +54,8 @@ impl LogWriter {
     /// Escapes control characters, because fields hold names chosen by clients. Returns `None` for plain ASCII.
     fn escape(&self, line: &[u8]) -> Option<String> {
         let line = line.strip_suffix(b"\n").unwrap_or(line);
-        if line.iter().all(|byte| matches!(byte, b' '..=b'~')) {
+        // Without an early exit, the compiler vectorises the loop.
+        if line.iter().fold(true, |is_plain, byte| is_plain & matches!(byte, b' '..=b'~')) {
             return None;
         }
         let line = String::from_utf8_lossy(line);
@@ -96,7 +93,7 @@ impl LogWriter {
 }
 
 /// Flushes the buffered lines when dropped.
-pub struct FlushGuard(pub LogWriter);
+pub struct FlushGuard(pub(crate) LogWriter);
 
 impl Drop for FlushGuard {
     fn drop(&mut self) {
