@@ -130,6 +130,7 @@ fn follower_needs_log(node: &Node, partition: &Partition, index: u64) -> bool {
     let state_bytes = partition.store().size();
     let mut matched = partition.metrics().replication.unwrap_or_default().into_values();
     state_bytes > node.config.large_partition_bytes
+        && !node.space.is_low()
         && node.wal.bytes_after(partition.id().0, 0) < 2 * state_bytes
         && matched.any(|last| last.is_none_or(|last| last.index < index))
 }

@@ -62,8 +62,8 @@ impl Base {
         super::sync_for_verification(&*self.file)
     }
 
-    /// Reads back what was appended after `before`. Each time that the file has grown by an eighth, all of it is read,
-    /// because nothing else would find bit rot in it.
+    /// Verifies the bytes appended after `before`. Whenever the base file has grown by an eighth, the whole file is
+    /// verified, because no other reader would detect bit rot.
     fn verify(&mut self, mut before: BaseInfo) -> io::Result<()> {
         if self.info.bytes > self.info.scrubbed_bytes + self.info.scrubbed_bytes / 8 {
             (before, self.info.scrubbed_bytes) = (BaseInfo::default(), self.info.bytes);
