@@ -71,9 +71,9 @@ impl Config {
     /// and few enough to be cheap on a laptop.
     pub const DEFAULT_PARTITIONS: u32 = 16;
 
-    /// The default of [`Self::small_bytes`]. Every metadata node writes inline data several
-    /// times, so a larger limit pays off only on fast disks.
-    pub const DEFAULT_SMALL_BYTES: u64 = 16 * 1024;
+    /// The default of [`Self::small_bytes`]. Inline data costs less CPU time than chunks, but every
+    /// metadata node writes it several times, so slow metadata disks need a lower limit.
+    pub const DEFAULT_SMALL_BYTES: u64 = 128 * 1024;
 
     /// The default and the bound of [`Self::pack_grace`].
     pub const MAX_PACK_GRACE: Duration = Duration::from_secs(2 * 24 * 3600);

@@ -151,9 +151,9 @@ fn settings_of_small_objects_are_bounded() {
             node.pack_grace.as_secs(),
         ))
     };
-    let text = "[metadata]\nsmall_bytes = '128KiB'\npack_after = '5m'\npack_grace = 7";
-    assert_eq!(effective_values("", ""), Some((16_384, 60_000, 172_800)));
-    assert_eq!(effective_values("", text), Some((131_072, 300_000, 7)));
+    let text = "[metadata]\nsmall_bytes = '16KiB'\npack_after = '5m'\npack_grace = 7";
+    assert_eq!(effective_values("", ""), Some((131_072, 60_000, 172_800)));
+    assert_eq!(effective_values("", text), Some((16_384, 300_000, 7)));
     assert_eq!(
         effective_values("--small-bytes 0 --pack-after 100ms --pack-grace 0", text),
         Some((0, 100, 0))
