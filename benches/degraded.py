@@ -3,7 +3,7 @@
 
 Two servers of one binary store objects as EC42 on six volumes. Then two volumes of one server fail. Both servers get
 the same S3 GETs in short alternating turns, so that a change in the machine's speed affects both.
-Use a release build and an idle machine. The data, 1.5 GB, is stored in TMPDIR.
+Use a release build and an idle machine. The data, 1.6 GB, is stored in TMPDIR.
 """
 
 import argparse
@@ -15,7 +15,7 @@ from subject import UNSIGNED, Subject, positive, run, started
 from processes import eventually, expect
 
 # The number of objects, by size in KiB. Each object loses other positions, so a few objects would not be typical.
-OBJECTS = {64: 500, 1024: 100, 16384: 20}
+OBJECTS = {64: 500, 256: 200, 1024: 100, 16384: 20}
 
 VOLUMES, FAILED = 6, 2
 

@@ -18,6 +18,9 @@ from pathlib import Path
 import traffic
 from subject import UNSIGNED, Subject, allocated, positive, run, started
 
+# isort: split
+import processes
+
 OBJECT_BYTES = 1024
 CLIENTS = 64
 PARTS = "state", "log", "snapshots"
@@ -88,6 +91,8 @@ def main() -> None:
     parser.add_argument("--rows", type=positive, default=10, help="(%(default)s)")
     parser.add_argument("--random-names", action="store_true", help="instead of ascending ones")
     options = parser.parse_args()
+    # A start without the state store loads the whole snapshot.
+    processes.PATIENCE = 1800
     with started(options.binary, CLIENTS) as subject:
         bucket, total = subject.new_bucket(UNSIGNED), options.objects * options.rows
 

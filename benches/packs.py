@@ -4,8 +4,6 @@
 import argparse
 import itertools
 import os
-import random
-import shutil
 import statistics
 import time
 from collections.abc import Callable, Iterator
@@ -19,47 +17,13 @@ IDLE_SECONDS = 20
 
 def space(binary: str, kib: int, objects: int) -> None:
     """bytes on all disks for each byte stored"""
-    with started(binary, 32, small_bytes="128KiB", pack_after="5s") as subject:
+    with started(binary, 32, pack_after="5s") as subject:
         bucket, stored = subject.new_bucket(), objects * kib << 10
         subject.fill(SWIFT, (f"{bucket}/object-{n:08}" for n in range(objects)), kib << 10)
         print(f"after the last response: {allocated(subject.data) / stored:.3f}")
         subject.wait_for_packs()
         time.sleep(IDLE_SECONDS)
         print(f"at rest: {allocated(subject.data) / stored:.3f}, chunks alone: {subject.chunk_bytes() / stored:.3f}")
-
-
-def timed(name: str, work: Callable[[], object]) -> None:
-    begun = time.monotonic()
-    work()
-    print(f"{name}: {time.monotonic() - begun:.1f} s", flush=True)
-
-
-def million(binary: str, objects: int) -> None:
-    """time and memory as a container grows; then restart, listing, and repair of a volume"""
-    with started(binary, 32, pack_after="5s") as subject:
-        bucket, daemon = subject.new_bucket(), subject.server.daemon
-        paths, step = [f"{bucket}/object-{n:08}" for n in range(objects)], max(objects // 10, 1)
-        print(f"| objects | PUT per s | CPU s per 1000: PUT | GET | MB | peak |\n{'|---' * 6}|")
-        for first in range(0, objects, step):
-            begun, before = time.monotonic(), daemon.cpu_seconds()
-            count = len(subject.fill(SWIFT, paths[first : first + step], 4096))
-            rate, put = count / (time.monotonic() - begun), (daemon.cpu_seconds() - before) / count
-            get = subject.cost(SWIFT, "GET", random.choices(paths[: first + count], k=5000), min_bytes=4096)
-            now, peak = subject.megabytes()
-            print(
-                f"| {first + count:,} | {rate:.0f} | {1000 * put:.2f} | {1000 * get:.2f} | {now} | {peak} |", flush=True
-            )
-        daemon.kill()
-        timed("start after a kill", subject.start_again)
-        timed("listing", lambda: subject.expect_listed(bucket, objects))
-        subject.wait_for_packs()
-        daemon.stop()
-        shutil.rmtree(subject.data / "volumes/1")
-        (subject.data / "volumes/7").mkdir()
-        daemon.arguments += tuple(f"--volume={subject.data}/volumes/{n}" for n in range(2, 8))
-        timed("start after a stop", subject.start_again)
-        timed("repair of a volume", lambda: subject.server.cli("volume", "rebuild", "1", "--force"))
-        subject.cost(SWIFT, "GET", random.choices(paths, k=5000), min_bytes=4096)
 
 
 def until(end: float, bucket: str) -> Iterator[str]:
@@ -98,7 +62,6 @@ def main() -> None:
         return subparser
 
     add(space, kib=4, objects=80_000).add_argument("binary")
-    add(million, objects=1_000_000).add_argument("binary")
     add(mixed, rounds=3, seconds=6).add_argument("binaries", nargs="+")
     options = vars(parser.parse_args())
     options.pop("bench")(**options)

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """Compares the CPU time of small requests in two releases.
 
-Each binary runs `cairn server` on a new data directory, with `small_bytes` at 128 KiB. They take turns: the old one
-through Swift, the new one through Swift and S3. A PUT includes packing its object, and a GET reads from packs. A DELETE
-includes reclaiming the disk space; three quarters of the objects are deleted first, so every pack is compacted once.
+Each binary runs `cairn server` on a new data directory. They take turns: the old one through Swift, the new one through
+Swift and S3. A PUT includes packing its object, and a GET reads from packs. A DELETE includes reclaiming the disk
+space; three quarters of the objects are deleted first, so every pack is compacted once.
 Use release builds and an idle machine. The data is stored in TMPDIR.
 """
 
@@ -16,7 +16,7 @@ from collections import defaultdict
 
 from subject import SIGNED, SWIFT, Subject, positive, run, started
 
-SETTINGS = {"small_bytes": "128KiB", "pack_after": "2s", "delete_grace": "1s", "pack_grace": "1s"}
+SETTINGS = {"pack_after": "2s", "delete_grace": "1s", "pack_grace": "1s"}
 
 # The number of objects per turn, by size in KiB. The old binary gets a quarter.
 OBJECTS = {4: 6000, 64: 2000}
