@@ -12,7 +12,7 @@ mod view;
 
 use crate::{Error, Store};
 use ::fjall::compaction::Leveled;
-use ::fjall::config::CompressionPolicy;
+use ::fjall::config::{CompressionPolicy, PartitioningPolicy};
 use ::fjall::{CompressionType, Database, Keyspace, KeyspaceCreateOptions, PersistMode};
 use budget::MemoryBudget;
 use parking_lot::Mutex;
@@ -27,8 +27,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 const MAX_NAME_BYTES: usize = 200;
 
 /// The target size of a table file. A compaction rewrites about ten tables on the engine's only worker, and memtable
-/// flushes wait behind it. With the engine's default of 64 MiB they would wait for seconds.
-const TABLE_BYTES: u64 = 16 << 20;
+/// flushes wait behind it. With the engine's default of 64 MiB they would wait for seconds. The first level has
+/// four tables, and every merge of the newest tables rewrites it.
+const TABLE_BYTES: u64 = 8 << 20;
 
 /// The journal grows by at most this much before the engine considers starting a new one.
 const JOURNAL_STEP_BYTES: u64 = 16 << 20;
@@ -39,7 +40,7 @@ pub struct Config {
     /// The size of the block cache, which all partitions share.
     pub cache_bytes: u64,
     /// Bytes of changes that all partitions together buffer before they request a sync. One partition
-    /// may use between a 24th and a third of it. Large values and the engine's memtables have separate
+    /// may use between a 24th and all of it. Large values and the engine's memtables have separate
     /// budgets, derived from this one (`DECISIONS.md`).
     pub memtables_bytes: u64,
 }
@@ -86,7 +87,7 @@ impl FjallDatabase {
         let shared = DatabaseState {
             database,
             directory: directory.to_owned(),
-            record_budget: MemoryBudget::new(3 * third, third),
+            record_budget: MemoryBudget::new(3 * third, 3 * third),
             large_value_budget: MemoryBudget::new(4 * third, 4 * third),
             memtable_budget: MemoryBudget::new(2 * third, third),
             journaled: AtomicU64::new(0),
@@ -125,6 +126,9 @@ impl DatabaseState {
                 // deadlocks if the queue is full.
                 .max_memtable_size(u64::MAX)
                 .data_block_compression_policy(CompressionPolicy::all(CompressionType::Lz4))
+                // A read that misses the cache then loads 4 KiB of a table's filter and index, not all of them.
+                .filter_block_partitioning_policy(PartitioningPolicy::new([false, true]))
+                .index_block_partitioning_policy(PartitioningPolicy::new([false, true]))
                 .compaction_strategy(Arc::new(
                     Leveled::default().with_table_target_size(TABLE_BYTES),
                 ))

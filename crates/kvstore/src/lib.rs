@@ -68,7 +68,7 @@ pub trait Store: Send + Sync + 'static {
     fn snapshot(&self) -> Box<dyn Read>;
 
     /// The current pairs of a range in ascending order, for a scan that may take minutes. Unlike a snapshot, it keeps
-    /// only the data that it will return, and nothing that is written and replaced meanwhile.
+    /// only this partition's current tables, and nothing that is written and replaced meanwhile.
     fn scan(&self, from: Bound<&[u8]>, to: Bound<&[u8]>) -> Pairs<'static> {
         Box::new(self.snapshot().range(from, to, false).collect::<Vec<_>>().into_iter())
     }
