@@ -1,0 +1,107 @@
+# The manual's page install/kubernetes.md explains these values.
+
+image:
+  # Required: where you pushed the image of deploy/Containerfile.
+  repository: ""
+  # Default: the chart's appVersion. A digest may follow, as in 0.3.0@sha256:...
+  tag: ""
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# 1 for a single server, or 3 and more for a cluster. The first five pods hold the metadata.
+replicas: 1
+# Allows one change of `replicas` that needs manual steps, such as "5-to-3".
+confirmScaling: ""
+
+# Each pod's claim for the metadata. An empty storageClass means the default class.
+data:
+  size: 10Gi
+  storageClass: ""
+# Each pod's claims for chunks. Their number selects the default storage policy.
+volumes:
+  count: 1
+  size: 50Gi
+  storageClass: ""
+
+clusterSecret:
+  # A Secret whose key `secret` has 64 hexadecimal digits. If empty, `helm install` generates one.
+  existingSecret: ""
+
+s3:
+  # A Secret with an access key for the account `default`. If empty, the chart creates no key.
+  existingSecret: ""
+  # The names of the two entries in that Secret.
+  accessKeyKey: AWS_ACCESS_KEY_ID
+  secretKeyKey: AWS_SECRET_ACCESS_KEY
+  # Buckets of that account, such as [uploads, "assets:public"].
+  buckets: []
+
+# The file of `cairn apply`, as YAML. A secret is {secretKeyRef: {name: SECRET, key: KEY}}.
+declarations: {}
+# The files that fields such as `policy_file` name: text, or YAML that becomes JSON.
+declarationFiles: {}
+
+swift:
+  enabled: false
+
+# The Service for S3 (9000), the console (9001) and Swift (8080).
+service:
+  type: ClusterIP
+  annotations: {}
+
+# Each API that has a host gets a rule.
+ingress:
+  className: ""
+  annotations: {}
+  hosts:
+    s3: ""
+    console: ""
+    swift: ""
+  # A Secret with a certificate for all these hosts.
+  tlsSecret: ""
+
+# Needs the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  interval: 30s
+  labels: {}
+
+# The longest time that a cluster's pod waits until it may stop. The pod then stops regardless. 0 turns the wait off.
+stopWaitSeconds: 900
+# The pause between two pods of a rolling update, in which DNS caches drop the old address.
+minReadySeconds: 30
+
+# Cairn counts each pod as a host that fails alone. `required` keeps that true; `preferred` lets pods share a node.
+spread: required
+nodeAffinity: {}
+nodeSelector: {}
+tolerations: []
+topologySpreadConstraints: []
+priorityClassName: ""
+
+# Transfers use up to a third of the memory limit.
+resources:
+  requests:
+    cpu: 250m
+    memory: 1Gi
+  limits:
+    memory: 4Gi
+
+# Any ids work. Where the platform assigns them, as OpenShift does, set all three to null.
+podSecurityContext:
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+
+podAnnotations: {}
+podLabels: {}
+# Further settings, such as [{name: CAIRN_LOG_FORMAT, value: json}].
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
+# Listen on IPv6 too. Required if the pods' first address is an IPv6 address.
+ipv6: false
+# These two are part of the servers' addresses. Do not change them after the installation.
+clusterDomain: cluster.local
+fullnameOverride: ""
