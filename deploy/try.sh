@@ -5,6 +5,11 @@
 # the same data.
 set -eu
 
+if [ "$(uname -s)" != Linux ]; then
+    echo "error: Cairn runs only on Linux; use a container (deploy/docs/install/containers.md)" >&2
+    exit 1
+fi
+
 root=$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)
 
 if [ -f "${HOME:-}/.cargo/env" ]; then
