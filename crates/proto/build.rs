@@ -41,6 +41,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         .btree_map([".cairn.v1.Census", ".cairn.v1.Passes", ".cairn.v1.Circle"])
         // Keys, tokens and object data are never printed.
         .skip_debug([
+            ".cairn.v1.CheckSecretKeyRequest",
+            ".cairn.v1.SetSecretKeyRequest",
             ".cairn.v1.CreateAccessKeyRequest",
             ".cairn.v1.LoginRequest",
             ".cairn.v1.LoginResponse",

@@ -72,7 +72,7 @@
 //! | 9 | inline storage of small objects; below this level they are written as chunks |
 //! | 10 | [`Cluster::set_worker`], `drain_volumes`, `pause_volume`, `allow_garbage` |
 //! | 11 | membership changes, single-use tokens, backups, volume classes |
-//! | 12 | events for `touch_object` and `touch_container`; below this level the calls send none |
+//! | 12 | [`AccessKeys::set_secret_key`]; events for `touch_object` and `touch_container`, which send none below this level |
 //!
 //! Reads of [`Which::Null`] and with [`ShowObject::markers`] need only servers that support feature level 2.
 //!

@@ -47,5 +47,8 @@ pub const TOUCHES: u32 = 12;
 /// The feature level from which a rejected request is recorded as a reason code, without its message.
 pub const REASON_CODES: u32 = 12;
 
+/// The feature level from which the secret of an access key can be replaced.
+pub const KEY_ROTATION: u32 = 12;
+
 /// The feature level from which large partitions take and send incremental snapshots.
 pub const INCREMENTAL_SNAPSHOTS: u32 = 12;

@@ -109,6 +109,53 @@ impl AccessKeys {
         Ok(())
     }
 
+    /// Whether a key exists and has this secret. For operators.
+    #[boxed]
+    pub async fn has_secret_key(
+        &self,
+        id: &AccessKeyId,
+        secret: &SecretKey,
+    ) -> Result<bool, Error> {
+        let request =
+            v1::CheckSecretKeyRequest { id: id.to_string(), secret: secret.reveal().to_owned() };
+        let response = call!(
+            self.metadata,
+            DIRECTORY,
+            Read,
+            KeysClient::check_secret_key,
+            request,
+            level::KEY_ROTATION
+        );
+        Ok(response.await?.matches)
+    }
+
+    /// Replaces the secret of a user's key atomically. The key keeps its policy, and stays enabled or disabled. For
+    /// operators; needs feature level 12.
+    #[boxed]
+    pub async fn set_secret_key(
+        &self,
+        user: &UserName,
+        id: &AccessKeyId,
+        secret: &SecretKey,
+    ) -> Result<(), Error> {
+        let request = v1::SetSecretKeyRequest {
+            request_id: self.metadata.request_id(),
+            id: id.to_string(),
+            user: user.to_string(),
+            secret: secret.reveal().to_owned(),
+        };
+        call!(
+            self.metadata,
+            DIRECTORY,
+            Write,
+            KeysClient::set_secret_key,
+            request,
+            level::KEY_ROTATION
+        )
+        .await?;
+        Ok(())
+    }
+
     /// Deletes a key. Gateways may cache it for a few more seconds.
     #[boxed]
     pub async fn delete(&self, id: &AccessKeyId) -> Result<(), Error> {

@@ -46,6 +46,15 @@ pub enum PutAccessKey {
         /// Its policy.
         policy: Option<String>,
     },
+    /// Replaces the secret of a key, and keeps its restrictions. From feature level 12 on.
+    Secret {
+        /// Its id.
+        id: AccessKeyId,
+        /// The user for whom the secret was encrypted. Another user's key is *not found*.
+        user: UserName,
+        /// The new secret key, encrypted under the master key.
+        secret: Sealed,
+    },
 }
 
 /// The access key that a command addresses.

@@ -157,6 +157,7 @@ impl Command {
             | Self::OpenKind { .. }
             | Self::SetPolicyClass { .. } => level::MEMBERS,
             Self::PutAccessKey(PutAccessKey::Own { .. }) => level::QUOTAS,
+            Self::PutAccessKey(PutAccessKey::Secret { .. }) => level::KEY_ROTATION,
             Self::WithinQuota(within) => level::QUOTAS.max(within.command.level()),
             Self::RecordJob(command) => {
                 let (JobKind::Lifecycle | JobKind::Notifications) = command.kind;

@@ -48,6 +48,24 @@ fn a_key_belongs_to_one_user_and_is_deleted_with_the_user() {
 }
 
 #[test]
+fn a_new_secret_changes_nothing_else_and_needs_the_right_user() {
+    let mut partition = new_partition();
+    partition.apply_ok(new_key("ONE", "a:u"));
+    let (key, enabled, policy) = (key_ref("ONE", None), Some(false), Some(Some("{}".into())));
+    let id = key.id.clone();
+    partition.apply_ok(Command::PutAccessKey(PutAccessKey::Existing { key, enabled, policy }));
+    let (before, _) = read::find_access_key(&partition.memory, &id).unwrap().unwrap();
+    let replace = |user: &str| {
+        let (id, user) = (id.clone(), user.parse().unwrap());
+        Command::PutAccessKey(PutAccessKey::Secret { id, user, secret: Sealed(vec![9]) })
+    };
+    assert_eq!(partition.expect_error_kind(replace("b:u")), ErrorKind::NotFound);
+    partition.apply_ok(replace("a:u"));
+    let after = read::find_access_key(&partition.memory, &id).unwrap();
+    assert_eq!(after, Some((before, Sealed(vec![9]))));
+}
+
+#[test]
 fn from_level_12_a_user_lifts_only_its_own_restrictions() {
     let set = |acting_user, enabled, policy: Option<Option<&str>>| {
         let policy = policy.map(|policy| policy.map(str::to_owned));

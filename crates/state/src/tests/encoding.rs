@@ -120,7 +120,7 @@ fn formats_of_later_levels_stay_as_they_are() {
         ["e56dca21dcf3468b", "fb8e99e86239a1c5"],
         ["cc2866196c815ad0", "46c676f5b41ac6dc"],
         ["f59ba2b0c7acd584", "7851980cdaf891b0"],
-        ["cd346fa9f1be59e5", "fa6ab15606206871"],
+        ["7b6b53c4da1aaea7", "ccde9c56d199e48d"],
     ];
     assert_eq!(digests.collect::<Vec<_>>(), recorded);
 }

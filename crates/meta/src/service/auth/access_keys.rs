@@ -97,6 +97,40 @@ impl Services {
         Ok(v1::ListAccessKeysResponse { keys, truncated })
     }
 
+    async fn check_secret_key(
+        &self,
+        request: Request<v1::CheckSecretKeyRequest>,
+    ) -> Result<v1::CheckSecretKeyResponse, RequestError> {
+        let (message, _) = self.authorize_key_request(request).await?;
+        let id = message.id.parse()?;
+        let found = {
+            let view = self.node.directory().linearizable_view().await?;
+            read::find_access_key(&*view, &id).map_err(read_failed)?
+        };
+        let stored = match found {
+            Some((key, sealed)) => self.master_key().await?.open_secret(&id, &key.user, &sealed),
+            None => None,
+        };
+        // `blake3::Hash` compares in constant time.
+        let hash = |secret: &str| blake3::hash(secret.as_bytes());
+        let matches = stored.is_some_and(|stored| hash(stored.reveal()) == hash(&message.secret));
+        Ok(v1::CheckSecretKeyResponse { matches })
+    }
+
+    async fn set_secret_key(
+        &self,
+        request: Request<v1::SetSecretKeyRequest>,
+    ) -> Result<v1::Empty, RequestError> {
+        let (message, _) = self.authorize_key_request(request).await?;
+        let (id, user) = (message.id.parse()?, message.user.parse()?);
+        let secret = message.secret.parse()?;
+        let master = self.master_key().await?;
+        let secret = master.seal_secret(self.node.seams.random_bytes(), &id, &user, &secret);
+        let command = Command::PutAccessKey(PutAccessKey::Secret { id, user, secret });
+        self.propose(self.node.directory(), &message.request_id, command).await?;
+        Ok(v1::Empty {})
+    }
+
     async fn find_access_key(
         &self,
         request: Request<v1::FindAccessKeyRequest>,
@@ -142,6 +176,8 @@ calls! {
     update_access_key: UpdateAccessKeyRequest => Empty;
     delete_access_key: DeleteAccessKeyRequest => Empty;
     list_access_keys: ListAccessKeysRequest => ListAccessKeysResponse;
+    check_secret_key: CheckSecretKeyRequest => CheckSecretKeyResponse;
+    set_secret_key: SetSecretKeyRequest => Empty;
     find_access_key: FindAccessKeyRequest => FindAccessKeyResponse;
     get_master_key: Empty => MasterKey;
     put_master_key: PutMasterKeyRequest => Empty;

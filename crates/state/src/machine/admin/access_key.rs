@@ -54,6 +54,11 @@ pub(crate) fn put(
                 AccessKeyRecord { user, secret, created: cx.now(), enabled: true, policy, by_user },
             )
         }
+        PutAccessKey::Secret { id, user, secret } => {
+            let key = AccessKeyRef { id, acting_user: Some(user) };
+            let record = existing(cx, &key)?;
+            (key.id, AccessKeyRecord { secret, ..record })
+        }
         PutAccessKey::Existing { key, enabled, policy } => {
             let mut record = existing(cx, &key)?;
             let is_user = key.acting_user.is_some() && cx.has_quotas();

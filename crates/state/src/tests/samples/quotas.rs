@@ -12,5 +12,10 @@ pub(super) fn commands() -> Vec<Command> {
     vec![
         Command::WithinQuota(Box::new(WithinQuota { quota, elsewhere, command })),
         Command::PutAccessKey(own),
+        Command::PutAccessKey(PutAccessKey::Secret {
+            id: "KEY".parse().unwrap(),
+            user: "a:u".parse().unwrap(),
+            secret: Sealed(vec![3, 4]),
+        }),
     ]
 }
