@@ -66,15 +66,26 @@ pub async fn log_in(request: &ConsoleRequest) -> HandlerResult {
     let (Ok(name), Ok(key)) = (name.parse::<UserName>(), key.parse::<UserKey>()) else {
         return wrong_credentials();
     };
-    match with_timeout(async { Ok(Box::pin(request.gateway.authenticate(&name, &key)).await?) })
-        .await
-    {
+    let user = with_timeout(async {
+        let name = Box::pin(user_of_access_key(request, &name)).await.unwrap_or(name);
+        Ok(Box::pin(request.gateway.authenticate(&name, &key)).await?)
+    });
+    match user.await {
         Ok(user) => session::begin(request, user, "./").await,
         Err(ConsoleError { kind: ErrorKind::Denied | ErrorKind::Unauthenticated, .. }) => {
             wrong_credentials()
         }
         Err(failure) => Err(failure),
     }
+}
+
+/// The user that `name` stands for, if `name` is an access key ID and not a user's name. The login still needs that
+/// user's password: a secret key alone must not give more rights than S3 does.
+async fn user_of_access_key(request: &ConsoleRequest, name: &UserName) -> Option<UserName> {
+    let id = name.to_string().parse().ok()?;
+    let key = request.gateway.access_key(&id).await.ok()??;
+    let is_user = request.gateway.user_uncached(name).await.ok()?.is_some();
+    (key.info.enabled && !is_user).then(|| key.info.user.clone())
 }
 
 /// The page of a login URL. The code is in the URL's fragment, so it is sent only when the button is pressed.
