@@ -16,6 +16,7 @@ use hyper::{
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use parking_lot::Mutex;
 use std::{
+    net::SocketAddr,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -23,11 +24,16 @@ use std::{
     task::{Context, Poll},
     time::Duration,
 };
+use tokio::time::Instant;
 use tonic::{ConnectError, Status, body::Body};
 use tower_service::Service;
 
 /// The keep-alive interval and timeout, which detect a dead peer within seconds.
 const KEEP_ALIVE: Duration = Duration::from_secs(5);
+
+/// How long a connection to a host name is used before the name is resolved again. Containers swap IP addresses when
+/// they restart, so an outdated DNS response can lead to another server of the same cluster.
+const RENEW_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The maximum HTTP/2 frame size.
 const FRAME_BYTES: u32 = 256 * 1024;
@@ -43,6 +49,8 @@ struct ChannelState {
     authority: Authority,
     deadline: Duration,
     connection: Mutex<Option<SendRequest<Body>>>,
+    /// When the connection is replaced; `None` for an IP address.
+    renew_at: Mutex<Option<Instant>>,
     /// Held while connecting, so that concurrent calls share one new connection.
     connecting: tokio::sync::Mutex<()>,
     /// Whether a call was handed directly to a server in this process.
@@ -56,15 +64,29 @@ impl Channel {
         authority: Authority,
         deadline: Duration,
     ) -> Self {
-        let (connection, connecting, called_locally) = Default::default();
+        let (connection, renew_at, connecting, called_locally) = Default::default();
         Self(Arc::new(ChannelState {
             connector,
             authority,
             deadline,
             connection,
+            renew_at,
             connecting,
             called_locally,
         }))
+    }
+
+    /// Replaces the connection in the background. Running calls finish on the old one, which stays in use if the name
+    /// cannot be resolved.
+    fn renew_if_due(&self) {
+        let mut renew_at = self.0.renew_at.lock();
+        if renew_at.is_some_and(|at| at <= Instant::now()) {
+            *renew_at = Some(Instant::now() + RENEW_INTERVAL);
+            let state = self.0.clone();
+            if state.open_connection().is_some() {
+                tokio::spawn(async move { drop(state.connect().await) });
+            }
+        }
     }
 
     /// Whether the server has ever been reached. If not, it cannot have received a call.
@@ -83,6 +105,7 @@ impl Service<Request<Body>> for Channel {
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
+        self.renew_if_due();
         let inner = self.0.clone();
         Box::pin(async move {
             let deadline = requested_timeout(request.headers()).unwrap_or(inner.deadline);
@@ -150,6 +173,10 @@ impl ChannelState {
         if let Some(connection) = self.open_connection() {
             return Ok(connection);
         }
+        self.connect().await
+    }
+
+    async fn connect(&self) -> Result<SendRequest<Body>, ConnectError> {
         let io = self.connector.connect(self.authority.as_str()).await;
         let io = io.map_err(|error| ConnectError(error.into()))?;
         let (connection, driver) = Builder::new(TokioExecutor::new())
@@ -169,6 +196,8 @@ impl ChannelState {
             }
         });
         *self.connection.lock() = Some(connection.clone());
+        let is_name = self.authority.as_str().parse::<SocketAddr>().is_err();
+        *self.renew_at.lock() = is_name.then(|| Instant::now() + RENEW_INTERVAL);
         Ok(connection)
     }
 }
@@ -195,6 +224,45 @@ fn requested_timeout(headers: &HeaderMap) -> Option<Duration> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::BoxIo;
+    use hyper::{server::conn::http2, service::service_fn};
+    use std::io;
+    use tokio::time::sleep;
+
+    /// A name that leads to the server with the given HTTP status, or nowhere. A response takes a second.
+    struct MovingName(Mutex<Option<u16>>);
+
+    impl Connect for MovingName {
+        fn connect(&self, _: &str) -> BoxFuture<'static, io::Result<BoxIo>> {
+            let status = *self.0.lock();
+            Box::pin(async move {
+                let status = status.ok_or(io::ErrorKind::NotFound)?;
+                let (near, far) = tokio::io::duplex(4096);
+                let respond = service_fn(move |_| async move {
+                    sleep(Duration::from_secs(1)).await;
+                    Response::builder().status(status).body(String::new())
+                });
+                let server = http2::Builder::new(TokioExecutor::new());
+                tokio::spawn(server.serve_connection(TokioIo::new(far), respond));
+                Ok(Box::new(near) as BoxIo)
+            })
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_channel_follows_its_host_name_and_outlasts_a_dns_outage() {
+        for (address, expected) in [("node:1", 202), ("127.0.0.1:1", 201)] {
+            let name = Arc::new(MovingName(Mutex::new(None)));
+            let mut channel = Channel::new(name.clone(), address.parse().unwrap(), RENEW_INTERVAL);
+            for (server, expected) in [(Some(201), 201), (None, 201), (Some(202), expected)] {
+                *name.0.lock() = server;
+                sleep(RENEW_INTERVAL).await;
+                let mut status =
+                    async || channel.call(Request::new(Body::empty())).await.unwrap().status();
+                assert_eq!([status().await, status().await], [201, expected]);
+            }
+        }
+    }
 
     #[test]
     fn a_call_may_set_its_own_deadline() {

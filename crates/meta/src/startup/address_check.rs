@@ -60,11 +60,16 @@ impl Node {
             (_, true) => announced,
             (Ok(responder), false) if responder.id == id => &known,
             (Ok(responder), false) if announced.is_empty() || announced == known => {
-                return conflict(format!(
+                let why = format!(
                     "its address in the cluster is {known}, but metadata node {} responds \
                      there; start each node with its own data directory at its own address",
                     responder.id
-                ));
+                );
+                // A conflict stops the node, but a host name may only have an outdated IP address.
+                return match known.parse::<std::net::SocketAddr>() {
+                    Ok(_) => conflict(why),
+                    Err(_) => Err(model::Error::unavailable(why)),
+                };
             }
             (_, false) => {
                 let addresses = BTreeSet::from([known.as_str(), announced])

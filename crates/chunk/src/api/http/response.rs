@@ -91,7 +91,10 @@ impl From<Error> for ChunkHttpError {
 
 impl From<VolumeError> for ChunkHttpError {
     fn from(error: VolumeError) -> Self {
-        Error::from(error).into()
+        // The client may have reached this server through an outdated DNS response, so make it connect again.
+        let header = matches!(error, VolumeError::NoVolume(_))
+            .then(|| (header::CONNECTION, HeaderValue::from_static("close")));
+        Self { header, ..Error::from(error).into() }
     }
 }
 
