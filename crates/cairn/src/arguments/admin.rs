@@ -215,6 +215,9 @@ pub enum SecretAction {
     New {
         /// Secret file to create; must not exist
         file: PathBuf,
+        /// Succeed without a change if the file already has a secret
+        #[arg(long)]
+        if_missing: bool,
     },
     /// Show which daemons use the secrets in a file, the cluster's public key, and the next step
     #[command(

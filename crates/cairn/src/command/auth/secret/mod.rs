@@ -28,7 +28,12 @@ struct MasterKeyView {
 
 pub async fn run(command: SecretCommand, output: Output) -> anyhow::Result<()> {
     let (secrets, text) = match command.action {
-        SecretAction::New { file } => {
+        SecretAction::New { file, if_missing: true } if file.exists() => {
+            Secret::read(&file)?;
+            let text = format!("kept the existing secret {}", file.display());
+            return Ok(output.show(&SecretFileView { file: &file }, |_| text)?);
+        }
+        SecretAction::New { file, .. } => {
             Secret::new(rand::random()).write(&file)?;
             return Ok(output.show(&SecretFileView { file: &file }, |w| {
                 format!("wrote the secret {}; copy it to every daemon's machine", w.file.display())
