@@ -55,7 +55,8 @@ impl Client {
     }
 
     /// Creates a client from the same credentials as the command line: the file in `CAIRN_CREDENTIALS`, else
-    /// `./cairn-data/credentials.toml`, else `~/.config/cairn/credentials.toml`. The client connects on first use.
+    /// `./cairn-data/credentials.toml`, else `~/.config/cairn/credentials.toml`, else `$CAIRN_DATA/credentials.toml`,
+    /// else that file in a directory of `CAIRN_CREDENTIALS_DIRS`. The client connects on first use.
     ///
     /// # Errors
     /// The errors of [`Credentials::from_env`].
@@ -245,6 +246,11 @@ fn default_paths() -> Vec<PathBuf> {
         home.map(|home| home.join(".config"))
     });
     paths.extend(config.map(|config| config.join("cairn").join(Credentials::FILE)));
+    paths.extend(std::env::var_os("CAIRN_DATA").map(|dir| Path::new(&dir).join(Credentials::FILE)));
+    // The container image lists its data directories here, because CAIRN_DATA would override a settings file.
+    let list = std::env::var_os("CAIRN_CREDENTIALS_DIRS");
+    let directories = list.iter().flat_map(std::env::split_paths).filter(|dir| dir.is_absolute());
+    paths.extend(directories.map(|dir| dir.join(Credentials::FILE)));
     paths
 }
 
