@@ -2,9 +2,10 @@
 //!
 //! `arguments` defines the command line, `config` resolves the daemons' settings, `daemon` runs the server
 //! roles, `command` implements the client and operator commands, `output` does all printing, and `failure`
-//! maps errors to exit codes.
+//! maps errors to exit codes. `apply` brings a store to a declared state, for a command and for daemons.
 #![forbid(unsafe_code)]
 
+mod apply;
 mod arguments;
 mod command;
 mod config;

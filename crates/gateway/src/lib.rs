@@ -34,5 +34,8 @@ pub use crate::s3::jobs::run as run_jobs;
 pub use config::{CdnConfig, Config, ConsoleConfig, RateLimits, S3Config, WebhookConfig};
 pub use env::GatewayEnv;
 pub use model::{Clock, Random};
-pub use objects::{gateway::Gateway, internal_metadata, resolve, shared::level::NotReadyError};
+pub use objects::{
+    bucket::check_no_archive, gateway::Gateway, internal_metadata, resolve,
+    shared::level::NotReadyError,
+};
 pub use serve::{ListenerKind, serve, serve_tcp};

@@ -6,9 +6,9 @@ const MIN_WRAPPED_LINE_LEN: usize = 80;
 
 /// The headings of `cairn --help`, with their commands.
 pub(super) const GROUPS: [(&str, &[&str]); 6] = [
-    ("Run", &["server", "meta", "chunk", "gateway"]),
+    ("Run", &["server", "meta", "chunk", "gateway", "ready"]),
     ("Data", &["container", "object", "account", "policy"]),
-    ("Access", &["user", "key", "console", "secret"]),
+    ("Access", &["user", "key", "apply", "console", "secret"]),
     (
         "Operate",
         &["cluster", "volume", "host", "rebalance", "worker", "garbage", "member", "token", "join"],

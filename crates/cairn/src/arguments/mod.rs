@@ -1,6 +1,7 @@
 //! The grammar of the command line. `command` and `daemon` implement the commands.
 
 mod admin;
+mod apply;
 mod bare_numbers;
 mod daemon;
 mod data;
@@ -10,6 +11,7 @@ mod lock;
 mod maintenance;
 mod members;
 mod object;
+mod ready;
 mod recovery;
 mod transfer;
 mod user;
@@ -18,6 +20,7 @@ pub use admin::{
     ClusterAction, ClusterCommand, PolicyAction, PolicyCommand, SecretAction, SecretCommand,
     SecretFile, VolumeAction, VolumeCommand,
 };
+pub use apply::ApplyCommand;
 pub use bare_numbers::notes as bare_number_notes;
 pub use daemon::{ChunkArgs, CommonArgs, GatewayArgs, MetaArgs, ServerArgs};
 pub use data::{
@@ -37,6 +40,7 @@ pub use object::{
     DeleteArgs, LinkArgs, LocateArgs, ObjectAction, ObjectArgs, ObjectBatchArgs, ObjectCommand,
     ObjectListArgs, TrustLevel,
 };
+pub use ready::ReadyCommand;
 pub use recovery::{
     BackupAction, BackupCommand, NewNode, RecoveryAction, RecoveryCommand, RescueCommand,
     RestoreCommand,
@@ -110,6 +114,8 @@ pub enum Command {
     Chunk(ChunkArgs),
     /// Run a gateway for the S3 and OpenStack Swift APIs
     Gateway(Box<GatewayArgs>),
+    /// Check whether a daemon is ready to serve
+    Ready(ReadyCommand),
     /// Print a one-time login URL for the web console
     Console(ConsoleCommand),
     /// Manage accounts, which own buckets and users
@@ -151,6 +157,8 @@ pub enum Command {
     User(UserCommand),
     /// Manage S3 access keys
     Key(KeyCommand),
+    /// Create and update accounts, users, keys and buckets from a file
+    Apply(ApplyCommand),
     /// Create or rotate the cluster secret
     Secret(SecretCommand),
     /// Print a shell completion script

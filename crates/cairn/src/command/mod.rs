@@ -4,10 +4,12 @@
 //! `data`, `auth`, `admin` and `recovery` hold the commands, and `common` the helpers that they share.
 
 mod admin;
+mod apply;
 mod auth;
 mod common;
 mod data;
 mod manual;
+mod ready;
 mod recovery;
 
 use crate::{
@@ -32,6 +34,8 @@ pub async fn run(command: Command, output: Output) -> anyhow::Result<Exit> {
         Command::Host(command) => return host::run(command, output).await,
         Command::Rebalance(command) => return moves::rebalance(command, output).await,
         Command::Worker(command) => return worker::run(command, output).await,
+        Command::Ready(command) => ready::run(command, output).await?,
+        Command::Apply(command) => Box::pin(apply::run(command, output)).await?,
         Command::Console(command) => console::run(command, output).await?,
         Command::Garbage(command) => garbage::run(command, output).await?,
         Command::Member(command) => member::run(command, output).await?,

@@ -1,0 +1,141 @@
+//! Builds bucket configurations. All pass through the parsers of the S3 API.
+
+use super::declarations::{DeclaredBucket, DeclaredConfig};
+use anyhow::{Context, Result, anyhow, bail, ensure};
+use model::DocumentKind;
+use s3::{
+    settings::{ObjectOwnership, PublicAccess, S3BucketConfig},
+    xml::XmlWriter,
+};
+use serde_json::{Value, json};
+
+/// The name of a kind of configuration in plans.
+pub fn label(kind: DocumentKind) -> &'static str {
+    match kind {
+        DocumentKind::Acl => "ACL",
+        DocumentKind::Policy => "bucket policy",
+        DocumentKind::PublicAccess => "public access block",
+        DocumentKind::Ownership => "object ownership",
+        DocumentKind::Cors => "CORS rules",
+        DocumentKind::Lifecycle => "lifecycle rules",
+        DocumentKind::Website => "website",
+        DocumentKind::Notifications => "notifications",
+        DocumentKind::Encryption => "default encryption",
+        DocumentKind::Tags => "tags",
+    }
+}
+
+/// Whether a configuration has lifecycle rules that delete objects or versions.
+pub fn deletes_objects(config: &S3BucketConfig) -> bool {
+    matches!(config, S3BucketConfig::Lifecycle(rules) if rules.prefix_of_versions().is_some())
+}
+
+/// Parses the body of an S3 request, or the JSON that `aws s3api` takes for it.
+pub fn parse(bucket: &DeclaredBucket, kind: DocumentKind, text: &str) -> Result<DeclaredConfig> {
+    let root = match kind {
+        DocumentKind::Lifecycle => Some("LifecycleConfiguration"),
+        DocumentKind::Cors => Some("CORSConfiguration"),
+        DocumentKind::Website => Some("WebsiteConfiguration"),
+        DocumentKind::Encryption => Some("ServerSideEncryptionConfiguration"),
+        _ => None,
+    };
+    let body = match root.filter(|_| !text.trim_start().starts_with('<')) {
+        Some(root) => {
+            let mut json: Value = serde_json::from_str(text).context("invalid JSON")?;
+            // `aws s3api` prints this response header with the lifecycle rules.
+            let members = json.as_object_mut().context("the JSON must be an object")?;
+            members.remove("TransitionDefaultMinimumObjectSize");
+            let mut xml = XmlWriter::new(root);
+            write_content(&mut xml, &json)?;
+            xml.finish()
+        }
+        None => text.to_owned(),
+    };
+    let parsed = S3BucketConfig::parse(kind, body.as_bytes(), &bucket.account);
+    declare(bucket, parsed.map_err(|error| anyhow!(error.message))?)
+}
+
+fn declare(bucket: &DeclaredBucket, parsed: S3BucketConfig) -> Result<DeclaredConfig> {
+    let mut summary = label(parsed.kind()).to_owned();
+    if let S3BucketConfig::Policy(policy) = &parsed {
+        policy.check_for_bucket(&bucket.name).map_err(|error| anyhow!(error.message))?;
+        if policy.is_public() {
+            summary.push_str(" with PUBLIC access");
+        }
+    }
+    if deletes_objects(&parsed) {
+        summary.push_str(" that DELETE objects");
+    }
+    Ok(DeclaredConfig { stored: parsed.to_stored_form(&bucket.account)?, parsed, summary })
+}
+
+/// The policy that allows anonymous downloads, but no listing. Its exact text tells it from a policy that somebody
+/// else has set, so the text must never change.
+pub fn public_read(bucket: &DeclaredBucket) -> Result<DeclaredConfig> {
+    let text = format!(
+        concat!(
+            r#"{{"Version":"2012-10-17","Statement":[{{"Sid":"DeclaredPublicRead","Effect":"Allow","#,
+            r#""Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::{}/*"}}]}}"#
+        ),
+        bucket.name
+    );
+    parse(bucket, DocumentKind::Policy, &text)
+}
+
+pub fn expiry(bucket: &DeclaredBucket, days: u64) -> Result<DeclaredConfig> {
+    let rule = json!({ "ID": "expiry", "Filter": {}, "Status": "Enabled", "Expiration": { "Days": days } });
+    let mut config =
+        parse(bucket, DocumentKind::Lifecycle, &json!({ "Rules": [rule] }).to_string())?;
+    config.summary += &format!(" after {}", diagnosis::words::format_count(days, "day"));
+    Ok(config)
+}
+
+pub fn encryption(bucket: &DeclaredBucket) -> Result<DeclaredConfig> {
+    let rule = json!({ "ApplyServerSideEncryptionByDefault": { "SSEAlgorithm": "AES256" } });
+    parse(bucket, DocumentKind::Encryption, &json!({ "Rules": [rule] }).to_string())
+}
+
+pub fn public_access_block(bucket: &DeclaredBucket) -> Result<DeclaredConfig> {
+    declare(bucket, S3BucketConfig::PublicAccess(PublicAccess::BLOCKED))
+}
+
+pub fn acls_disabled(bucket: &DeclaredBucket) -> Result<DeclaredConfig> {
+    declare(bucket, S3BucketConfig::Ownership(ObjectOwnership::BucketOwnerEnforced))
+}
+
+/// Converts JSON to XML as the AWS SDKs do: the list `Rules` becomes repeated `Rule` elements.
+fn write_content(xml: &mut XmlWriter, value: &Value) -> Result<()> {
+    match value {
+        Value::String(text) => xml.content(text),
+        Value::Number(_) | Value::Bool(_) => xml.content(value),
+        Value::Null | Value::Array(_) => bail!("the JSON has a null, or a list within a list"),
+        Value::Object(members) => {
+            for (name, member) in members {
+                match member.as_array() {
+                    // The only list that has an element around it.
+                    Some(_) if name == "RoutingRules" => {
+                        write_element(xml, name, &json!({ "RoutingRule": member }))?
+                    }
+                    Some(items) => {
+                        let singular = name.strip_suffix('s').unwrap_or(name);
+                        // An empty list would vanish, and a filter without it would match every object.
+                        ensure!(
+                            !items.is_empty() || name.ends_with("Headers"),
+                            "the list {name:?} is empty"
+                        );
+                        items.iter().try_for_each(|item| write_element(xml, singular, item))?;
+                    }
+                    None => write_element(xml, name, member)?,
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+fn write_element(xml: &mut XmlWriter, name: &str, value: &Value) -> Result<()> {
+    ensure!(name.bytes().all(|byte| byte.is_ascii_alphanumeric()), "unknown field {name:?}");
+    let mut result = Ok(());
+    xml.element(name, |xml| result = write_content(xml, value));
+    result
+}

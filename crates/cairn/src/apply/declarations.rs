@@ -1,0 +1,189 @@
+//! The declared state. A field that is `None` is left as it is, and `Some(None)` removes a setting.
+//!
+//! An `origin` is the file and line, or the variable, that messages name.
+
+use crate::failure::usage;
+use model::{
+    AccessKeyId, AccountName, ContainerLock, ContainerName, DocumentKind, PolicyName, Role,
+    SecretKey, UserKey, UserName,
+};
+use s3::{access::Policy, settings::S3BucketConfig};
+use std::{collections::BTreeMap, fmt::Display};
+
+/// Everything that a file or the variables declare.
+#[derive(Debug, Default)]
+pub struct Declarations {
+    pub accounts: Vec<DeclaredAccount>,
+    pub buckets: Vec<DeclaredBucket>,
+    pub users: Vec<DeclaredUser>,
+}
+
+#[derive(Debug)]
+pub struct DeclaredAccount {
+    pub origin: String,
+    pub name: AccountName,
+    pub quota: Option<Option<u64>>,
+    pub max_objects: Option<Option<u64>>,
+}
+
+#[derive(Debug)]
+pub struct DeclaredBucket {
+    pub origin: String,
+    pub account: AccountName,
+    pub name: ContainerName,
+    pub versioning: Option<bool>,
+    pub lock: Option<Option<ContainerLock>>,
+    pub quota: Option<Option<u64>>,
+    pub max_objects: Option<Option<u64>>,
+    pub storage_policy: Option<Option<PolicyName>>,
+    pub configs: BTreeMap<DocumentKind, Option<DeclaredConfig>>,
+    /// Whether the policy that `public` stands for is removed. Any other policy stays.
+    pub removes_public_read: bool,
+    /// Whether a public policy or ACL that remains is an error.
+    pub must_be_private: bool,
+}
+
+/// A bucket configuration, such as a policy or lifecycle rules.
+#[derive(Debug)]
+pub struct DeclaredConfig {
+    pub parsed: S3BucketConfig,
+    pub stored: Option<Vec<u8>>,
+    /// The text in a plan.
+    pub summary: String,
+}
+
+#[derive(Debug, Clone)]
+pub struct DeclaredUser {
+    pub origin: String,
+    pub name: UserName,
+    pub is_absent: bool,
+    pub role: Option<Role>,
+    pub password: Option<UserKey>,
+    pub keys: Vec<DeclaredKey>,
+}
+
+#[derive(Debug, Clone)]
+pub struct DeclaredKey {
+    pub origin: String,
+    pub id: AccessKeyId,
+    pub is_absent: bool,
+    pub secret: Option<SecretKey>,
+    pub enabled: Option<bool>,
+    pub policy: Option<Option<String>>,
+    /// Whether the user's older keys are deleted. A changed variable cannot name the key that it replaces.
+    pub replaces_older: bool,
+}
+
+impl DeclaredBucket {
+    /// A bucket without any declared setting.
+    pub fn new(origin: String, account: AccountName, name: ContainerName) -> Self {
+        Self {
+            origin,
+            account,
+            name,
+            versioning: None,
+            lock: None,
+            quota: None,
+            max_objects: None,
+            storage_policy: None,
+            configs: BTreeMap::new(),
+            removes_public_read: false,
+            must_be_private: false,
+        }
+    }
+
+    /// `ACCOUNT/BUCKET`.
+    pub fn path(&self) -> String {
+        format!("{}/{}", self.account, self.name)
+    }
+
+    /// The declared bucket policy.
+    pub fn policy(&self) -> Option<&Policy> {
+        match &self.configs.get(&DocumentKind::Policy)?.as_ref()?.parsed {
+            S3BucketConfig::Policy(policy) => Some(policy),
+            _ => None,
+        }
+    }
+}
+
+impl Declarations {
+    pub fn is_empty(&self) -> bool {
+        self.accounts.is_empty() && self.buckets.is_empty() && self.users.is_empty()
+    }
+
+    /// Adds the variables to a file's declarations. The file may hold the settings of a bucket in the variables.
+    pub fn with_variables(mut self, mut variables: Self) -> anyhow::Result<Self> {
+        let mut problems = Problems::default();
+        variables.accounts.retain(|new| self.accounts.iter().all(|old| old.name != new.name));
+        self.accounts.extend(variables.accounts);
+        self.users.extend(variables.users);
+        for new in variables.buckets {
+            match self.buckets.iter_mut().find(|old| old.path() == new.path()) {
+                None => self.buckets.push(new),
+                Some(old)
+                    if old.must_be_private || old.configs.contains_key(&DocumentKind::Policy) =>
+                {
+                    let declared = old.policy().map(Policy::text);
+                    if new.policy().is_some_and(|policy| Some(policy.text()) != declared) {
+                        let text = format!("{}:public contradicts {}", new.name, old.origin);
+                        problems.add(&new.origin, text);
+                    }
+                }
+                Some(old) => {
+                    old.removes_public_read = new.removes_public_read;
+                    old.configs.extend(new.configs);
+                }
+            }
+        }
+        self.validated(problems)
+    }
+
+    /// Rejects declarations that contradict each other, together with the `problems` found so far.
+    pub(super) fn validated(self, mut problems: Problems) -> anyhow::Result<Self> {
+        let keys = self.users.iter().flat_map(|user| &user.keys);
+        let names = keys
+            .map(|key| (format!("access key {}", key.id), &key.origin))
+            .chain(self.users.iter().map(|user| (format!("user {}", user.name), &user.origin)))
+            .chain(
+                self.buckets
+                    .iter()
+                    .map(|bucket| (format!("bucket {}", bucket.name), &bucket.origin)),
+            );
+        let mut origins = BTreeMap::new();
+        for (name, origin) in names {
+            if let Some(first) = origins.insert(name.clone(), origin) {
+                problems.add(origin, format!("{name} is already declared in {first}"));
+            }
+        }
+        for bucket in &self.buckets {
+            let is_blocked =
+                matches!(bucket.configs.get(&DocumentKind::PublicAccess), Some(Some(_)));
+            if is_blocked && bucket.policy().is_some_and(Policy::is_public) {
+                problems.add(&bucket.origin, "a public bucket cannot have `block_public_access`");
+            }
+            if matches!((bucket.lock, bucket.versioning), (Some(Some(_)), Some(false))) {
+                problems.add(&bucket.origin, "a bucket with `lock` needs versioning");
+            }
+        }
+        problems.into_result().map(|()| self)
+    }
+}
+
+/// Collects errors, so that one run reports all of them.
+#[derive(Default)]
+pub struct Problems(Vec<String>);
+
+impl Problems {
+    pub fn add(&mut self, origin: &str, problem: impl Display) {
+        self.0.push(format!("{origin}: {problem:#}"));
+    }
+
+    /// Returns the value, or records the error.
+    pub fn check<T>(&mut self, origin: &str, result: Result<T, impl Display>) -> Option<T> {
+        result.map_err(|error| self.add(origin, error)).ok()
+    }
+
+    pub fn into_result(self) -> anyhow::Result<()> {
+        if self.0.is_empty() { Ok(()) } else { Err(usage!("{}", self.0.join("\n"))) }
+    }
+}

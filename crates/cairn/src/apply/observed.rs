@@ -1,0 +1,118 @@
+//! Reads the part of the store's state that declarations concern.
+
+use super::declarations::{Declarations, DeclaredBucket};
+use client::{Client, Error};
+use model::{
+    AccessKey, AccessKeyId, AccountName, Claim, Container, ContainerName, DocumentKind, ErrorKind,
+    PolicyName, Properties, Role, UserName,
+};
+use s3::access::{Policy, Principal};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The store's state. It takes many reads, so it is not a snapshot.
+#[derive(Default)]
+pub struct ObservedState {
+    pub storage_policies: Vec<PolicyName>,
+    /// The existing accounts among those that are declared, or are principals of a declared policy.
+    pub accounts: BTreeMap<AccountName, Properties>,
+    pub buckets: BTreeMap<ContainerName, ObservedBucket>,
+    pub users: BTreeMap<UserName, Role>,
+    pub keys: BTreeMap<AccessKeyId, AccessKey>,
+    /// The users that have their declared password.
+    pub matching_passwords: BTreeSet<UserName>,
+    /// The keys that have their declared secret.
+    pub matching_secrets: BTreeSet<AccessKeyId>,
+}
+
+#[derive(Default)]
+pub struct ObservedBucket {
+    pub container: Option<Container>,
+    /// The reservation of the name, which may have outlived its bucket.
+    pub claim: Option<Claim>,
+    /// Whether the reservation belongs to an existing bucket of another account.
+    pub is_taken: bool,
+    pub configs: BTreeMap<DocumentKind, Vec<u8>>,
+}
+
+impl ObservedState {
+    pub async fn read(client: &Client, declarations: &Declarations) -> Result<Self, Error> {
+        let users = client.users().list(None).await?;
+        let keys = client.access_keys().list(None).await?;
+        let map = client.cluster().map().await?;
+        let mut state = Self {
+            storage_policies: map.policies.iter().map(|policy| policy.name.clone()).collect(),
+            users: users.into_iter().map(|user| (user.name, user.role)).collect(),
+            keys: keys.into_iter().map(|key| (key.id.clone(), key)).collect(),
+            ..Self::default()
+        };
+        state.compare_secrets(client, declarations).await?;
+        let mut accounts: BTreeSet<_> =
+            declarations.accounts.iter().map(|account| &account.name).collect();
+        for bucket in &declarations.buckets {
+            state.buckets.insert(bucket.name.clone(), ObservedBucket::read(client, bucket).await?);
+            for principal in bucket.policy().into_iter().flat_map(Policy::principals) {
+                if let Principal::Account(account) = principal {
+                    accounts.insert(account);
+                }
+            }
+        }
+        for name in accounts {
+            let account = if_found(client.show_account(name).await)?;
+            state.accounts.extend(account.map(|account| (account.name, account.properties)));
+        }
+        Ok(state)
+    }
+
+    async fn compare_secrets(
+        &mut self,
+        client: &Client,
+        declarations: &Declarations,
+    ) -> Result<(), Error> {
+        for user in &declarations.users {
+            if let Some(password) = &user.password
+                && self.users.contains_key(&user.name)
+            {
+                match client.users().authenticate(&user.name, password).await {
+                    Ok(user) => self.matching_passwords.extend([user.name]),
+                    Err(Error::Denied(_)) => {}
+                    Err(error) => return Err(error),
+                }
+            }
+            for key in &user.keys {
+                if let Some(secret) = &key.secret
+                    && self.keys.contains_key(&key.id)
+                    && client.access_keys().has_secret_key(&key.id, secret).await?
+                {
+                    self.matching_secrets.insert(key.id.clone());
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl ObservedBucket {
+    async fn read(client: &Client, bucket: &DeclaredBucket) -> Result<Self, Error> {
+        let DeclaredBucket { account, name, .. } = bucket;
+        let container = if_found(client.show_container(account, name).await)?;
+        let claim = client.buckets().show(name).await?;
+        let is_taken = match claim.as_ref().filter(|claim| claim.account != *account) {
+            Some(claim) => if_found(client.show_container(&claim.account, name).await)?.is_some(),
+            None => false,
+        };
+        let mut configs = BTreeMap::new();
+        for &kind in container.iter().flat_map(|container| container.documents.keys()) {
+            configs.extend(
+                client.document(account, name, kind).await?.map(|(_, bytes)| (kind, bytes)),
+            );
+        }
+        Ok(Self { container, claim, is_taken, configs })
+    }
+}
+
+fn if_found<T>(result: Result<T, Error>) -> Result<Option<T>, Error> {
+    match result {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        other => other.map(Some),
+    }
+}

@@ -1,0 +1,130 @@
+//! The variables that declare one access key and its buckets.
+
+use super::{
+    bucket_config,
+    declarations::{
+        Declarations, DeclaredAccount, DeclaredBucket, DeclaredKey, DeclaredUser, Problems,
+    },
+    input::{self, Environment},
+};
+use anyhow::{Result, anyhow, bail};
+use model::{AccountName, DocumentKind, Role, SecretKey, UserName};
+use std::{path::Path, str::FromStr};
+
+const ACCESS_KEY: &str = "CAIRN_S3_ACCESS_KEY";
+const SECRET_KEY: &str = "CAIRN_S3_SECRET_KEY";
+const BUCKETS: &str = "CAIRN_S3_BUCKETS";
+
+const ACCOUNT: &str = "default";
+/// The key's user. The name is fixed, so that a changed key ID finds the key that it replaces.
+const USER: &str = "s3-admin";
+
+/// The variables of MinIO's images, with their counterparts.
+const MINIO_VARIABLES: [(&str, &str); 5] = [
+    ("MINIO_ROOT_USER", ACCESS_KEY),
+    ("MINIO_ROOT_PASSWORD", SECRET_KEY),
+    ("MINIO_ACCESS_KEY", ACCESS_KEY),
+    ("MINIO_SECRET_KEY", SECRET_KEY),
+    ("MINIO_DEFAULT_BUCKETS", BUCKETS),
+];
+
+/// A warning for each of MinIO's variables that is set without its counterpart.
+pub fn minio_warnings(environment: Environment) -> Vec<String> {
+    let unset = MINIO_VARIABLES.into_iter().filter(|(_, ours)| !is_set(environment, ours));
+    unset
+        .flat_map(|(theirs, ours)| {
+            ["", "_FILE"].map(|end| (format!("{theirs}{end}"), format!("{ours}{end}")))
+        })
+        .filter(|(theirs, _)| environment(theirs).is_some())
+        .map(|(theirs, ours)| format!("{theirs} is ignored: set {ours} instead"))
+        .collect()
+}
+
+/// Reads and validates the variables.
+pub fn read_variables(environment: Environment) -> Result<Declarations> {
+    let (mut declarations, mut problems) = (Declarations::default(), Problems::default());
+    let account: AccountName = ACCOUNT.parse()?;
+    if is_set(environment, ACCESS_KEY) || is_set(environment, SECRET_KEY) {
+        let id = half_of_pair(environment, ACCESS_KEY, &mut problems);
+        let secret: Option<SecretKey> = half_of_pair(environment, SECRET_KEY, &mut problems);
+        if let Some((id, secret)) = id.zip(secret) {
+            declarations.users.push(DeclaredUser {
+                origin: ACCESS_KEY.to_owned(),
+                name: UserName::new(Some(account.clone()), USER)?,
+                is_absent: false,
+                role: Some(Role::Admin),
+                // With this password, the same pair logs in to the console.
+                password: Some(secret.reveal().parse()?),
+                keys: vec![DeclaredKey {
+                    origin: ACCESS_KEY.to_owned(),
+                    id,
+                    is_absent: false,
+                    secret: Some(secret),
+                    enabled: None,
+                    policy: None,
+                    replaces_older: true,
+                }],
+            });
+        }
+    }
+    if environment(BUCKETS).is_some()
+        && let Some(list) = problems.check(BUCKETS, input::variable(environment, BUCKETS))
+    {
+        for entry in list.trim().split_terminator(',') {
+            declarations.buckets.extend(problems.check(BUCKETS, bucket(&account, entry.trim())));
+        }
+    }
+    if !declarations.is_empty() {
+        let origin = if declarations.users.is_empty() { BUCKETS } else { ACCESS_KEY }.to_owned();
+        declarations.accounts.push(DeclaredAccount {
+            origin,
+            name: account,
+            quota: None,
+            max_objects: None,
+        });
+    }
+    declarations.validated(problems)
+}
+
+fn is_set(environment: Environment, name: &str) -> bool {
+    environment(name).is_some() || environment(&format!("{name}_FILE")).is_some()
+}
+
+/// Reads the access key ID or the secret key from the variable `name`, or from the file in `name_FILE`.
+fn half_of_pair<T: FromStr<Err = model::Error>>(
+    environment: Environment,
+    name: &str,
+    problems: &mut Problems,
+) -> Option<T> {
+    let file = format!("{name}_FILE");
+    let (origin, text) = match (environment(name), environment(&file)) {
+        (Some(_), None) => (name, input::secret_from_variable(environment, name)),
+        (None, Some(_)) => {
+            let path = input::variable(environment, &file);
+            (file.as_str(), path.and_then(|path| input::secret_from_file(Path::new(&path))))
+        }
+        (Some(_), Some(_)) => (name, Err(anyhow!("{file} is set too: set only one of them"))),
+        (None, None) => (
+            name,
+            Err(anyhow!("the variable is not set; a key needs {ACCESS_KEY} and {SECRET_KEY}")),
+        ),
+    };
+    problems.check(origin, text.and_then(|text| Ok(text.parse()?)))
+}
+
+/// Parses `NAME` or `NAME:public`.
+fn bucket(account: &AccountName, entry: &str) -> Result<DeclaredBucket> {
+    let (name, is_public) = match entry.split_once(':') {
+        None => (entry, false),
+        Some((name, "public")) => (name, true),
+        Some(_) => bail!("{entry:?} must be NAME or NAME:public; separate buckets with commas"),
+    };
+    let mut bucket =
+        DeclaredBucket::new(BUCKETS.to_owned(), account.clone(), input::bucket_name(name)?);
+    bucket.removes_public_read = !is_public;
+    if is_public {
+        let policy = bucket_config::public_read(&bucket)?;
+        bucket.configs.insert(DocumentKind::Policy, Some(policy));
+    }
+    Ok(bucket)
+}
