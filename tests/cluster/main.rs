@@ -6,6 +6,7 @@
 #![allow(clippy::unwrap_used, clippy::print_stderr, reason = "allowed in tests")]
 #![forbid(unsafe_code)]
 
+mod apply;
 mod cli;
 mod cluster_status;
 mod crashes;
