@@ -17,9 +17,10 @@ pub struct HealthArgs {
     #[arg(long, value_name = "NAME")]
     pub without: Option<String>,
     /// Fail unless metadata, reads and writes stay available without this host (a location or an
-    /// address)
+    /// address). Without HOST, checks this machine, and stops waiting once the cluster has been
+    /// unreachable for 30s
     #[arg(long, value_name = "HOST", conflicts_with_all = ["require_tolerance", "without"])]
-    pub may_stop: Option<String>,
+    pub may_stop: Option<Option<String>>,
     /// List the objects that are currently unreadable
     #[arg(long, conflicts_with_all = ["require_tolerance", "without", "may_stop"])]
     pub lost: bool,

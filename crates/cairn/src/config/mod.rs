@@ -22,8 +22,8 @@ mod volume;
 
 pub use cluster::{ClusterFlags, ClusterTls};
 pub use daemons::{
-    ChunkFlags, ChunkSettings, DEFAULT_DATA, GatewaySettings, MetaFlags, MetaSettings, ServerFlags,
-    ServerSettings,
+    ChunkFlags, ChunkSettings, DEFAULT_DATA, DEFAULT_LISTEN, GatewaySettings, MetaFlags,
+    MetaSettings, ServerFlags, ServerSettings,
 };
 pub use file::SettingsFile;
 pub use gateway::{DEFAULT_CONSOLE, GatewayFlags, HttpFlags};
@@ -36,7 +36,7 @@ pub use s3::S3Flags;
 pub use section::ArgExt;
 pub use units::{ByteSize, RateSetting, TimeSpan};
 pub use validate::{base_url, check_tilde};
-pub use volume::{Volume, VolumeSpec};
+pub use volume::{Volume, VolumeSpec, host_location};
 
 #[cfg(test)]
 mod tests;

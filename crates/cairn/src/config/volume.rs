@@ -163,6 +163,11 @@ fn location_component(name: &str) -> String {
     }
 }
 
+/// This machine's name in the default locations of its volumes.
+pub fn host_location() -> String {
+    location_component(&host_name())
+}
+
 /// This machine's name.
 pub fn host_name() -> String {
     let name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();

@@ -20,6 +20,9 @@ const VERDICT_TIMEOUT: Duration = Duration::from_secs(4);
 /// How long `cairn cluster status` waits for a new census before it uses the last one.
 const VERDICT_CENSUS_WAIT: Duration = Duration::from_secs(2);
 
+/// How long `--may-stop` without a host waits for a cluster that does not respond.
+const OUTAGE_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// Follows a verdict that was computed without a new census.
 const FROM_LAST_CENSUS: &str = "Objects written since the last redundancy scan are not included; `cairn cluster health` starts a new scan.";
 
@@ -44,10 +47,31 @@ pub async fn run(
         None => session::open(access, output).await?.cluster(),
     };
     let passed = match &args.may_stop {
-        Some(host) => may_stop(&cluster, host, args, output).await?,
+        Some(Some(host)) => may_stop(&cluster, host, args, output).await?,
+        Some(None) => {
+            let host = crate::config::host_location();
+            tokio::select! {
+                passed = may_stop(&cluster, &host, args, output) => passed?,
+                failure = fail_during_outage(access) => failure?,
+            }
+        }
         None => check_tolerance(&cluster, args, output).await?,
     };
     Ok(if passed { Exit::Ok } else { Exit::Failure })
+}
+
+/// Fails once the cluster has been unreachable for a while, so that a stop hook does not hold up the shutdown of a whole
+/// cluster. Each check connects anew, because an orchestrator may remove the servers' names before it stops them.
+async fn fail_during_outage<T>(access: &ConnectionArgs) -> anyhow::Result<T> {
+    let mut reached_at = Instant::now();
+    loop {
+        tokio::time::sleep(OUTAGE_TIMEOUT / 6).await;
+        match session::open_without_waiting(access)?.cluster().members().await {
+            Ok(_) => reached_at = Instant::now(),
+            Err(error) if reached_at.elapsed() >= OUTAGE_TIMEOUT => return Err(error.into()),
+            Err(_) => {}
+        }
+    }
 }
 
 async fn check_tolerance(

@@ -1,0 +1,100 @@
+//! `cairn ready`: the health check of an image that has no shell and no HTTP client.
+
+use super::common::waiting;
+use crate::{
+    arguments::ReadyCommand,
+    config::DEFAULT_LISTEN,
+    failure::usage,
+    output::{Output, printable},
+};
+use serde::Serialize;
+use std::{io, time::Duration};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::TcpStream,
+};
+
+/// The timeout of one check.
+const TIMEOUT: Duration = Duration::from_secs(4);
+
+/// The rest of a longer response is not read.
+const MAX_RESPONSE_BYTES: u64 = 4096;
+
+#[derive(Serialize)]
+struct ReadyView<'a> {
+    ready: bool,
+    address: &'a str,
+}
+
+pub async fn run(command: ReadyCommand, output: Output) -> anyhow::Result<()> {
+    let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
+    let given = command.address.or(variable("CAIRN_ADMIN_LISTEN")).or(variable("CAIRN_LISTEN"));
+    let address = &parse_address(given.as_deref().unwrap_or(DEFAULT_LISTEN))?;
+    let wait = command.wait.map(|span| span.0).unwrap_or_default();
+    let request = async || Ok(check(address).await.err());
+    if let Some(reason) = waiting::poll(wait, output, request, Clone::clone).await? {
+        anyhow::bail!("{address} is not ready: {reason}");
+    }
+    Ok(output.show(&ReadyView { ready: true, address }, |_| format!("{address} is ready"))?)
+}
+
+/// The `HOST:PORT` to connect to. A wildcard address means this machine.
+fn parse_address(text: &str) -> anyhow::Result<String> {
+    let address = text.strip_prefix("http://").unwrap_or(text);
+    let address = address.trim_end_matches("/health/ready").trim_end_matches('/');
+    let is_host = |host: &str| host.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'/');
+    match address.rsplit_once(':').map(|(host, port)| (host, port.parse::<u16>())) {
+        Some(("0.0.0.0" | "", Ok(port))) => Ok(format!("127.0.0.1:{port}")),
+        Some(("[::]", Ok(port))) => Ok(format!("[::1]:{port}")),
+        Some((host, Ok(_))) if is_host(host) => Ok(address.to_owned()),
+        _ => Err(usage!(
+            "cannot check {text:?}: write HOST:PORT or http://HOST:PORT. If S3 uses HTTPS, check \
+             the daemon's own address, such as {DEFAULT_LISTEN}"
+        )),
+    }
+}
+
+async fn check(address: &str) -> Result<(), String> {
+    let response = tokio::time::timeout(TIMEOUT, get_readiness(address)).await;
+    let response = response.map_err(|_| format!("no response within {TIMEOUT:?}"))?;
+    let response =
+        response.map_err(|error| format!("{error}; check that the daemon runs there"))?;
+    let (head, body) = response.split_once("\r\n\r\n").unwrap_or_default();
+    match head.split(' ').nth(1) {
+        Some("200") => Ok(()),
+        Some("503") => Err(printable(body.trim())),
+        _ => Err("this port has no readiness check; use the --listen address of a server, or the \
+                  --admin-listen address of a gateway"
+            .to_owned()),
+    }
+}
+
+/// With HTTP/1.0, the body has no framing and ends with the connection.
+async fn get_readiness(address: &str) -> io::Result<String> {
+    let mut stream = TcpStream::connect(address).await?;
+    let request = format!("GET /health/ready HTTP/1.0\r\nhost: {address}\r\n\r\n");
+    stream.write_all(request.as_bytes()).await?;
+    let mut response = Vec::new();
+    stream.take(MAX_RESPONSE_BYTES).read_to_end(&mut response).await?;
+    Ok(String::from_utf8_lossy(&response).into_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn listen_addresses_and_urls_are_understood() {
+        for (text, address) in [
+            ("0.0.0.0:7800", "127.0.0.1:7800"),
+            ("[::]:7800", "[::1]:7800"),
+            ("http://store:9000/", "store:9000"),
+            ("http://store:7800/health/ready", "store:7800"),
+        ] {
+            assert_eq!(parse_address(text).unwrap(), address);
+        }
+        for text in ["https://store:9000", "store", "store:9000/bucket", "a\r\nb:1"] {
+            assert!(parse_address(text).is_err(), "{text}");
+        }
+    }
+}
