@@ -4,7 +4,7 @@ use super::{
     ByteSize, ClusterTls, ListenAddress, ListenAddresses, SettingsFile, Volume, VolumeSpec,
     gateway::{DEFAULT_ADMIN_LISTEN, DEFAULT_SWIFT_LISTEN},
     metadata::{DEFAULT_POLICY, MetadataSettings},
-    policy::fitting_policy,
+    policy::{fitting_cluster_policy, fitting_policy},
     remote_volume::{self, RemoteVolumeSpec},
     section::{ArgExt, section},
     volume,
@@ -19,7 +19,7 @@ use std::{path::PathBuf, time::Duration};
 pub const DEFAULT_DATA: &str = client::Credentials::DATA;
 
 /// The default address of `cairn server` and `cairn meta`.
-const DEFAULT_LISTEN: &str = "127.0.0.1:7800";
+pub const DEFAULT_LISTEN: &str = "127.0.0.1:7800";
 
 /// The default address of a chunk server.
 const DEFAULT_CHUNK_LISTEN: &str = "127.0.0.1:7810";
@@ -60,6 +60,16 @@ section! {
         /// one
         #[arg(long, value_name = "HOST:PORT", variable = "CAIRN_JOIN", list())]
         join: Vec<String>,
+        /// Addresses of the three to five servers that hold the metadata, the same list on every
+        /// server; the servers then form a cluster by themselves
+        #[arg(long, value_name = "HOST:PORT", variable = "CAIRN_PEERS", list())]
+        peers: Vec<String>,
+        /// File with the cluster secret [default: DATA/secret, which a new store creates]
+        #[arg(long, value_name = "FILE", variable = "CAIRN_SECRET_FILE")]
+        secret: Option<PathBuf>,
+        /// File of accounts, users, keys and buckets to apply at every start, as `cairn apply` does
+        #[arg(long, value_name = "FILE", variable = "CAIRN_APPLY")]
+        apply: Option<PathBuf>,
     }
 }
 
@@ -70,6 +80,10 @@ pub struct ServerSettings {
     pub shutdown_timeout: Duration,
     pub data: PathBuf,
     pub address: ListenAddress,
+    /// Empty unless the servers form their cluster by themselves.
+    pub peers: Vec<String>,
+    pub secret: Option<PathBuf>,
+    pub apply: Option<PathBuf>,
     pub chunk: chunk::Config,
     pub metadata: MetadataSettings,
     pub listeners: ListenAddresses,
@@ -81,7 +95,9 @@ impl ServerSettings {
     pub fn new(mut args: ServerArgs, file: SettingsFile) -> anyhow::Result<Self> {
         let policies = file.policies();
         drop_empty_addresses(&mut args.server.join);
+        drop_empty_addresses(&mut args.server.peers);
         let mut section = args.server.over(file.server);
+        check_peers(&section)?;
         let tls = args.common.cluster.over(file.cluster).tls.unwrap_or_default();
         let limits = args.transfer.over(args.common.limits.over(file.limits));
         let metadata = args.metadata.over(file.metadata);
@@ -98,19 +114,54 @@ impl ServerSettings {
         }
         let mut volumes = volume::resolve(&section.volumes, &volume::host_name())?;
         remote_volume::add(&mut volumes, section.buckets, &data)?;
-        let policy = fitting_policy(volumes.iter().filter(|volume| volume.class.is_none()).count());
+        let fitting =
+            if section.peers.is_empty() { fitting_policy } else { fitting_cluster_policy };
+        let policy = fitting(volumes.iter().filter(|volume| volume.class.is_none()).count());
         let swift = ListenAddress::new(section.swift_listen, None, DEFAULT_SWIFT_LISTEN);
         Ok(Self {
             tls,
             shutdown_timeout: limits.shutdown_timeout(),
             data,
             address: ListenAddress::new(section.listen, section.advertise, DEFAULT_LISTEN),
+            peers: section.peers,
+            secret: section.secret,
+            apply: section.apply,
             chunk: chunk_config(volumes, metadata.reserve),
             metadata: MetadataSettings::new(metadata, policies?, policy, section.join, tls)?,
             listeners: ListenAddresses::new(swift, &gateway, &s3)?.with_console(),
             gateway: gateway.config(&s3, &limits)?,
         })
     }
+}
+
+fn check_peers(section: &ServerSection) -> anyhow::Result<()> {
+    let peers = &section.peers;
+    let is_address = |peer: &str| {
+        let (host, port) = peer.rsplit_once(':').unwrap_or_default();
+        !host.is_empty() && !host.contains(['/', ' ', '{']) && port.parse::<u16>().is_ok()
+    };
+    let fault = if peers.is_empty() {
+        return Ok(());
+    } else if let Some(peer) = peers.iter().find(|peer| !is_address(peer)) {
+        format!("has {peer:?}: write each address as HOST:PORT, such as node1:7800")
+    } else if let Some(n) = (1..peers.len()).find(|n| peers[..*n].contains(&peers[*n])) {
+        format!("has {} twice", peers[n])
+    } else if !(3..=model::MAX_VOTERS).contains(&peers.len()) {
+        format!(
+            "needs three to five addresses, not {}. Further servers get the same list, and a \
+             single server gets none",
+            peers.len()
+        )
+    } else if !section.join.is_empty() {
+        "replaces --join (CAIRN_JOIN): set only one of them".to_owned()
+    } else if section.listen.is_none() {
+        "needs an address that the other servers can reach: set --listen (CAIRN_LISTEN)".to_owned()
+    } else if section.secret.is_none() {
+        return Err(missing_secret_error());
+    } else {
+        return Ok(());
+    };
+    Err(usage!("--peers (CAIRN_PEERS) {fault}"))
 }
 
 /// The settings of `cairn gateway`.
@@ -122,6 +173,7 @@ pub struct GatewaySettings {
     pub admin: ListenAddress,
     pub meta: Vec<String>,
     pub secret: PathBuf,
+    pub apply: Option<PathBuf>,
     pub gateway: gateway::Config,
 }
 
@@ -143,6 +195,7 @@ impl GatewaySettings {
             gateway: section.config(&s3, &limits)?,
             listeners: ListenAddresses::new(swift, &section, &s3)?,
             admin: ListenAddress::new(section.admin_listen, None, DEFAULT_ADMIN_LISTEN),
+            apply: section.apply,
             meta: require_meta("a gateway", section.meta)?,
             secret: section.secret.ok_or_else(missing_secret_error)?,
         })

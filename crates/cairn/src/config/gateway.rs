@@ -43,6 +43,9 @@ section! {
         /// File with the cluster secret
         #[arg(long, value_name = "FILE", variable = "CAIRN_SECRET_FILE")]
         secret: Option<PathBuf>,
+        /// File of accounts, users, keys and buckets to apply at every start, as `cairn apply` does
+        #[arg(long, value_name = "FILE", variable = "CAIRN_APPLY")]
+        apply: Option<PathBuf>,
     }
 
     /// The flags of `[gateway]` for both `cairn gateway` and `cairn server`.

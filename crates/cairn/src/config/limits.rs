@@ -63,12 +63,21 @@ impl LimitsSection {
 
 /// A third of the memory: connections, metadata and the kernel's socket buffers need the rest.
 fn default_transfer_bytes() -> u64 {
+    let descriptors = getrlimit(Resource::Nofile).maximum.unwrap_or(u64::MAX);
+    let bytes = (usable_memory() / 3).min(descriptors.saturating_mul(BYTES_PER_DESCRIPTOR));
+    bytes.clamp(MIN_TRANSFER_BYTES, MAX_DEFAULT_BYTES)
+}
+
+/// The upper bound of the default metadata cache. With the buffers that follow its size, the metadata then gets about
+/// an eighth of the memory.
+pub(super) fn max_default_cache_bytes() -> u64 {
+    usable_memory() / 32
+}
+
+fn usable_memory() -> u64 {
     let limits = [Resource::Data, Resource::As].map(|resource| getrlimit(resource).current);
     let machine_memory = memory_limit(|path| std::fs::read_to_string(path).ok());
-    let memory = limits.into_iter().chain([machine_memory]).flatten().min().unwrap_or(u64::MAX);
-    let descriptors = getrlimit(Resource::Nofile).maximum.unwrap_or(u64::MAX);
-    let bytes = (memory / 3).min(descriptors.saturating_mul(BYTES_PER_DESCRIPTOR));
-    bytes.clamp(MIN_TRANSFER_BYTES, MAX_DEFAULT_BYTES)
+    limits.into_iter().chain([machine_memory]).flatten().min().unwrap_or(u64::MAX)
 }
 
 /// The memory of the machine, or the lowest limit of this process's cgroups and their ancestors.

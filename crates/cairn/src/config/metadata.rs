@@ -75,7 +75,7 @@ section! {
         #[arg(long, value_name = "TIME", variable = "CAIRN_TAKEOVER_AFTER",
               help_default = default(|config| TimeSpan(config.takeover_after)))]
         takeover_after: Option<TimeSpan>,
-        /// Size of the metadata caches in memory
+        /// Size of the metadata caches in memory; the default shrinks below 1GiB of memory
         #[arg(long, value_name = "SIZE", variable = "CAIRN_CACHE",
               help_default = default(|config| ByteSize(config.cache_bytes)))]
         cache: Option<ByteSize>,
@@ -215,6 +215,11 @@ impl MetadataSettings {
         (self.join, self.section.partitions) = (addresses, Some(partitions));
     }
 
+    /// Sets the addresses of the cluster that a new node joins.
+    pub fn set_join(&mut self, addresses: Vec<String>) {
+        self.join = addresses;
+    }
+
     /// The settings of the node's packer.
     pub fn packer(&self) -> packer::Config {
         let default = packer::Config::default();
@@ -228,6 +233,7 @@ impl MetadataSettings {
         let partitions = section.partitions.or_else(|| meta::partitions_of(&disk::OsDisk, &data));
         let partitions = partitions.unwrap_or(meta::Config::DEFAULT_PARTITIONS);
         let default = meta::Config::new(data, address, self.default_policy.clone());
+        let default_cache_bytes = default.cache_bytes.min(super::limits::max_default_cache_bytes());
         meta::Config {
             peers,
             join: self.join.clone(),
@@ -244,7 +250,7 @@ impl MetadataSettings {
             upload_limit: section.upload_limit.map_or(default.upload_limit, |s| s.0),
             small_bytes: section.small_bytes.map_or(default.small_bytes, |b| b.0),
             pack_grace: section.pack_grace.map_or(default.pack_grace, |s| s.0),
-            cache_bytes: section.cache.map_or(default.cache_bytes, |b| b.0),
+            cache_bytes: section.cache.map_or(default_cache_bytes, |b| b.0),
             snapshot_log_bytes: section.snapshot_log.map_or(default.snapshot_log_bytes, |b| b.0),
             reserve_bytes: section.reserve.map_or(default.reserve_bytes, |b| b.0),
             keeps_ballast: true,

@@ -74,3 +74,12 @@ pub fn fitting_policy(volumes: usize) -> &'static str {
         _ => "EC42",
     }
 }
+
+/// The best built-in policy with which three servers of this many volumes accept writes while one of them is off.
+pub fn fitting_cluster_policy(volumes: usize) -> &'static str {
+    match volumes {
+        0 | 1 => "THREECOPIES",
+        2 => "EC22",
+        _ => "EC42",
+    }
+}

@@ -96,7 +96,7 @@ fn a_daemon_rejects_the_flags_of_other_daemons() {
     for line in [
         "cairn meta --transfer-memory 1GiB",
         "cairn server --admin-listen a:1",
-        "cairn server --secret file",
+        "cairn server --meta a:1",
         "cairn gateway --swift-listen a:1",
         "cairn chunk --partitions 2",
     ] {

@@ -4,7 +4,7 @@ use anyhow::Context;
 use disk::{Disk, OsDisk};
 use std::{
     io,
-    os::unix::fs::DirBuilderExt,
+    os::unix::fs::{DirBuilderExt, PermissionsExt},
     path::{Path, PathBuf},
 };
 use transport::Secret;
@@ -22,20 +22,22 @@ impl DataDir {
         let name = path.display();
         // Parents get the default mode; only the directory itself is private.
         if let Some(parent) = path.parent().filter(|p| !p.as_os_str().is_empty()) {
-            OsDisk
-                .create_dir_all(parent)
-                .with_context(|| format!("cannot create {}", parent.display()))?;
+            OsDisk.create_dir_all(parent).map_err(|error| {
+                write_error(error, format!("cannot create {}", parent.display()))
+            })?;
         }
         match std::fs::DirBuilder::new().mode(0o700).create(path) {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists && path.is_dir() => {}
-            other => other.with_context(|| format!("cannot create the data directory {name}"))?,
+            other => other.map_err(|error| {
+                write_error(error, format!("cannot create the data directory {name}"))
+            })?,
         }
         let lock = OsDisk.lock(&path.join("lock")).map_err(|error| match error.kind() {
             io::ErrorKind::WouldBlock => anyhow::anyhow!(
                 "the data directory {name} is in use by another process; stop that process \
                  or choose another directory with --data"
             ),
-            _ => anyhow::Error::new(error).context(format!("cannot lock {name}")),
+            _ => write_error(error, format!("cannot lock {name}")),
         })?;
         // Resolve symlinks and relative paths, so that printed paths work from any directory.
         let path = path.canonicalize().with_context(|| format!("cannot open {name}"))?;
@@ -45,6 +47,16 @@ impl DataDir {
     /// The absolute path.
     pub fn path(&self) -> &Path {
         &self.path
+    }
+
+    /// Undoes Kubernetes' `fsGroup`, which turns the mode 0600 into 0660 when a volume is mounted. If that fails,
+    /// reading the file reports its mode.
+    pub fn restore_private_modes(&self, names: &[&str]) {
+        for path in names.iter().map(|name| self.path.join(name)) {
+            if path.metadata().is_ok_and(|file| file.permissions().mode() & 0o777 == 0o660) {
+                let _ = std::fs::set_permissions(path, PermissionsExt::from_mode(0o600));
+            }
+        }
     }
 
     /// Reads the cluster secret in the directory, or creates it if it is missing.
@@ -59,10 +71,22 @@ impl DataDir {
     }
 }
 
+/// Adds the remedy to an error. In a container, the operator often does not know which user the daemon runs as.
+fn write_error(error: io::Error, action: String) -> anyhow::Error {
+    let user = rustix::process::geteuid().as_raw();
+    let remedy = match error.kind() {
+        io::ErrorKind::PermissionDenied => {
+            format!("the daemon runs as user {user}: give that user the directory with `chown`")
+        }
+        io::ErrorKind::ReadOnlyFilesystem => "mount a writable volume there".to_owned(),
+        _ => return anyhow::Error::new(error).context(action),
+    };
+    anyhow::anyhow!("{action}: {error}; {remedy}, or choose another with --data (CAIRN_DATA)")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::os::unix::fs::PermissionsExt;
 
     #[test]
     fn a_data_directory_has_one_owner_and_keeps_its_secret() {
@@ -73,6 +97,8 @@ mod tests {
         let error = DataDir::open(&path).err().unwrap();
         assert!(error.to_string().contains("in use by another"), "{error}");
         let secret = data.secret().unwrap();
+        std::fs::set_permissions(path.join("secret"), PermissionsExt::from_mode(0o660)).unwrap();
+        data.restore_private_modes(&["secret"]);
         assert!(secret == data.secret().unwrap());
 
         let mode = std::fs::Permissions::from_mode(0o644);

@@ -1,6 +1,7 @@
 //! `cairn gateway`.
 
 use super::{
+    declared::Declared,
     gateway_tasks::GatewayTasks,
     listen,
     process::{self, DaemonProcess},
@@ -13,7 +14,11 @@ use client::Client;
 use gateway::GatewayEnv;
 use model::ClusterMap;
 use parking_lot::Mutex;
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    path::PathBuf,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 use transport::{App, Health, Secret, Warnings};
 
 /// The timeout and the interval of the gateway's requests for the cluster map.
@@ -26,11 +31,16 @@ const STARTUP_RETRY_INTERVAL: Duration = Duration::from_millis(200);
 type LatestMap = Mutex<Option<Arc<ClusterMap>>>;
 
 /// Runs a gateway until it is stopped.
-pub async fn run(config: GatewaySettings, output: Output) -> anyhow::Result<()> {
+pub async fn run(
+    config: GatewaySettings,
+    declared: Declared,
+    output: Output,
+) -> anyhow::Result<()> {
     let keys = Secret::read(&config.secret)?.keys();
     let (admin, admin_address) = listen::bind(&config.admin, "--admin-listen").await?;
     let memory = config.gateway.memory.clone();
-    let listeners = GatewayTasks::bind(&config.listeners, "--listen", config.gateway).await?;
+    let listeners =
+        GatewayTasks::bind(&config.listeners, "--listen", config.gateway.clone()).await?;
     if listeners.is_disabled() {
         return Err(usage!("all APIs of the gateway are disabled: set --listen or --s3-listen"));
     }
@@ -47,10 +57,14 @@ pub async fn run(config: GatewaySettings, output: Output) -> anyhow::Result<()> 
     let seams = GatewayEnv::with_cluster_time(&client);
     let gateway = listeners.gateway(client.clone(), &keys, seams);
     let latest_map = Arc::new(LatestMap::default());
+    let started = Arc::new(OnceLock::new());
     let health: Health = {
-        let (latest_map, gateway) = (latest_map.clone(), gateway.clone());
+        let (latest_map, gateway, started) = (latest_map.clone(), gateway.clone(), started.clone());
         Arc::new(move || match &*latest_map.lock() {
-            Some(_) => gateway.ready().map_err(|reason| reason.to_string()),
+            Some(_) => {
+                gateway.ready().map_err(|reason| reason.to_string())?;
+                started.get().copied().ok_or_else(|| "the gateway is starting".to_owned())
+            }
             None => Err("the metadata nodes are not responding".to_owned()),
         })
     };
@@ -89,7 +103,10 @@ pub async fn run(config: GatewaySettings, output: Output) -> anyhow::Result<()> 
         };
         *latest_map.lock() = Some(map);
         gateway.wait_for_level().await;
+        Box::pin(declared.apply(&client, &config.gateway, false)).await?;
+        started.get_or_init(|| ());
         let mut ready = ReadyReport::new("gateway", admin_address, PathBuf::new());
+        ready.declared_key = declared.access_key().map(str::to_owned);
         ready.endpoints = endpoints;
         ready.print(output).context("cannot write to standard output")
     };

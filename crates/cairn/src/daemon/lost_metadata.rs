@@ -82,7 +82,8 @@ async fn map_from_members(
     let credentials = Credentials::read(data.join(Credentials::FILE)).ok()?;
     let others: Vec<_> =
         credentials.addresses().iter().filter(|other| *other != own_address).cloned().collect();
-    let secret = Secret::read(&data.join("secret")).ok().filter(|_| !others.is_empty())?;
+    let secret = config.secret.clone().unwrap_or_else(|| data.join("secret"));
+    let secret = Secret::read(&secret).ok().filter(|_| !others.is_empty())?;
     let client = Client::builder().seeds(others).access_key(secret.access_key());
     let client = client.connector(config.tls.connector(&secret)).deadline(TIMEOUT).build().ok()?;
     client.cluster().map().await.ok()

@@ -5,6 +5,7 @@ mod backups;
 mod certificate;
 mod chunk;
 mod data_dir;
+mod declared;
 mod gateway;
 mod gateway_tasks;
 mod listen;
@@ -13,6 +14,7 @@ mod lost_metadata;
 mod meta;
 mod operator;
 mod packing;
+mod peers;
 mod process;
 mod reload;
 mod replacement;
@@ -35,6 +37,7 @@ use crate::{
     output::Output,
 };
 use anyhow::Context;
+use declared::Declared;
 use reload::VolumeReloader;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -66,6 +69,7 @@ pub async fn server(global: &GlobalArgs, args: ServerArgs, output: Output) -> an
         if crate::output::stderr_is_terminal() { QUIET_LOG_FILTER } else { DEFAULT_LOG_FILTER };
     let (file, _log) = load_settings(global, &args.common, log)?;
     let config = config::ServerSettings::new(args.clone(), file)?;
+    let declared = Declared::load(config.apply.as_deref())?;
     let reload = VolumeReloader::new(move || {
         Ok(config::ServerSettings::new(
             args.clone(),
@@ -74,7 +78,7 @@ pub async fn server(global: &GlobalArgs, args: ServerArgs, output: Output) -> an
         .chunk
         .volumes)
     })?;
-    Box::pin(server::run(config, reload, output)).await
+    Box::pin(server::run(config, declared, reload, output)).await
 }
 
 /// `cairn meta`.
@@ -101,5 +105,7 @@ pub async fn chunk(global: &GlobalArgs, args: ChunkArgs, output: Output) -> anyh
 /// `cairn gateway`.
 pub async fn gateway(global: &GlobalArgs, args: GatewayArgs, output: Output) -> anyhow::Result<()> {
     let (file, _log) = load_settings(global, &args.common, DEFAULT_LOG_FILTER)?;
-    Box::pin(gateway::run(config::GatewaySettings::new(args, file)?, output)).await
+    let config = config::GatewaySettings::new(args, file)?;
+    let declared = Declared::load(config.apply.as_deref())?;
+    Box::pin(gateway::run(config, declared, output)).await
 }

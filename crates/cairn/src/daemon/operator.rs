@@ -68,6 +68,28 @@ pub async fn ensure_exists(
     Ok(true)
 }
 
+/// Ensures that a server with peers has credentials. Each such server has an operator of its own, because any one of
+/// them may lose its disks. If the file is lost, that operator gets a new key.
+pub async fn ensure_own(
+    client: &Client,
+    address: &str,
+    peers: &[String],
+    public_key: Option<PublicKey>,
+    file: &Path,
+) -> anyhow::Result<()> {
+    if let Ok(existing) = Credentials::read(file) {
+        return credentials::update(&existing.at(peers).with_public_key(public_key), file);
+    }
+    let server = address.trim_end_matches(":7800").replace(':', "-");
+    let name = UserName::new(None, &format!("{NAME}@{server}"))?;
+    let key = UserKey::generate(rand::random());
+    match client.users().create(&name, Role::Operator, &key).await {
+        Err(Error::AlreadyExists(_)) => client.users().change(&name, None, Some(&key)).await?,
+        created => created?,
+    }
+    credentials::update(&Credentials::new(peers, &name, &key).with_public_key(public_key), file)
+}
+
 /// Writes the metadata nodes' addresses into the credentials file whenever they change, so that commands work while
 /// this server is down. Never returns.
 pub async fn track_members<T>(node: &Node, address: &str, file: &Path) -> T {

@@ -94,6 +94,11 @@ impl DaemonProcess {
         Ok(Self { signals, stop, serving: vec![serving] })
     }
 
+    /// Takes over handlers that were installed earlier, with the signals that they have received.
+    pub fn with_signals(self, earlier: Option<ShutdownSignals>) -> Self {
+        Self { signals: earlier.unwrap_or(self.signals), ..self }
+    }
+
     /// Adds listeners to wait for during shutdown.
     pub fn add_listeners(&mut self, serving: JoinHandle<()>) {
         self.serving.push(serving);

@@ -3,30 +3,34 @@
 use super::{
     auto_upgrade,
     data_dir::DataDir,
+    declared::Declared,
     gateway_tasks::GatewayTasks,
     listen, lost_metadata, meta, operator,
     packing::PackerTask,
+    peers,
     process::{self, DaemonProcess},
     reload::VolumeReloader,
     replacement,
-    stop::StopSignal,
+    stop::{ShutdownSignals, StopSignal},
     volumes,
     welcome::ReadyReport,
 };
-use crate::{config::ServerSettings, output::Output};
+use crate::{config::ServerSettings, failure::usage, output::Output};
 use ::meta::{Node, Services};
 use anyhow::Context;
 use chunk::{ChunkServer, DirectoryConnection};
 use client::{Client, Credentials};
+use futures::future::OptionFuture;
 use model::ClusterMap;
 use std::{
     io::{IsTerminal, stdout},
-    path::PathBuf,
-    sync::Arc,
+    path::{Path, PathBuf},
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 use tokio::sync::Notify;
-use transport::{App, Connect, Health, HttpPool, LocalConnector, Secret};
+use tonic::service::Routes;
+use transport::{App, Connect, Health, HttpPool, Keys, LocalConnector, Secret};
 
 /// How long startup waits for all volumes to register before it continues without the rest.
 const VOLUMES_TIMEOUT: Duration = Duration::from_secs(30);
@@ -34,69 +38,84 @@ const VOLUMES_TIMEOUT: Duration = Duration::from_secs(30);
 /// Runs all roles until stopped, then shuts them down gracefully.
 pub async fn run(
     mut config: ServerSettings,
+    declared: Declared,
     reload: VolumeReloader,
     output: Output,
 ) -> anyhow::Result<()> {
+    reject_minio_data(&config.data)?;
     let data = DataDir::open(&config.data)?;
+    data.restore_private_modes(&["secret", Credentials::FILE]);
+    let has_peers = !config.peers.is_empty();
+    let (listener, address) = listen::bind(&config.address, "--listen").await?;
+    let meta_dir = data.path().join("meta");
+    let has_node = !has_peers || config.peers.contains(&address) || has_node(&data);
+    // The wait for the peers has no limit, and process 1 of a container ignores signals for which it has no handler.
+    let mut signals = has_peers.then(ShutdownSignals::new).transpose()?;
+    if let Some(signals) = &mut signals {
+        let keys = cluster_secret(&config, &data)?.keys();
+        tokio::select! {
+            joined = Box::pin(join_peers(&mut config, &address, &meta_dir, &keys)) => joined?,
+            _ = signals.next() => return Ok(()),
+        }
+    }
     Box::pin(lost_metadata::rejoin_if_lost(&mut config, data.path())).await?;
-    let created = !data.path().join("meta").exists();
-    if created && config.metadata.join().is_empty() {
+    let created = has_node && !meta_dir.exists();
+    let is_new_store = created && config.metadata.join().is_empty();
+    if is_new_store {
         output.note(&format!("creating a store in {} ...", data.path().display()));
     }
-    let (secret, has_node) =
-        (data.path().join("secret"), data.path().join("meta/node.json").exists());
-    if config.metadata.join().is_empty() && has_node && !secret.exists() {
-        tracing::warn!(
-            "{} is missing, so a new secret is created. Existing access keys, encrypted \
-             objects and other servers need the old secret: if you have a copy, stop this \
-             server and put the copy there",
-            secret.display()
-        );
-    }
-    // A node that joins must not create a secret of its own.
-    let keys = match config.metadata.join() {
-        [] => data.secret()?,
-        _ => Secret::read(&secret).context("a server that joins needs the cluster's secret")?,
-    }
-    .keys();
+    let keys = cluster_secret(&config, &data)?.keys();
     let key = keys.daemon.clone();
-    let (listener, address) = listen::bind(&config.address, "--listen").await?;
     let memory = config.gateway.memory.clone();
     let gateway_tasks =
-        GatewayTasks::bind(&config.listeners, "--swift-listen", config.gateway).await?;
+        GatewayTasks::bind(&config.listeners, "--swift-listen", config.gateway.clone()).await?;
     let metrics = process::record_metrics()?;
     process::watch_memory(memory.clone());
 
     // Calls from this process to itself bypass the network, whichever of its addresses they use.
     let connector = Arc::new(LocalConnector::new(config.tls.connector(&keys.secret)));
     let shared_connector: Arc<dyn Connect> = connector.clone();
-    let addresses = vec![address.clone()];
-    let settings =
-        config.metadata.config(data.path().join("meta"), address.clone(), addresses.clone());
-    auto_upgrade::copy_before_upgrade(&settings).await?;
-    let seams = meta::seams(shared_connector.clone(), settings.cache_bytes);
-    let (node, failures) = Node::open(settings, seams, keys.clone()).await?;
-    node.set_awaits_upgrade(node.is_bootstrapping() || node.is_single());
+    let (node, failures) = if has_node {
+        let settings = config.metadata.config(meta_dir, address.clone(), vec![address.clone()]);
+        auto_upgrade::copy_before_upgrade(&settings).await?;
+        let seams = meta::seams(shared_connector.clone(), settings.cache_bytes);
+        let (node, failures) = Node::open(settings, seams, keys.clone()).await?;
+        node.set_awaits_upgrade(node.is_bootstrapping() || node.is_single());
+        (Some(node), Some(failures))
+    } else {
+        tracing::info!(address, "this server is not among its peers, so it holds no metadata");
+        (None, None)
+    };
+    let node = node.as_ref();
     // Other members need this metadata node, even if all disks of its volumes are dead.
-    let server = volumes::open(data.path(), &address, &config.chunk, node.is_single()).await?;
+    let needs_volume = node.is_none_or(Node::is_single);
+    let server = volumes::open(data.path(), &address, &config.chunk, needs_volume).await?;
 
     let pool = HttpPool::new(shared_connector.clone(), &key);
-    let routes = Services::routes(node.clone()).add_service(server.grpc_service(pool));
+    let routes = node.cloned().map_or_else(Routes::default, Services::routes);
+    let routes = routes.add_service(server.grpc_service(pool));
     let handler = Arc::new(server.http_handler(keys.capabilities.clone()).with_memory(memory));
-    let app = App::new(node.gate(), routes, Some(handler), health(&node, &server), Some(metrics))
-        .with_warnings(meta::warnings(&node));
+    let started = Arc::new(OnceLock::new());
+    let health = health(node.cloned(), server.clone(), started.clone());
+    let app = match node {
+        Some(node) => App::new(node.gate(), routes, Some(handler), health, Some(metrics))
+            .with_warnings(meta::warnings(node)),
+        None => App::new(key.clone(), routes, Some(handler), health, Some(metrics)),
+    };
     let app = process::with_tls(app, &keys.secret, config.tls)?;
     connector.add(address.clone(), app.clone());
-    let addresses = [&addresses, config.metadata.join()].concat();
+    let own_node = node.map(|_| &address).into_iter();
+    let addresses: Vec<_> = own_node.chain(config.metadata.join()).cloned().collect();
     let new_client = || {
         let client = Client::builder().seeds(addresses.clone()).access_key(key.clone());
         client.connector(shared_connector.clone()).build()
     };
-    let packing = PackerTask::start(&node, new_client()?, config.metadata.packer());
+    let (packer_client, worker_client) = (new_client()?, new_client()?);
+    let packing = node.map(|node| PackerTask::start(node, packer_client, config.metadata.packer()));
     let stop = StopSignal::draining(config.shutdown_timeout);
-    let mut process = DaemonProcess::start(listener, app, stop.clone())?;
+    let mut process = DaemonProcess::start(listener, app, stop.clone())?.with_signals(signals);
     let stop_roles = StopSignal::new();
-    let workers = meta::spawn_workers(&node, new_client()?, &stop_roles);
+    let workers = node.map(|node| meta::spawn_workers(node, worker_client, &stop_roles));
     let directory =
         DirectoryConnection::new(shared_connector.clone(), key.clone(), addresses.clone());
     let directory = Arc::new(directory.with_volumes(server.volumes().clone()));
@@ -120,34 +139,54 @@ pub async fn run(
         }
     };
     let start = async {
-        node.bootstrap().await?;
-        meta::wait_until_ready(node.clone()).await;
-        // With several nodes, an operator upgrades the feature level once all of them run this release.
-        if node.is_single() {
-            auto_upgrade::upgrade(&client)
-                .await
-                .context("cannot upgrade the store to this release's feature level")?;
+        if let Some(node) = node {
+            // The old member is replaced while the node joins. Afterwards, the node and a waiting fourth peer could
+            // already have become voters beside the old member.
+            let replace = async {
+                if has_peers && !is_new_store {
+                    peers::replace_old_member(&client, node.id(), &address).await;
+                }
+                Ok(())
+            };
+            tokio::try_join!(start_node(node, &client), Box::pin(replace))?;
         }
-        node.set_awaits_upgrade(false);
+        let file = data.path().join(Credentials::FILE);
+        // A server with credentials has been in a complete cluster, and must start whatever has become of it.
+        if has_peers && !file.exists() {
+            peers::wait_for_voters(&client).await;
+        }
         upgraded.notify_one();
         let registered = volumes::wait_until_registered(&server, &directory, &address);
         if tokio::time::timeout(VOLUMES_TIMEOUT, registered).await.is_err() {
             tracing::warn!("some volumes have not registered yet: starting without them");
         }
-        let file = data.path().join(Credentials::FILE);
         let public_key = config.tls.public_key(&keys.secret);
-        let has_file = operator::ensure_exists(&client, &address, public_key, &file).await?;
+        let has_file = if has_peers {
+            let create = async || {
+                operator::ensure_own(&client, &address, &config.peers, public_key, &file).await
+            };
+            Box::pin(peers::retry("to create this server's credentials", create)).await;
+            true
+        } else {
+            operator::ensure_exists(&client, &address, public_key, &file).await?
+        };
+        Box::pin(declared.apply(&client, &config.gateway, is_new_store)).await?;
         // Fetch the map after the upgrade: the gateway's client takes the inline size limit from it.
         let map = client.cluster().map().await;
-        // The gateway uses the system clock, which is also the clock of this process's metadata node.
-        let seams = gateway::GatewayEnv::system();
+        let seams = match node {
+            // The system clock is also the clock of this process's metadata node.
+            Some(_) => gateway::GatewayEnv::system(),
+            None => gateway::GatewayEnv::with_cluster_time(&client),
+        };
         if !gateway_tasks.is_disabled() {
             let gateway = gateway_tasks.gateway(client.clone(), &keys, seams);
             gateway.wait_for_level().await;
             *gateway_handle.lock() = Some(gateway_tasks.start(&gateway, &stop));
         }
         let mut ready = ReadyReport::new("server", address.clone(), data.path().to_path_buf());
-        ready.has_s3_key = endpoints.s3.is_some() && operator::ensure_s3_key(&client, &file).await;
+        ready.declared_key = declared.access_key().map(str::to_owned);
+        ready.has_s3_key =
+            endpoints.s3.is_some() && !has_peers && operator::ensure_s3_key(&client, &file).await;
         // Print the login URL only to a terminal: others may read a journal or a file.
         if let Some(url) =
             endpoints.console.as_ref().filter(|_| !output.json && stdout().is_terminal())
@@ -164,32 +203,117 @@ pub async fn run(
         }
         ready.created = Some(created);
         ready.endpoints = endpoints;
+        started.get_or_init(|| ());
         ready.print(output).context("cannot write to standard output")?;
-        operator::track_members(&node, &address, &file).await
+        if has_peers {
+            Box::pin(peers::replace_old_volumes(&client, &server)).await;
+        }
+        match node {
+            Some(node) => operator::track_members(node, &address, &file).await,
+            None => Ok(()),
+        }
     };
+    let fatal_error = async { Some(meta::wait_for_fatal_error(failures?).await) };
     let outcome = tokio::select! {
-        outcome = process.run(start, failure) => outcome,
-        error = meta::wait_for_fatal_error(failures) => return Err(error),
+        outcome = process.run(Box::pin(start), failure) => outcome,
+        Some(error) = fatal_error => return Err(error),
     };
     if let Some(serving) = gateway_handle.lock().take() {
         process.add_listeners(serving);
     }
     // In a cluster, stop the heartbeats first, so that other servers learn immediately that these volumes are going
     // down. A single server keeps its volumes up for its last requests.
-    if !node.is_single() {
+    if !node.is_some_and(Node::is_single) {
         stop_roles.trigger();
     }
     process
         .shutdown(async {
             stop_roles.trigger();
-            packing.shutdown().await;
+            OptionFuture::from(packing.map(PackerTask::shutdown)).await;
             volumes::join_heartbeats(heartbeats).await;
-            let _ = workers.await;
+            OptionFuture::from(workers).await;
             server.close().await;
-            node.close().await;
+            OptionFuture::from(node.map(Node::close)).await;
         })
         .await;
     outcome
+}
+
+/// A compose file that is changed from MinIO still mounts MinIO's data, and an empty store beside it would look like
+/// a loss of that data.
+fn reject_minio_data(data: &Path) -> anyhow::Result<()> {
+    if data.join(".minio.sys").exists() && !data.join("meta/node.json").exists() {
+        return Err(usage!(
+            "{} has MinIO's data, which Cairn cannot read. Give Cairn an empty directory or \
+             volume, and copy the objects through S3, for example with `mc mirror`",
+            data.display()
+        ));
+    }
+    Ok(())
+}
+
+fn has_node(data: &DataDir) -> bool {
+    data.path().join("meta/node.json").exists()
+}
+
+/// Reads the cluster secret. A server that stands alone creates one in its data directory.
+fn cluster_secret(config: &ServerSettings, data: &DataDir) -> anyhow::Result<Secret> {
+    let own = data.path().join("secret");
+    if let Some(path) = &config.secret {
+        let secret = Secret::read(path)?;
+        let is_known = |fingerprint| secret.fingerprints().contains(&fingerprint);
+        if own.exists() && !Secret::read(&own)?.fingerprints().into_iter().any(is_known) {
+            return Err(usage!(
+                "{} differs from this store's secret in {}. Give --secret (CAIRN_SECRET_FILE) a \
+                 copy of that file, or delete that file if you have rotated the secret",
+                path.display(),
+                own.display()
+            ));
+        }
+        return Ok(secret);
+    }
+    if !config.metadata.join().is_empty() {
+        return Secret::read(&own).context("a server that joins needs the cluster's secret");
+    }
+    if has_node(data) && !own.exists() {
+        tracing::warn!(
+            "{} is missing, so a new secret is created. Existing access keys, encrypted \
+             objects and other servers need the old secret: if you have a copy, stop this \
+             server and put the copy there",
+            own.display()
+        );
+    }
+    data.secret()
+}
+
+/// Makes the server join its peers, unless it is the one to create the cluster.
+async fn join_peers(
+    config: &mut ServerSettings,
+    address: &str,
+    meta_dir: &Path,
+    keys: &Keys,
+) -> anyhow::Result<()> {
+    let others: Vec<_> = config.peers.iter().filter(|peer| *peer != address).cloned().collect();
+    let may_create = config.peers[0] == address && ::meta::is_new(&disk::OsDisk, meta_dir);
+    let connector = config.tls.connector(&keys.secret);
+    if !may_create || peers::cluster_exists(&others, &connector, &keys.daemon).await? {
+        config.metadata.set_join(others);
+    }
+    Ok(())
+}
+
+/// Returns once the metadata node is ready.
+async fn start_node(node: &Node, client: &Client) -> anyhow::Result<()> {
+    node.bootstrap().await?;
+    meta::wait_until_ready(node.clone()).await;
+    // With several nodes, an operator upgrades the feature level once all of them run this release.
+    if node.is_single() {
+        auto_upgrade::upgrade(client)
+            .await
+            .context("cannot upgrade the store to this release's feature level")?;
+    }
+    node.set_awaits_upgrade(false);
+    Ok(())
 }
 
 /// A warning if the default policy needs more volumes than exist.
@@ -209,8 +333,11 @@ fn volume_paths(server: &ChunkServer) -> Vec<PathBuf> {
     server.volumes().all().iter().map(|v| v.path().to_path_buf()).collect()
 }
 
-/// The readiness check: both the metadata node and the chunk server must be ready.
-fn health(node: &Node, server: &ChunkServer) -> Health {
-    let (node, server) = (node.clone(), server.clone());
-    Arc::new(move || node.ready().and_then(|()| server.health()))
+/// The readiness check: the metadata node and the chunk server must be ready, and the APIs must be served.
+fn health(node: Option<Node>, server: ChunkServer, started: Arc<OnceLock<()>>) -> Health {
+    Arc::new(move || {
+        node.iter().try_for_each(Node::ready)?;
+        server.health()?;
+        started.get().copied().ok_or_else(|| "the server is starting; see its log".to_owned())
+    })
 }

@@ -27,6 +27,9 @@ pub struct ReadyReport {
     /// Whether the credentials have an access key that works.
     #[serde(skip)]
     pub has_s3_key: bool,
+    /// The access key ID in `CAIRN_S3_ACCESS_KEY`.
+    #[serde(skip)]
+    pub declared_key: Option<String>,
     /// A single-use console login URL. It is created only for a terminal.
     #[serde(skip)]
     pub link: Option<String>,
@@ -85,6 +88,7 @@ impl ReadyReport {
             address,
             endpoints: GatewayUrls::default(),
             has_s3_key: false,
+            declared_key: None,
             link: None,
             data,
             credentials: None,
@@ -164,14 +168,19 @@ impl ReadyReport {
         let GatewayUrls { s3: Some(url), region, .. } = &self.endpoints else {
             return String::new();
         };
-        let (source, [id, secret]) = match self.credentials.as_deref().map(shell_quote) {
-            Some(file) if self.has_s3_key => (
-                "the operator's access key and secret in credentials.toml",
-                ["access_key", "secret_key"]
-                    .map(|name| format!("$(grep {name} {file} | cut -d'\"' -f2)")),
-            ),
-            _ => ("a key from `cairn key create USER`", ["..."; 2].map(String::from)),
-        };
+        let (source, [id, secret]) =
+            match (&self.declared_key, self.credentials.as_deref().map(shell_quote)) {
+                (Some(id), _) => (
+                    "the key in CAIRN_S3_ACCESS_KEY and CAIRN_S3_SECRET_KEY",
+                    [id.clone(), "...".to_owned()],
+                ),
+                (None, Some(file)) if self.has_s3_key => (
+                    "the operator's access key and secret in credentials.toml",
+                    ["access_key", "secret_key"]
+                        .map(|name| format!("$(grep {name} {file} | cut -d'\"' -f2)")),
+                ),
+                _ => ("a key from `cairn key create USER`", ["..."; 2].map(String::from)),
+            };
         format!(
             "\nS3, with {source}:\n  \
              export AWS_ACCESS_KEY_ID={id}\n  \

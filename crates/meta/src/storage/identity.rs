@@ -49,6 +49,13 @@ pub fn partitions_of(disk: &dyn Disk, dir: &Path) -> Option<u32> {
     Some(NodeIdentity::read(disk, dir).ok()??.partitions)
 }
 
+/// Whether the node of a data directory has begun neither to create a cluster nor to join one.
+pub fn is_new(disk: &dyn Disk, dir: &Path) -> bool {
+    NodeIdentity::read(disk, dir).is_ok_and(|identity| {
+        identity.is_none_or(|it| it.cluster.is_none() && it.founding.is_none() && !it.joining)
+    })
+}
+
 fn first_level() -> u32 {
     1
 }

@@ -1,0 +1,139 @@
+//! Servers that form a cluster from a list of peers and a shared secret.
+
+use super::TIMEOUT;
+use crate::harness::{CliOutput, Daemon, Scene, Store, WriteLoad, eventually};
+use model::Administrative;
+
+/// The addresses and the secret of some servers with one volume each.
+struct Servers<'a> {
+    scene: &'a Scene,
+    addresses: Vec<String>,
+}
+
+impl<'a> Servers<'a> {
+    fn new(scene: &'a Scene, count: usize) -> Self {
+        let secret = scene.path("secret").display().to_string();
+        CliOutput::without_credentials(&["secret", "new", &secret]).ok();
+        Self { scene, addresses: scene.free_addresses(count) }
+    }
+
+    /// Starts server `n`, with the first `peers` servers as its peers.
+    fn start(&self, n: usize, peers: usize) -> Daemon {
+        let (address, peers) = (&self.addresses[n], self.addresses[..peers].join(","));
+        let flags = format!(
+            "--data {n} --volume {n}/a=host{n}.a --listen {address} --peers {peers} --secret secret"
+        );
+        server(self.scene, &format!("server{n}"), &flags)
+    }
+
+    fn store(&self, n: usize) -> Store {
+        Store { credentials: self.scene.path(format!("{n}/credentials.toml")) }
+    }
+
+    fn is_ready(&self, n: usize) -> CliOutput {
+        CliOutput::without_credentials(&["ready", &self.addresses[n]])
+    }
+}
+
+fn server(scene: &Scene, name: &str, flags: &str) -> Daemon {
+    let line = format!("server --partitions 2 --swift-listen none {flags}");
+    scene.daemon(name, &line.split(' ').map(str::to_owned).collect::<Vec<_>>())
+}
+
+fn wait_for_log(daemon: &Daemon, text: &str) {
+    eventually(text, TIMEOUT, || daemon.log_since_start().contains(text).then_some(()));
+}
+
+#[test]
+fn a_cluster_needs_all_its_peers_to_form_and_then_grows_to_six() {
+    let scene = Scene::new();
+    let servers = Servers::new(&scene, 6);
+    let mut daemons = vec![servers.start(0, 3), servers.start(1, 3)];
+    wait_for_log(&daemons[0], &servers.addresses[2]);
+    assert!(!scene.path("0/meta").exists());
+    servers.is_ready(1).assert_error(1, &["is not ready"]);
+
+    daemons.push(servers.start(2, 3));
+    assert_eq!(daemons[0].ready()["default_policy"], "THREECOPIES");
+    let voters = |n| {
+        let members = servers.store(n).cli(&["member", "list", "--json"]).lines();
+        (members.iter().filter(|member| member["votes"] == true).count(), members.len())
+    };
+    assert_eq!(voters(0), (3, 3), "no server is ready before the metadata is replicated");
+
+    daemons.extend((3..6).map(|n| servers.start(n, 5)));
+    for (n, daemon) in daemons.iter_mut().enumerate() {
+        daemon.ready();
+        CliOutput::without_credentials(&["ready", &servers.addresses[n], "--wait", "2m"]).ok();
+    }
+    servers.store(5).cli(&["member", "list", "--voters", "5", "--wait", "2m"]).ok();
+    assert_eq!(voters(5), (5, 5));
+    assert_eq!(servers.store(5).cli(&["volume", "list", "--json"]).lines().len(), 6);
+    assert!(!scene.path("5/meta").exists());
+    assert!(daemons[5].stop().success());
+}
+
+#[test]
+fn the_first_peer_returns_without_its_disks_and_replaces_itself() {
+    let scene = Scene::new();
+    let servers = Servers::new(&scene, 3);
+    let mut daemons: Vec<_> = (0..3).map(|n| servers.start(n, 3)).collect();
+    daemons.iter_mut().for_each(|daemon| drop(daemon.ready()));
+    let client = servers.store(1).client(TIMEOUT);
+    let load = WriteLoad::start(&scene, &client, 2, "THREECOPIES", 0);
+    load.wait_for_progress();
+    let history = load.finish(&scene);
+
+    // While no peer responds, the emptied server must not create a cluster.
+    daemons.iter_mut().for_each(Daemon::kill);
+    std::fs::remove_dir_all(scene.path("0")).unwrap();
+    let mut waiting = servers.start(0, 3);
+    wait_for_log(&waiting, "waiting for all peers");
+    assert!(waiting.stop().success());
+
+    daemons = (0..3).map(|n| servers.start(n, 3)).collect();
+    daemons.iter_mut().for_each(|daemon| drop(daemon.ready()));
+    let store = servers.store(0);
+    wait_for_log(&daemons[0], "rebuilding it");
+    store.cli(&["member", "list", "--voters", "3", "--wait", "2m"]).ok();
+    store.cli(&["cluster", "health", "--require-tolerance", "2", "--wait", "2m"]).ok();
+    let map = scene.run(client.cluster().map()).unwrap();
+    let out = map.volumes.iter().filter(|volume| volume.administrative == Administrative::Out);
+    assert_eq!(out.map(|volume| volume.location.to_string()).collect::<Vec<_>>(), ["host0.a"]);
+    daemons[1].kill();
+    history.check(&scene, &store.client(TIMEOUT));
+}
+
+#[test]
+fn wrong_settings_create_no_store() {
+    let scene = Scene::new();
+    let [a, b, c] = &Servers::new(&scene, 3).addresses[..] else { unreachable!() };
+    std::fs::create_dir_all(scene.path("minio/.minio.sys")).unwrap();
+    for (flags, cause) in [
+        (format!("--peers {a},{b} --secret secret"), "three to five"),
+        (format!("--peers {a},{b},{b} --secret secret"), "twice"),
+        (format!("--peers {a},{b},http://{c} --secret secret"), "HOST:PORT"),
+        (format!("--peers {a},{b},{c}"), "secret is missing"),
+        (format!("--peers {a},{b},{c} --secret secret --join {b}"), "only one"),
+        ("--data minio".to_owned(), "MinIO's data"),
+    ] {
+        let exit = server(&scene, "server", &format!("--listen {a} {flags}")).exited();
+        assert!(exit.code == Some(2) && exit.log.contains(cause), "{flags}: {exit:?}");
+    }
+    assert!(!scene.path("cairn-data").exists() && !scene.path("minio/lock").exists());
+}
+
+#[test]
+fn an_existing_secret_is_never_replaced() {
+    let scene = Scene::new();
+    let create = |name: &str| {
+        let path = scene.path(name).display().to_string();
+        CliOutput::without_credentials(&["secret", "new", &path, "--if-missing"]).ok();
+        std::fs::read(path).unwrap()
+    };
+    assert_eq!(create("other"), create("other"));
+    std::fs::create_dir(scene.path("data")).unwrap();
+    create("data/secret");
+    let exit = server(&scene, "server", "--listen 127.0.0.1:0 --data data --secret other").exited();
+    assert!(exit.log.contains("differs from this store's secret"), "{exit:?}");
+}
