@@ -1,0 +1,29 @@
+# Values with every kind of declaration.
+declarations:
+  account:
+    shop:
+      quota: 2000000000000
+      max_objects: 10000000
+      bucket:
+        empty: {}
+        logs.example:
+          versioning: true
+          expire_days: 90
+          quota: 1.5TiB
+          tags: {team: "données", log_file: "2024"}
+        vault:
+          lock: {mode: governance, days: 30}
+          cors_file: cors.json
+          website_file: website.xml
+      user:
+        loki:
+          base_role: admin
+          password: {secretKeyRef: {name: loki, key: secret}}
+          keys:
+            LOKI1:
+              secret: {secretKeyRef: {name: loki, key: secret}}
+declarationFiles:
+  cors.json:
+    CORSRules: [{AllowedMethods: [GET], AllowedOrigins: ["*"], MaxAgeSeconds: 2000000}]
+  website.xml: |
+    <WebsiteConfiguration><IndexDocument><Suffix>index.html</Suffix></IndexDocument></WebsiteConfiguration>

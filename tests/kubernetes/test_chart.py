@@ -1,0 +1,166 @@
+"""What the chart renders and refuses. No pod runs here."""
+
+import base64
+import json
+import re
+import tomllib
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml  # type: ignore
+from control_plane import CHART, ControlPlane, Refused, Release, run, wait_until
+
+DECLARED = Path(__file__).with_name("declared.yaml")
+REQUIRED = "--set=image.repository=localhost/cairn,clusterSecret.existingSecret=mine"
+
+
+def render(*args: str | Path, stdin: str = "") -> dict[str, Any]:
+    objects = yaml.safe_load_all(run("helm", "template", "cairn", CHART, REQUIRED, *args, stdin=stdin))
+    return {item["kind"]: item for item in objects if item}
+
+
+def test_lint() -> None:
+    run("helm", "lint", "--strict", CHART)
+    run("helm", "lint", "--strict", CHART, REQUIRED, "--set=replicas=3,serviceMonitor.enabled=true", "-f", DECLARED)
+
+
+def test_the_chart_has_the_version_of_the_binary() -> None:
+    manifest = tomllib.loads((CHART / "../../Cargo.toml").read_text())
+    assert (
+        yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"] == manifest["workspace"]["package"]["version"]
+    )
+
+
+def test_the_values_in_the_manual_are_accepted() -> None:
+    examples = re.findall(r"```yaml\n(.*?)```", (CHART / "../docs/install/kubernetes.md").read_text(), re.DOTALL)
+    assert examples
+    for example in examples:
+        render("-f", "-", stdin=example)
+
+
+@pytest.mark.parametrize(
+    ("setting", "cause"),
+    [
+        ("replica=3", "replica.* not allowed"),
+        ("replicas=0", "replicas.*1"),
+        ("replicas=2", "two servers lose their majority"),
+        ("volumes.count=0", "count.*1"),
+        ("volumes.size=50GB", "size.*pattern"),
+        ("image.repository=", "image.repository is empty"),
+        ("image.repository=cairn:1", "repository.*pattern"),
+        ("clusterSecret.existingSecret=", "every run would generate another cluster secret"),
+        ("s3.buckets={My_Bucket}", "buckets.*pattern"),
+        ("podSecurityContext.runAsUser=0", "runAsUser.*1"),
+        (r"podLabels.app\.kubernetes\.io/name=x", "which the chart sets"),
+        ("extraEnv[0].name=CAIRN_DATA", "CAIRN_DATA, which is already set"),
+        ("ingress.hosts.swift=a.example", "needs swift.enabled"),
+        ("ingress.hosts.s3=a.example,ingress.hosts.console=a.example", "its own host"),
+        ("declarations.account.a.bucket.logs.expire=1", "expire.* not allowed"),
+        ("declarations.account.a.bucket.logs.policy_file=p.json", "declarationFiles has no such file"),
+        ("declarations.account.a.user.u.password=literal", "password.*object"),
+        ("declarations.account.a.user.u.base_role=operator", "base_role.*one of"),
+    ],
+)
+def test_a_bad_value_is_refused(setting: str, cause: str) -> None:
+    with pytest.raises(Refused, match=cause):
+        render("--set", setting)
+
+
+def test_declarations_keep_their_types() -> None:
+    annotations = render("-f", DECLARED)["StatefulSet"]["spec"]["template"]["metadata"]["annotations"]
+    expected = yaml.safe_load(DECLARED.read_text())["declarations"]
+    user = expected["account"]["shop"]["user"]["loki"]
+    user["password"] = user["keys"]["LOKI1"]["secret"] = {"file": "/run/cairn/declared/loki/secret"}
+    found = tomllib.loads(annotations["apply.cairn/store.toml"])
+    assert json.dumps(found, sort_keys=True) == json.dumps(expected, sort_keys=True)
+
+
+def test_the_platform_may_assign_the_ids() -> None:
+    ids = {"runAsUser", "runAsGroup", "fsGroup"}
+    objects = render(*(f"--set=podSecurityContext.{name}=null" for name in ids))
+    assert not ids & set(objects["StatefulSet"]["spec"]["template"]["spec"]["securityContext"])
+
+
+def test_the_service_monitor_selects_every_pod_once(plane: ControlPlane) -> None:
+    monitor = render("--set=serviceMonitor.enabled=true,serviceMonitor.labels.release=prometheus")["ServiceMonitor"]
+    assert monitor["metadata"]["labels"]["release"] == "prometheus"
+    release = Release(plane, "monitored")
+    release.apply()
+    selector = ",".join(map("=".join, monitor["spec"]["selector"]["matchLabels"].items()))
+    (service,) = release.all(f"services?labelSelector={selector}").values()
+    assert service["spec"]["ports"][0]["name"] == monitor["spec"]["endpoints"][0]["port"]
+
+
+def test_kubernetes_accepts_every_option(plane: ControlPlane) -> None:
+    release = Release(plane, "options")
+    notes = release.apply(
+        replicas=3,
+        fullnameOverride="n" * 52,
+        ipv6=True,
+        spread="preferred",
+        stopWaitSeconds=0,
+        swift={"enabled": True},
+        service={"type": "NodePort", "annotations": {"a": "1"}},
+        ingress={
+            "className": "nginx",
+            "annotations": {"a": "1"},
+            "hosts": {api: f"{api}.example" for api in ("s3", "console", "swift")},
+            "tlsSecret": "certificate",
+        },
+        imagePullSecrets=[{"name": "pull"}],
+        nodeAffinity={"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1, "preference": {}}]},
+        nodeSelector={"a": "1"},
+        tolerations=[{"operator": "Exists"}],
+        topologySpreadConstraints=[{"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "ScheduleAnyway"}],
+        podLabels={"a": "1"},
+        podAnnotations={"a": "1"},
+        extraEnv=[{"name": "CAIRN_PARTITIONS", "value": "4"}],
+        extraVolumes=[{"name": "extra", "emptyDir": {}}],
+        extraVolumeMounts=[{"name": "extra", "mountPath": "/extra"}],
+    )
+    assert "cairn console --url https://console.example" in notes
+    wait_until("the pods are admitted", lambda: len(release.all("pods")) == 3)
+
+
+def test_the_cluster_secret_never_changes(plane: ControlPlane) -> None:
+    def secret() -> str:
+        return base64.b64decode(release.call("GET", "secrets/cairn-secret")["data"]["secret"]).decode()
+
+    release = Release(plane, "secret")
+    release.apply()
+    first = secret()
+    wait_until("the pod exists", lambda: release.all("pods"))
+    release.apply()
+    release.helm("rollback", "cairn")
+    release.uninstall()
+    release.apply()
+    assert secret() == first
+
+    release.create_secret("other", secret="0" * 64)
+    with pytest.raises(Refused, match="other is not a copy"):
+        release.apply(clusterSecret={"existingSecret": "other"})
+    release.create_secret("copy", secret=first + "\n")
+    release.apply(clusterSecret={"existingSecret": "copy"})
+    release.call("DELETE", "secrets/cairn-secret")
+    release.uninstall()
+    with pytest.raises(Refused, match="the claims of cairn exist"):
+        release.apply(clusterSecret={})
+
+
+def test_unsafe_scaling_is_refused(plane: ControlPlane) -> None:
+    release = Release(plane, "scaling", volumes={"count": 2})
+    release.apply()
+    with pytest.raises(Refused, match="keep their storage policy"):
+        release.apply(replicas=5)
+    release.apply(replicas=5, confirmScaling="1-to-5")
+    wait_until("the pods exist", lambda: len(release.all("pods")) == 5)
+    with pytest.raises(Refused, match="confirmScaling=5-to-3"):
+        release.apply(replicas=3)
+    with pytest.raises(Refused, match="cannot become a single server"):
+        release.apply(replicas=1, confirmScaling="5-to-1")
+    release.uninstall()
+    with pytest.raises(Refused, match="confirmScaling=5-to-3"):
+        release.apply(replicas=3)
+    with pytest.raises(Refused, match="would leave out the claim volume2"):
+        release.apply(volumes={"count": 1})
