@@ -87,11 +87,13 @@ resources:
   limits:
     memory: 4Gi
 
-# Any ids work. Where the platform assigns them, as OpenShift does, set all three to null.
+# Any ids work.
 podSecurityContext:
   runAsUser: 10001
   runAsGroup: 10001
   fsGroup: 10001
+# Leaves podSecurityContext out, as OpenShift requires.
+platformAssignsIds: false
 
 podAnnotations: {}
 podLabels: {}

@@ -78,8 +78,9 @@ def test_declarations_keep_their_types() -> None:
 
 def test_the_platform_may_assign_the_ids() -> None:
     ids = {"runAsUser", "runAsGroup", "fsGroup"}
-    objects = render(*(f"--set=podSecurityContext.{name}=null" for name in ids))
-    assert not ids & set(objects["StatefulSet"]["spec"]["template"]["spec"]["securityContext"])
+    for value, expected in (("false", ids), ("true", set())):
+        objects = render(f"--set=platformAssignsIds={value}")
+        assert ids & set(objects["StatefulSet"]["spec"]["template"]["spec"]["securityContext"]) == expected
 
 
 def test_the_service_monitor_selects_every_pod_once(plane: ControlPlane) -> None:

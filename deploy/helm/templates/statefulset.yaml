@@ -66,7 +66,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
         # The default would change the group of every chunk file at every start.
         fsGroupChangePolicy: OnRootMismatch
-        {{- with .Values.podSecurityContext }}
+        {{- with and (not .Values.platformAssignsIds) .Values.podSecurityContext }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
       affinity:
