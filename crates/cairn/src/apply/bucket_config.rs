@@ -4,7 +4,7 @@ use super::declarations::{DeclaredBucket, DeclaredConfig};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use model::DocumentKind;
 use s3::{
-    settings::{ObjectOwnership, PublicAccess, S3BucketConfig},
+    settings::{BucketSettings, ObjectOwnership, PublicAccess, S3BucketConfig},
     xml::XmlWriter,
 };
 use serde_json::{Value, json};
@@ -28,6 +28,13 @@ pub fn label(kind: DocumentKind) -> &'static str {
 /// Whether a configuration has lifecycle rules that delete objects or versions.
 pub fn deletes_objects(config: &S3BucketConfig) -> bool {
     matches!(config, S3BucketConfig::Lifecycle(rules) if rules.prefix_of_versions().is_some())
+}
+
+/// Whether lifecycle rules delete nothing earlier than the stored ones. Skipping such a change would lose data.
+pub fn only_relaxes(config: &S3BucketConfig, stored: Option<&Vec<u8>>) -> bool {
+    let mut current = BucketSettings::default();
+    current.load(config.kind(), stored.map(Vec::as_slice));
+    matches!((config, &current.lifecycle), (S3BucketConfig::Lifecycle(new), Some(old)) if new.only_relaxes(old))
 }
 
 /// Parses the body of an S3 request, or the JSON that `aws s3api` takes for it.

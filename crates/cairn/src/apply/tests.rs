@@ -285,6 +285,16 @@ fn expiry_and_locks_need_a_confirmation_if_the_bucket_has_objects() {
 }
 
 #[test]
+fn a_later_expiry_needs_no_confirmation() {
+    let mut state = store(|logs| logs.objects = 1);
+    let current = bucket_config::expiry(&bucket("").unwrap().buckets[0], 30).unwrap();
+    logs(&mut state).configs.insert(DocumentKind::Lifecycle, current.stored.unwrap());
+    for (fields, expected) in [("expire_days = 31", false), ("expire_days = 29", true)] {
+        assert_eq!(plan(bucket(fields), &state).unwrap()[0].contains("--confirm"), expected);
+    }
+}
+
+#[test]
 fn dropping_public_removes_only_the_policy_that_it_set() {
     let (mut state, declared) = (store(|_| ()), bucket("public = true").unwrap().buckets.remove(0));
     let private = || variables(&[("CAIRN_S3_BUCKETS", "logs")]);

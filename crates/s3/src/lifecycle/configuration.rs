@@ -38,6 +38,23 @@ impl LifecycleConfig {
         Ok(Self { rules })
     }
 
+    /// Whether these rules certainly delete no object or version earlier than `current` does.
+    pub fn only_relaxes(&self, current: &Self) -> bool {
+        let is_relaxed = |new: &LifecycleRule, old: &LifecycleRule| {
+            let expires_later = match (new.expiration, old.expiration) {
+                (Some(Expiration::Days(new)), Some(Expiration::Days(old))) => new >= old,
+                (Some(Expiration::Date(new)), Some(Expiration::Date(old))) => new >= old,
+                (new, old) => new.is_none() || new == old,
+            };
+            let keeps_versions = new.noncurrent.is_none_or(|new| {
+                old.noncurrent.is_some_and(|old| new.days >= old.days && new.newer >= old.newer)
+            });
+            !old.disabled && new.filter == old.filter && expires_later && keeps_versions
+        };
+        let mut enabled = self.rules.iter().filter(|rule| !rule.disabled);
+        enabled.all(|new| current.rules.iter().any(|old| is_relaxed(new, old)))
+    }
+
     /// The response to GetBucketLifecycleConfiguration.
     pub fn to_xml(&self) -> String {
         let mut xml = XmlWriter::new("LifecycleConfiguration");

@@ -213,7 +213,9 @@ impl<'a> Planner<'a, '_> {
             ""
         };
         let detail = format!("{}{note}", config.summary);
-        if bucket_config::deletes_objects(&config.parsed) {
+        if bucket_config::deletes_objects(&config.parsed)
+            && !bucket_config::only_relaxes(&config.parsed, observed.configs.get(&kind))
+        {
             container.map(gateway::check_no_archive).transpose()?;
             self.add_guarded(bucket, container, change, &detail);
         } else {
