@@ -76,15 +76,15 @@ impl Channel {
         }))
     }
 
-    /// Replaces the connection in the background. Running calls finish on the old one, which stays in use if the name
-    /// cannot be resolved.
+    /// Replaces the connection in the background. Running calls finish on the old one, which stays in use if the new
+    /// one fails.
     fn renew_if_due(&self) {
         let mut renew_at = self.0.renew_at.lock();
         if renew_at.is_some_and(|at| at <= Instant::now()) {
             *renew_at = Some(Instant::now() + RENEW_INTERVAL);
             let state = self.0.clone();
             if state.open_connection().is_some() {
-                tokio::spawn(async move { drop(state.connect().await) });
+                tokio::spawn(async move { drop(state.renew().await) });
             }
         }
     }
@@ -173,7 +173,18 @@ impl ChannelState {
         if let Some(connection) = self.open_connection() {
             return Ok(connection);
         }
-        self.connect().await
+        let connection = self.connect().await?;
+        *self.connection.lock() = Some(connection.clone());
+        Ok(connection)
+    }
+
+    async fn renew(&self) -> Result<(), BoxError> {
+        let mut connection = self.connect().await?;
+        // The handshake awaits no response, and an overloaded server closes new connections.
+        let probe = self.with_authority(Request::get("/health/live").body(Body::empty())?)?;
+        tokio::time::timeout(KEEP_ALIVE, connection.send_request(probe)).await??;
+        *self.connection.lock() = Some(connection);
+        Ok(())
     }
 
     async fn connect(&self) -> Result<SendRequest<Body>, ConnectError> {
@@ -195,7 +206,6 @@ impl ChannelState {
                 tracing::debug!(%error, "a connection to a server closed with an error");
             }
         });
-        *self.connection.lock() = Some(connection.clone());
         let is_name = self.authority.as_str().parse::<SocketAddr>().is_err();
         *self.renew_at.lock() = is_name.then(|| Instant::now() + RENEW_INTERVAL);
         Ok(connection)
@@ -229,7 +239,8 @@ mod tests {
     use std::io;
     use tokio::time::sleep;
 
-    /// A name that leads to the server with the given HTTP status, or nowhere. A response takes a second.
+    /// A name that leads to the server with the given HTTP status, or nowhere. A call takes a second. With the
+    /// status 0, the server fails every request.
     struct MovingName(Mutex<Option<u16>>);
 
     impl Connect for MovingName {
@@ -238,8 +249,8 @@ mod tests {
             Box::pin(async move {
                 let status = status.ok_or(io::ErrorKind::NotFound)?;
                 let (near, far) = tokio::io::duplex(4096);
-                let respond = service_fn(move |_| async move {
-                    sleep(Duration::from_secs(1)).await;
+                let respond = service_fn(move |request: Request<Incoming>| async move {
+                    sleep(Duration::from_secs((request.uri().path() == "/").into())).await;
                     Response::builder().status(status).body(String::new())
                 });
                 let server = http2::Builder::new(TokioExecutor::new());
@@ -254,7 +265,9 @@ mod tests {
         for (address, expected) in [("node:1", 202), ("127.0.0.1:1", 201)] {
             let name = Arc::new(MovingName(Mutex::new(None)));
             let mut channel = Channel::new(name.clone(), address.parse().unwrap(), RENEW_INTERVAL);
-            for (server, expected) in [(Some(201), 201), (None, 201), (Some(202), expected)] {
+            for (server, expected) in
+                [(Some(201), 201), (None, 201), (Some(0), 201), (Some(202), expected)]
+            {
                 *name.0.lock() = server;
                 sleep(RENEW_INTERVAL).await;
                 let mut status =
