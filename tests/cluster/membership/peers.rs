@@ -70,6 +70,10 @@ fn a_cluster_needs_all_its_peers_to_form_and_then_grows_to_six() {
     assert_eq!(voters(5), (5, 5));
     assert_eq!(servers.store(5).cli(&["volume", "list", "--json"]).lines().len(), 6);
     assert!(!scene.path("5/meta").exists());
+    daemons[..5].iter_mut().for_each(Daemon::kill);
+    eventually("the sixth is not ready", TIMEOUT, || {
+        servers.is_ready(5).code.filter(|it| *it == 1)
+    });
     assert!(daemons[5].stop().success());
 }
 
@@ -105,6 +109,33 @@ fn the_first_peer_returns_without_its_disks_and_replaces_itself() {
 }
 
 #[test]
+fn separate_stores_do_not_pass_for_a_cluster() {
+    let scene = Scene::new();
+    let servers = Servers::new(&scene, 3);
+    let alone = |n: usize, secret: &str| {
+        let address = &servers.addresses[n];
+        let flags = format!("--data {n} --volume {n}/a=host{n}.a --listen {address}{secret}");
+        server(&scene, &format!("server{n}"), &flags)
+    };
+    let mut daemons = [0, 1].map(|n| alone(n, " --secret secret"));
+    daemons.iter_mut().for_each(|daemon| drop(daemon.ready()));
+    daemons[1].stop();
+    assert!(servers.start(1, 3).exited().log.contains("separate stores"));
+    assert!(alone(1, "").exited().log.contains("set --secret"));
+}
+
+#[test]
+fn a_restart_does_not_hide_that_the_first_declarations_failed() {
+    let scene = Scene::new();
+    let start = |policy: &str| {
+        let text = format!("account.shop.bucket.logs.storage_policy = '{policy}'");
+        scene.file("store.toml", text.as_bytes());
+        server(&scene, "server", "--listen 127.0.0.1:0 --apply store.toml").try_ready().is_ok()
+    };
+    assert_eq!(["EC99", "EC99", "EC42", "EC99"].map(start), [false, false, true, true]);
+}
+
+#[test]
 fn wrong_settings_create_no_store() {
     let scene = Scene::new();
     let [a, b, c] = &Servers::new(&scene, 3).addresses[..] else { unreachable!() };
@@ -115,6 +146,7 @@ fn wrong_settings_create_no_store() {
         (format!("--peers {a},{b},http://{c} --secret secret"), "HOST:PORT"),
         (format!("--peers {a},{b},{c}"), "secret is missing"),
         (format!("--peers {a},{b},{c} --secret secret --join {b}"), "only one"),
+        ("--data d --peers a:1,b:1,c:1 --secret secret".to_owned(), "cannot reach"),
         ("--data minio".to_owned(), "MinIO's data"),
     ] {
         let exit = server(&scene, "server", &format!("--listen {a} {flags}")).exited();

@@ -28,7 +28,7 @@ const MAP_POLL_INTERVAL: Duration = Duration::from_secs(5);
 const STARTUP_RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The cluster map from the last poll; `None` if the poll failed.
-type LatestMap = Mutex<Option<Arc<ClusterMap>>>;
+pub type LatestMap = Mutex<Option<Arc<ClusterMap>>>;
 
 /// Runs a gateway until it is stopped.
 pub async fn run(
@@ -116,7 +116,7 @@ pub async fn run(
 }
 
 /// Polls the metadata nodes for the cluster map; never returns.
-async fn poll_map(client: &Client, latest_map: &LatestMap) -> anyhow::Error {
+pub async fn poll_map(client: &Client, latest_map: &LatestMap) -> anyhow::Error {
     loop {
         let response = tokio::time::timeout(MAP_POLL_INTERVAL, client.cluster().map()).await;
         *latest_map.lock() = response.ok().and_then(Result::ok);

@@ -19,6 +19,7 @@ mod process;
 mod reload;
 mod replacement;
 mod server;
+mod server_files;
 mod stop;
 mod volumes;
 mod welcome;

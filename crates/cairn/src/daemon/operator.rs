@@ -69,7 +69,7 @@ pub async fn ensure_exists(
 }
 
 /// Ensures that a server with peers has credentials. Each such server has an operator of its own, because any one of
-/// them may lose its disks. If the file is lost, that operator gets a new key.
+/// them may lose its disks. If the file is lost or a restore has outdated it, that operator gets a new key.
 pub async fn ensure_own(
     client: &Client,
     address: &str,
@@ -78,7 +78,13 @@ pub async fn ensure_own(
     file: &Path,
 ) -> anyhow::Result<()> {
     if let Ok(existing) = Credentials::read(file) {
-        return credentials::update(&existing.at(peers).with_public_key(public_key), file);
+        match client.users().authenticate(existing.user(), existing.key()).await {
+            Ok(_) => {
+                return credentials::update(&existing.at(peers).with_public_key(public_key), file);
+            }
+            Err(Error::Denied(_)) => {}
+            Err(error) => return Err(error.into()),
+        }
     }
     let server = address.trim_end_matches(":7800").replace(':', "-");
     let name = UserName::new(None, &format!("{NAME}@{server}"))?;

@@ -3,16 +3,20 @@
 //! Only the first peer ever creates a cluster, and only when every other peer reports that it has never been in one.
 //! The others always join. So a server that has lost its disks cannot start a second cluster.
 
-use crate::failure::{chain, usage};
+use crate::{
+    config::ServerSettings,
+    failure::{chain, usage},
+};
 use anyhow::{anyhow, ensure};
 use chunk::ChunkServer;
 use client::Client;
 use futures::future::join_all;
+use meta::Node;
 use model::{Administrative, ErrorKind, Liveness, NodeId, Volume};
-use proto::v1::{IdentifyRequest, peer_client::PeerClient};
-use std::{sync::Arc, time::Duration};
+use proto::v1::{IdentifyRequest, IdentifyResponse, peer_client::PeerClient};
+use std::{net::SocketAddr, path::Path, sync::Arc, time::Duration};
 use tokio::time::Instant;
-use transport::{AccessKey, Connect};
+use transport::{AccessKey, Connect, Keys};
 
 /// A cluster serves only once its metadata survives the loss of a server.
 const MIN_VOTERS: usize = 3;
@@ -40,17 +44,77 @@ pub async fn retry<T>(goal: &str, mut attempt: impl AsyncFnMut() -> anyhow::Resu
     }
 }
 
+/// Makes the server join its peers, unless it is the one to create the cluster.
+pub async fn join(
+    config: &mut ServerSettings,
+    address: &str,
+    meta_dir: &Path,
+    keys: &Keys,
+) -> anyhow::Result<()> {
+    if is_loopback(address) && !config.peers.iter().all(|peer| is_loopback(peer)) {
+        return Err(usage!(
+            "the peers cannot reach this server at {address}: change --advertise. In a container, \
+             use the command `server`, because the default command overrides CAIRN_ADVERTISE"
+        ));
+    }
+    let others: Vec<_> = config.peers.iter().filter(|peer| *peer != address).cloned().collect();
+    let may_create = config.peers[0] == address && meta::is_new(&disk::OsDisk, meta_dir);
+    let connector = config.tls.connector(&keys.secret);
+    if !may_create || cluster_exists(&others, &connector, &keys.daemon).await? {
+        config.metadata.set_join(others);
+    }
+    Ok(())
+}
+
+fn is_loopback(address: &str) -> bool {
+    address.starts_with("localhost:")
+        || address.parse::<SocketAddr>().is_ok_and(|socket| socket.ip().is_loopback())
+}
+
+async fn identify(
+    address: &str,
+    connector: &Arc<dyn Connect>,
+    key: &AccessKey,
+) -> Result<IdentifyResponse, model::Error> {
+    let channel = transport::channel(connector.clone(), address, key, IDENTIFY_TIMEOUT)?;
+    let response = PeerClient::new(channel).identify(IdentifyRequest {}).await;
+    Ok(response.map_err(|status| proto::from_status(&status))?.into_inner())
+}
+
+/// Returns an error if this node stands alone while a peer belongs to another cluster. That happens when servers have
+/// once started without their list of peers.
+pub async fn find_other_cluster(
+    node: &Node,
+    peers: &[String],
+    connector: &Arc<dyn Connect>,
+    key: &AccessKey,
+) -> Option<anyhow::Error> {
+    while node.is_single() && !peers.is_empty() {
+        let responses = join_all(peers.iter().map(|peer| identify(peer, connector, key))).await;
+        let mut clusters = peers.iter().zip(responses).filter_map(|(peer, response)| {
+            Some((peer, response.ok()?.cluster)).filter(|(_, cluster)| !cluster.is_empty())
+        });
+        if let Some((first, cluster)) = clusters.next()
+            && let Some((second, _)) = clusters.find(|(_, other)| *other != cluster)
+        {
+            return Some(anyhow!(
+                "the peers {first} and {second} have separate stores, which cannot be merged. Keep \
+                 one store, and give the other servers empty data directories and volumes"
+            ));
+        }
+        tokio::time::sleep(IDENTIFY_TIMEOUT).await;
+    }
+    None
+}
+
 /// Waits until one of `others` reports a cluster, or until all report none.
-pub async fn cluster_exists(
+async fn cluster_exists(
     others: &[String],
     connector: &Arc<dyn Connect>,
     key: &AccessKey,
 ) -> anyhow::Result<bool> {
-    let is_in_cluster = async |address: &String| {
-        let channel = transport::channel(connector.clone(), address, key, IDENTIFY_TIMEOUT)?;
-        let response = PeerClient::new(channel).identify(IdentifyRequest {}).await;
-        response.map(|it| it.get_ref().initialized).map_err(|status| proto::from_status(&status))
-    };
+    let is_in_cluster =
+        async |address: &String| identify(address, connector, key).await.map(|it| it.initialized);
     let attempt = async || {
         let responses = join_all(others.iter().map(&is_in_cluster)).await;
         if responses.contains(&Ok(true)) {

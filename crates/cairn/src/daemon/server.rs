@@ -4,6 +4,7 @@ use super::{
     auto_upgrade,
     data_dir::DataDir,
     declared::Declared,
+    gateway::{LatestMap, poll_map},
     gateway_tasks::GatewayTasks,
     listen, lost_metadata, meta, operator,
     packing::PackerTask,
@@ -11,11 +12,12 @@ use super::{
     process::{self, DaemonProcess},
     reload::VolumeReloader,
     replacement,
+    server_files::{apply_declarations, cluster_secret, has_node, reject_minio_data},
     stop::{ShutdownSignals, StopSignal},
     volumes,
     welcome::ReadyReport,
 };
-use crate::{config::ServerSettings, failure::usage, output::Output};
+use crate::{config::ServerSettings, output::Output};
 use ::meta::{Node, Services};
 use anyhow::Context;
 use chunk::{ChunkServer, DirectoryConnection};
@@ -24,13 +26,13 @@ use futures::future::OptionFuture;
 use model::ClusterMap;
 use std::{
     io::{IsTerminal, stdout},
-    path::{Path, PathBuf},
+    path::PathBuf,
     sync::{Arc, OnceLock},
     time::Duration,
 };
 use tokio::sync::Notify;
 use tonic::service::Routes;
-use transport::{App, Connect, Health, HttpPool, Keys, LocalConnector, Secret};
+use transport::{App, Connect, Health, HttpPool, LocalConnector};
 
 /// How long startup waits for all volumes to register before it continues without the rest.
 const VOLUMES_TIMEOUT: Duration = Duration::from_secs(30);
@@ -54,7 +56,7 @@ pub async fn run(
     if let Some(signals) = &mut signals {
         let keys = cluster_secret(&config, &data)?.keys();
         tokio::select! {
-            joined = Box::pin(join_peers(&mut config, &address, &meta_dir, &keys)) => joined?,
+            joined = Box::pin(peers::join(&mut config, &address, &meta_dir, &keys)) => joined?,
             _ = signals.next() => return Ok(()),
         }
     }
@@ -96,7 +98,8 @@ pub async fn run(
     let routes = routes.add_service(server.grpc_service(pool));
     let handler = Arc::new(server.http_handler(keys.capabilities.clone()).with_memory(memory));
     let started = Arc::new(OnceLock::new());
-    let health = health(node.cloned(), server.clone(), started.clone());
+    let latest_map = Arc::new(LatestMap::default());
+    let health = health(node.cloned(), latest_map.clone(), server.clone(), started.clone());
     let app = match node {
         Some(node) => App::new(node.gate(), routes, Some(handler), health, Some(metrics))
             .with_warnings(meta::warnings(node)),
@@ -131,8 +134,17 @@ pub async fn run(
     );
 
     let gateway_handle = parking_lot::Mutex::new(None);
+    let watch_cluster = async {
+        match node {
+            Some(node) => {
+                peers::find_other_cluster(node, &config.peers, &shared_connector, &key).await
+            }
+            None => Some(poll_map(&client, &latest_map).await),
+        }
+    };
     let failure = async {
         tokio::select! {
+            Some(error) = Box::pin(watch_cluster) => error,
             error = volumes::heartbeat_failure(&mut heartbeats) => error,
             never = reload.serve(&server, &directory) => never,
             never = replacement::run(&server, &directory) => never,
@@ -151,8 +163,10 @@ pub async fn run(
             tokio::try_join!(start_node(node, &client), Box::pin(replace))?;
         }
         let file = data.path().join(Credentials::FILE);
-        // A server with credentials has been in a complete cluster, and must start whatever has become of it.
-        if has_peers && !file.exists() {
+        // A server with credentials has been in a complete cluster, and must start whatever has become of it. A restored
+        // cluster begins with one node.
+        let is_restored = node.is_some_and(|node| node.restored_at().is_ok_and(|at| at != 0));
+        if has_peers && !file.exists() && !is_restored {
             peers::wait_for_voters(&client).await;
         }
         upgraded.notify_one();
@@ -170,7 +184,8 @@ pub async fn run(
         } else {
             operator::ensure_exists(&client, &address, public_key, &file).await?
         };
-        Box::pin(declared.apply(&client, &config.gateway, is_new_store)).await?;
+        let apply = async |is_new| declared.apply(&client, &config.gateway, is_new).await;
+        Box::pin(apply_declarations(&data, is_new_store, apply)).await?;
         // Fetch the map after the upgrade: the gateway's client takes the inline size limit from it.
         let map = client.cluster().map().await;
         let seams = match node {
@@ -239,69 +254,6 @@ pub async fn run(
     outcome
 }
 
-/// A compose file that is changed from MinIO still mounts MinIO's data, and an empty store beside it would look like
-/// a loss of that data.
-fn reject_minio_data(data: &Path) -> anyhow::Result<()> {
-    if data.join(".minio.sys").exists() && !data.join("meta/node.json").exists() {
-        return Err(usage!(
-            "{} has MinIO's data, which Cairn cannot read. Give Cairn an empty directory or \
-             volume, and copy the objects through S3, for example with `mc mirror`",
-            data.display()
-        ));
-    }
-    Ok(())
-}
-
-fn has_node(data: &DataDir) -> bool {
-    data.path().join("meta/node.json").exists()
-}
-
-/// Reads the cluster secret. A server that stands alone creates one in its data directory.
-fn cluster_secret(config: &ServerSettings, data: &DataDir) -> anyhow::Result<Secret> {
-    let own = data.path().join("secret");
-    if let Some(path) = &config.secret {
-        let secret = Secret::read(path)?;
-        let is_known = |fingerprint| secret.fingerprints().contains(&fingerprint);
-        if own.exists() && !Secret::read(&own)?.fingerprints().into_iter().any(is_known) {
-            return Err(usage!(
-                "{} differs from this store's secret in {}. Give --secret (CAIRN_SECRET_FILE) a \
-                 copy of that file, or delete that file if you have rotated the secret",
-                path.display(),
-                own.display()
-            ));
-        }
-        return Ok(secret);
-    }
-    if !config.metadata.join().is_empty() {
-        return Secret::read(&own).context("a server that joins needs the cluster's secret");
-    }
-    if has_node(data) && !own.exists() {
-        tracing::warn!(
-            "{} is missing, so a new secret is created. Existing access keys, encrypted \
-             objects and other servers need the old secret: if you have a copy, stop this \
-             server and put the copy there",
-            own.display()
-        );
-    }
-    data.secret()
-}
-
-/// Makes the server join its peers, unless it is the one to create the cluster.
-async fn join_peers(
-    config: &mut ServerSettings,
-    address: &str,
-    meta_dir: &Path,
-    keys: &Keys,
-) -> anyhow::Result<()> {
-    let others: Vec<_> = config.peers.iter().filter(|peer| *peer != address).cloned().collect();
-    let may_create = config.peers[0] == address && ::meta::is_new(&disk::OsDisk, meta_dir);
-    let connector = config.tls.connector(&keys.secret);
-    if !may_create || peers::cluster_exists(&others, &connector, &keys.daemon).await? {
-        config.metadata.set_join(others);
-    }
-    Ok(())
-}
-
 /// Returns once the metadata node is ready.
 async fn start_node(node: &Node, client: &Client) -> anyhow::Result<()> {
     node.bootstrap().await?;
@@ -334,9 +286,18 @@ fn volume_paths(server: &ChunkServer) -> Vec<PathBuf> {
 }
 
 /// The readiness check: the metadata node and the chunk server must be ready, and the APIs must be served.
-fn health(node: Option<Node>, server: ChunkServer, started: Arc<OnceLock<()>>) -> Health {
+fn health(
+    node: Option<Node>,
+    latest_map: Arc<LatestMap>,
+    server: ChunkServer,
+    started: Arc<OnceLock<()>>,
+) -> Health {
     Arc::new(move || {
-        node.iter().try_for_each(Node::ready)?;
+        match &node {
+            Some(node) => node.ready()?,
+            None if latest_map.lock().is_some() => {}
+            None => return Err("the metadata nodes are not responding".to_owned()),
+        }
         server.health()?;
         started.get().copied().ok_or_else(|| "the server is starting; see its log".to_owned())
     })
