@@ -447,3 +447,19 @@ fn login_works_on_any_metadata_node_and_survives_the_loss_of_one() {
     cluster.restart(&[DaemonId::Meta(0)]);
     cluster.store.wait_until_healthy();
 }
+
+#[test]
+fn if_missing_keeps_only_the_credentials_of_the_same_user() {
+    let scene = Scene::new();
+    let (_server, store) = start(&scene, &[]);
+    let file = scene.path("out.toml");
+    let create = |name| {
+        let out = file.to_str().unwrap();
+        store.cli(&["user", "create", name, "--role", "operator", "--out", out, "--if-missing"])
+    };
+    create("first").ok();
+    let written = std::fs::read(&file).unwrap();
+    create("first").ok();
+    assert_ne!(create("second").code, Some(0));
+    assert_eq!(std::fs::read(&file).unwrap(), written);
+}

@@ -63,6 +63,9 @@ To create a cluster's first operator, run this on a daemon's machine (adds an S3
         /// Write the user's credentials to a new file instead of printing the key
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
+        /// Succeed without a change if the file of --out already has this user's credentials
+        #[arg(long, requires = "out")]
+        if_missing: bool,
     },
     /// List all users, or those of one account
     #[command(after_help = "Example: cairn user list --account acme")]

@@ -65,9 +65,13 @@ pub async fn run(command: UserCommand, output: Output) -> anyhow::Result<()> {
         session::open_for_users(&command.connection)?;
     let users = client.users();
     match command.action {
-        UserAction::Create { selector, role, key, out } => {
+        UserAction::Create { selector, role, key, out, if_missing } => {
             let name = parse_user_name(&selector)?;
             name.check_role(role)?;
+            let has_user = |file| Credentials::read(file).is_ok_and(|read| *read.user() == name);
+            if if_missing && out.as_deref().is_some_and(has_user) {
+                return report("kept", &name, None, None, out, output);
+            }
             let supplied = key::read(key, &name, output).await?;
             let key = supplied.clone().unwrap_or_else(|| UserKey::generate(rand::random()));
             if let Some(file) = &out {
