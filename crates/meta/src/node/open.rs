@@ -33,8 +33,8 @@ use transport::Keys;
 use wal::Wal;
 
 /// Recent log entries kept in memory, for followers and the state machine, which are about to read
-/// them.
-const LOG_CACHE_BYTES: usize = 16 * 1024 * 1024;
+/// them. A node with a small metadata cache keeps down to a quarter of this.
+const LOG_CACHE_BYTES: u64 = 16 * 1024 * 1024;
 
 impl Node {
     /// Opens the data directory and starts its replicas. The receiver yields fatal errors of the log or a
@@ -186,7 +186,7 @@ pub(crate) async fn open_log(config: &Config, seams: &Seams) -> Result<Wal, Erro
     let log_config = wal::Config {
         segment_bytes: config.log_segment_bytes,
         reserve_bytes: config.reserve_bytes,
-        cache_bytes: LOG_CACHE_BYTES,
+        cache_bytes: (config.cache_bytes / 2).clamp(LOG_CACHE_BYTES / 4, LOG_CACHE_BYTES) as usize,
         // The log also holds user data, which must never be mistaken for a frame.
         salt: u64::from_le_bytes(seams.random_bytes()),
         ..wal::Config::default()

@@ -13,8 +13,10 @@ pub struct FjallStores {
 
 impl OpenStores for FjallStores {
     fn open(&self, dir: &Path) -> Result<Arc<dyn PartitionStores>, kvstore::Error> {
-        let config =
-            kvstore::Config { cache_bytes: self.cache_bytes, ..kvstore::Config::default() };
+        // A cache below the default means that memory is scarce, so the write buffers shrink with it.
+        let most = kvstore::Config::default().memtables_bytes;
+        let memtables_bytes = (self.cache_bytes / 4 * 3).clamp(most / 4, most);
+        let config = kvstore::Config { cache_bytes: self.cache_bytes, memtables_bytes };
         Ok(Arc::new(FjallDatabase::open(dir, config)?))
     }
 }
