@@ -1,5 +1,5 @@
-# A small cluster on one machine: three metadata nodes, three chunk servers with three volumes
-# each, and a gateway with S3 at port 9000 and Swift at 8080. To try it, from the source root:
+# A cluster of separate daemons on one machine: three metadata nodes, three chunk servers with three
+# volumes each, and a gateway with S3 at port 9000 and Swift at 8080. To try it, from the source root:
 #
 #   docker compose --file deploy/compose.yaml up --build --detach --wait
 #   docker compose --file deploy/compose.yaml run --rm cli cluster status
@@ -18,14 +18,10 @@ x-node: &node
   image: cairn
   restart: unless-stopped
   stop_grace_period: 30s
+  healthcheck: { test: [CMD, cairn, ready], interval: 2s, timeout: 5s, start_period: 5m }
   depends_on:
     secret:
       condition: service_completed_successfully
-
-x-health: &health
-  interval: 2s
-  timeout: 2s
-  retries: 30
 
 x-meta: &meta
   <<: *node
@@ -35,16 +31,6 @@ x-meta: &meta
     CAIRN_PEERS: meta1:7800,meta2:7800,meta3:7800
     CAIRN_SECRET_FILE: /cluster/secret
   command: [meta]
-  healthcheck:
-    <<: *health
-    test: &ready
-      - CMD
-      - bash
-      - -c
-      - >-
-        exec 3<>/dev/tcp/127.0.0.1/7800 &&
-        printf 'GET /health/ready HTTP/1.1\r\nHost: cairn\r\nConnection: close\r\n\r\n' >&3 &&
-        head --lines=1 <&3 | grep --quiet ' 200 '
 
 x-chunk: &chunk
   <<: *node
@@ -55,9 +41,6 @@ x-chunk: &chunk
     CAIRN_SECRET_FILE: /cluster/secret
     CAIRN_VOLUMES: /var/lib/cairn/a,/var/lib/cairn/b,/var/lib/cairn/c
   command: [chunk]
-  healthcheck:
-    <<: *health
-    test: *ready
 
 services:
   # Creates the cluster secret on the first start.
@@ -66,10 +49,8 @@ services:
     build:
       context: ..
       dockerfile: deploy/Containerfile
-    entrypoint: [bash, -euc]
-    command:
-      - |
-        test -e /cluster/secret || cairn secret new /cluster/secret
+    command: secret new /cluster/secret --if-missing
+    healthcheck: { disable: true }
     volumes: [cluster:/cluster]
 
   # Creates the first operator and its credentials file on the first start.
@@ -79,12 +60,10 @@ services:
       meta1: { condition: service_healthy }
       meta2: { condition: service_healthy }
       meta3: { condition: service_healthy }
-    entrypoint: [bash, -euc]
-    command:
-      - |
-        test -e /cluster/credentials.toml || cairn user create operator --role operator \
-            --secret-file /cluster/secret --meta meta1:7800,meta2:7800,meta3:7800 \
-            --timeout 60s --out /cluster/credentials.toml
+    command: >-
+      user create operator --role operator --secret-file /cluster/secret --meta meta1:7800,meta2:7800,meta3:7800
+      --timeout 60s --out /cluster/credentials.toml --if-missing
+    healthcheck: { disable: true }
     volumes: [cluster:/cluster]
 
   meta1:
@@ -130,18 +109,17 @@ services:
       CAIRN_META: meta1:7800,meta2:7800,meta3:7800
       CAIRN_SECRET_FILE: /cluster/secret
     command: [gateway]
-    healthcheck:
-      <<: *health
-      test: *ready
+    # `up --wait` fails on a service that exits, unless another one waits for that.
+    depends_on:
+      operator: { condition: service_completed_successfully }
     ports: ["127.0.0.1:8080:8080", "127.0.0.1:8081:8081", "127.0.0.1:9000:9000", "127.0.0.1:9001:9001"]
     volumes: [cluster:/cluster:ro]
 
-  # The command line: docker compose run --rm cli ...
+  # The command line, once the cluster is up: docker compose run --rm cli ...
   cli:
     image: cairn
     profiles: [cli]
-    depends_on:
-      operator: { condition: service_completed_successfully }
+    healthcheck: { disable: true }
     environment:
       CAIRN_CREDENTIALS: /cluster/credentials.toml
     volumes: [cluster:/cluster:ro]
