@@ -1,0 +1,145 @@
+"""The Compose files, run by Docker Compose on Podman's service."""
+
+import contextlib
+import json
+import re
+import socket
+import subprocess
+import threading
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+from container import BUCKET, SECRET_KEY, VARIABLES, Bucket, Container, example, samples
+from image import ROOT, environment, podman, run
+from processes import Http, eventually
+
+HEALTH_PATHS = ["/health/ready", "/minio/health/ready", "/minio/health/cluster", "/minio/health/cluster/read"]
+
+
+@dataclass
+class Compose:
+    engine: str
+    file: Path
+
+    def load(self, text: str) -> None:
+        """Uses this file, but with free ports of 127.0.0.1."""
+        self.file.write_text(re.sub(r'"(?:127\.0\.0\.1:)?\d+:(\d+)"', r'"127.0.0.1::\1"', text))
+
+    def __call__(self, command: str) -> str:
+        variables = VARIABLES | {"DOCKER_HOST": self.engine, "S3_SECRET": SECRET_KEY}
+        options = ["--project-name", "test", "--file", str(self.file)]
+        done = threading.Event()
+
+        def check_health() -> None:
+            # Podman leaves the schedule of health checks to systemd, which may not run here.
+            while not done.wait(0.5):
+                for name in podman("ps", "--quiet", "--filter=health=starting", "--filter=health=unhealthy").split():
+                    run("podman", "healthcheck", "run", name, check=False)
+
+        with ThreadPoolExecutor() as pool:
+            pool.submit(check_health)
+            try:
+                return run("docker-compose", *options, *command.split(), check=True, **variables).stdout
+            finally:
+                done.set()
+
+    def up(self) -> None:
+        self("up --wait --no-build --pull never")
+
+
+def service(name: str) -> Container:
+    return Container(f"test-{name}-1")
+
+
+@contextlib.contextmanager
+def running(*command: str, descriptors: tuple[int, ...] = ()) -> Iterator[None]:
+    with subprocess.Popen(command, env=environment(), pass_fds=descriptors) as process:
+        try:
+            yield
+        finally:
+            process.terminate()
+
+
+@pytest.fixture
+def compose(tmp_path: Path) -> Iterator[Compose]:
+    engine = tmp_path / "socket"
+    with running("podman", "system", "service", "--time=0", f"unix://{engine}"):
+        eventually("Podman listens", engine.exists)
+        yield Compose(f"unix://{engine}", tmp_path / "compose.yaml")
+
+
+@contextlib.contextmanager
+def load_balancer(urls: list[str], file: Path) -> Iterator[str]:
+    """HAProxy with the manual's configuration."""
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        addresses = (url.removeprefix("http://") for url in urls)
+        text = re.sub(r"[\d.]+:9000", lambda _: next(addresses), example("proxies-and-tls.md", "haproxy"))
+        file.write_text(re.sub("bind .*", f"bind fd@{listener.fileno()}", text))
+        with running("haproxy", "-db", "-n", "100", "-f", str(file), descriptors=(listener.fileno(),)):
+            yield f"http://127.0.0.1:{listener.getsockname()[1]}"
+
+
+def test_a_file_for_minio_works_with_the_changes_of_the_manual(compose: Compose) -> None:
+    lines = example("replace-minio.md", "diff").splitlines(keepends=True)
+    app = "  app: {image: cairn, command: 'ready minio:9000', profiles: [app]}\n"
+    compose.load("".join(line[1:] for line in lines if line[0] != "-").replace("services:\n", f"services:\n{app}"))
+    compose.up()
+    bucket = Bucket(service("minio").url())
+    bucket.client.create_bucket(Bucket=BUCKET)
+    bucket.put(objects := samples())
+    assert "minio:9000 is ready" in compose("run --rm --pull never app")
+    assert "/enter#" in compose("exec minio cairn console")
+    compose("down")
+    compose.up()
+    Bucket(service("minio").url()).verify(objects)
+
+
+def test_one_server(compose: Compose) -> None:
+    compose.load((ROOT / "deploy/compose.server.yaml").read_text())
+    compose.up()
+    Bucket(service("cairn").url()).put(objects := samples())
+    compose("down")
+    compose.up()
+    Bucket(service("cairn").url()).verify(objects)
+
+
+def test_three_servers_behind_a_load_balancer(compose: Compose, tmp_path: Path) -> None:
+    compose.load((ROOT / "deploy/compose.cluster.yaml").read_text())
+    compose.up()
+    compose("exec cairn2 cairn cluster status --wait 120s")
+    urls = [service(f"cairn{n}").url() for n in (1, 2, 3)]
+    last = Http(urls[2])
+    with load_balancer(urls, tmp_path / "haproxy.cfg") as url:
+        bucket = Bucket(url)
+        bucket.put(before := samples("before"))
+        compose("stop cairn1")
+        bucket.put(after := samples("after"))
+        bucket.verify(before | after)
+        eventually("the checks pass", lambda: all(last.ask("GET", path).status == 200 for path in HEALTH_PATHS))
+
+        compose("kill cairn2")
+        eventually("the checks fail", lambda: all(last.ask("GET", path).status == 503 for path in HEALTH_PATHS))
+        eventually("the container is unhealthy", lambda: not service("cairn3").is_healthy())
+        last.ok("GET", "/health/live")
+        eventually("no server gets requests", lambda: Http(url).ask("GET", "/health/live").status == 503)
+    compose("down")
+    compose.up()
+    Bucket(service("cairn1").url()).verify(before | after)
+
+
+def test_separate_daemons(compose: Compose) -> None:
+    compose.load((ROOT / "deploy/compose.yaml").read_text())
+    compose.up()
+    for name in ("secret", "operator"):
+        assert "kept" in compose(f"run --rm --no-deps --pull never {name}")
+    compose("run --rm --pull never cli cluster status --wait 120s")
+    key = json.loads(compose("run --rm --pull never cli key create operator --json"))
+    bucket = Bucket(service("gateway").url(), key["access_key"], key["secret_key"])
+    bucket.client.create_bucket(Bucket=BUCKET)
+    bucket.put(before := samples("before"))
+    compose("stop chunk2")
+    bucket.put(after := samples("after"))
+    bucket.verify(before | after)
