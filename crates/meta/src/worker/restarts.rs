@@ -170,7 +170,7 @@ impl RestartPass {
             match response {
                 Ok(done) => self.has_checked_files &= done,
                 Err(error) => {
-                    tracing::info!(%volume, %error, "a volume cannot check its chunk files");
+                    tracing::debug!(%volume, %error, "a volume cannot check its chunk files");
                     self.volumes.remove(&volume);
                 }
             }
