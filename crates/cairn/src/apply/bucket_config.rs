@@ -76,8 +76,8 @@ fn declare(bucket: &DeclaredBucket, parsed: S3BucketConfig) -> Result<DeclaredCo
     Ok(DeclaredConfig { stored: parsed.to_stored_form(&bucket.account)?, parsed, summary })
 }
 
-/// The policy that allows anonymous downloads, but no listing. Its exact text tells it from a policy that somebody
-/// else has set, so the text must never change.
+/// The policy that allows anonymous downloads, but no listing. Only its exact text distinguishes it from a policy that
+/// somebody else has set, so the text must never change.
 pub fn public_read(bucket: &DeclaredBucket) -> Result<DeclaredConfig> {
     let text = format!(
         concat!(
