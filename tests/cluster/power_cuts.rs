@@ -114,7 +114,11 @@ impl PowerCutHistory {
                     &key,
                     CHECK_DEADLINE,
                 );
-                let request = VerifyChunkRequest { volume: volume.id.0, chunk: name.to_string() };
+                let request = VerifyChunkRequest {
+                    volume: volume.id.0,
+                    chunk: name.to_string(),
+                    origin: vec![],
+                };
                 let response = VolumesClient::new(channel.unwrap()).verify_chunk(request).await;
                 let response = response.unwrap().into_inner();
                 // A pack may have been merged into another meanwhile.

@@ -50,7 +50,7 @@ async fn list_all(fixture: &ServerFixture) -> Vec<String> {
 }
 
 async fn verify(fixture: &ServerFixture, chunk: &ChunkName) -> (Verdict, String) {
-    let request = v1::VerifyChunkRequest { volume: 1, chunk: chunk.to_string() };
+    let request = v1::VerifyChunkRequest { volume: 1, chunk: chunk.to_string(), origin: vec![] };
     let response = service(fixture).verify_chunk(Request::new(request)).await.unwrap().into_inner();
     (response.verdict(), response.reason)
 }

@@ -82,7 +82,7 @@ async fn http_and_grpc_share_a_port() {
         Duration::from_secs(10),
     );
     let mut control = VolumesClient::new(channel.unwrap());
-    let verify = v1::VerifyChunkRequest { volume: 1, chunk: name(1).to_string() };
+    let verify = v1::VerifyChunkRequest { volume: 1, chunk: name(1).to_string(), origin: vec![] };
     let verdict = control.verify_chunk(verify).await.unwrap().into_inner().verdict();
     assert_eq!(verdict, v1::verify_chunk_response::Verdict::Whole);
     assert_eq!(served.send("DELETE", 1, full_body("")).await.0, StatusCode::NO_CONTENT);

@@ -94,6 +94,42 @@ fn new_leader_restarts_the_census_and_a_paused_host_is_not_repaired() {
     wait_until_settled(&scene, &cluster.store, &cluster.all_volumes()[1..]);
 }
 
+/// The file of a chunk of an object's first metachunk.
+fn chunk_file(cluster: &TestCluster, object: &str, position: usize) -> Option<PathBuf> {
+    let located = run(&cluster.store, &format!("object locate c {object} --json")).json();
+    let (chunk, volumes) = (&located["chunks"][position], cluster.all_volumes());
+    let volume = volumes.iter().find(|volume| chunk["volume"] == read_volume_id(volume).0)?;
+    let name = chunk["chunk"].as_str()?;
+    chunk_files(volume).into_iter().find(|file| file.ends_with(name))
+}
+
+#[test]
+fn a_file_with_the_chunk_of_another_object_is_rebuilt_and_a_link_is_not() {
+    let scene = Scene::new();
+    let cluster = start_cluster(&scene, "", 1, &[8]);
+    let store = &cluster.store;
+    put(&scene, store, "EC42", 0..2);
+    run(store, "object link c 0 c link").ok();
+    let file = |object, position| chunk_file(&cluster, object, position);
+    let intact_link = file("link", 0).unwrap();
+    for (object, position, command) in [
+        ("0", 1, "worker run scrub --wait 50s"),
+        ("link", 2, "worker run scrub --wait 50s"),
+        ("0", 5, "object repair c 0"),
+    ] {
+        let (replaced, other) = (file(object, position).unwrap(), file("1", position).unwrap());
+        let copy = cluster.all_volumes()[0].join("copy");
+        std::fs::copy(other, &copy).unwrap();
+        std::fs::rename(copy, &replaced).unwrap();
+        run(store, command).ok();
+        eventually("the chunk is rebuilt", TIMEOUT, || {
+            file(object, position).filter(|new| *new != replaced)
+        });
+    }
+    assert_eq!(file("link", 0), Some(intact_link));
+    check_objects(&scene, store, 0..2);
+}
+
 #[test]
 fn scrub_repairs_corrupt_and_missing_chunks_that_nobody_reads() {
     let scene = Scene::new();
@@ -101,13 +137,7 @@ fn scrub_repairs_corrupt_and_missing_chunks_that_nobody_reads() {
     let (store, volumes) = (&cluster.store, cluster.all_volumes());
     put(&scene, store, "EC42", 0..20);
     run(store, "worker set scrub --period 3s").ok();
-    let file = |object: u64, position: usize| {
-        let chunk =
-            &run(store, &format!("object locate c {object} --json")).json()["chunks"][position];
-        let volume = volumes.iter().find(|volume| chunk["volume"] == read_volume_id(volume).0)?;
-        let name = chunk["chunk"].as_str()?;
-        chunk_files(volume).into_iter().find(|file| file.ends_with(name))
-    };
+    let file = |object: u64, position| chunk_file(&cluster, &object.to_string(), position);
     // Damage three chunks of each object in turn: one more than it could lose at the same time.
     for position in 0..3 {
         let files: Vec<_> = (0..20).map(|object| file(object, position).unwrap()).collect();

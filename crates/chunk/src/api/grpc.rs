@@ -10,7 +10,7 @@ use crate::{
     volume::{Volume, set::VolumeSet, verify::verify},
 };
 use futures::future::join_all;
-use model::{ChunkName, Error, Label, VolumeId, WriteId};
+use model::{BlobId, ChunkName, Error, Label, VolumeId, WriteId};
 use proto::{to_status, v1};
 use std::{ops::Bound, sync::Arc, time::Duration};
 use stripe::{MAX_FOOTER_BYTES, StoredFooter};
@@ -109,13 +109,17 @@ impl v1::volumes_server::Volumes for ControlService {
         request: Request<v1::VerifyChunkRequest>,
     ) -> Result<Response<v1::VerifyChunkResponse>, Status> {
         use v1::verify_chunk_response::Verdict;
-        let v1::VerifyChunkRequest { volume, chunk } = request.into_inner();
+        let v1::VerifyChunkRequest { volume, chunk, origin } = request.into_inner();
+        let origin = (!origin.is_empty())
+            .then(|| BlobId::try_from(&origin[..]))
+            .transpose()
+            .map_err(status)?;
         let name: ChunkName = chunk.parse().map_err(status)?;
         let volume = self.volumes.get(VolumeId(volume)).map_err(status)?;
         let _in_flight = volume.health().admit().map_err(status)?;
         let verified = match &volume.remote {
-            Some(remote) => remote.verify(&name, verify(&volume, &name)).await,
-            None => verify(&volume, &name).await.map(drop),
+            Some(remote) => remote.verify(&name, verify(&volume, &name, origin)).await,
+            None => verify(&volume, &name, origin).await.map(drop),
         };
         let (verdict, reason) = match verified {
             Ok(()) => (Verdict::Whole, String::new()),
@@ -206,7 +210,7 @@ impl v1::volumes_server::Volumes for ControlService {
         &self,
         request: Request<v1::VerifyChunkRequest>,
     ) -> Result<Response<v1::DescribeChunkResponse>, Status> {
-        let v1::VerifyChunkRequest { volume, chunk } = request.into_inner();
+        let v1::VerifyChunkRequest { volume, chunk, .. } = request.into_inner();
         let name: ChunkName = chunk.parse().map_err(status)?;
         let volume = self.volumes.get(VolumeId(volume)).map_err(status)?;
         let _in_flight = volume.health().admit().map_err(status)?;

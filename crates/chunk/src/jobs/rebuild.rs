@@ -236,7 +236,7 @@ impl SliceBatch {
 
 /// The chunk's length, if an earlier call has already rebuilt it.
 async fn existing_length(volume: &Volume, spec: &RebuildSpec) -> Result<Option<u64>, Error> {
-    match verify(volume, &spec.name).await {
+    match verify(volume, &spec.name, None).await {
         Ok(footer) if spec.matches_chunk(&footer) => Ok(Some(chunk_length(&footer))),
         Ok(_) | Err(VerifyFailure::Damaged(_)) => Err(Error::new(
             ErrorKind::AlreadyExists,
@@ -270,7 +270,7 @@ async fn find_replica(
     candidates: Vec<ChunkName>,
 ) -> Option<ChunkName> {
     for replica in candidates {
-        if verify(volume, &replica).await.is_ok_and(|footer| spec.matches_chunk(&footer)) {
+        if verify(volume, &replica, None).await.is_ok_and(|footer| spec.matches_chunk(&footer)) {
             return Some(replica);
         }
     }

@@ -104,6 +104,16 @@ async fn scrub_volume(volume: Arc<Volume>, settings: ScrubSettings) {
     tokio::join!(scrub, volume.watch_files(is_enabled));
 }
 
+/// The result of scrubbing one chunk.
+enum Scrubbed {
+    /// The chunk is intact, or was deleted meanwhile.
+    Intact,
+    /// The file is intact, but was written for another blob. Only the metadata can tell a link from a misplaced file.
+    OtherOrigin,
+    /// The chunk is damaged or missing.
+    Lost,
+}
+
 struct VolumeScrub<'a> {
     volume: &'a Volume,
     settings: &'a ScrubSettings,
@@ -134,14 +144,14 @@ impl BackgroundTask for VolumeScrub<'_> {
         }
         let (start, mut bytes) = (Instant::now(), 0);
         for name in names.iter().take_while(|_| start.elapsed() < STEP_DURATION) {
-            let length = self.verify_chunk(name).await?;
-            bytes += length.unwrap_or(0);
+            let (scrubbed, length) = self.verify_chunk(name).await?;
+            bytes += length;
             (pass.after, pass.chunks) = (Some(*name), pass.chunks + 1);
-            pass.damaged += u64::from(length.is_none());
+            pass.damaged += u64::from(matches!(scrubbed, Scrubbed::Lost));
             // Update both together, so that a saved position is never past an unsaved finding.
             let mut state = self.volume.state.lock();
             state.pass = Some(pass.clone());
-            if length.is_none() && !state.damaged.contains(name) {
+            if !matches!(scrubbed, Scrubbed::Intact) && !state.damaged.contains(name) {
                 state.damaged.push_back(*name);
             }
         }
@@ -182,11 +192,14 @@ impl VolumeScrub<'_> {
         self.settings.workers.lock().of(Worker::Scrub).requested
     }
 
-    /// Verifies a chunk and returns its size: 0 if it was deleted meanwhile, `None` if it is damaged or missing.
-    async fn verify_chunk(&self, name: &ChunkName) -> Result<Option<u64>, VolumeError> {
+    /// Verifies a chunk, and also returns the bytes that it verified.
+    async fn verify_chunk(&self, name: &ChunkName) -> Result<(Scrubbed, u64), VolumeError> {
         let _in_flight = self.volume.health().admit()?;
-        let reason = match verify(self.volume, name).await {
-            Ok(footer) => return Ok(Some(footer.body_bytes())),
+        let reason = match verify(self.volume, name, None).await {
+            Ok(footer) if footer.origin == name.blob => {
+                return Ok((Scrubbed::Intact, footer.body_bytes()));
+            }
+            Ok(footer) => return Ok((Scrubbed::OtherOrigin, footer.body_bytes())),
             Err(VerifyFailure::Damaged(reason)) => reason,
             Err(VerifyFailure::Volume(error @ VolumeError::Read { .. })) => error.to_string(),
             Err(VerifyFailure::Volume(VolumeError::NotFound(_))) => {
@@ -195,7 +208,7 @@ impl VolumeScrub<'_> {
                 // names that differ from its name in the last hex digit only: at most 16.
                 let listed = engine.list(&prefix[..prefix.len() - 1], 16).await?;
                 if !listed.contains(name) {
-                    return Ok(Some(0));
+                    return Ok((Scrubbed::Intact, 0));
                 }
                 engine.forget(name).await?;
                 "its file is missing".to_owned()
@@ -205,7 +218,7 @@ impl VolumeScrub<'_> {
         let volume = self.volume.path().display();
         tracing::warn!(chunk = %name, %volume, reason, "the scrub found a damaged chunk");
         metrics::counter!("cairn_scrub_damaged_total").increment(1);
-        Ok(None)
+        Ok((Scrubbed::Lost, 0))
     }
 
     /// Throttles the scrub, unless an operator is waiting for the pass.

@@ -25,7 +25,7 @@ pub(crate) struct VolumeStateFile {
     pub(crate) pass: Option<ScrubPass>,
     /// The last complete scrub pass.
     pub(crate) last: Option<ScrubPass>,
-    /// Chunks found damaged or missing, until their partitions' leaders acknowledge them.
+    /// Chunks found damaged, missing or with another origin than their name, until their partitions' leaders acknowledge them.
     pub(crate) damaged: VecDeque<ChunkName>,
     /// The volume's generation (stored as `era`), and the addresses of that generation's metadata nodes.
     pub(crate) era: u64,

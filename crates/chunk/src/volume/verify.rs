@@ -6,14 +6,15 @@ use crate::{
     error::VerifyFailure,
     volume::Volume,
 };
-use model::ChunkName;
+use model::{BlobId, ChunkName};
 use stripe::{ChunkVerifier, MAX_FOOTER_BYTES, StoredFooter};
 
-/// Reads a chunk, verifies every block and the footer, and returns the footer. The origin is taken from the
-/// footer; readers check it against the metadata.
+/// Reads a chunk, verifies every block and the footer, and returns the footer. Without `origin`, an intact
+/// chunk of another blob passes too.
 pub(crate) async fn verify(
     volume: &Volume,
     name: &ChunkName,
+    origin: Option<BlobId>,
 ) -> Result<StoredFooter, VerifyFailure> {
     let damaged = |error: &dyn std::fmt::Display| VerifyFailure::Damaged(error.to_string());
     let engine = volume.engine()?;
@@ -21,6 +22,9 @@ pub(crate) async fn verify(
     reader.uncache().await;
     let footer = read_footer(&*reader).await?;
     let (footer, _) = StoredFooter::parse(&footer).map_err(|e| damaged(&e))?;
+    if origin.is_some_and(|origin| origin != footer.origin) {
+        return Err(damaged(&format!("the file holds a chunk of another blob, {}", footer.origin)));
+    }
     let mut verifier = ChunkVerifier::new(name, footer.origin);
     let mut at = 0;
     while at < reader.bytes() {

@@ -3,7 +3,7 @@
 use super::Node;
 use crate::peers::connections::PeerConnection;
 use futures::future::join_all;
-use model::{ChunkName, ClusterMap, Error, ErrorKind, Liveness, Volume, VolumeId};
+use model::{BlobId, ChunkName, ClusterMap, Error, ErrorKind, Liveness, Volume, VolumeId};
 use proto::v1::{self, verify_chunk_response::Verdict, volumes_client::VolumesClient};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -51,8 +51,17 @@ impl Node {
     }
 
     /// Asks a chunk's server to verify it. An unreachable server implies nothing about the chunk.
-    pub(crate) async fn verify_chunk(&self, volume: &Volume, chunk: ChunkName) -> VerifyResult {
-        let request = v1::VerifyChunkRequest { volume: volume.id.0, chunk: chunk.to_string() };
+    pub(crate) async fn verify_chunk(
+        &self,
+        volume: &Volume,
+        chunk: ChunkName,
+        origin: BlobId,
+    ) -> VerifyResult {
+        let request = v1::VerifyChunkRequest {
+            volume: volume.id.0,
+            chunk: chunk.to_string(),
+            origin: origin.0.to_vec(),
+        };
         match self
             .call_volume(volume, |mut server| async move { server.verify_chunk(request).await })
             .await
@@ -91,7 +100,11 @@ impl Node {
     }
 
     async fn looks_lost(&self, volume: &Volume, chunk: ChunkName) -> bool {
-        let request = v1::VerifyChunkRequest { volume: volume.id.0, chunk: chunk.to_string() };
+        let request = v1::VerifyChunkRequest {
+            volume: volume.id.0,
+            chunk: chunk.to_string(),
+            origin: vec![],
+        };
         self.call_volume(volume, |mut server| async move { server.describe_chunk(request).await })
             .await
             .map_or_else(

@@ -91,6 +91,7 @@ impl PartitionLeader {
             if read::find_chunk(&*view, &chunk).map_err(internal_error)? == Some(volume)
                 && let Some(owner) =
                     read::blob_owner(&*view, &chunk.blob).map_err(internal_error)?
+                && let Some(origin) = owner.origin(&*view, &chunk.blob).map_err(internal_error)?
             {
                 let (node, chunk_volume) = (self.node.clone(), find_volume(&map, volume)?.clone());
                 let damage = owner.damage(volume, &chunk);
@@ -99,7 +100,7 @@ impl PartitionLeader {
                     .map_err(internal_error)?
                     .is_none_or(|entry| entry.positions >> chunk.position & 1 == 0);
                 referenced.push(async move {
-                    (chunk, damage, is_new, node.verify_chunk(&chunk_volume, chunk).await)
+                    (chunk, damage, is_new, node.verify_chunk(&chunk_volume, chunk, origin).await)
                 });
             }
         }

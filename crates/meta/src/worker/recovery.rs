@@ -183,7 +183,8 @@ impl PartitionLeader {
         chunk: ChunkName,
         volume: VolumeId,
     ) -> Result<Option<Label>, Error> {
-        let request = v1::VerifyChunkRequest { volume: volume.0, chunk: chunk.to_string() };
+        let request =
+            v1::VerifyChunkRequest { volume: volume.0, chunk: chunk.to_string(), origin: vec![] };
         match self
             .node
             .call_volume(find_volume(map, volume)?, |mut server| async move {

@@ -273,7 +273,8 @@ impl VolumeScanner {
         chunk: ChunkName,
         volume: VolumeId,
     ) -> Result<Option<Label>, Error> {
-        let request = v1::VerifyChunkRequest { volume: volume.0, chunk: chunk.to_string() };
+        let request =
+            v1::VerifyChunkRequest { volume: volume.0, chunk: chunk.to_string(), origin: vec![] };
         let footer_response =
             self.chunk_server(&self.volumes[&volume])?.describe_chunk(request).await;
         Ok(footer_response.ok().and_then(|response| response.into_inner().label?.try_into().ok()))

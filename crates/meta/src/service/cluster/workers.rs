@@ -111,7 +111,11 @@ impl Services {
         volume: &Volume,
         chunk: ChunkName,
     ) -> Result<Option<Chunk>, Error> {
-        let request = v1::VerifyChunkRequest { volume: volume.id.0, chunk: chunk.to_string() };
+        let request = v1::VerifyChunkRequest {
+            volume: volume.id.0,
+            chunk: chunk.to_string(),
+            origin: vec![],
+        };
         match self
             .node
             .call_volume(volume, |mut server| async move { server.describe_chunk(request).await })

@@ -24,8 +24,8 @@ const MAX_METACHUNKS: usize = 64;
 /// How long a locate waits for the verification of a pack's chunk.
 const VERIFY_TIMEOUT: Duration = Duration::from_secs(8);
 
-/// A metachunk, with the blob of its extent and its index there.
-type IndexedMetachunk = (BlobId, u32, Metachunk);
+/// A metachunk, with the blob and the origin of its extent, and its index there.
+type IndexedMetachunk = (BlobId, BlobId, u32, Metachunk);
 
 /// The blobs of a version, and the metachunks that one call verifies.
 struct VersionChunks {
@@ -71,7 +71,7 @@ impl VersionChunks {
             chunks.blobs.push(extent.blob);
             for (index, locations) in metachunks_holding(&extent, offset, small.size) {
                 if from.is_some_and(|from| from <= chunks.total_metachunks) {
-                    chunks.metachunks.push((extent.blob, index, locations.clone()));
+                    chunks.metachunks.push((extent.blob, extent.origin, index, locations.clone()));
                 }
                 chunks.total_metachunks += 1;
             }
@@ -141,8 +141,10 @@ impl Services {
             metachunks_holding(pack, offset, size).map(|(index, _)| index).collect();
         let mut checks = Vec::new();
         for (volume, name) in pack.chunks().filter(|(_, name)| indexes.contains(&name.metachunk)) {
-            let verifying =
-                timeout(VERIFY_TIMEOUT, self.node.verify_chunk(find_volume(&map, volume)?, name));
+            let verifying = timeout(
+                VERIFY_TIMEOUT,
+                self.node.verify_chunk(find_volume(&map, volume)?, name, pack.origin),
+            );
             checks.push(async move {
                 let state = match verifying.await {
                     Ok(VerifyResult::Intact) => State::Whole(v1::Empty {}),
@@ -176,7 +178,7 @@ impl Services {
     ) -> Result<Vec<(ChunkName, VolumeId)>, Error> {
         let map = self.node.registry.logged_map()?;
         let mut checks = JoinSet::new();
-        for &(blob, metachunk, ref locations) in &chunks.metachunks {
+        for &(blob, origin, metachunk, ref locations) in &chunks.metachunks {
             for (position, volume) in (0u8..).zip(&locations.volumes) {
                 let Some(id) = *volume else {
                     response.lost += 1;
@@ -187,7 +189,7 @@ impl Services {
                 let (node, volume) = (self.node.clone(), map.volume(id).cloned());
                 checks.spawn(async move {
                     let result = match volume {
-                        Some(volume) => node.verify_chunk(&volume, name).await,
+                        Some(volume) => node.verify_chunk(&volume, name, origin).await,
                         None => VerifyResult::Unknown("unknown volume".to_owned()),
                     };
                     ((name, id), result)
@@ -231,7 +233,7 @@ fn next_metachunks(
             if metachunks.len() == MAX_METACHUNKS || !metachunks.is_empty() && bytes > MAX_BYTES {
                 return Ok(metachunks);
             }
-            metachunks.push((extent.blob, index, locations));
+            metachunks.push((extent.blob, extent.origin, index, locations));
         }
     }
     Ok(metachunks)

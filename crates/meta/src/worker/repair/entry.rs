@@ -20,7 +20,7 @@ use crate::{
     worker::PartitionLeader,
 };
 use futures::future::join_all;
-use model::{ChunkName, Error, Liveness, VolumeId, Worker};
+use model::{BlobId, ChunkName, Error, Liveness, VolumeId, Worker};
 use state::{
     Command, IntactPositions,
     read::{self, QueuedRepair, RepairRecord},
@@ -152,7 +152,7 @@ impl RepairAttempt {
             return Ok(assessment.verdict());
         }
         let mut source_chunks = task.sources(&assessment.damaged);
-        self.add_last_copies(metachunk_key, &mut source_chunks).await;
+        self.add_last_copies(metachunk_key, task.metachunk.origin, &mut source_chunks).await;
         let (intact_sources, needed) = (source_chunks.len(), metachunk_info.method.data());
         let intact: Vec<_> = source_chunks.iter().map(|(chunk, _)| chunk.position).collect();
         // Intact copies of lost chunks are saved first, because a salvage may fail.
@@ -241,11 +241,15 @@ impl RepairAttempt {
         verified: &[u8],
     ) -> Result<bool, Error> {
         let (node, is_damaged) = (&self.leader.node, !assessment.damaged.is_empty());
+        let origin = task.metachunk.origin;
         let is_lost = |(chunk, id): (ChunkName, VolumeId)| async move {
             let volume = task.map.volume(id)?;
             let check = async {
                 match is_damaged && !volume.is_remote() {
-                    true => matches!(node.verify_chunk(volume, chunk).await, VerifyResult::Lost(_)),
+                    true => matches!(
+                        node.verify_chunk(volume, chunk, origin).await,
+                        VerifyResult::Lost(_)
+                    ),
                     false => {
                         let call = |chunks| node.check_footers(volume, chunks);
                         self.footers.looks_lost(id, chunk, call).await
@@ -266,6 +270,7 @@ impl RepairAttempt {
     async fn add_last_copies(
         &self,
         metachunk_key: MetachunkKey,
+        origin: BlobId,
         source_chunks: &mut Vec<(ChunkName, VolumeId)>,
     ) {
         let node = &self.leader.node;
@@ -274,7 +279,7 @@ impl RepairAttempt {
                 self.outlook.map.volume(volume).filter(|volume| volume.liveness == Liveness::Up);
             let is_needed = source_chunks.iter().all(|(other, _)| other.position != chunk.position);
             let Some(volume) = up.filter(|_| is_needed) else { continue };
-            match node.verify_chunk(volume, chunk).await {
+            match node.verify_chunk(volume, chunk, origin).await {
                 VerifyResult::Intact => source_chunks.push(copy),
                 VerifyResult::Lost(_) => node.repairs.last_copies.remove(metachunk_key, copy),
                 VerifyResult::Unknown(_) => {}
@@ -305,14 +310,15 @@ impl RepairAttempt {
                 assessment.waits_for_volume = true;
                 continue;
             };
-            match self.leader.node.verify_chunk(up, task.chunk_name(position)).await {
+            let chunk = task.chunk_name(position);
+            match self.leader.node.verify_chunk(up, chunk, task.metachunk.origin).await {
                 VerifyResult::Intact => assessment.intact |= 1 << position,
                 VerifyResult::Lost(reason) => {
                     tracing::debug!(position, %volume, reason, "a chunk must be rebuilt");
                     assessment.lost.push(position);
                     assessment.damaged.push(position);
                     if reason != MISSING && !up.is_remote() {
-                        assessment.salvageable.push((task.chunk_name(position), volume));
+                        assessment.salvageable.push((chunk, volume));
                     }
                 }
                 VerifyResult::Unknown(reason) => {

@@ -1,7 +1,7 @@
 //! Which version, part or pack a blob became. Written and removed in the batch of that record.
 
 use crate::{
-    DamagedChunk, Fatal, PartId, added,
+    DamagedChunk, Failure, Fatal, PartId, added,
     kv::{
         Record, RecordKey, RecordKind, get,
         key::KeyParser,
@@ -55,6 +55,11 @@ impl BlobOwner {
         let ChunkName { blob, metachunk, position, write } = *chunk;
         let (container, object, version) = (self.container, self.object.clone(), self.version);
         DamagedChunk { container, object, version, blob, metachunk, position, volume, write }
+    }
+
+    /// The blob under which the bytes of `blob` were first written.
+    pub fn origin(&self, view: &dyn Read, blob: &BlobId) -> Result<Option<BlobId>, Failure> {
+        Ok(self.extent(view, blob)?.map(|extent| extent.origin))
     }
 
     /// The extent of a blob, if this part, pack or version has one.
