@@ -1,6 +1,7 @@
 //! User data: accounts, containers, objects and their versions, with their metadata, locks and ACLs, and the chunk
 //! maps that locate their bytes.
 
+mod address;
 pub(crate) mod bucket;
 pub(crate) mod chunk;
 pub(crate) mod description;

@@ -52,3 +52,6 @@ pub const KEY_ROTATION: u32 = 12;
 
 /// The feature level from which large partitions take and send incremental snapshots.
 pub const INCREMENTAL_SNAPSHOTS: u32 = 12;
+
+/// The feature level of re-encoding, redundancy goals and lifecycle transitions.
+pub const REENCODING: u32 = 12;
