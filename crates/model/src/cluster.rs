@@ -2,6 +2,7 @@
 //! status.
 
 pub(crate) mod class;
+pub(crate) mod goal;
 pub(crate) mod location;
 pub(crate) mod map;
 pub(crate) mod members;

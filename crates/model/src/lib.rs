@@ -27,6 +27,7 @@ pub use auth::token::TokenKind;
 pub use auth::user::{KeyHash, Right, Role, User, UserKey, UserName};
 pub use clock_and_random::{Clock, Random};
 pub use cluster::class::{Class, VolumeKind, most_common};
+pub use cluster::goal::{Failures, Goal, Goals, Spread};
 pub use cluster::location::Location;
 pub use cluster::map::{
     Administrative, ClusterMap, Liveness, Node, Partition, PartitionTable, Volume, VolumeReport,
@@ -60,13 +61,17 @@ pub use id::{
     UploadId, Version, VolumeId, WriteId,
 };
 pub use maintenance::census::{
-    Census, Garbage, Load, Margin, PartitionReport, PolicyCount, Upkeep, WorkerReport,
+    Census, Garbage, Load, Margin, PartitionReport, PolicyCount, ReencodeStatus, Upkeep,
+    WorkerReport,
 };
 pub use maintenance::passes::{PassCounts, Passes, Stage, WorkerPass};
 pub use maintenance::recovery::{
     BACKUPS_CONTAINER, EncryptionMark, Label, Recovery, RecoveryPass, Remains, SYSTEM_ACCOUNT,
 };
-pub use maintenance::worker::{Unit, Worker, WorkerChange, WorkerSetting, WorkerSettings};
+pub use maintenance::stored::{DataKind, ExtentUse, GoalCount, HostMargins, StoredData};
+pub use maintenance::worker::{
+    Unit, Worker, WorkerChange, WorkerId, WorkerSetting, WorkerSettings,
+};
 pub use name::{
     AccountName, ContainerName, ObjectName, Properties, TEMP_URL_KEYS, check_properties,
 };

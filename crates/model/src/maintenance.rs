@@ -3,4 +3,5 @@
 pub(crate) mod census;
 pub(crate) mod passes;
 pub(crate) mod recovery;
+pub(crate) mod stored;
 pub(crate) mod worker;

@@ -1,6 +1,9 @@
 //! The census (redundancy scan) of a partition, and a metadata node's report on its background work.
 
-use crate::{ChunkName, Method, PartitionId, Passes, PolicyName, VolumeId, Worker, WorkerSettings};
+use crate::{
+    ChunkName, Goals, Method, PartitionId, Passes, PolicyName, StoredData, VolumeId, Worker,
+    WorkerSettings,
+};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -44,6 +47,10 @@ pub struct Census {
     pub policies: Vec<PolicyCount>,
     /// The referenced chunks on each volume.
     pub volumes: BTreeMap<VolumeId, Load>,
+    /// The epoch of the cluster map at its start; 0 from an older release.
+    pub epoch: u64,
+    /// The objects and their bytes, grouped by how they are stored.
+    pub stored: Vec<StoredData>,
 }
 
 /// Census results for the metachunks of one policy and method.
@@ -57,7 +64,8 @@ pub struct PolicyCount {
     pub metachunks: u64,
     /// Unreadable metachunks.
     pub lost: u64,
-    /// Metachunks that would not survive the loss of a host or rack, although a better placement exists.
+    /// Metachunks that would not survive the loss of a host or rack, or exceed their goal's limit per host, although a
+    /// better placement exists.
     pub crowded: u64,
     /// The margin of these metachunks at the time of the census.
     pub now: Margin,
@@ -134,6 +142,42 @@ pub struct PartitionReport {
     pub comparison: Passes,
     /// The drain and rebalance passes.
     pub moves: Passes,
+    /// The goals, as the leader knows them.
+    pub goals: Goals,
+    /// Whether data that misses its goal, or needs rewriting, may have been stored since the census began.
+    pub weakened: bool,
+    /// The state of re-encoding.
+    pub reencode: ReencodeStatus,
+}
+
+impl PartitionReport {
+    /// Whether a goal that the census found met is still met, in the cluster map of this epoch.
+    pub fn proves_goals(&self, map_epoch: u64) -> bool {
+        self.current
+            && !self.weakened
+            && self.census.as_ref().is_some_and(|census| census.epoch >= map_epoch)
+    }
+}
+
+/// The state of re-encoding in a partition.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct ReencodeStatus {
+    /// Whether the leader's worker has work.
+    pub busy: bool,
+    /// The worker's recent bytes per second, divided by the number of partitions that its node leads.
+    pub per_second: u64,
+    /// The worker's last error or panic, until it has recovered.
+    pub trouble: Option<String>,
+    /// The number of queued transitions.
+    pub queued: u64,
+    /// Why no step starts now.
+    pub waiting: Option<String>,
+    /// How many versions, parts and packs cannot be re-encoded.
+    pub stuck: u64,
+    /// Their bytes.
+    pub stuck_bytes: u64,
+    /// The reason for one of them.
+    pub stuck_reason: Option<String>,
 }
 
 /// A chunk that no metadata references.

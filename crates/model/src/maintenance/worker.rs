@@ -6,10 +6,42 @@ use std::{collections::BTreeMap, fmt, str::FromStr, time::Duration};
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
-/// A kind of background work. Stored records identify it by number, so add variants only at the end.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Worker {
+/// The lowest rate limit of re-encoding, in bytes per second. A slower source makes the writer end metachunks early.
+const MIN_REENCODE_RATE: u64 = 1_000_000;
+
+/// Declares both enums, so that the workers that they share have the same numbers.
+macro_rules! workers {
+    ($($(#[$doc:meta])* $name:ident,)* ; $($(#[$later_doc:meta])* $later:ident,)*) => {
+        /// A kind of background work. This enum cannot grow; [`WorkerId`] also has the workers that were added later.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+        #[serde(rename_all = "lowercase")]
+        pub enum Worker {
+            $($(#[$doc])* $name,)*
+        }
+
+        /// Any kind of background work.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+        #[serde(rename_all = "lowercase")]
+        #[non_exhaustive]
+        pub enum WorkerId {
+            $($(#[$doc])* $name,)*
+            $($(#[$later_doc])* $later,)*
+        }
+
+        impl Worker {
+            /// Every variant.
+            pub const ALL: [Self; 16] = [$(Self::$name,)*];
+        }
+
+        impl WorkerId {
+            /// Every worker.
+            pub const ALL: &[Self] = &[$(Self::$name,)* $(Self::$later,)*];
+        }
+    };
+}
+
+// Stored records identify a worker by number, so add workers only at the end.
+workers! {
     /// Rebuilds lost chunks.
     Repair,
     /// Drains volumes and rebalances them.
@@ -42,39 +74,22 @@ pub enum Worker {
     Backup,
     /// After a restore, finds the chunks that have moved since the backup.
     Recovery,
+    ;
+    /// Rewrites objects with another code or volume class.
+    Reencode,
 }
 
 /// The unit of a worker's rate limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Unit {
-    /// Bytes of chunks, per volume.
+    /// Bytes of chunks, per volume. For re-encoding: bytes of objects, per metadata node.
     Bytes,
     /// Chunks, per metadata node.
     Chunks,
 }
 
 impl Worker {
-    /// Every worker.
-    pub const ALL: [Self; 16] = [
-        Self::Repair,
-        Self::Moves,
-        Self::Census,
-        Self::Comparison,
-        Self::Scrub,
-        Self::Removal,
-        Self::Deletions,
-        Self::Expiry,
-        Self::Parts,
-        Self::Packs,
-        Self::Outbox,
-        Self::Liveness,
-        Self::Keeper,
-        Self::Members,
-        Self::Backup,
-        Self::Recovery,
-    ];
-
     /// The longest pause, so that a forgotten pause eventually expires.
     pub const MAX_PAUSE: Duration = DAY.saturating_mul(7);
 
@@ -156,7 +171,70 @@ impl FromStr for Worker {
     type Err = Error;
 
     fn from_str(name: &str) -> Result<Self, Error> {
-        Self::ALL.into_iter().find(|worker| worker.name() == name).ok_or_else(|| {
+        let worker = name.parse::<WorkerId>()?.released();
+        worker.ok_or_else(|| Error::invalid(format!("worker {name} is not supported here")))
+    }
+}
+
+impl WorkerId {
+    /// The same worker as a [`Worker`], if that enum has it.
+    pub fn released(self) -> Option<Worker> {
+        Worker::ALL.get(self as usize).copied()
+    }
+
+    /// Its name in commands, JSON and metrics.
+    pub fn name(self) -> &'static str {
+        self.released().map_or("reencode", Worker::name)
+    }
+
+    /// As [`Worker::period`].
+    pub fn period(self) -> Option<Duration> {
+        self.released()?.period()
+    }
+
+    /// As [`Worker::unit`].
+    pub fn unit(self) -> Option<Unit> {
+        self.released().map_or(Some(Unit::Bytes), Worker::unit)
+    }
+
+    /// As [`Worker::rate`].
+    pub fn rate(self) -> u64 {
+        self.released().map_or(50_000_000, Worker::rate)
+    }
+
+    /// As [`Worker::can_pause`].
+    pub fn can_pause(self) -> bool {
+        self.released().is_none_or(Worker::can_pause)
+    }
+
+    /// As [`Worker::can_run`].
+    pub fn can_run(self) -> bool {
+        self.released().is_some_and(Worker::can_run)
+    }
+
+    /// As [`Worker::has_passes`].
+    pub fn has_passes(self) -> bool {
+        self.released().is_some_and(Worker::has_passes)
+    }
+}
+
+impl From<Worker> for WorkerId {
+    fn from(worker: Worker) -> Self {
+        Self::ALL[worker as usize]
+    }
+}
+
+impl fmt::Display for WorkerId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+impl FromStr for WorkerId {
+    type Err = Error;
+
+    fn from_str(name: &str) -> Result<Self, Error> {
+        Self::ALL.iter().copied().find(|worker| worker.name() == name).ok_or_else(|| {
             let name: String = name.chars().take(80).collect();
             Error::invalid(format!(
                 "unknown worker {name:?}; the workers are {}",
@@ -166,13 +244,9 @@ impl FromStr for Worker {
     }
 }
 
-fn worker_names(filter: fn(Worker) -> bool) -> String {
-    Worker::ALL
-        .into_iter()
-        .filter(|kind| filter(*kind))
-        .map(Worker::name)
-        .collect::<Vec<_>>()
-        .join(", ")
+fn worker_names(filter: fn(WorkerId) -> bool) -> String {
+    let workers = WorkerId::ALL.iter().copied().filter(|kind| filter(*kind));
+    workers.map(WorkerId::name).collect::<Vec<_>>().join(", ")
 }
 
 /// An operator's settings for one worker. `None` means the default.
@@ -188,28 +262,46 @@ pub struct WorkerSetting {
     pub requested: u64,
 }
 
-/// The settings of all workers.
+/// The settings of all workers. The public field has only those of [`Worker`].
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct WorkerSettings(pub BTreeMap<Worker, WorkerSetting>);
+pub struct WorkerSettings(pub BTreeMap<Worker, WorkerSetting>, BTreeMap<WorkerId, WorkerSetting>);
 
 impl WorkerSettings {
     /// The settings of one worker.
-    pub fn of(&self, worker: Worker) -> WorkerSetting {
-        self.0.get(&worker).copied().unwrap_or_default()
+    pub fn of(&self, worker: impl Into<WorkerId>) -> WorkerSetting {
+        let worker = worker.into();
+        self.iter().find(|(id, _)| *id == worker).map(|(_, setting)| setting).unwrap_or_default()
+    }
+
+    /// Replaces the settings of one worker.
+    pub fn set(&mut self, worker: impl Into<WorkerId>, setting: WorkerSetting) {
+        let worker = worker.into();
+        match worker.released() {
+            Some(worker) => self.0.insert(worker, setting),
+            None => self.1.insert(worker, setting),
+        };
+    }
+
+    /// The workers that have settings.
+    pub fn iter(&self) -> impl Iterator<Item = (WorkerId, WorkerSetting)> {
+        let released = self.0.iter().map(|(worker, setting)| ((*worker).into(), *setting));
+        released.chain(self.1.iter().map(|(worker, setting)| (*worker, *setting)))
     }
 
     /// The end of a worker's pause, if it is paused at `now`.
-    pub fn pause(&self, worker: Worker, now: u64) -> Option<u64> {
+    pub fn pause(&self, worker: impl Into<WorkerId>, now: u64) -> Option<u64> {
         self.of(worker).paused_until.filter(|until| now < *until)
     }
 
     /// A worker's rate limit in units per second; 0 means no limit.
-    pub fn rate(&self, worker: Worker) -> u64 {
+    pub fn rate(&self, worker: impl Into<WorkerId>) -> u64 {
+        let worker = worker.into();
         self.of(worker).rate.unwrap_or(worker.rate())
     }
 
     /// A worker's period in microseconds; 0 if it has none.
-    pub fn period_micros(&self, worker: Worker) -> u64 {
+    pub fn period_micros(&self, worker: impl Into<WorkerId>) -> u64 {
+        let worker = worker.into();
         let default = worker.period().unwrap_or_default().as_secs();
         self.of(worker).period_seconds.unwrap_or(default).saturating_mul(1_000_000)
     }
@@ -237,7 +329,12 @@ impl WorkerChange {
 
     /// Rejects a setting that is out of range or that the worker does not support.
     pub fn check(&self, worker: Worker) -> Result<(), Error> {
-        let require = |is_set: bool, supports: fn(Worker) -> bool, problem: &str| match is_set
+        self.check_for(worker.into())
+    }
+
+    /// As [`Self::check`], for any worker.
+    pub fn check_for(&self, worker: WorkerId) -> Result<(), Error> {
+        let require = |is_set: bool, supports: fn(WorkerId) -> bool, problem: &str| match is_set
             && !supports(worker)
         {
             true => Err(Error::invalid(format!(
@@ -246,16 +343,45 @@ impl WorkerChange {
             ))),
             false => Ok(()),
         };
-        require(self.pause_seconds.is_some(), Worker::can_pause, "cannot be paused")?;
+        require(self.pause_seconds.is_some(), WorkerId::can_pause, "cannot be paused")?;
         require(self.rate.is_some(), |kind| kind.unit().is_some(), "has no rate")?;
         require(self.period_seconds.is_some(), |kind| kind.period().is_some(), "has no period")?;
-        require(self.run, Worker::has_passes, "makes no passes")?;
+        require(self.run, WorkerId::has_passes, "makes no passes")?;
         if self.pause_seconds > Some(Worker::MAX_PAUSE.as_secs()) {
             return Err(Error::invalid("a worker pauses for 7 days at most: renew the pause then"));
         }
         if self.period_seconds == Some(Some(0)) {
             return Err(Error::invalid("a worker's period must be a second or more"));
         }
+        if worker == WorkerId::Reencode && matches!(self.rate, Some(Some(1..MIN_REENCODE_RATE))) {
+            return Err(Error::invalid(
+                "the rate of worker reencode must be 1 MB/s or more; pause the worker instead",
+            ));
+        }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_worker_has_its_own_name_and_settings() {
+        let mut settings = WorkerSettings::default();
+        for &worker in WorkerId::ALL {
+            assert_eq!(worker.name().parse::<WorkerId>().unwrap(), worker);
+            settings.set(worker, WorkerSetting { rate: Some(worker as u64), ..Default::default() });
+        }
+        assert_eq!((settings.rate(Worker::Recovery), settings.rate(WorkerId::Reencode)), (15, 16));
+    }
+
+    #[test]
+    fn reencoding_has_a_minimum_rate() {
+        for (rate, is_valid) in [(0, true), (1, false), (999_999, false), (1_000_000, true)] {
+            let change = WorkerChange { rate: Some(Some(rate)), ..Default::default() };
+            assert_eq!(change.check_for(WorkerId::Reencode).is_ok(), is_valid, "{rate}");
+            assert!(change.check(Worker::Moves).is_ok());
+        }
     }
 }
