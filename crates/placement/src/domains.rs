@@ -1,7 +1,7 @@
 //! The failure domains of a map's volumes, numbered so that many metachunks can be checked quickly.
 
 use crate::candidate::LEVELS;
-use model::{Class, Method, Volume, VolumeId};
+use model::{Class, Extent, HostMargins, Method, Spread, Volume, VolumeId};
 use std::collections::BTreeMap;
 
 /// The sites, racks and hosts of some volumes.
@@ -50,6 +50,42 @@ impl FailureDomains {
         model::most_common(locations.iter().flatten().map(|id| self.classes.get(id)))
     }
 
+    /// The volume class of an extent: that of its first metachunk.
+    pub fn class_of_extent(&self, extent: &Extent) -> Option<&Class> {
+        self.class_of(&extent.metachunks.first()?.volumes)
+    }
+
+    /// The margins of an extent's weakest metachunks. `is_usable` gets each chunk's metachunk, position and volume.
+    pub fn margins(
+        &self,
+        extent: &Extent,
+        is_usable: impl Fn(u32, usize, VolumeId) -> bool,
+    ) -> HostMargins {
+        let mut margins: HostMargins = std::array::from_fn(|_| i32::MAX);
+        for (index, metachunk) in (0..).zip(&extent.metachunks) {
+            let usable = metachunk.volumes.iter().enumerate().filter_map(|(position, volume)| {
+                self.by_volume.get(&volume.filter(|volume| is_usable(index, position, *volume))?)
+            });
+            let (mut hosts, mut loads) = ([0; model::MAX_WIDTH], [0; model::MAX_WIDTH]);
+            let count = hosts
+                .iter_mut()
+                .zip(usable)
+                .map(|(host, levels)| *host = levels[LEVELS - 1])
+                .count();
+            hosts[..count].sort_unstable();
+            for (load, chunks) in loads.iter_mut().zip(hosts[..count].chunk_by(PartialEq::eq)) {
+                *load = chunks.len() as i32;
+            }
+            loads[..count].sort_unstable_by(|a, b| b.cmp(a));
+            let mut left = count as i32 - extent.method.data() as i32;
+            for (margin, load) in margins.iter_mut().zip(loads) {
+                *margin = left.min(*margin);
+                left -= load;
+            }
+        }
+        margins
+    }
+
     /// The names of all domains, by number.
     pub fn names(&self) -> &[String] {
         &self.names
@@ -61,11 +97,11 @@ impl FailureDomains {
         levels.chunk_by(PartialEq::eq).map(|same| same[0])
     }
 
-    /// Whether the loss of one domain would make a metachunk unreadable, although a better placement exists.
-    pub fn is_crowded(&self, method: Method, locations: &[Option<VolumeId>]) -> bool {
-        let class = self.class_of(locations);
+    /// Whether a domain has more chunks of a metachunk than its limit, although a better placement exists.
+    pub fn is_crowded(&self, spread: impl Into<Spread>, locations: &[Option<VolumeId>]) -> bool {
+        let (spread, class) = (spread.into(), self.class_of(locations));
         (0..LEVELS).any(|level| {
-            self.chunk_limit(class, level, method)
+            self.chunk_limit(class, level, spread)
                 .is_some_and(|bound| self.max_chunks_per_domain(level, locations) > bound)
         })
     }
@@ -78,24 +114,27 @@ impl FailureDomains {
 
     /// Whether the writable volumes can hold a metachunk so that it survives the loss of any host.
     pub fn spreads_over_hosts(&self, class: Option<&Class>, method: Method) -> bool {
-        self.chunk_limit(class, LEVELS - 1, method).is_some()
+        self.chunk_limit(class, LEVELS - 1, method.into()).is_some()
     }
 
     /// The maximum number of a metachunk's chunks that one domain of a level may hold, which is the method's parity.
-    /// `None` if the level's domains cannot hold a metachunk within that limit.
+    /// For hosts, it is as close to `per_host` as they allow. `None` if the level's domains cannot hold a metachunk
+    /// within the parity.
     pub(crate) fn chunk_limit(
         &self,
         class: Option<&Class>,
         level: usize,
-        method: Method,
+        Spread { method, per_host }: Spread,
     ) -> Option<usize> {
-        let bound = method.parity();
+        let lowest = if level == LEVELS - 1 { per_host } else { method.parity() };
         let (_, sizes) = self.sizes.iter().find(|item| item.0.as_ref() == class)?;
-        let mut capacity = sizes[level].iter().scan(0, |sum, size| {
-            *sum += bound.min(*size);
-            Some(*sum)
-        });
-        (bound > 0 && capacity.any(|capacity| capacity >= method.width())).then_some(bound)
+        (lowest.max(1)..=method.parity()).find(|&bound| {
+            let mut capacity = sizes[level].iter().scan(0, |sum, size| {
+                *sum += bound.min(*size);
+                Some(*sum)
+            });
+            capacity.any(|capacity| capacity >= method.width())
+        })
     }
 
     /// How many of a metachunk's chunks share a volume's domain at this level.

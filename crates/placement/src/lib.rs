@@ -8,7 +8,8 @@
 //!   up;
 //! - no host gets more than m chunks (n-1 of n copies), even if its weight calls for more. The excess is divided among
 //!   the other hosts, again in proportion, and raises their fair shares. If there are too few hosts for that, the limit
-//!   is the lowest one that they can meet, and the placement is marked *misplaced*.
+//!   is the lowest one that they can meet, and the placement is marked *misplaced*. A redundancy goal may lower the
+//!   limit ([`model::Spread`]).
 //!
 //! The algorithm is systematic sampling (W. G. Madow, 1949). Every volume gets a *quota*: its expected number of
 //! chunks, at most 1. The volumes are laid on a line, as intervals as long as their quotas. A comb with teeth 1 apart
@@ -18,14 +19,17 @@
 //! that all sets of volumes occur.
 //!
 //! [`plan_move()`] finds a chunk of a stored metachunk that should move, for drains and rebalances.
+//! [`choose_code()`] picks the code for a goal, and [`GoalRules`] compares stored data with the goals.
 //!
 //! The crate does no I/O and reads no clock, and the seed is its only source of randomness.
 #![forbid(unsafe_code)]
 
 mod balance;
 mod candidate;
+mod choose;
 mod domains;
 mod error;
+mod goal;
 mod moves;
 mod place;
 mod quota;
@@ -36,8 +40,10 @@ mod spare;
 mod tests;
 
 pub use balance::VolumeBalance;
+pub use choose::{CodeChoice, assess_code, choose_code};
 pub use domains::FailureDomains;
 pub use error::Error;
+pub use goal::GoalRules;
 pub use moves::{MoveDecision, plan_move};
 pub use place::{Placement, place};
 pub use spare::replacements;

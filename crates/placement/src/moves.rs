@@ -1,7 +1,7 @@
 //! Moves that improve the placement of a stored metachunk.
 
 use crate::{FailureDomains, VolumeBalance, candidate::LEVELS, replacements, seed::SeededRng};
-use model::{Administrative, Liveness, Metachunk, Method, Volume, VolumeId};
+use model::{Administrative, Liveness, Metachunk, Spread, Volume, VolumeId};
 
 /// The next move for a metachunk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -18,15 +18,16 @@ pub enum MoveDecision {
 ///
 /// With a `balance`, a chunk also leaves a failure domain whose loss would make the metachunk unreadable, or a volume
 /// above its share. Such a move never raises the metachunk's maximum number of chunks per site, rack or host, unless
-/// the metachunk cannot survive the loss of that domain anyway. Chunks stay in the metachunk's volume class. `volumes`
-/// must be sorted by ID.
+/// the metachunk cannot survive the loss of that domain anyway, or a goal's limit per host requires it. Chunks stay in
+/// the metachunk's volume class. `volumes` must be sorted by ID.
 pub fn plan_move(
     (volumes, domains): (&[Volume], &FailureDomains),
-    method: Method,
+    spread: impl Into<Spread>,
     metachunk: &Metachunk,
     balance: Option<&mut VolumeBalance>,
     seed: u64,
 ) -> MoveDecision {
+    let spread @ Spread { method, per_host } = spread.into();
     let find_volume = |id: VolumeId| {
         volumes.binary_search_by_key(&id, |v| v.id).ok().map(|index| &volumes[index])
     };
@@ -42,7 +43,7 @@ pub fn plan_move(
             metachunk.volumes.iter().flatten().copied().filter(|id| *id != from.id).collect();
         let targets = replacements(
             volumes.iter().filter(|volume| volume.class() == class || keep.contains(&volume.id)),
-            method,
+            spread,
             &keep,
             &[from.id],
             1,
@@ -57,10 +58,35 @@ pub fn plan_move(
     let max_per_domain: [usize; LEVELS] =
         std::array::from_fn(|level| domains.max_chunks_per_domain(level, &metachunk.volumes));
     let mut random = SeededRng::new(seed);
+    let accepts = |to: &&Volume| {
+        to.takes_chunks() && to.class() == class && !metachunk.volumes.contains(&Some(to.id))
+    };
+    let goal_limit =
+        domains.chunk_limit(class, LEVELS - 1, spread).filter(|_| per_host < method.parity());
+    let on_host =
+        |volume: &Volume| domains.chunks_in_same_domain(LEVELS - 1, volume.id, &metachunk.volumes);
+    if let Some(limit) = goal_limit.filter(|limit| max_per_domain[LEVELS - 1] > *limit)
+        && let Some((position, from)) = readable.clone().find(|(_, from)| on_host(from) > limit)
+    {
+        let mut others = metachunk.volumes.clone();
+        others[usize::from(position)] = None;
+        // The goal comes before the limits of racks and sites, which only order the targets.
+        let crowds = |to| {
+            (0..LEVELS)
+                .any(|level| domains.chunks_in_same_domain(level, to, &others) >= method.parity())
+        };
+        let targets = volumes.iter().filter(accepts).filter(|to| on_host(to) < limit);
+        let ranked = targets
+            .map(|to| (crowds(to.id), balance.fill(to.id, bytes).unwrap_or(f64::MAX), to.id));
+        if let Some((.., to)) = ranked.min_by(|a, b| a.0.cmp(&b.0).then(a.1.total_cmp(&b.1))) {
+            balance.record_move(from.id, to, bytes);
+            return MoveDecision::Move(position, to);
+        }
+    }
     for (position, from) in readable {
         let crowded = (0..LEVELS).find_map(|level| {
             let bound = domains
-                .chunk_limit(class, level, method)
+                .chunk_limit(class, level, spread)
                 .filter(|bound| max_per_domain[level] > *bound)?;
             (domains.chunks_in_same_domain(level, from.id, &metachunk.volumes) > bound)
                 .then_some((level, bound))
@@ -78,14 +104,12 @@ pub fn plan_move(
             // still leave its crowded host.
             let is_hopeless = |wider: &usize| {
                 max_per_domain[*wider] > method.parity()
-                    && domains.chunk_limit(class, *wider, method).is_none()
+                    && domains.chunk_limit(class, *wider, spread).is_none()
             };
             (0..level).filter(is_hopeless).for_each(|wider| limits[wider] = usize::MAX);
         }
         let fits = |to: &&Volume| {
-            to.takes_chunks()
-                && to.class() == class
-                && !metachunk.volumes.contains(&Some(to.id))
+            accepts(to)
                 && (0..LEVELS).all(|level| {
                     domains.chunks_in_same_domain(level, to.id, &others) < limits[level]
                 })
@@ -106,7 +130,7 @@ pub fn plan_move(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::{Load, WriteId};
+    use model::{Load, Method, WriteId};
     use std::collections::BTreeMap;
 
     const METHOD: Method = Method::Copies { copies: 3 };

@@ -7,7 +7,7 @@ use crate::{
     seed::SeededRng,
     spare::DomainLoads,
 };
-use model::{Method, Volume, VolumeId};
+use model::{Method, Spread, Volume, VolumeId};
 
 /// The volumes for the chunks of a metachunk.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -17,7 +17,7 @@ pub struct Placement {
     /// Fallback volumes, in order, for a volume that rejects a write before data flows. May be fewer than
     /// requested.
     pub spares: Vec<VolumeId>,
-    /// Whether some host got more than m chunks, because there are too few hosts.
+    /// Whether some host got more chunks than its limit, because there are too few hosts.
     pub misplaced: bool,
 }
 
@@ -25,18 +25,19 @@ pub struct Placement {
 /// no chunks or are in `avoid`.
 pub fn place(
     volumes: &[Volume],
-    method: Method,
+    spread: impl Into<Spread>,
     avoid: &[VolumeId],
     spares: usize,
     seed: u64,
 ) -> Result<Placement, Error> {
+    let Spread { method, per_host } = spread.into();
     let width = method.width();
     let usable = |v: &&Volume| v.takes_chunks() && !avoid.contains(&v.id);
     let candidates = CandidateList::new(volumes.iter().filter(usable), seed);
     if candidates.list.len() < width {
         return Err(too_few_volumes_error(volumes, method, avoid));
     }
-    let tolerated = method.parity().max(1);
+    let tolerated = per_host.max(1);
     let bound = quota::host_bound(&candidates.volumes_per_host(), width, tolerated);
     let quotas = quota::quotas(&candidates, width, bound);
 

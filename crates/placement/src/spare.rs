@@ -5,15 +5,15 @@ use crate::{
     quota,
     seed::SeededRng,
 };
-use model::{Method, Volume, VolumeId};
+use model::{Spread, Volume, VolumeId};
 
 /// Chooses up to `count` volumes for the lost chunks of a metachunk whose other chunks are on `keep`, best first. They
 /// are drawn by weight from the first of these sets that is not empty: volumes that keep every domain within its fair
-/// share, volumes that keep every host within m chunks, and all that accept chunks. Volumes in `keep` or `avoid` are
-/// skipped.
+/// share, volumes that keep every host within its limit, and volumes of the hosts that exceed it least. Volumes in
+/// `keep` or `avoid` are skipped.
 pub fn replacements<'a>(
     volumes: impl IntoIterator<Item = &'a Volume>,
-    method: Method,
+    spread: impl Into<Spread>,
     keep: &[VolumeId],
     avoid: &[VolumeId],
     count: usize,
@@ -22,8 +22,9 @@ pub fn replacements<'a>(
     // Kept volumes count against their domains, even if they accept no more chunks.
     let usable = |v: &&Volume| keep.contains(&v.id) || (v.takes_chunks() && !avoid.contains(&v.id));
     let candidates = CandidateList::new(volumes.into_iter().filter(usable), seed);
+    let Spread { method, per_host } = spread.into();
     let width = method.width();
-    let bound = quota::host_bound(&candidates.volumes_per_host(), width, method.parity().max(1));
+    let bound = quota::host_bound(&candidates.volumes_per_host(), width, per_host.max(1));
     let mut loads = DomainLoads::new(&candidates, width, bound);
     for (index, candidate) in candidates.list.iter().enumerate() {
         if keep.contains(&candidate.id) {
@@ -86,12 +87,13 @@ impl<'a> DomainLoads<'a> {
         })
     }
 
-    /// The rule that one more chunk on a volume would violate: 0 none, 1 a fair share, 2 the limit of its host.
-    fn violation(&self, index: usize) -> u8 {
+    /// The rule that one more chunk on a volume would violate: 0 none, 1 a fair share, 2 or more the limit of its host.
+    fn violation(&self, index: usize) -> usize {
         let domains = &self.candidates.list[index].domains;
         let load_and_share = |level: usize| self.domains[level][domains[level]];
+        let on_host = load_and_share(LEVELS - 1).0;
         match (0..LEVELS).any(|level| load_and_share(level).0 >= load_and_share(level).1) {
-            _ if load_and_share(LEVELS - 1).0 >= self.bound => 2,
+            _ if on_host >= self.bound => 2 + on_host - self.bound,
             true => 1,
             false => 0,
         }

@@ -1,3 +1,5 @@
+mod goals;
+
 use crate::{
     Error,
     candidate::{CandidateList, LEVELS},
