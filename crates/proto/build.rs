@@ -38,7 +38,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
             ".cairn.v1.BackupPart.data",
         ])
         // The iteration order of a hash map would make the bytes of a message differ from run to run.
-        .btree_map([".cairn.v1.Census", ".cairn.v1.Passes", ".cairn.v1.Circle"])
+        .btree_map([".cairn.v1.Census", ".cairn.v1.Passes", ".cairn.v1.Circle", ".cairn.v1.Goals"])
         // Keys, tokens and object data are never printed.
         .skip_debug([
             ".cairn.v1.CheckSecretKeyRequest",

@@ -3,6 +3,7 @@
 mod bucket;
 mod cluster;
 mod description;
+mod goal;
 mod job;
 mod listing;
 mod lock;

@@ -142,6 +142,7 @@ impl From<ClusterMap> for v1::ClusterMap {
         Self {
             time: 0,
             small_bytes: 0,
+            goals: None,
             epoch: map.epoch,
             cluster: map.cluster.0.to_vec(),
             nodes: map

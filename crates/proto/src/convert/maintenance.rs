@@ -4,17 +4,26 @@ use super::{missing, volume_status::convert_same_fields};
 use crate::v1::{self, census, passes, upkeep_report as report};
 use model::{
     BlobId, Census, Error, Load, Margin, PartitionId, PartitionReport, PassCounts, Passes,
-    PolicyCount, Stage, Upkeep, VolumeId, Worker, WorkerPass, WorkerReport, WorkerSetting,
-    WorkerSettings,
+    PolicyCount, ReencodeStatus, Stage, Upkeep, VolumeId, WorkerId, WorkerPass, WorkerReport,
+    WorkerSetting, WorkerSettings,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
 convert_same_fields!(Margin, census::Margin: losses, metachunks);
+convert_same_fields!(
+    ReencodeStatus, report::Reencode: busy, per_second, trouble, queued, waiting, stuck, stuck_bytes, stuck_reason
+);
 
 /// Encodes a worker's settings.
-pub fn setting_to(worker: Worker, setting: WorkerSetting) -> v1::WorkerSetting {
+pub fn setting_to(worker: impl Into<WorkerId>, setting: WorkerSetting) -> v1::WorkerSetting {
     let WorkerSetting { paused_until, rate, period_seconds, requested } = setting;
-    v1::WorkerSetting { worker: worker.to_string(), paused_until, rate, period_seconds, requested }
+    v1::WorkerSetting {
+        worker: worker.into().to_string(),
+        paused_until,
+        rate,
+        period_seconds,
+        requested,
+    }
 }
 
 /// Decodes a worker's settings.
@@ -37,8 +46,7 @@ impl From<Upkeep> for v1::UpkeepReport {
             time: value.time,
             settings: value
                 .settings
-                .0
-                .into_iter()
+                .iter()
                 .map(|(name, setting)| setting_to(name, setting))
                 .collect(),
             workers: value.workers.into_iter().map(worker).collect(),
@@ -52,7 +60,12 @@ impl TryFrom<v1::UpkeepReport> for Upkeep {
     type Error = Error;
 
     fn try_from(m: v1::UpkeepReport) -> Result<Self, Error> {
-        let setting = |m: &v1::WorkerSetting| Some((m.worker.parse().ok()?, setting_from(m)));
+        let mut settings = WorkerSettings::default();
+        for setting in &m.settings {
+            if let Ok(worker) = setting.worker.parse::<WorkerId>() {
+                settings.set(worker, setting_from(setting));
+            }
+        }
         let worker = |value: report::Worker| {
             Some(WorkerReport {
                 worker: value.worker.parse().ok()?,
@@ -65,7 +78,7 @@ impl TryFrom<v1::UpkeepReport> for Upkeep {
         };
         Ok(Self {
             time: m.time,
-            settings: WorkerSettings(m.settings.iter().filter_map(setting).collect()),
+            settings,
             workers: m.workers.into_iter().filter_map(worker).collect(),
             partitions: m
                 .partitions
@@ -88,6 +101,9 @@ impl From<PartitionReport> for report::Partition {
             queued: value.queued,
             comparison: Some(value.comparison.into()),
             moves: Some(value.moves.into()),
+            goals: Some(value.goals.into()),
+            weakened: value.weakened,
+            reencode: Some(value.reencode.into()),
         }
     }
 }
@@ -106,6 +122,9 @@ impl TryFrom<report::Partition> for PartitionReport {
             queued: m.queued,
             comparison: m.comparison.unwrap_or_default().try_into()?,
             moves: m.moves.unwrap_or_default().try_into()?,
+            goals: m.goals.unwrap_or_default().try_into()?,
+            weakened: m.weakened,
+            reencode: m.reencode.unwrap_or_default().into(),
         })
     }
 }
@@ -129,6 +148,8 @@ impl From<Census> for v1::Census {
             off: set_to(value.off),
             policies: value.policies.into_iter().map(policy).collect(),
             volumes: value.volumes.into_iter().map(load).collect(),
+            epoch: value.epoch,
+            stored: value.stored.into_iter().map(Into::into).collect(),
         }
     }
 }
@@ -156,6 +177,8 @@ impl TryFrom<v1::Census> for Census {
             off: set_from(m.off),
             policies: m.policies.into_iter().map(policy).collect::<Result<_, Error>>()?,
             volumes: m.volumes.into_iter().map(load).collect(),
+            epoch: m.epoch,
+            stored: m.stored.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
         })
     }
 }
