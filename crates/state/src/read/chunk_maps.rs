@@ -1,18 +1,21 @@
 //! A scan of all chunk maps in the order of their records, which reads no record twice.
 
 use crate::{
-    Failure, Fatal,
+    Failure, Fatal, PartId,
     kv::{
         self, RecordKind,
-        chunks::chunk_map,
-        key::RecordKey,
-        multipart::part::PartRecord,
-        objects::version::{self, VersionBody, VersionRecord},
-        packs::pack::PackRecord,
+        chunks::{chunk_map, owner},
+        key::{KeyParser, RecordKey},
+        multipart::{
+            layout::{self, UploadLayout, UploadStage},
+            part::{self, PartRecord},
+        },
+        objects::version::{ExtentRecord, VersionBody, VersionRecord},
+        packs::pack::{self, PackRecord, PackUse},
     },
 };
-use kvstore::Read;
-use model::Extent;
+use kvstore::{Pair, Read};
+use model::{DataKind, Extent, ExtentUse, PolicyName, UploadId};
 use std::ops::Bound;
 
 /// The kinds of records that have chunk maps, in the order of their keys.
@@ -27,6 +30,10 @@ pub struct ChunkMapCursor(Vec<u8>);
 pub struct ChunkMapPage {
     /// Complete chunk maps of versions, parts and packs.
     pub extents: Vec<Extent>,
+    /// The objects in each of `extents`.
+    pub uses: Vec<ExtentUse>,
+    /// Policy and size of each version whose data is inline.
+    pub inline: Vec<(PolicyName, u64)>,
     /// Where the next page starts; `None` at the end.
     pub next: Option<ChunkMapCursor>,
 }
@@ -37,7 +44,7 @@ pub fn chunk_maps(
     after: &ChunkMapCursor,
     limit: usize,
 ) -> Result<ChunkMapPage, Failure> {
-    let (mut page, mut seen) = (ChunkMapPage::default(), 0);
+    let mut builder = PageBuilder::new(view);
     for kind in KINDS {
         let (first, end) = (RecordKey::new(kind).into_bytes(), RecordKey::new(kind).successor());
         if after.0 >= end {
@@ -46,30 +53,123 @@ pub fn chunk_maps(
         let from = first.max(after.0.clone());
         for pair in view.range(Bound::Excluded(&from), Bound::Excluded(&end), false) {
             let (key, value) = pair?;
-            seen += 1;
-            for extent in extents(kind, &key, &value)? {
-                seen += extent.metachunk_count as usize;
-                page.extents.push(chunk_map::read(view, &extent)?);
-            }
-            if seen >= limit {
-                return Ok(ChunkMapPage { next: Some(ChunkMapCursor(key)), ..page });
+            builder.add_record(kind, &key, &value)?;
+            if builder.seen >= limit {
+                return Ok(ChunkMapPage { next: Some(ChunkMapCursor(key)), ..builder.page });
             }
         }
     }
-    Ok(page)
+    Ok(builder.page)
 }
 
-fn extents(
-    kind: RecordKind,
-    key: &[u8],
-    value: &[u8],
-) -> Result<Vec<version::ExtentRecord>, Fatal> {
-    Ok(match kind {
-        RecordKind::Part => Vec::from_iter(kv::decode::<PartRecord>(key, value)?.extent),
-        RecordKind::Pack => vec![kv::decode::<PackRecord>(key, value)?.extent],
-        _ => match kv::decode::<VersionRecord>(key, value)?.body {
-            VersionBody::Extents(extents) => extents,
-            _ => Vec::new(),
-        },
-    })
+/// Whether [`chunk_maps_of_records`] needs the record with this key.
+pub fn has_chunk_maps(key: &[u8]) -> bool {
+    kind_of(key).is_some()
+}
+
+/// The chunk maps of some records of the view. The layout of a completed upload stands for its parts.
+pub fn chunk_maps_of_records(view: &dyn Read, records: &[Pair]) -> Result<ChunkMapPage, Failure> {
+    let mut builder = PageBuilder::new(view);
+    for (key, value) in records {
+        let Some(kind) = kind_of(key) else { continue };
+        if kind != RecordKind::Layout {
+            builder.add_record(kind, key, value)?;
+            continue;
+        }
+        let UploadStage::Completed { .. } = kv::decode::<UploadLayout>(key, value)?.stage else {
+            continue;
+        };
+        let upload = UploadId(KeyParser::of(key).fixed().ok_or_else(|| kv::malformed_key(key))?);
+        for entry in part::from(view, upload, 0) {
+            let (number, record) = entry?;
+            builder.add_part(PartId { upload, number }, record)?;
+        }
+    }
+    Ok(builder.page)
+}
+
+fn kind_of(key: &[u8]) -> Option<RecordKind> {
+    KINDS.into_iter().chain([RecordKind::Layout]).find(|kind| key.first() == Some(&(*kind as u8)))
+}
+
+struct PageBuilder<'a> {
+    view: &'a dyn Read,
+    page: ChunkMapPage,
+    /// Records plus metachunks.
+    seen: usize,
+    /// The upload of the last part.
+    upload: Option<(UploadId, UploadLayout)>,
+}
+
+impl<'a> PageBuilder<'a> {
+    fn new(view: &'a dyn Read) -> Self {
+        Self { view, page: ChunkMapPage::default(), seen: 0, upload: None }
+    }
+
+    fn add_record(&mut self, kind: RecordKind, key: &[u8], value: &[u8]) -> Result<(), Fatal> {
+        self.seen += 1;
+        match kind {
+            RecordKind::Part => self.add_part(part::parse(key)?, kv::decode(key, value)?)?,
+            RecordKind::Pack => {
+                let extent = kv::decode::<PackRecord>(key, value)?.extent;
+                let PackUse { objects, bytes, .. } =
+                    kv::required(self.view, &pack::use_key(&extent.blob))?;
+                self.push(
+                    &extent,
+                    ExtentUse { kind: DataKind::Packed, objects: objects.into(), bytes },
+                )?;
+            }
+            _ => {
+                let record: VersionRecord = kv::decode(key, value)?;
+                if let VersionBody::Waiting { .. } = record.body {
+                    self.page.inline.push((record.policy.clone(), record.size));
+                }
+                for (index, extent) in record.extents().iter().enumerate() {
+                    let kind = self.plain_or_linked(extent)?;
+                    self.push(
+                        extent,
+                        ExtentUse { kind, objects: (index == 0).into(), bytes: extent.bytes },
+                    )?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn add_part(&mut self, id: PartId, record: PartRecord) -> Result<(), Fatal> {
+        let Some(extent) = record.extent else { return Ok(()) };
+        let layout = match self.upload.take() {
+            Some((upload, layout)) if upload == id.upload => layout,
+            _ => layout::referenced(self.view, &id.upload)?,
+        };
+        let kind = match layout.stage {
+            UploadStage::Completed { .. } if layout.has(id.number) => {
+                self.plain_or_linked(&extent)?
+            }
+            _ => DataKind::Upload,
+        };
+        let is_first = layout
+            .sizes()
+            .find(|(_, size)| *size > 0)
+            .is_some_and(|(number, _)| number == id.number);
+        self.upload = Some((id.upload, layout));
+        self.push(&extent, ExtentUse { kind, objects: is_first.into(), bytes: extent.bytes })
+    }
+
+    /// A link counts as plain once its source is gone, as after a rename. A source in another slot may be in another
+    /// partition, and is assumed to exist.
+    fn plain_or_linked(&self, extent: &ExtentRecord) -> Result<DataKind, Fatal> {
+        let ExtentRecord { blob, origin, .. } = extent;
+        let is_shared = blob != origin
+            && (blob.slot() != origin.slot()
+                || self.view.get(owner::key(origin).as_bytes())?.is_some());
+        Ok(if is_shared { DataKind::Linked } else { DataKind::Plain })
+    }
+
+    fn push(&mut self, extent: &ExtentRecord, usage: ExtentUse) -> Result<(), Fatal> {
+        self.seen += extent.metachunk_count as usize;
+        self.page.extents.push(chunk_map::read(self.view, extent)?);
+        self.page.uses.push(usage);
+        Ok(())
+    }
 }
