@@ -148,6 +148,9 @@ pub enum CommandResponse {
     },
     /// The purpose of the token that was consumed.
     Token(model::TokenKind),
+    /// Whether [`QueueTransition`](crate::Command::QueueTransition) queued a request, or whether the request is gone
+    /// after [`FinishTransition`](crate::Command::FinishTransition).
+    Changed(bool),
 }
 
 /// A version that was stored or changed.

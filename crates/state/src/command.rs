@@ -13,6 +13,7 @@ mod object;
 mod pack;
 mod queue;
 mod quota;
+mod reencode;
 mod revision;
 mod snapshot;
 mod upload;
@@ -44,6 +45,7 @@ pub use queue::{
     PartId, PostponedDeletion, RecordScan, RepairKey, ScanCursor, ScanStep, SwapChunk,
 };
 pub use quota::WithinQuota;
+pub use reencode::{FinishTransition, QueueTransition, ReplaceExtent, SetGoal, VersionKey};
 pub use revision::{
     DescribeObject, ImportObject, MakeCurrent, RemoveObject, Reserved, StoreExtras, StoreObject,
     VersionPayload,
@@ -375,6 +377,14 @@ pub enum Command {
     },
     /// A write under the quota of its account. Returns the write's response.
     WithinQuota(Box<WithinQuota>),
+    /// Requests another policy for a version. Returns `Changed`.
+    QueueTransition(QueueTransition),
+    /// Gives a version its requested policy, once its data has moved. Returns `Changed`.
+    FinishTransition(FinishTransition),
+    /// Replaces an extent, or its tail, with the same bytes in another code. Returns `Done`.
+    ReplaceExtent(Box<ReplaceExtent>),
+    /// Sets the redundancy goal of a policy. Returns `Done`.
+    SetGoal(Box<SetGoal>),
 }
 
 /// Changes of properties, applied in this order: `clear`, `remove`, `set`.

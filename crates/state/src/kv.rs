@@ -115,6 +115,8 @@ kinds! {
     Worn = 0x47,
     /// The last restore.
     Recovery = 0x48,
+    /// A request to move a version to another policy.
+    Transition = 0x49,
     Request = 0x50,
     RequestExpiry = 0x51,
     Cluster = 0x60,
@@ -140,6 +142,10 @@ kinds! {
     Event = 0x71,
     Job = 0x72,
     JobDue = 0x73,
+    /// The redundancy goal of a policy.
+    Goal = 0x74,
+    /// A policy that was the default.
+    FormerDefault = 0x75,
 }
 
 /// A type that is stored as the value of a key.

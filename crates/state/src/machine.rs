@@ -9,6 +9,7 @@ pub(crate) mod containers;
 pub(crate) mod multipart;
 pub(crate) mod objects;
 pub(crate) mod packs;
+mod reencode;
 pub(crate) mod request;
 pub(crate) mod validate;
 
@@ -19,11 +20,11 @@ use crate::{
     kv::partition::PartitionRecord,
     machine::{
         accounts::{account, bucket_name, outbox, quota, totals},
-        admin::{access_key, class, cluster, members, recovery, user, volume, worker},
+        admin::{access_key, class, cluster, goal, members, recovery, user, volume, worker},
         chunks::{blob, deletion, rebuild, repair, replace, scan, staging},
         containers::{configuration, container, empty, job, purge, snapshot},
         multipart::{orphan_parts, upload},
-        objects::{commit, expiry, lock, metadata, object, truncate},
+        objects::{commit, expiry, lock, metadata, object, transition, truncate},
         packs::{inline, pack},
     },
     reason::Reason,
@@ -179,6 +180,7 @@ fn execute(cx: &mut ApplyContext, command: &Command) -> Result<CommandResponse, 
             volume::set_administrative(cx, *volume, *administrative)
         }
         Command::SetPolicy { policy, make_default } => {
+            goal::permit_definition(cx, policy, None)?;
             cluster::set_policy(cx, policy, *make_default)
         }
         Command::UpdateNode { id, address } => cluster::update_node(cx, *id, address),
@@ -252,9 +254,14 @@ fn execute(cx: &mut ApplyContext, command: &Command) -> Result<CommandResponse, 
         Command::FinishRecovery => recovery::finish(cx),
         Command::OpenKind { volume, kind } => class::open_volume(cx, volume, kind),
         Command::SetPolicyClass { policy, class, make_default } => {
+            goal::permit_definition(cx, policy, Some(class.as_ref()))?;
             class::set_policy(cx, policy, class.as_ref(), *make_default)
         }
         Command::WithinQuota(within) => execute(cx, &within.command),
+        Command::QueueTransition(command) => transition::queue(cx, command),
+        Command::FinishTransition(command) => transition::finish(cx, command),
+        Command::ReplaceExtent(command) => reencode::replace(cx, command),
+        Command::SetGoal(command) => goal::set(cx, command),
     }
 }
 

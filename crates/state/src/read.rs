@@ -21,6 +21,7 @@ mod queue;
 mod reconcile;
 mod recount;
 mod recovery;
+mod reencode;
 mod referenced;
 mod repair;
 mod revisions;
@@ -40,7 +41,7 @@ pub(crate) use account::existing as existing_account;
 pub use account::{account_quota, account_usage, list_accounts, list_containers, show_account};
 pub use audit::{audit_small, small_objects};
 pub use bucket::{bucket_configuration, claim};
-pub use cluster::{cluster_map, volume_by_identity, volume_starts};
+pub use cluster::{cluster_map, goals, volume_by_identity, volume_starts};
 pub use container::{
     find_container, find_containers, list_objects, list_snapshot_target, policies_in_use,
     show_container, show_snapshot_target,
@@ -48,6 +49,7 @@ pub use container::{
 pub use expiry::{ExpiryCursor, ExpiryPage, expired, expiry_entries};
 pub use job::{due_jobs, events, jobs, jobs_of};
 pub use members::{invalid_token, members, token};
+pub(crate) use object::extents_of;
 pub use object::{
     ExtentOutline, VersionOutline, blob_owner, find_chunk, has_tombstone, list_extents, locate,
     locate_any, locate_without_parts, metachunks, resolve_content, show_object,
@@ -61,7 +63,9 @@ pub use repair::{
     queued_positions, queued_repair, rebuilds, repaired_version,
 };
 
-pub use chunk_maps::{ChunkMapCursor, ChunkMapPage, chunk_maps};
+pub use chunk_maps::{
+    ChunkMapCursor, ChunkMapPage, chunk_maps, chunk_maps_of_records, has_chunk_maps,
+};
 pub use inline::{
     SmallObjectInfo, SmallSource, UnpackedObject, inline_object, inline_objects, oldest_unpacked,
     small_object, small_source,
@@ -74,6 +78,11 @@ pub use queue::{
 };
 pub use recount::ContainerRecount;
 pub use recovery::{RecordInventory, adoptions, is_unclaimed, listed_containers, recovery};
+pub(crate) use reencode::OwnedExtent;
+pub use reencode::{
+    Adoptable, ExtentSource, Transition, VersionContent, adoptable, blob_extent, extent_source,
+    transition, transitions, version_content,
+};
 pub use revisions::replaced_bytes;
 pub use scan::{ScanPage, scan_packs, scan_parts, scan_volume, volume_scan, volume_scans};
 pub use status::{PartitionSummary, compute_state_hash, recorded_reply, state_hash, status};

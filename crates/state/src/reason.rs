@@ -15,10 +15,10 @@ use crate::{
 };
 use model::{
     AccessKeyId, AccountName, BlobId, ChunkName, Class, ClusterId, ContainerId, ContainerName,
-    ContentId, Error, ErrorKind, LockMode, MAX_ACCESS_KEYS, MAX_CHUNK_BLOCKS, MAX_CONDITIONS,
-    MAX_DOCUMENT_BYTES, MAX_GRANTS, MAX_PARTS, MAX_SMALL_BYTES, MAX_WIDTH, Method, NodeId,
-    ObjectName, PolicyName, Quota, Role, Subject, UploadId, Usage, UserName, Version, VolumeId,
-    Which, Worker, WorkerChange, WriteId,
+    ContentId, Error, ErrorKind, Failures, LockMode, MAX_ACCESS_KEYS, MAX_CHUNK_BLOCKS,
+    MAX_CONDITIONS, MAX_DOCUMENT_BYTES, MAX_GRANTS, MAX_PARTS, MAX_SMALL_BYTES, MAX_WIDTH, Method,
+    NodeId, ObjectName, PolicyName, Quota, Role, Subject, UploadId, Usage, UserName, Version,
+    VolumeId, Which, Worker, WorkerChange, WorkerId, WriteId,
 };
 use serde::{Deserialize, Serialize};
 use std::fmt::Display;
@@ -125,8 +125,8 @@ reasons! {
         );
     StaleWorkerStep { worker: Worker } => Conflict, Partition,
         format!("the step of worker {worker} is stale: its progress has changed");
-    InvalidWorkerChange { worker: Worker, change: WorkerChange } => Invalid, Request,
-        message_of(change.check(*worker));
+    InvalidWorkerChange { worker: WorkerId, change: WorkerChange } => Invalid, Request,
+        message_of(change.check_for(*worker));
     NoRecovery => Conflict, Request,
         "no recovery is in progress";
     OwnerMissing { blob: BlobId } => Internal, Request,
@@ -543,6 +543,41 @@ reasons! {
     // A bug: a query that only reads records rejected its arguments
     QueryRejected => Internal, Request,
         "a query of the state machine was rejected unexpectedly: this is a bug in Cairn";
+
+    // Re-encoding and redundancy goals
+    WeakensLockedVersion { object: ObjectName, version: Version, policy: PolicyName } => Denied, Object,
+        format!(
+            "version {version} of object {object} is locked, and policy {policy} has less parity: \
+             choose a policy with at least as much, or wait until the lock ends"
+        );
+    ExtentChanged { blob: BlobId } => Conflict, Object,
+        format!("extent {blob} or its requested policy changed while it was re-encoded");
+    InvalidSegment { blob: BlobId } => Invalid, Request,
+        format!("the new blob does not match the metachunks of extent {blob} that it replaces");
+    SegmentTooLong { metachunks: usize } => Exhausted, Object,
+        format!(
+            "the re-encoded data would have {metachunks} metachunks, but the limit is \
+             {METACHUNKS_PER_PAGE}: upload the object again in smaller parts"
+        );
+    IncompleteSegment => Conflict, Chunk,
+        "a chunk of the re-encoded data is missing or on a lost volume";
+    PlanOutdated => Conflict, Policy,
+        "the cluster map changed after the plan was made: run `cairn redundancy set` again";
+    GoalAtProvider => Invalid, Policy,
+        "a provider's bucket cannot have a redundancy goal: choose a volume class of disks, or use \
+         `cairn policy set`";
+    TooLittleParity { method: Method, failures: Failures } => Invalid, Policy,
+        format!(
+            "{method} cannot survive the loss of {} and {}: choose a code with more parity",
+            count(failures.hosts, "host"), count(failures.disks, "more disk")
+        );
+    NoSuchPolicy { policy: PolicyName } => Invalid, Policy,
+        format!("there is no policy {policy}: `cairn policy list` shows the names");
+    PolicyFollowsGoal { policy: PolicyName, goal: PolicyName } => Conflict, Policy,
+        format!(
+            "policy {policy} follows a redundancy goal: change the goal with \
+             `cairn redundancy set --policy {goal}`, or use another policy"
+        );
 }
 
 impl Reason {

@@ -45,6 +45,8 @@ impl Command {
                 | Self::FinishRecovery
                 | Self::SetAdministrative { .. }
                 | Self::SetPolicy { .. }
+                | Self::SetGoal(_)
+                | Self::FinishTransition(_)
                 | Self::RefreshAccount { .. }
                 | Self::RefreshContainer { .. }
                 | Self::CorrectCounters(_)

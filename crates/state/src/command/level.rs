@@ -136,12 +136,12 @@ impl Command {
             Self::EventsDone { .. } => level::EVENTS,
             Self::StorePack(command) => level::SMALL_OBJECTS
                 .max(method(command.extent.method))
-                .max(reserved(command.reserved)),
+                .max(if command.relabel.is_empty() { 0 } else { level::REENCODING }),
             Self::Unpack(command) => level::SMALL_OBJECTS
                 .max(method(command.extent.method))
                 .max(reserved(command.reserved)),
             Self::AdvanceWorker(command) => worker(command.worker),
-            Self::SetWorker(command) => worker(command.worker),
+            Self::SetWorker(command) => command.worker.released().map_or(level::REENCODING, worker),
             Self::OpenVolume(_)
             | Self::MarkVolume {
                 mark: VolumeMark::Pause(_) | VolumeMark::AllowGarbage | VolumeMark::Remove { .. },
@@ -159,6 +159,12 @@ impl Command {
             Self::PutAccessKey(PutAccessKey::Own { .. }) => level::QUOTAS,
             Self::PutAccessKey(PutAccessKey::Secret { .. }) => level::KEY_ROTATION,
             Self::WithinQuota(within) => level::QUOTAS.max(within.command.level()),
+            Self::QueueTransition(command) => {
+                level::REENCODING.max(addressing(Which::Current, &command.conditions))
+            }
+            Self::FinishTransition(_) => level::REENCODING,
+            Self::ReplaceExtent(command) => level::REENCODING.max(method(command.extent.method)),
+            Self::SetGoal(command) => level::REENCODING.max(method(command.policy.method)),
             Self::RecordJob(command) => {
                 let (JobKind::Lifecycle | JobKind::Notifications) = command.kind;
                 let (JobStep::Hold { .. } | JobStep::End { .. }) = command.step;

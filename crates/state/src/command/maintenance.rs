@@ -1,7 +1,7 @@
 //! Commands for workers and volume status (feature level 10).
 
 use super::RegisterVolume;
-use model::{Drive, Passes, Worker, WorkerChange};
+use model::{Drive, Passes, Worker, WorkerChange, WorkerId};
 use serde::{Deserialize, Serialize};
 
 /// Writes a worker's progress. Rejected (conflict) unless the stored step count equals that in `passes`.
@@ -17,7 +17,7 @@ pub struct AdvanceWorker {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetWorker {
     /// The worker.
-    pub worker: Worker,
+    pub worker: WorkerId,
     /// The change.
     pub change: WorkerChange,
 }

@@ -2,7 +2,7 @@
 //! frozen containers block them.
 
 use super::{METACHUNKS_PER_PAGE, Reserved};
-use model::{ContainerId, Extent, ObjectName, SmallPlace, Version};
+use model::{ContainerId, Extent, ObjectName, PolicyName, SmallPlace, Version};
 use serde::{Deserialize, Serialize};
 
 /// Maximum number of objects that one [`StorePack`] moves.
@@ -56,8 +56,10 @@ pub struct StorePack {
     pub moves: Vec<PackMove>,
     /// The minimum time for which the packs that the objects leave keep their chunks, in microseconds.
     pub delete_grace: u64,
-    /// Fields of later feature levels.
-    pub reserved: Option<Reserved>,
+    /// The names that resolve to the pack's policy, if the objects are to get that policy (feature level 12). Then
+    /// an object moves only if its request is listed, which ends the request, or if its own policy is.
+    #[serde(with = "crate::added")]
+    pub relabel: Vec<PolicyName>,
 }
 
 impl StorePack {
@@ -83,7 +85,7 @@ impl StorePack {
                         content_bytes,
                         moves,
                         delete_grace,
-                        reserved: None,
+                        relabel: Vec::new(),
                     });
                     name_bytes = length;
                 }

@@ -98,7 +98,7 @@ pub(crate) fn error(reason: &Reason) -> Option<Error> {
         Reason::StaleWorkerStep { worker } => {
             format!("worker {worker} is not where this step begins")
         }
-        Reason::InvalidWorkerChange { worker, change } => worker_change(*worker, change),
+        Reason::InvalidWorkerChange { worker, change } => worker_change(worker.released()?, change),
         Reason::NoRecovery => "no recovery is under way".to_owned(),
         Reason::OwnerMissing { blob } => {
             format!("the owner of blob {blob} is gone")
@@ -528,7 +528,17 @@ pub(crate) fn error(reason: &Reason) -> Option<Error> {
         | Reason::KeyRestrictedByOperator { .. }
         | Reason::AccountQuotaExceeded { .. }
         | Reason::ContainerQuotaExceeded { .. }
-        | Reason::QueryRejected => return None,
+        | Reason::QueryRejected
+        | Reason::WeakensLockedVersion { .. }
+        | Reason::ExtentChanged { .. }
+        | Reason::InvalidSegment { .. }
+        | Reason::SegmentTooLong { .. }
+        | Reason::IncompleteSegment
+        | Reason::PlanOutdated
+        | Reason::GoalAtProvider
+        | Reason::TooLittleParity { .. }
+        | Reason::NoSuchPolicy { .. }
+        | Reason::PolicyFollowsGoal { .. } => return None,
     };
     Some(Error { message, ..reason.to_error() })
 }

@@ -3,4 +3,5 @@
 pub(crate) mod content;
 pub(crate) mod expiry;
 pub(crate) mod metadata;
+pub(crate) mod transition;
 pub(crate) mod version;

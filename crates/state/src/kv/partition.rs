@@ -1,7 +1,11 @@
 //! The partition's own record, which every command writes, and the hash over all other records.
 
 use super::{Record, RecordKey, RecordKind, get, put};
-use crate::{Fatal, StateHash, added, txn::Txn};
+use crate::{
+    Fatal, StateHash,
+    added::{self, AddedField},
+    txn::Txn,
+};
 use kvstore::Read;
 use model::{VolumeId, level};
 use serde::{Deserialize, Serialize};
@@ -36,6 +40,9 @@ pub(crate) struct PartitionRecord {
     /// Added in format 2.
     #[serde(skip)]
     pub(crate) small: SmallCounters,
+    /// Queued transitions (feature level 12).
+    #[serde(skip)]
+    pub(crate) transitions: u64,
 }
 
 /// The counters of a partition's small objects.
@@ -65,11 +72,20 @@ impl Record for PartitionRecord {
     const FORMAT: u8 = 2;
 
     fn encode(&self) -> postcard::Result<Vec<u8>> {
-        added::encode(self, self.small)
+        match self.transitions {
+            0 => added::encode(self, self.small),
+            // Stored in the reserved option after the counters of small objects.
+            count => postcard::to_extend(&(self, Some((self.small, AddedField(count)))), vec![2]),
+        }
     }
 
     fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
-        added::read_rest(&mut self.small, format, bytes)
+        if format == 1 {
+            return Ok(bytes);
+        }
+        let (counters, rest) = postcard::take_from_bytes::<Option<_>>(bytes)?;
+        (self.small, AddedField(self.transitions)) = counters.unwrap_or_default();
+        Ok(rest)
     }
 }
 

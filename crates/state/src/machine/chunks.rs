@@ -9,3 +9,4 @@ pub(crate) mod repair;
 pub(crate) mod replace;
 pub(crate) mod scan;
 pub(crate) mod staging;
+pub(crate) mod transitions;

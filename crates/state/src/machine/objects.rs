@@ -8,4 +8,5 @@ pub(crate) mod lock;
 pub(crate) mod metadata;
 pub(crate) mod object;
 pub(crate) mod revisions;
+pub(crate) mod transition;
 pub(crate) mod truncate;

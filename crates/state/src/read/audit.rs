@@ -1,5 +1,5 @@
-//! Consistency checks of all records about small objects. They read the whole partition, so they are only for
-//! verification.
+//! Consistency checks of all records about small objects, and of the count of transitions. They read the whole
+//! partition, so they are only for verification.
 
 use super::{
     SmallCounters, SmallObjectInfo, StoredPack, blob_owner, find_pack, inline::SmallObjectReader,
@@ -115,6 +115,7 @@ impl SmallObjectAudit<'_> {
             ("use", (used.objects as usize, used.bytes) == (contents.len(), bytes)),
             ("utilization timestamp", used == used.with_timestamps(0)),
             ("layout", ends.zip(starts).all(|(end, next)| end <= next)),
+            ("policy", contents.iter().all(|(_, content)| content.policy == extent.policy)),
             ("roster", listed.iter().eq(contents.iter().map(|(_, content)| content))),
             ("entry in the compaction index", is_indexed == used.is_fragmented()),
             ("owner", blob_owner(self.view, id)?.is_some_and(|owner| owner.is_pack())),
@@ -137,6 +138,7 @@ impl SmallObjectAudit<'_> {
             (RecordKind::PackUse, counted.packs),
             (RecordKind::Roster, self.pages),
             (RecordKind::Worn, self.fragmented),
+            (RecordKind::Transition, PartitionRecord::read(self.view)?.transitions),
         ] {
             let found = self.count(&RecordKey::new(kind))?;
             if found != needed {

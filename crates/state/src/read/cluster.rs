@@ -1,15 +1,15 @@
 //! The cluster map.
 
 use crate::{
-    Failure, Fatal,
+    BeginRecovery, Failure, Fatal,
     kv::{
         self, Record,
-        admin::{cluster, volume},
+        admin::{cluster, goal, volume},
         key::RecordKey,
     },
 };
 use kvstore::Read;
-use model::{ClusterMap, Node, Partition, PartitionTable, VolumeId};
+use model::{ClusterMap, Goals, Node, Partition, PartitionTable, VolumeId};
 
 /// The cluster map; `None` before the bootstrap. Scores are not part of the state, so every volume has 100 here.
 pub fn cluster_map(view: &dyn Read) -> Result<Option<ClusterMap>, Failure> {
@@ -43,6 +43,18 @@ pub fn cluster_map(view: &dyn Read) -> Result<Option<ClusterMap>, Failure> {
         slots: PartitionTable::from_ranges(ranges)
             .map_err(|e| kv::unreadable(key.as_bytes(), e.message))?,
     }))
+}
+
+/// The redundancy goals and the former default policies.
+pub fn goals(view: &dyn Read) -> Result<Goals, Failure> {
+    let goals: Vec<goal::GoalRecord> = all(view, &goal::all())?;
+    let former: Vec<goal::FormerDefault> = all(view, &goal::former_defaults())?;
+    Ok(Goals {
+        goals: goals.into_iter().map(|record| record.goal).collect(),
+        former_defaults: former.into_iter().map(|record| (record.0, record.1)).collect(),
+        restored_epoch: super::recovery(view)?
+            .map_or(0, |recovery| BeginRecovery::first_number(recovery.era)),
+    })
 }
 
 /// The random number of each volume's last start. Servers of older releases register without one.

@@ -88,7 +88,7 @@ fn too_large(name: &ObjectName) -> Error {
 }
 
 /// The extents of a version, or those of its parts.
-fn extents_of<'a>(
+pub(crate) fn extents_of<'a>(
     view: &dyn Read,
     record: &'a version::VersionRecord,
 ) -> Result<Cow<'a, [version::ExtentRecord]>, Fatal> {

@@ -15,7 +15,7 @@ use crate::{
     },
 };
 use kvstore::Read;
-use model::{BlobId, ChunkName, Metachunk, Method, Version, VolumeId};
+use model::{BlobId, ChunkName, Metachunk, Method, PolicyName, Version, VolumeId};
 use std::collections::BTreeMap;
 
 /// A metachunk to repair, with its encoding.
@@ -23,6 +23,8 @@ use std::collections::BTreeMap;
 pub struct RepairMetachunk {
     /// The blob under which its bytes were first written.
     pub origin: BlobId,
+    /// The policy of its extent.
+    pub policy: PolicyName,
     /// How its stripes were encoded.
     pub method: Method,
     /// Its chunk locations.
@@ -38,6 +40,7 @@ pub fn metachunk_of_repair(
     let metachunk = chunk_map::read_metachunk(view, &extent, repair.metachunk)?;
     Ok(metachunk.map(|metachunk| RepairMetachunk {
         origin: extent.origin,
+        policy: extent.policy,
         method: extent.method,
         locations: metachunk,
     }))

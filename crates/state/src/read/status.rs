@@ -26,6 +26,8 @@ pub struct PartitionSummary {
     pub deletions: u64,
     /// Entries of the repair queue.
     pub repairs: u64,
+    /// Queued transitions.
+    pub transitions: u64,
     /// States in the outbox.
     pub outbox: u64,
     /// Recorded replies.
@@ -45,6 +47,7 @@ pub fn status(view: &dyn Read) -> Result<PartitionSummary, Failure> {
         feature_level: partition.feature_level,
         deletions: partition.deletions,
         repairs: partition.repairs,
+        transitions: partition.transitions,
         outbox: partition.outbox,
         requests: partition.requests,
         staged: partition.staged,

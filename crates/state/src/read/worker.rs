@@ -22,7 +22,7 @@ pub fn worker_settings(view: &dyn Read) -> Result<WorkerSettings, Failure> {
     for pair in kv::scan(view, &worker::settings()) {
         let (key, value) = pair?;
         let SettingRecord { worker, setting, .. } = kv::decode(&key, &value)?;
-        settings.0.insert(worker, setting);
+        settings.set(worker, setting);
     }
     Ok(settings)
 }

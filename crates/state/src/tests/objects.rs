@@ -3,9 +3,10 @@
 use super::harness::{START, TestPartition, container_id, properties};
 use crate::{
     AbortUpload, Command, CommandResponse, Commit, CompleteUpload, CreateUpload, DescribeObject,
-    Drain, Expire, Flush, LockContainer, LockObject, MakeCurrent, PropertyChanges, Purge,
-    RemoveObject, RemoveParts, StoreObject, StorePack, StorePart, Truncate, Unpack,
-    UpdateContainer, UpdateObject, VERSIONS_ENABLED, read,
+    Drain, Expire, FinishTransition, Flush, LockContainer, LockObject, MakeCurrent,
+    PropertyChanges, Purge, QueueTransition, RemoveObject, RemoveParts, ReplaceExtent, SetGoal,
+    StoreObject, StorePack, StorePart, Truncate, Unpack, UpdateContainer, UpdateObject,
+    VERSIONS_ENABLED, read,
 };
 use model::{
     ContainerId, ContainerLock, DefaultRetention, DescriptionChanges, ListQuery, ListedName,
@@ -30,7 +31,7 @@ macro_rules! commands {
 
 commands!(Commit DescribeObject Drain Flush LockObject MakeCurrent Purge RemoveObject StoreObject
     Truncate UpdateContainer UpdateObject AbortUpload CompleteUpload CreateUpload RemoveParts StorePart
-    StorePack Unpack);
+    StorePack Unpack QueueTransition FinishTransition ReplaceExtent SetGoal);
 
 pub(super) fn container() -> ContainerId {
     container_id("a", "c")

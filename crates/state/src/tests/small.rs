@@ -73,7 +73,7 @@ impl TestPartition {
             content_bytes += content.size;
         }
         let extent = extent(BlobId::new(Slot(7), [number; 14]), content_bytes + 100, 3, self.time);
-        StorePack { extent, content_bytes, moves, delete_grace: 1000, reserved: None }
+        StorePack { extent, content_bytes, moves, delete_grace: 1000, relabel: Vec::new() }
     }
 
     /// Builds a pack of all small objects.

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PartRecord {
+    /// The blob that the part was uploaded as. A re-encoded extent has another.
     pub(crate) blob: BlobId,
     pub(crate) time: u64,
     pub(crate) hash: Hash,

@@ -3,11 +3,14 @@
 use crate::{
     CommandResponse, InitCluster,
     error::ApplyError,
-    kv::{self, admin::cluster},
+    kv::{
+        self,
+        admin::{cluster, goal},
+    },
     machine::{ApplyContext, validate},
     reason::Reason,
 };
-use model::{ClusterId, Node, NodeId, PartitionId, PartitionTable, Policy, PolicyName};
+use model::{ClusterId, Node, NodeId, PartitionId, PartitionTable, Policy, PolicyName, level};
 
 /// Maximum number of data partitions of a cluster.
 const MAX_PARTITIONS: u32 = 4096;
@@ -77,6 +80,9 @@ pub(crate) fn set_policy(
     let before: Option<cluster::PolicyRecord> = kv::get(&cx.txn, key.as_bytes())?;
     let default = make_default && cluster.default_policy != policy.name;
     if before.as_ref() != Some(&record) || default {
+        if default || cluster.default_policy == policy.name {
+            record_former_defaults(cx, &cluster.default_policy, policy)?;
+        }
         if default {
             cluster.default_policy = policy.name.clone();
         }
@@ -84,6 +90,25 @@ pub(crate) fn set_policy(
         save_changed(cx, cluster)?;
     }
     Ok(CommandResponse::Done)
+}
+
+/// Records the policies that objects no longer get by default, so that their objects keep their storage class.
+fn record_former_defaults(
+    cx: &mut ApplyContext,
+    old: &PolicyName,
+    new: &Policy,
+) -> Result<(), ApplyError> {
+    if cx.partition.feature_level < level::REENCODING {
+        return Ok(());
+    }
+    let old: cluster::PolicyRecord = kv::required(&cx.txn, &cluster::policy_key(old))?;
+    for name in old.small.map(|small| small.policy).into_iter().chain([old.name]) {
+        if name != new.name && new.small.as_ref().is_none_or(|small| small.policy != name) {
+            let (key, now) = (goal::former_defaults().name(name.as_str()), cx.now());
+            kv::put(&mut cx.txn, key, &goal::FormerDefault(name, now))?;
+        }
+    }
+    Ok(())
 }
 
 /// Sets the address of a metadata node.

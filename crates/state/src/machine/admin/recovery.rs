@@ -93,6 +93,13 @@ fn adopt_in(
     Ok(adopted)
 }
 
+/// Counts the chunks of an adopted blob. Rejected outside a recovery.
+pub(crate) fn count_adopted(cx: &mut ApplyContext, chunks: u64) -> Result<(), ApplyError> {
+    let mut recovery = in_progress(cx)?;
+    recovery.adopted += chunks;
+    save(cx, &recovery).map(drop)
+}
+
 pub(crate) fn record(
     cx: &mut ApplyContext,
     pass: &RecoveryPass,

@@ -32,7 +32,7 @@ pub(crate) fn set(
     command: &SetWorker,
 ) -> Result<CommandResponse, ApplyError> {
     let SetWorker { worker, change } = *command;
-    change.check(worker).map_err(|_| Reason::InvalidWorkerChange { worker, change })?;
+    change.check_for(worker).map_err(|_| Reason::InvalidWorkerChange { worker, change })?;
     let cluster = cluster::existing(cx)?;
     let mut setting = read::worker_settings(&cx.txn)?.of(worker);
     if let Some(seconds) = change.pause_seconds {

@@ -55,6 +55,16 @@ pub(crate) fn write_tombstone(
     kv::put(&mut cx.txn, tombstone::expiry_key(at, blob), &IndexEntry)
 }
 
+/// Writes the tombstone of a committed blob that may have one already, whose expiry must not remove the new one.
+pub(crate) fn renew_tombstone(cx: &mut ApplyContext, blob: &BlobId) -> Result<(), Fatal> {
+    let earlier: Option<tombstone::BlobTombstone> =
+        kv::get(&cx.txn, tombstone::key(blob).as_bytes())?;
+    if let Some(earlier) = earlier {
+        cx.txn.delete(tombstone::expiry_key(earlier.written_at, blob).into_bytes());
+    }
+    write_tombstone(cx, blob, true)
+}
+
 /// Rejects a blob that was committed or has a tombstone.
 pub(crate) fn check_committable(cx: &ApplyContext, blob: &BlobId) -> Result<(), ApplyError> {
     check_uncommitted(cx, blob)?;

@@ -5,7 +5,7 @@ mod check;
 use super::{blob, repair, staging};
 use crate::{
     ChunkMapSource, CommitExtent, Fatal, MAX_EXTENTS, MAX_INLINE_METACHUNKS, MAX_METACHUNKS,
-    METACHUNKS_PER_PAGE, SmallVersion,
+    METACHUNKS_PER_PAGE, SmallVersion, VersionKey,
     error::ApplyError,
     kv::{
         self,
@@ -19,7 +19,7 @@ use crate::{
     machine::ApplyContext,
     reason::Reason,
 };
-use model::{BlobId, ContainerId, MAX_WIDTH, Metachunk, ObjectName, Version};
+use model::{BlobId, ContainerId, MAX_WIDTH, Metachunk, ObjectName, PolicyName, Version};
 use std::collections::BTreeSet;
 
 pub(crate) use check::{above_watermark, chunk_map, prepared_for};
@@ -33,6 +33,14 @@ pub(crate) struct VersionRef<'a> {
 }
 
 impl VersionRef<'_> {
+    pub(crate) fn key(self) -> VersionKey {
+        VersionKey {
+            container: *self.container,
+            object: self.object.clone(),
+            version: self.version,
+        }
+    }
+
     /// The record that maps a blob to this version.
     pub(crate) fn owner(self) -> BlobOwner {
         let Self { container, object, version } = self;
@@ -42,6 +50,12 @@ impl VersionRef<'_> {
 
 impl<'a> From<&'a SmallVersion> for VersionRef<'a> {
     fn from(at: &'a SmallVersion) -> Self {
+        Self { container: &at.container, object: &at.object, version: at.version }
+    }
+}
+
+impl<'a> From<&'a VersionKey> for VersionRef<'a> {
+    fn from(at: &'a VersionKey) -> Self {
         Self { container: &at.container, object: &at.object, version: at.version }
     }
 }
@@ -61,6 +75,11 @@ impl CheckedExtents<'_> {
             summary.durable.saturating_sub(extent.method.data() as u32)
         };
         self.0.iter().map(more).min().unwrap_or(MAX_WIDTH as u32)
+    }
+
+    /// The policy of each extent.
+    pub(crate) fn policies(&self) -> impl Iterator<Item = &PolicyName> {
+        self.0.iter().map(|(extent, _)| &extent.policy)
     }
 
     /// The number of positions without a chunk.
@@ -132,6 +151,27 @@ pub(crate) fn check_within<'a>(
         return Err(Reason::TooManyInlineRows { rows: inline, max: max_metachunks }.into());
     }
     Ok(CheckedExtents(checked))
+}
+
+/// Checks an extent with these metachunks that a recovery found on the volumes. It only has to be readable.
+pub(crate) fn check_adopted<'a>(
+    cx: &ApplyContext,
+    extent: &'a CommitExtent,
+    metachunks: &[Metachunk],
+) -> Result<CheckedExtents<'a>, ApplyError> {
+    check::shape(extent.method, extent.chunk_blocks)?;
+    blob::check_committable(cx, &extent.blob)?;
+    let mut summary = ChunkMapSummary::EMPTY;
+    for (number, metachunk) in metachunks.iter().enumerate() {
+        let unmoved = Metachunk { rewritten: Vec::new(), ..metachunk.clone() };
+        match check::metachunk(extent.method, extent.chunk_blocks, number, &unmoved) {
+            Err(Reason::TooFewDurableChunks { durable, .. }) if durable >= extent.method.data() => {
+            }
+            result => result?,
+        }
+        summary.add(metachunk);
+    }
+    Ok(CheckedExtents(vec![(extent, summary)]))
 }
 
 fn staged_summary(
@@ -243,7 +283,7 @@ fn queue_dropped(
 }
 
 /// Writes a version record without updating counters or indexes. Outside `revisions`, only the location of its data
-/// may have changed.
+/// and its policy may have changed.
 pub(crate) fn write_version(
     cx: &mut ApplyContext,
     target: VersionRef,

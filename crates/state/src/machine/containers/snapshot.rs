@@ -15,7 +15,7 @@ use crate::{
     machine::{
         ApplyContext,
         accounts::outbox,
-        chunks::extents,
+        chunks::{extents, transitions},
         multipart::{assembly::PartAssembly, orphan_parts},
         objects::{
             commit::check_content_id,
@@ -142,6 +142,7 @@ pub(crate) fn with_body(
     if let &ImportBody::Parts { content, upload, ref parts } = body {
         let assembly = PartAssembly::check(cx, object, upload, parts)?;
         check_content_id(cx, id, &content)?;
+        transitions::unify(cx, object.at(version), &record.policy, &assembly.policies)?;
         let (size, body) = (assembly.bytes(), assembly.write(cx, container, version)?);
         return Ok(VersionRecord { blob: BlobId(upload.0), content, size, body, ..record });
     }
@@ -156,6 +157,7 @@ pub(crate) fn with_body(
     let (chunks, bytes) = extents.as_deref().map_or((&[][..], 0), |extents| (extents, size));
     let added = extents::check_data(cx, id, &blob, chunks, bytes)?;
     check_content_id(cx, id, &content)?;
+    transitions::unify(cx, object.at(version), &record.policy, added.policies())?;
     let written = extents::write(cx, object.at(version), &[], &added)?;
     let body = if extents.is_some() { VersionBody::Extents(written) } else { VersionBody::Drained };
     Ok(VersionRecord { blob, content, size, hash, md5, body, ..record })

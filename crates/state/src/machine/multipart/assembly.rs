@@ -16,7 +16,8 @@ use crate::{
     machine::{ApplyContext, objects::revisions::ObjectAddress},
     reason::Reason,
 };
-use model::{Hash, MAX_PARTS, Method, UploadId, Version};
+use model::{Hash, MAX_PARTS, Method, PolicyName, UploadId, Version};
+use std::collections::BTreeSet;
 
 /// The layout of an open upload of an object, or *not found*.
 pub(crate) fn open(
@@ -36,6 +37,8 @@ pub(crate) struct PartAssembly {
     open: UploadLayout,
     selected: UploadLayout,
     method: Option<Method>,
+    /// The policies of the selected parts.
+    pub(crate) policies: BTreeSet<PolicyName>,
 }
 
 impl PartAssembly {
@@ -49,19 +52,20 @@ impl PartAssembly {
         let open = open(cx, object, &upload)?;
         check_order(&selection.runs)?;
         let mut selected = UploadLayout { parts: 0, bytes: 0, ..open.clone() };
-        let (mut blobs, mut method) = (Vec::new(), None);
+        let (mut blobs, mut method, mut policies) = (Vec::new(), None, BTreeSet::new());
         for &(first, last) in &selection.runs {
             for entry in part::from(&cx.txn, upload, first).take((last - first + 1) as usize) {
                 let (number, part) = entry?;
                 selected.push(number, part.size());
                 blobs.push((number, part.blob));
+                policies.extend(part.extent.as_ref().map(|extent| extent.policy.clone()));
                 method = method.or(part.extent.map(|extent| extent.method));
             }
         }
         if SelectedParts::of(blobs) != *selection {
             return Err(Reason::PartsChanged { upload }.into());
         }
-        Ok(Self { upload, digest: selection.digest, open, selected, method })
+        Ok(Self { upload, digest: selection.digest, open, selected, method, policies })
     }
 
     pub(crate) fn bytes(&self) -> u64 {
@@ -76,7 +80,7 @@ impl PartAssembly {
         container: &mut ContainerRecord,
         version: Version,
     ) -> Result<VersionBody, Fatal> {
-        let Self { upload, digest, open, mut selected, method } = self;
+        let Self { upload, digest, open, mut selected, method, .. } = self;
         orphan_parts::close(cx, container, &upload, &open);
         if selected.parts < open.parts {
             let key = kv::multipart::orphan_parts::key(cx.now(), &upload);

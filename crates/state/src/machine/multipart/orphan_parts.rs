@@ -129,5 +129,6 @@ pub(crate) fn remove_part(
     if let Some(extent) = &part.extent {
         remove::extent(cx, extent, 0)?;
     }
-    remove::disown(cx, &part.blob)
+    // After a re-encoding, only the blob of the extent has an owner.
+    remove::disown(cx, part.extent.as_ref().map_or(&part.blob, |extent| &extent.blob))
 }

@@ -20,7 +20,7 @@ use crate::{
         chunks::{
             blob,
             extents::{self, CheckedExtents},
-            remove,
+            remove, transitions,
         },
         multipart::assembly::PartAssembly,
         packs::inline,
@@ -156,6 +156,12 @@ pub(crate) fn create(
     let body = match source {
         VersionData::Extents(added) => {
             check_quota(revisions.container, command.size, before)?;
+            transitions::unify(
+                cx,
+                revisions.object.at(version),
+                &command.policy,
+                added.policies(),
+            )?;
             VersionBody::Extents(extents::write(cx, revisions.object.at(version), &[], added)?)
         }
         VersionData::Bytes(bytes) => {
@@ -163,7 +169,10 @@ pub(crate) fn create(
             inline::write(cx, revisions.object.at(version), bytes)?
         }
         // The parts already count against the quota.
-        VersionData::Parts(parts) => parts.write(cx, revisions.container, version)?,
+        VersionData::Parts(parts) => {
+            transitions::unify(cx, revisions.object.at(version), &command.policy, &parts.policies)?;
+            parts.write(cx, revisions.container, version)?
+        }
     };
     let numbered = versioning.keeps_versions();
     let until = command.delete_at.filter(|_| revisions.is_kept_after_expiry(numbered));
@@ -268,6 +277,7 @@ fn append(
         (record.hash, record.md5) = (None, None);
     }
     extents.extend(written);
+    transitions::unify(cx, revisions.object.at(version), &record.policy, added.policies())?;
     record.size = record.size.saturating_add(command.size);
     record.modified = cx.now();
     let until = revisions.current_until().and(command.delete_at);

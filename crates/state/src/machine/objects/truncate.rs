@@ -14,7 +14,10 @@ use crate::{
     },
     machine::{
         ApplyContext,
-        chunks::extents::{self, CheckedExtents},
+        chunks::{
+            extents::{self, CheckedExtents},
+            transitions,
+        },
     },
     reason::Reason,
 };
@@ -66,6 +69,7 @@ fn cut(
     if let VersionBody::Extents(extents) = &mut record.body {
         extents.extend(extents::write(cx, revisions.object.at(*version), extents, &tail)?);
     }
+    transitions::unify(cx, revisions.object.at(*version), &record.policy, tail.policies())?;
     record.size = command.size;
     (record.hash, record.md5, record.checksum) = (None, None, None);
     record.modified = cx.now();

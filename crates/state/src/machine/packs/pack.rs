@@ -7,7 +7,10 @@ use crate::{
     kv::{
         self, IndexEntry,
         chunks::owner::NO_VERSION,
-        objects::version::{self, VersionBody, VersionRecord},
+        objects::{
+            transition,
+            version::{self, VersionBody, VersionRecord},
+        },
         packs::{
             pack::{self, PackRecord, PackUse},
             pack_index,
@@ -17,7 +20,7 @@ use crate::{
         ApplyContext,
         chunks::{
             extents::{self, VersionRef},
-            remove,
+            remove, transitions,
         },
     },
     reason::Reason,
@@ -82,7 +85,18 @@ fn move_all(
     let (mut page, mut objects, mut bytes, mut end) =
         (pack_index::PackIndexPage::default(), 0, 0, 0);
     for next in &command.moves {
-        let Some(record) = version::read_if_unmoved(&cx.txn, &next.from)? else { continue };
+        let Some(mut record) = version::read_if_unmoved(&cx.txn, &next.from)? else { continue };
+        if !command.relabel.is_empty() {
+            let at = VersionRef::from(&next.from).key();
+            match transition::requested(&cx.txn, &at)? {
+                Some(request) if command.relabel.contains(&request) => {
+                    transitions::remove(cx, &at)?
+                }
+                _ if command.relabel.contains(&record.policy) => {}
+                _ => continue,
+            }
+            record.policy = pack.extent.policy.clone();
+        }
         end = check_move(pack, next, &record, end)?;
         (objects, bytes) = (objects + 1, bytes + record.size);
         if let VersionBody::Packed { .. } = record.body {

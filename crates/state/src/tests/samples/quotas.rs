@@ -1,4 +1,4 @@
-//! The commands of feature level 12.
+//! The commands of feature level 12 for quotas and access keys.
 
 use crate::{Command, PutAccessKey, WithinQuota};
 use model::{Quota, Rules, Sealed, Usage, level};

@@ -38,7 +38,8 @@ pub(crate) fn chunk_map(
     Ok(summary)
 }
 
-fn metachunk(
+/// The quorum is checked last, because an adoption waives it.
+pub(super) fn metachunk(
     method: Method,
     chunk_blocks: u32,
     number: usize,

@@ -1,0 +1,50 @@
+//! The queue of transitions: at most one request for each version.
+
+use super::extents::VersionRef;
+use crate::{
+    Fatal, VersionKey,
+    kv::{
+        self,
+        objects::transition::{self, TransitionRecord},
+    },
+    machine::ApplyContext,
+};
+use model::{PolicyName, level};
+
+/// Queues a request, in place of any earlier one.
+pub(crate) fn put(
+    cx: &mut ApplyContext,
+    at: &VersionKey,
+    policy: &PolicyName,
+) -> Result<(), Fatal> {
+    remove(cx, at)?;
+    cx.partition.transitions += 1;
+    let record = TransitionRecord { policy: policy.clone(), queued: cx.now(), reserved: None };
+    kv::put(&mut cx.txn, transition::key(at), &record)
+}
+
+pub(crate) fn remove(cx: &mut ApplyContext, at: &VersionKey) -> Result<(), Fatal> {
+    let key = transition::key(at).into_bytes();
+    if cx.has(&key)? {
+        cx.txn.delete(key);
+        cx.partition.transitions = cx.partition.transitions.saturating_sub(1);
+    }
+    Ok(())
+}
+
+/// Requests `policy` for a version that has data under `others`, unless they all equal it or a request is queued.
+/// An append that overlaps a transition brings such data, and so does a link to a half-converted version.
+pub(crate) fn unify<'a>(
+    cx: &mut ApplyContext,
+    target: VersionRef,
+    policy: &PolicyName,
+    others: impl IntoIterator<Item = &'a PolicyName>,
+) -> Result<(), Fatal> {
+    if cx.partition.feature_level >= level::REENCODING
+        && others.into_iter().any(|other| other != policy)
+        && transition::requested(&cx.txn, &target.key())?.is_none()
+    {
+        put(cx, &target.key(), policy)?;
+    }
+    Ok(())
+}
