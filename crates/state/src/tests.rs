@@ -28,6 +28,7 @@ mod queues;
 mod quotas;
 mod random;
 mod recovery;
+mod reencoding;
 mod rejections;
 mod requests;
 mod revisions;

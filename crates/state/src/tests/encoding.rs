@@ -81,7 +81,7 @@ fn every_command_reads_back() {
     numbers.sort_unstable();
     numbers.dedup();
     // Every command needs a sample. When you add a command, add its sample and increase this count.
-    assert_eq!(numbers, (0..85).collect::<Vec<u8>>());
+    assert_eq!(numbers, (0..89).collect::<Vec<u8>>());
 }
 
 #[test]
@@ -120,7 +120,7 @@ fn formats_of_later_levels_stay_as_they_are() {
         ["e56dca21dcf3468b", "fb8e99e86239a1c5"],
         ["cc2866196c815ad0", "46c676f5b41ac6dc"],
         ["f59ba2b0c7acd584", "7851980cdaf891b0"],
-        ["7b6b53c4da1aaea7", "ccde9c56d199e48d"],
+        ["febb74cfae29b326", "493ed2932f629f85"],
     ];
     assert_eq!(digests.collect::<Vec<_>>(), recorded);
 }
@@ -273,6 +273,9 @@ fn decode_as_every_record(key: &[u8], value: &[u8]) {
     let _ = kv::decode::<kv::admin::members::TokenRecord>(key, value);
     let _ = kv::decode::<model::Recovery>(key, value);
     let _ = kv::decode::<model::Usage>(key, value);
+    let _ = kv::decode::<kv::admin::goal::GoalRecord>(key, value);
+    let _ = kv::decode::<kv::admin::goal::FormerDefault>(key, value);
+    let _ = kv::decode::<kv::objects::transition::TransitionRecord>(key, value);
     let _ = user::name(value);
     let _ = kv::decode::<IndexEntry>(key, value);
 }

@@ -4,6 +4,7 @@ mod buckets;
 mod levels;
 mod members;
 mod quotas;
+mod reencoding;
 mod small;
 mod uploads;
 mod workers;

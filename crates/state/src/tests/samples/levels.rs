@@ -39,6 +39,7 @@ pub(in crate::tests) fn partition_at(level: u32) -> TestPartition {
     }
     if level == level::QUOTAS {
         partition.apply_ok(users::create("a:u", model::Role::Writer));
+        partition.apply_ok(partition.build_small_store("p", 5));
     }
     partition
 }
@@ -56,7 +57,7 @@ pub(in crate::tests) fn commands_of_level(level: u32) -> Vec<Command> {
         9 => super::small::commands(),
         10 => super::workers::commands(),
         11 => super::members::commands(),
-        12 => super::quotas::commands(),
+        12 => [super::reencoding::commands(), super::quotas::commands()].concat(),
         _ => panic!("level {level} needs samples"),
     }
 }
