@@ -6,12 +6,15 @@ mod slow;
 use crate::Config;
 use kvstore::Store;
 use model::{
-    Administrative, ClusterMap, Error, Liveness, Members, Subject, VolumeId, VolumeReport,
+    Administrative, ClusterMap, Error, Goals, Liveness, Members, Subject, VolumeId, VolumeReport,
     WorkerSettings,
 };
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::{sync::watch, time::Instant};
+
+/// A cluster map, and the goals of the same epoch.
+type MapAndGoals = (Arc<ClusterMap>, Arc<Goals>);
 
 /// A volume's latest heartbeat.
 #[derive(Debug, Clone)]
@@ -38,7 +41,7 @@ pub struct ClusterRegistry {
     /// Percentage of each volume that is reserved for repairs.
     repair_reserve_percent: u8,
     slow: Mutex<slow::SlowVolumes>,
-    logged_map_cache: Mutex<Option<(u64, Arc<ClusterMap>)>>,
+    logged_map_cache: Mutex<Option<(u64, MapAndGoals)>>,
     settings: Mutex<Option<(u64, Arc<WorkerSettings>)>>,
     members: Mutex<Option<(u64, Arc<Members>)>>,
     current: Mutex<Option<MergedMap>>,
@@ -85,11 +88,20 @@ impl ClusterRegistry {
 
     /// The map as recorded in the Raft log, without the volumes' latest reports.
     pub fn logged_map(&self) -> Result<Arc<ClusterMap>, Error> {
+        Ok(self.logged()?.0)
+    }
+
+    /// The redundancy goals.
+    pub fn goals(&self) -> Result<Arc<Goals>, Error> {
+        Ok(self.logged()?.1)
+    }
+
+    fn logged(&self) -> Result<MapAndGoals, Error> {
         let applied = *self.applied.borrow();
-        if let Some((at, map)) = &*self.logged_map_cache.lock()
+        if let Some((at, logged)) = &*self.logged_map_cache.lock()
             && *at == applied
         {
-            return Ok(map.clone());
+            return Ok(logged.clone());
         }
         let view = self.directory.snapshot();
         let map = state::read::cluster_map(&*view)
@@ -102,9 +114,10 @@ impl ClusterRegistry {
                      all reached each other",
                 )
             })?;
-        let map = Arc::new(map);
-        *self.logged_map_cache.lock() = Some((applied, map.clone()));
-        Ok(map)
+        let goals = state::read::goals(&*view).map_err(|e| Error::internal(e.to_string()))?;
+        let logged = (Arc::new(map), Arc::new(goals));
+        *self.logged_map_cache.lock() = Some((applied, logged.clone()));
+        Ok(logged)
     }
 
     /// The settings of the workers; their defaults while the directory cannot be read.
@@ -154,30 +167,35 @@ impl ClusterRegistry {
 
     /// The map with the volumes' reports of at most a tenth of a second ago, for placement.
     pub fn map(&self) -> Result<Arc<ClusterMap>, Error> {
-        self.merged_map(|current| &current.map)
+        Ok(self.map_and_goals()?.0)
+    }
+
+    /// Like [`Self::map`], with the goals of the same epoch.
+    pub fn map_and_goals(&self) -> Result<MapAndGoals, Error> {
+        let (logged, goals) = self.logged()?;
+        Ok((self.merged_map(logged, |current| &current.map), goals))
     }
 
     /// Like [`Self::map`], but for repairs and moves, which may use the space reserved for them.
     pub fn map_for_repairs(&self) -> Result<Arc<ClusterMap>, Error> {
-        self.merged_map(|current| &current.for_repairs)
+        Ok(self.merged_map(self.logged_map()?, |current| &current.for_repairs))
     }
 
     fn merged_map(
         &self,
+        logged: Arc<ClusterMap>,
         select: fn(&MergedMap) -> &Arc<ClusterMap>,
-    ) -> Result<Arc<ClusterMap>, Error> {
-        let logged = self.logged_map()?;
+    ) -> Arc<ClusterMap> {
         let mut current = self.current.lock();
         if let Some(current) = &*current
             && Arc::ptr_eq(&current.logged, &logged)
             && current.at.elapsed() < CACHE_LIFETIME
         {
-            return Ok(select(current).clone());
+            return select(current).clone();
         }
         let for_repairs = Arc::new(self.with_reports(ClusterMap::clone(&logged)));
         let map = reserve_repair_space(for_repairs.clone(), self.repair_reserve_percent);
-        Ok(select(current.insert(MergedMap { logged, map, for_repairs, at: Instant::now() }))
-            .clone())
+        select(current.insert(MergedMap { logged, map, for_repairs, at: Instant::now() })).clone()
     }
 
     fn with_reports(&self, mut map: ClusterMap) -> ClusterMap {

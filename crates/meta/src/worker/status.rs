@@ -12,6 +12,7 @@ use diagnosis::{
 };
 use model::{ClusterMap, Error, Liveness, NodeId, PartitionId, PartitionTable, PolicyName, level};
 use state::read::{self, VolumeScan};
+use std::collections::BTreeSet;
 
 /// Maximum repair queue entries scanned for chunks of lost volumes. The status is requested every second, and the exact
 /// number matters only when a volume is almost empty.
@@ -92,12 +93,15 @@ impl Node {
     }
 
     fn policies_in_use(&self, partition: &Partition) -> Result<Vec<PolicyName>, Error> {
-        match partition.is_leader() {
-            true => {
-                self.policies.scan(partition.id(), &*partition.local_view()).map_err(internal_error)
-            }
-            false => Ok(Vec::new()),
+        if !partition.is_leader() {
+            return Ok(Vec::new());
         }
+        let names =
+            self.policies.scan(partition.id(), &*partition.local_view()).map_err(internal_error)?;
+        // The status is also served before the bootstrap, when there are no goals to read.
+        let goals = self.registry.goals().unwrap_or_default();
+        let resolved: BTreeSet<_> = names.iter().map(|name| goals.resolve(name).clone()).collect();
+        Ok(Vec::from_iter(resolved))
     }
 
     fn repair_status(&self, partition: PartitionId) -> RepairStatus {

@@ -18,10 +18,8 @@ use tonic::{Request, Response, Status};
 const CLOCK_SLACK_SECONDS: i64 = 5;
 
 impl Services {
-    async fn cluster_map(&self, from_leader: bool) -> Result<Arc<ClusterMap>, RequestError> {
-        if from_leader {
-            drop(self.node.directory().linearizable_view().await?);
-        }
+    pub(super) async fn latest_map(&self) -> Result<Arc<ClusterMap>, RequestError> {
+        drop(self.node.directory().linearizable_view().await?);
         Ok(self.node.registry.map()?)
     }
 
@@ -29,7 +27,7 @@ impl Services {
         &self,
         message: v1::RegisterVolumeRequest,
     ) -> Result<v1::RegisterVolumeResponse, RequestError> {
-        let map = self.cluster_map(true).await?;
+        let map = self.latest_map().await?;
         if !message.cluster.is_empty() {
             let cluster = ClusterId::try_from(&message.cluster[..])?;
             if cluster != map.cluster {
@@ -227,7 +225,7 @@ impl Services {
     /// Rejects marking out a volume that is up. Its chunks are not lost, and moving them is better than rebuilding
     /// them.
     async fn check_volume_is_down(&self, id: VolumeId) -> Result<(), RequestError> {
-        let map = self.cluster_map(true).await?;
+        let map = self.latest_map().await?;
         let is_up = map.volume(id).is_some_and(|v| v.liveness == model::Liveness::Up);
         if !is_up {
             return Ok(());
@@ -300,10 +298,19 @@ impl Directory for Services {
         &self,
         request: Request<v1::GetMapRequest>,
     ) -> Result<Response<v1::ClusterMap>, Status> {
-        let map = self.cluster_map(request.into_inner().leader).await.map_err(error_status)?;
+        if request.into_inner().leader {
+            drop(self.node.directory().linearizable_view().await.map_err(error_status)?);
+        }
+        let (map, goals) = self.node.registry.map_and_goals().map_err(error_status)?;
+        let goals = Some(Arc::unwrap_or_clone(goals).into());
         let time = self.node.cluster_time().unwrap_or(0);
         let small_bytes = self.announced_inline_limit();
-        Ok(Response::new(v1::ClusterMap { time, small_bytes, ..ClusterMap::clone(&map).into() }))
+        Ok(Response::new(v1::ClusterMap {
+            time,
+            small_bytes,
+            goals,
+            ..ClusterMap::clone(&map).into()
+        }))
     }
 
     async fn register_volume(

@@ -7,7 +7,7 @@ use crate::{
     worker::{PartitionLeader, reconcile::listing::VolumeArea},
 };
 use futures::future::try_join_all;
-use model::{BlobId, ChunkName, Error, PartitionId, Volume, VolumeId, WorkerChange};
+use model::{BlobId, ChunkName, Error, PartitionId, Volume, VolumeId, WorkerChange, WorkerId};
 use proto::{
     convert::setting_to,
     v1::{self, list_garbage_response::Chunk, mark_volume_request, upkeep_server::Upkeep},
@@ -23,14 +23,14 @@ impl Services {
         &self,
         message: v1::SetWorkerRequest,
     ) -> Result<v1::SetWorkerResponse, RequestError> {
-        let worker = message.worker.parse()?;
+        let worker: WorkerId = message.worker.parse()?;
         let change = WorkerChange {
             pause_seconds: message.pause_seconds,
             rate: message.rate.map(|rate| rate.value),
             period_seconds: message.period_seconds.map(|period| period.value),
             run: message.run,
         };
-        let settings = change.of_settings(worker);
+        let settings = worker.released().map_or(change, |worker| change.of_settings(worker));
         let command = Command::SetWorker(SetWorker { worker, change: settings });
         self.propose(self.node.directory(), &message.request_id, command).await?;
         if change.run && !settings.run {
@@ -156,6 +156,13 @@ impl Upkeep for Services {
         request: Request<v1::SetWorkerRequest>,
     ) -> Result<Response<v1::SetWorkerResponse>, Status> {
         self.change_worker(request.into_inner()).await.map(Response::new).map_err(error_status)
+    }
+
+    async fn set_goal(
+        &self,
+        request: Request<v1::SetGoalRequest>,
+    ) -> Result<Response<v1::Empty>, Status> {
+        self.change_goal(request.into_inner()).await.map(Response::new).map_err(error_status)
     }
 
     async fn mark_volume(

@@ -1,0 +1,73 @@
+//! Sets a redundancy goal. The caller chooses the code; the leader checks that the cluster can meet the goal with it.
+
+use crate::{consensus::partition::RequestError, service::Services};
+use model::{Administrative, Class, ClusterMap, Error, Failures, Goal, Method, Policy, Volume};
+use proto::v1;
+use state::{Command, SetGoal};
+
+impl Services {
+    pub(super) async fn change_goal(
+        &self,
+        message: v1::SetGoalRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        let (Some(goal), Some(policy)) = (message.goal, message.policy) else {
+            return Err(Error::invalid("the goal or its policy is missing").into());
+        };
+        let Goal { policy: name, failures, replaces, epoch } = goal.try_into()?;
+        let policy = Policy::try_from(policy)?;
+        if name != policy.name {
+            let why = format!("the goal is for policy {name}, not for {}", policy.name);
+            return Err(Error::invalid(why).into());
+        }
+        let class: Option<Class> = message.class.map(|class| class.parse()).transpose()?;
+        let map = self.latest_map().await?;
+        // With an earlier epoch, the state machine rejects the command, or repeats its reply to an earlier attempt.
+        if epoch >= map.epoch {
+            check_volumes(&map, class.as_ref(), failures, policy.method)?;
+            check_voters(self.node.registry.members()?.voters.len(), failures)?;
+        }
+        let make_default = message.make_default;
+        let command = SetGoal { policy, class, failures, replaces, make_default, epoch };
+        self.propose(
+            self.node.directory(),
+            &message.request_id,
+            Command::SetGoal(Box::new(command)),
+        )
+        .await?;
+        Ok(v1::Empty {})
+    }
+}
+
+fn check_volumes(
+    map: &ClusterMap,
+    class: Option<&Class>,
+    failures: Failures,
+    method: Method,
+) -> Result<(), Error> {
+    let stays = |volume: &&Volume| {
+        volume.class() == class
+            && matches!(volume.administrative, Administrative::In | Administrative::Locked)
+    };
+    let volumes: Vec<_> = map.volumes.iter().filter(stays).collect();
+    placement::assess_code(&volumes, failures, method).map(drop).ok_or_else(|| {
+        Error::invalid(format!(
+            "{method} cannot survive the loss of {failures} on the {} volumes in service; \
+             `cairn redundancy set --plan` recommends a goal",
+            volumes.len()
+        ))
+    })
+}
+
+fn check_voters(voters: usize, failures: Failures) -> Result<(), Error> {
+    let (needed, most) = (failures.voters(), Failures::MAX_HOSTS);
+    if failures.hosts > most {
+        return Err(Error::invalid(format!("a goal can cover the loss of {most} hosts at most")));
+    }
+    if voters < needed {
+        return Err(Error::invalid(format!(
+            "surviving the loss of {failures} needs {needed} voting metadata nodes, but the \
+             cluster has {voters}: add nodes with `cairn token --role meta` and `cairn join`"
+        )));
+    }
+    Ok(())
+}
