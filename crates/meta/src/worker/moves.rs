@@ -17,7 +17,7 @@ use model::{
     Administrative, ClusterMap, Error, Liveness, Metachunk, PassCounts, Stage, VolumeId, Worker,
     WorkerPass,
 };
-use placement::{FailureDomains, MoveDecision, VolumeBalance};
+use placement::{GoalRules, MoveDecision, VolumeBalance};
 use state::read::{self, ChunkMapCursor};
 use std::{collections::VecDeque, time::Duration};
 use tokio::{task::JoinSet, time::Instant};
@@ -187,9 +187,10 @@ impl MoveScan {
     /// Plans the moves for a page of chunk maps.
     fn plan(&mut self, leader: &PartitionLeader, page: read::ChunkMapPage) -> Result<(), Error> {
         let map = leader.node.registry.map_for_repairs()?;
-        let domains = FailureDomains::new(&map.volumes);
+        let rules = GoalRules::new(map.clone(), leader.node.registry.goals()?);
         let mut seed = u64::from_le_bytes(leader.node.seams.random_bytes());
         for extent in page.extents {
+            let spread = rules.spread(&extent);
             for (metachunk, mut locations) in (0..).zip(extent.metachunks) {
                 let key = MetachunkKey { blob: extent.blob, metachunk };
                 let mut plan =
@@ -198,9 +199,8 @@ impl MoveScan {
                 while plan.moves.len() < locations.volumes.len() {
                     seed = seed.wrapping_add(1);
                     let (candidates, balance) =
-                        ((&map.volumes[..], &domains), self.balance.as_mut());
-                    match placement::plan_move(candidates, extent.method, &locations, balance, seed)
-                    {
+                        ((&map.volumes[..], rules.domains()), self.balance.as_mut());
+                    match placement::plan_move(candidates, spread, &locations, balance, seed) {
                         MoveDecision::Move(position, target) => {
                             locations.volumes[usize::from(position)] = Some(target);
                             plan.moves.push((position, target));
@@ -221,7 +221,7 @@ impl MoveScan {
     }
 }
 
-/// Whether the loss of a host or rack would break metachunks for which better places exist.
+/// Whether a host or rack has too many chunks of metachunks for which better places exist.
 fn has_crowded_metachunks(census: &model::Census) -> bool {
     census.policies.iter().any(|count| count.crowded > 0)
 }

@@ -162,17 +162,12 @@ impl RepairAttempt {
             |position: &u8| source_chunks.len() >= needed || intact.contains(position);
         let (rebuildable, unrebuildable): (Vec<u8>, Vec<u8>) =
             assessment.lost.iter().copied().partition(has_enough_sources);
+        let spread = node.registry.goals()?.spread(&metachunk_info.policy, metachunk_info.method);
         let draw_candidate = |_| {
             let seed = u64::from_le_bytes(node.seams.random_bytes());
-            choose_targets(
-                map,
-                metachunk_info.method,
-                &metachunk_info.locations,
-                &rebuildable,
-                seed,
-            )
-            .first()
-            .copied()
+            choose_targets(map, spread, &metachunk_info.locations, &rebuildable, seed)
+                .first()
+                .copied()
         };
         let candidates: Vec<_> = (0..CANDIDATES).filter_map(draw_candidate).collect();
         let Some((position, target)) = node.repairs.target_load.least_loaded(map, &candidates)

@@ -1,13 +1,13 @@
 //! Chooses the target volumes and the source chunks of a rebuild.
 
-use model::{ClusterMap, Liveness, Metachunk, Method, VolumeId};
+use model::{ClusterMap, Liveness, Metachunk, Method, Spread, VolumeId};
 
 /// Chooses volumes for the lost `positions`, in their order. Returns fewer if there are not enough volumes. A volume
 /// with a chunk of another position is excluded, even if that chunk is lost. The volume of the lost chunk itself is
 /// eligible if it works.
 pub fn choose_targets(
     map: &ClusterMap,
-    method: Method,
+    spread: impl Into<Spread> + Copy,
     metachunk: &Metachunk,
     positions: &[u8],
     seed: u64,
@@ -29,7 +29,7 @@ pub fn choose_targets(
             .volumes
             .iter()
             .filter(|volume| volume.class() == class || keep.contains(&volume.id));
-        let replacements = placement::replacements(pool, method, &keep, &avoid, 1, seed);
+        let replacements = placement::replacements(pool, spread, &keep, &avoid, 1, seed);
         chosen.extend(replacements.first().map(|volume| (*position, *volume)));
     }
     chosen
