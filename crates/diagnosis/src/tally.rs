@@ -1,6 +1,9 @@
 //! Counts how many lost volumes the metachunks survive: now, and after the loss of each host, rack and site.
 
-use model::{BlobId, Census, Extent, Load, Margin, PolicyCount, Volume, VolumeId};
+use model::{
+    BlobId, Census, DataKind, Extent, ExtentUse, Load, Margin, PolicyCount, PolicyName, Spread,
+    StoredData, Volume, VolumeId,
+};
 use placement::FailureDomains;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,18 +19,82 @@ pub struct CensusBuilder {
     policies: Vec<(PolicyCount, Vec<Margin>)>,
     volumes: BTreeMap<VolumeId, Load>,
     lost: BTreeSet<(BlobId, u32)>,
+    stored: Vec<StoredData>,
 }
 
 impl CensusBuilder {
     /// Starts a census that treats the chunks on the volumes in `off` as unusable.
     pub fn new(volumes: &[Volume], off: BTreeSet<VolumeId>) -> Self {
-        let (policies, loads, lost) = Default::default();
-        Self { domains: FailureDomains::new(volumes), off, policies, volumes: loads, lost }
+        let (policies, loads, lost, stored) = Default::default();
+        Self { domains: FailureDomains::new(volumes), off, policies, volumes: loads, lost, stored }
+    }
+
+    /// As [`Self::add_extent`], for a plain object without a goal.
+    #[cfg(test)]
+    pub(crate) fn add(&mut self, extent: &Extent, queued: &BTreeMap<u32, u32>) {
+        let usage = ExtentUse { kind: DataKind::Plain, objects: 1, bytes: extent.length() };
+        self.add_extent(extent, usage, extent.method.into(), queued);
+    }
+
+    /// Counts a version whose data is inline.
+    pub fn add_inline(&mut self, policy: PolicyName, bytes: u64) {
+        let (method, class, margins, stored_bytes) = Default::default();
+        let kind = DataKind::Inline;
+        self.add_stored(StoredData {
+            policy,
+            method,
+            class,
+            kind,
+            margins,
+            objects: 1,
+            bytes,
+            stored_bytes,
+        });
+    }
+
+    fn add_stored(&mut self, data: StoredData) {
+        let is_alike = |sum: &&mut StoredData| {
+            (sum.margins, sum.kind, sum.method, &sum.policy, &sum.class)
+                == (data.margins, data.kind, data.method, &data.policy, &data.class)
+        };
+        let Some(sum) = self.stored.iter_mut().find(is_alike) else {
+            return self.stored.push(data);
+        };
+        sum.objects += data.objects;
+        sum.bytes += data.bytes;
+        sum.stored_bytes += data.stored_bytes;
     }
 
     /// Counts a chunk map. `queued` maps a metachunk's index to the bitmask of its positions that are queued for
     /// repair.
-    pub fn add(&mut self, extent: &Extent, queued: &BTreeMap<u32, u32>) {
+    pub fn add_extent(
+        &mut self,
+        extent: &Extent,
+        usage: ExtentUse,
+        spread: Spread,
+        queued: &BTreeMap<u32, u32>,
+    ) {
+        let margins = self.domains.margins(extent, |metachunk, position, volume| {
+            queued.get(&metachunk).is_none_or(|lost| lost >> position & 1 == 0)
+                && !self.off.contains(&volume)
+        });
+        let stored = extent.metachunks.iter().map(|metachunk| {
+            extent.method.chunk_bytes(metachunk.length) * metachunk.durable() as u64
+        });
+        self.add_stored(StoredData {
+            policy: extent.policy.clone(),
+            method: Some(extent.method),
+            class: self.domains.class_of_extent(extent).cloned(),
+            kind: usage.kind,
+            margins,
+            objects: usage.objects,
+            bytes: usage.bytes,
+            stored_bytes: stored.sum(),
+        });
+        self.add_metachunks(extent, spread, queued);
+    }
+
+    fn add_metachunks(&mut self, extent: &Extent, spread: Spread, queued: &BTreeMap<u32, u32>) {
         let (method, policy_index) = (extent.method, self.policy_index(extent));
         let (count, without) = &mut self.policies[policy_index];
         let mut domains = Vec::new();
@@ -47,7 +114,7 @@ impl CensusBuilder {
             let losses = usable - method.data() as i32;
             count.metachunks += 1;
             count.now = count.now.with(Margin { losses, metachunks: 1 });
-            count.crowded += u64::from(self.domains.is_crowded(method, &metachunk.volumes));
+            count.crowded += u64::from(self.domains.is_crowded(spread, &metachunk.volumes));
             if losses < 0 {
                 count.lost += 1;
                 if self.lost.len() < MAX_LISTED_LOST {
@@ -87,7 +154,7 @@ impl CensusBuilder {
         })
     }
 
-    /// Returns the census, and up to `MAX_LISTED_LOST` unreadable metachunks.
+    /// Returns the census without its epoch, and up to `MAX_LISTED_LOST` unreadable metachunks.
     pub fn finish(
         self,
         began_micros: u64,
@@ -108,6 +175,8 @@ impl CensusBuilder {
                 off: self.off,
                 policies,
                 volumes: self.volumes,
+                epoch: 0,
+                stored: self.stored,
             },
             self.lost,
         )

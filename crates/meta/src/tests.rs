@@ -6,6 +6,7 @@ mod clocks;
 mod cluster_time;
 mod disk;
 mod free_space;
+mod goals;
 mod hangs;
 mod harness;
 mod leaders;

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     peers::{admission_state::AdmissionState, peer_set::PeerSet},
-    storage::{applied_state::AppliedState, free_space::SpaceMonitor},
+    storage::{applied_state::AppliedState, free_space::SpaceMonitor, goal_watch::GoalWatch},
 };
 use bytes::Bytes;
 use kvstore::{Read, Store};
@@ -175,6 +175,11 @@ impl Partition {
     /// The partition's feature level, as far as this replica has applied the log.
     pub fn feature_level(&self) -> u32 {
         self.inner.replica.applied_state.level()
+    }
+
+    /// Checks applied records against the redundancy goals.
+    pub fn goal_watch(&self) -> &GoalWatch {
+        &self.inner.replica.applied_state.goal_watch
     }
 
     /// A watch on the applied log index.

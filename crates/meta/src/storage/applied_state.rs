@@ -1,6 +1,6 @@
 //! The parts of a partition's applied state that new commands depend on.
 
-use super::log_time::LogTime;
+use super::{goal_watch::GoalWatch, log_time::LogTime};
 use state::read::PartitionSummary;
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -9,6 +9,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 pub struct AppliedState {
     /// Log time.
     pub time: LogTime,
+    /// Checks applied records against the redundancy goals.
+    pub goal_watch: GoalWatch,
     level: AtomicU32,
 }
 

@@ -1,6 +1,6 @@
 //! Inline data: rejections, limits and retries.
 
-mod fixture;
+pub(super) mod fixture;
 mod packs;
 
 use super::harness::data_partition;

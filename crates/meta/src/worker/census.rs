@@ -2,12 +2,15 @@
 //! result is kept in the leader's memory, so a new leader scans again.
 
 use super::{PartitionLeader, internal_error};
-use crate::node::worker_state::census::{CensusInputs, CensusResult, PartitionCensus};
+use crate::{
+    node::worker_state::census::{CensusInputs, CensusResult, PartitionCensus},
+    storage::goal_watch::GoalCheck,
+};
 use diagnosis::CensusBuilder;
 use model::{ClusterMap, Error, PartitionReport, VolumeId, Worker};
-
+use placement::GoalRules;
 use state::read::{self, ChunkMapCursor};
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::{Instant, timeout};
 use work::{BackgroundTask, NextStep, WorkMeter};
 
@@ -23,6 +26,9 @@ const DELAY_AFTER_CHANGE: u32 = 10;
 /// After any other command, the next scan waits this multiple of the last scan's duration, and at least this long.
 /// Writes hardly change the result, because new metachunks are complete or queued for repair.
 const DELAY_AFTER_WRITES: (u32, Duration) = (1000, Duration::from_secs(60));
+
+/// Replaces [`DELAY_AFTER_WRITES`] while a goal has work left, because commands then show its progress.
+const DELAY_DURING_GOAL_WORK: (u32, Duration) = (100, Duration::from_secs(2));
 
 impl PartitionLeader {
     fn census_inputs(
@@ -80,6 +86,9 @@ impl PartitionLeader {
             !unavailable.contains(id) && load.is_some_and(|load| load.chunks > 0)
         };
         let is_unsure = !unconfirmed.is_empty() || restarted_volumes.iter().any(is_relied_on);
+        let mut reencode = self.node.workers.reencode_status(id);
+        reencode.per_second /= self.node.led_partitions().count().max(1) as u64;
+        reencode.queued = read::status(&*view).map_err(internal_error)?.transitions;
         Ok(PartitionReport {
             partition: id,
             term: self.partition.metrics().current_term,
@@ -90,18 +99,25 @@ impl PartitionLeader {
             queued: queued.map(|minimum| minimum - silent as i32),
             comparison: read::passes(&*view, Worker::Comparison).map_err(internal_error)?,
             moves: read::passes(&*view, Worker::Moves).map_err(internal_error)?,
+            goals: Arc::unwrap_or_clone(registry.goals()?),
+            weakened: last.is_some_and(|last| last.alarms != self.partition.goal_watch().alarms()),
+            reencode,
         })
     }
 }
 
 /// The census worker.
-pub(super) struct CensusWorker {
+pub(crate) struct CensusWorker {
     leader: PartitionLeader,
     scan: Option<CensusScan>,
 }
 
 struct CensusScan {
     builder: CensusBuilder,
+    check: Arc<GoalCheck>,
+    outdated: BTreeMap<i32, u64>,
+    has_goal_work: bool,
+    alarms: u64,
     cursor: ChunkMapCursor,
     began: u64,
     took: Duration,
@@ -114,11 +130,12 @@ struct CensusScan {
 impl Drop for CensusWorker {
     fn drop(&mut self) {
         self.leader.node.workers.census.edit(self.leader.partition.id(), |state| state.last = None);
+        self.leader.partition.goal_watch().set(None);
     }
 }
 
 impl CensusWorker {
-    pub(super) fn new(leader: PartitionLeader) -> Self {
+    pub(crate) fn new(leader: PartitionLeader) -> Self {
         Self { leader, scan: None }
     }
 
@@ -130,12 +147,16 @@ impl CensusWorker {
         if let Some(last) = &state.last {
             let inputs = self.leader.census_inputs(&*node.registry.map()?, &state)?;
             let (idle, took) = (last.ended.elapsed(), Duration::from_micros(last.census.took));
-            let (settings, (factor, minimum)) = (node.registry.settings(), DELAY_AFTER_WRITES);
+            let settings = node.registry.settings();
+            let (factor, minimum) =
+                if last.has_goal_work { DELAY_DURING_GOAL_WORK } else { DELAY_AFTER_WRITES };
+            let has_new_goal_work =
+                !last.has_goal_work && last.alarms != partition.goal_watch().alarms();
             let is_due = last.requests < state.requests
                 || last.inputs.epoch < settings.of(Worker::Census).requested
                 || node.time()
                     >= last.census.began.saturating_add(settings.period_micros(Worker::Census))
-                || (last.inputs != inputs
+                || ((last.inputs != inputs || has_new_goal_work)
                     && idle >= (DELAY_AFTER_CHANGE * took).max(CHECK_INTERVAL))
                 || (last.applied != applied && idle >= (factor * took).max(minimum));
             if !is_due {
@@ -144,10 +165,17 @@ impl CensusWorker {
         }
         // A new leader may not have applied everything that was acknowledged.
         drop(partition.linearizable_view().await?);
-        let map = node.registry.map()?;
+        let (map, goals) = node.registry.map_and_goals()?;
         let inputs = self.leader.census_inputs(&map, &state)?;
+        let rules = GoalRules::new(map.clone(), goals.clone());
+        let check = Arc::new(GoalCheck { rules, off: inputs.unavailable_volumes.clone() });
+        let alarms = partition.goal_watch().set((!goals.goals.is_empty()).then(|| check.clone()));
         Ok(Some(CensusScan {
             builder: CensusBuilder::new(&map.volumes, inputs.unavailable_volumes.clone()),
+            check,
+            outdated: BTreeMap::new(),
+            has_goal_work: false,
+            alarms,
             cursor: ChunkMapCursor::default(),
             began: node.time(),
             took: Duration::ZERO,
@@ -164,10 +192,23 @@ impl CensusScan {
         let (start, mut chunks) = (Instant::now(), 0);
         let page = read::chunk_maps(view, &self.cursor, STEP_RECORDS)?;
         let has_queue = read::status(view)?.repairs > 0;
-        for extent in &page.extents {
+        for (policy, bytes) in page.inline {
+            self.builder.add_inline(policy, bytes);
+        }
+        let rules = &self.check.rules;
+        for (extent, usage) in page.extents.iter().zip(page.uses) {
             let queued =
                 has_queue.then(|| read::queued_positions(view, &extent.blob)).transpose()?;
-            self.builder.add(extent, &queued.unwrap_or_default());
+            self.builder.add_extent(
+                extent,
+                usage,
+                rules.spread(extent),
+                &queued.unwrap_or_default(),
+            );
+            self.has_goal_work = self.has_goal_work || self.check.finds_work(extent, usage);
+            if usage.kind.follows_goals() && rules.needs_rewrite(extent) {
+                *self.outdated.entry(rules.margin(extent)).or_default() += usage.bytes;
+            }
             chunks += (extent.metachunks.len() * extent.method.width()) as u64;
         }
         let is_last = page.next.is_none();
@@ -198,10 +239,20 @@ impl BackgroundTask for CensusWorker {
             self.scan = Some(scan);
             return Ok(NextStep::More);
         }
-        let CensusScan { builder, began, took, inputs, requests, applied, .. } = scan;
-        let (census, lost) = builder.finish(began, took.as_micros() as u64);
-        let result =
-            CensusResult { census, lost, inputs, requests, applied, ended: Instant::now() };
+        let (mut census, lost) = scan.builder.finish(scan.began, scan.took.as_micros() as u64);
+        let CensusScan { outdated, has_goal_work, alarms, inputs, requests, applied, .. } = scan;
+        census.epoch = inputs.epoch;
+        let result = CensusResult {
+            census,
+            lost,
+            outdated,
+            has_goal_work,
+            alarms,
+            inputs,
+            requests,
+            applied,
+            ended: Instant::now(),
+        };
         let id = self.leader.partition.id();
         node.workers.census.edit(id, |state| state.last = Some(Arc::new(result)));
         Ok(NextStep::Wait(Duration::ZERO))

@@ -3,7 +3,7 @@
 //! Each worker runs in bounded steps, driven by the crate [`work`], and resumes after a restart. Most act only on the
 //! partitions that this node leads. The maintenance loops run on every node.
 
-mod census;
+pub(crate) mod census;
 pub(crate) mod damage;
 pub(crate) mod deletion;
 mod examination;
@@ -33,7 +33,7 @@ use crate::{
     consensus::partition::{Partition, RequestError},
     node::{Node, watchdog},
 };
-use model::{Error, PartitionId, Passes, Worker, level};
+use model::{Error, PartitionId, Passes, Worker, WorkerId, level};
 use state::{AdvanceWorker, Command};
 use std::{future::Future, time::Duration};
 use tokio::task::JoinSet;
@@ -142,10 +142,11 @@ impl Node {
     /// Runs a worker whenever `is_active` returns true and no operator has paused it. Never returns.
     pub async fn run_worker<W: BackgroundTask>(
         self,
-        worker: Worker,
+        worker: impl Into<WorkerId>,
         is_active: impl Fn() -> bool,
         new: impl FnMut() -> W,
     ) {
+        let worker: WorkerId = worker.into();
         let meter = self.workers.register(worker);
         let is_paused = || self.registry.settings().pause(worker, self.time()).is_some();
         work::run(worker, meter, || is_active() && !is_paused(), new).await;

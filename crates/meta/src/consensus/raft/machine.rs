@@ -241,6 +241,7 @@ impl StateMachine {
     fn install(&mut self, meta: &Meta, file: &SnapshotFile) -> io::Result<()> {
         let driver_records = raft_records(meta.last_log_id, &meta.last_membership)?;
         snapshot::restore(file, &*self.store, driver_records)?;
+        self.applied_state.goal_watch.raise_alarm();
         self.load()
     }
 
@@ -306,7 +307,7 @@ impl StateMachine {
             }
         }
         changes.extend(raft_records(Some(entry.log_id), &self.membership)?);
-        self.store.write(changes).map_err(io::Error::other)?;
+        self.applied_state.goal_watch.write(&*self.store, changes).map_err(io::Error::other)?;
         self.applied = Some(entry.log_id);
         if let Some(status) = status {
             self.applied_state.update(&status);

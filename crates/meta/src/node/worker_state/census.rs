@@ -28,6 +28,12 @@ pub(crate) struct CensusResult {
     pub(crate) census: Census,
     /// The first few metachunks that cannot be read, as blob and index.
     pub(crate) lost: BTreeSet<(BlobId, u32)>,
+    /// The bytes that goals must rewrite, by [`placement::GoalRules::margin`].
+    pub(crate) outdated: BTreeMap<i32, u64>,
+    /// Whether any extent misses its goal or needs rewriting.
+    pub(crate) has_goal_work: bool,
+    /// The alarms of the partition's goal watch when this census began.
+    pub(crate) alarms: u64,
     pub(crate) inputs: CensusInputs,
     /// The value of [`PartitionCensus::requests`] when this census began.
     pub(crate) requests: u64,

@@ -15,7 +15,7 @@ use damage_reports::DamageInbox;
 use last_copies::LastCopies;
 use locks::RepairLocks;
 use losses::LossTracker;
-use model::{VolumeId, Worker, WorkerReport};
+use model::{PartitionId, ReencodeStatus, VolumeId, WorkerId, WorkerReport};
 use parking_lot::Mutex;
 use progress::RepairProgress;
 use scheduler::RepairScheduler;
@@ -25,19 +25,20 @@ use std::{
 };
 use suspects::SuspectVolumes;
 use target_load::TargetLoad;
-use work::{RateLimiter, WorkMeter};
+use work::{MeterReading, RateLimiter, WorkMeter};
 
 /// The key of a rate limiter: a worker, and a volume if the limit applies per volume.
-type RateLimiterKey = (Worker, Option<VolumeId>);
+type RateLimiterKey = (WorkerId, Option<VolumeId>);
 
 /// The shared state of a node's workers.
 #[derive(Default)]
 pub(crate) struct WorkerState {
-    meters: Mutex<BTreeMap<Worker, Vec<WorkMeter>>>,
+    meters: Mutex<BTreeMap<WorkerId, Vec<WorkMeter>>>,
     rate_limiters: Mutex<BTreeMap<RateLimiterKey, Arc<RateLimiter>>>,
     /// Held during a long read, so that all scans of a node use at most one core.
     pub(crate) long_reads: tokio::sync::Mutex<()>,
     pub(crate) census: CensusState,
+    reencoding: Mutex<BTreeMap<PartitionId, ReencodeStatus>>,
     pub(crate) damage_reports: DamageInbox,
     pub(crate) suspects: SuspectVolumes,
     /// Held during a step of an examination, which checks a volume that lost a chunk against the metadata.
@@ -49,7 +50,7 @@ pub(crate) struct WorkerState {
 
 impl WorkerState {
     /// Registers another task of a worker, and returns its meter.
-    pub(crate) fn register(&self, worker: Worker) -> WorkMeter {
+    pub(crate) fn register(&self, worker: WorkerId) -> WorkMeter {
         let meter = WorkMeter::default();
         self.meters.lock().entry(worker).or_default().push(meter.clone());
         meter
@@ -58,26 +59,50 @@ impl WorkerState {
     /// The rate limiter of a worker, for one volume or for the whole node.
     pub(crate) fn rate_limiter(
         &self,
-        worker: Worker,
+        worker: impl Into<WorkerId>,
         volume: Option<VolumeId>,
     ) -> Arc<RateLimiter> {
-        self.rate_limiters.lock().entry((worker, volume)).or_default().clone()
+        self.rate_limiters.lock().entry((worker.into(), volume)).or_default().clone()
     }
 
-    /// One report per worker, summed over its tasks.
+    /// One report per [`model::Worker`].
     pub(crate) fn reports(&self) -> Vec<WorkerReport> {
-        let report = |(worker, meters): (&Worker, &Vec<WorkMeter>)| {
-            let readings: Vec<_> = meters.iter().map(WorkMeter::read).collect();
-            WorkerReport {
-                worker: *worker,
-                busy: readings.iter().any(|reading| reading.busy),
-                per_second: readings.iter().map(|reading| reading.per_second).sum(),
-                trouble: readings.into_iter().find_map(|reading| reading.error),
+        let report = |(worker, meters): (&WorkerId, &Vec<WorkMeter>)| {
+            let MeterReading { busy, per_second, error } = sum_readings(meters);
+            Some(WorkerReport {
+                worker: worker.released()?,
+                busy,
+                per_second,
+                trouble: error,
                 last_backup: None,
                 backup_ordered: false,
-            }
+            })
         };
-        self.meters.lock().iter().map(report).collect()
+        self.meters.lock().iter().filter_map(report).collect()
+    }
+
+    /// Records why re-encoding waits or is stuck in a partition.
+    pub(crate) fn set_reencode_status(&self, partition: PartitionId, status: ReencodeStatus) {
+        self.reencoding.lock().insert(partition, status);
+    }
+
+    /// The recorded status of a partition, with the state of the node's worker.
+    pub(crate) fn reencode_status(&self, partition: PartitionId) -> ReencodeStatus {
+        let reading =
+            self.meters.lock().get(&WorkerId::Reencode).map(|meters| sum_readings(meters));
+        let MeterReading { busy, per_second, error } = reading.unwrap_or_default();
+        let status = self.reencoding.lock().get(&partition).cloned().unwrap_or_default();
+        ReencodeStatus { busy, per_second, trouble: error, ..status }
+    }
+}
+
+/// The state of a worker, summed over its tasks.
+fn sum_readings(meters: &[WorkMeter]) -> MeterReading {
+    let readings: Vec<_> = meters.iter().map(WorkMeter::read).collect();
+    MeterReading {
+        busy: readings.iter().any(|reading| reading.busy),
+        per_second: readings.iter().map(|reading| reading.per_second).sum(),
+        error: readings.into_iter().find_map(|reading| reading.error),
     }
 }
 
@@ -102,7 +127,7 @@ pub struct RepairState {
     /// Unreferenced chunks that may be the last copies of their positions.
     pub(crate) last_copies: LastCopies,
     pub(crate) target_load: TargetLoad,
-    progress: Mutex<BTreeMap<model::PartitionId, Arc<RepairProgress>>>,
+    progress: Mutex<BTreeMap<PartitionId, Arc<RepairProgress>>>,
 }
 
 impl RepairState {
@@ -122,7 +147,7 @@ impl RepairState {
     }
 
     /// The progress of a partition.
-    pub fn progress(&self, partition: model::PartitionId) -> Arc<RepairProgress> {
+    pub fn progress(&self, partition: PartitionId) -> Arc<RepairProgress> {
         self.progress.lock().entry(partition).or_default().clone()
     }
 }

@@ -48,14 +48,14 @@ impl PackerBackend for FullPacker {
 }
 
 /// One node with six volumes and the container `a/c`.
-pub(super) struct InlineFixture {
+pub(crate) struct InlineFixture {
     pub(super) cluster: NodeCluster,
-    pub(super) services: Services,
+    pub(crate) services: Services,
     pub(super) packer: Option<PackerAttachment>,
     nodes: Vec<RunningNode>,
 }
 
-pub(super) fn request_id() -> Vec<u8> {
+pub(crate) fn request_id() -> Vec<u8> {
     rand::random::<[u8; 16]>().to_vec()
 }
 
@@ -66,7 +66,7 @@ impl InlineFixture {
         fixture
     }
 
-    pub(super) async fn start_at(level: u32) -> Self {
+    pub(crate) async fn start_at(level: u32) -> Self {
         let cluster = NodeCluster::new(1);
         cluster.free.set(1 << 40);
         let nodes = cluster.start().await;
@@ -102,7 +102,7 @@ impl InlineFixture {
     }
 
     /// A request for the object `o`, whose data is all zeros.
-    pub(super) fn request(&self, size: usize) -> v1::StoreObjectRequest {
+    pub(crate) fn request(&self, size: usize) -> v1::StoreObjectRequest {
         v1::StoreObjectRequest {
             request_id: request_id(),
             account: "a".into(),
@@ -132,7 +132,7 @@ impl InlineFixture {
     }
 
     /// Offers an object inline. Returns `stored` or the reason for chunks, and the announced size limit.
-    pub(super) async fn offer(&self, size: usize) -> (String, u32) {
+    pub(crate) async fn offer(&self, size: usize) -> (String, u32) {
         let response = self.send(self.request(size), size).await.unwrap();
         match response.outcome.unwrap() {
             Outcome::Stored(_) => ("stored".into(), response.small_bytes),
@@ -167,7 +167,7 @@ impl InlineFixture {
         self.services.node.registry.record_heartbeat(report);
     }
 
-    pub(super) async fn stop(self) {
+    pub(crate) async fn stop(self) {
         drop((self.packer, self.services));
         close_all(self.nodes).await;
     }
