@@ -1,6 +1,6 @@
 //! Chunk damage detected by readers.
 
-use model::{ChunkName, Object, VolumeId};
+use model::{BlobId, ChunkName, Object, VolumeId};
 use parking_lot::Mutex;
 use serde::Serialize;
 use std::{fmt, sync::Arc};
@@ -77,6 +77,11 @@ impl Damages {
         if !damages.iter().any(|d| d.chunk == chunk && d.volume == volume) {
             damages.push(Damage { chunk, volume, kind, detail: loss.to_string() });
         }
+    }
+
+    /// Removes the records of a metachunk that was re-encoded: its chunks were deleted on purpose.
+    pub(crate) fn forget(&self, blob: BlobId, metachunk: u32) {
+        self.0.lock().found.retain(|d| (d.chunk.blob, d.chunk.metachunk) != (blob, metachunk));
     }
 
     /// Returns the damage that is worth verifying on the chunk server: missing, corrupt or suspected chunks that

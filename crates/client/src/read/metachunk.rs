@@ -5,7 +5,7 @@ use crate::{
     counters::Counters,
     read::{
         blocks::{BlockStream, ChunkSource},
-        reader::{ChunkLocations, ReadContext, ReaderSink},
+        reader::{ChunkLocations, ReadContext, ReaderSink, replaced_error},
     },
 };
 use bytes::Bytes;
@@ -31,7 +31,7 @@ pub(crate) struct MetachunkReader<'a> {
     degraded: PositionMask,
     /// The last stripe of the range. Each GET requests the blocks up to this stripe.
     last_stripe: Option<Stripe>,
-    /// Whether the chunk locations were already refreshed for this metachunk.
+    /// Whether the chunk locations were already refreshed for the current stripe.
     relocated: bool,
 }
 
@@ -80,6 +80,7 @@ impl<'a> MetachunkReader<'a> {
             StripeGeometry::new(self.method).range(self.length, range).collect();
         self.last_stripe = stripe_ranges.last().map(|stripe_range| stripe_range.stripe);
         for stripe_range in &stripe_ranges {
+            self.relocated = false;
             let slices = self.read_stripe(&mut reader, stripe_range).await?;
             sink.push(slices).await?;
         }
@@ -231,7 +232,7 @@ impl ChunkSources<BlockStream> for MetachunkReader<'_> {
         }
     }
 
-    /// Refreshes the chunk locations at most once per metachunk.
+    /// Refreshes the chunk locations at most once per stripe. Fails if the metachunk is no longer at its index.
     async fn relocate(&mut self) -> Result<PositionMask, Error> {
         if std::mem::replace(&mut self.relocated, true) {
             return Ok(0);
@@ -246,7 +247,7 @@ impl ChunkSources<BlockStream> for MetachunkReader<'_> {
             || extent.method != self.method
             || metachunk.length != self.length
         {
-            return Err(Error::unavailable("the object was replaced while it was read"));
+            return Err(replaced_error());
         }
         let location = |s: &ChunkSource| (s.name, s.volume.id, s.volume.address.clone());
         let is_worth_retrying = |p: &usize| {
@@ -305,5 +306,5 @@ fn find_metachunk(
     let extent = locations.object.extents().get(extent_index);
     let metachunk =
         extent.and_then(|extent| Some((extent, extent.metachunks.get(number as usize)?)));
-    metachunk.ok_or_else(|| Error::unavailable("the object was replaced while it was read"))
+    metachunk.ok_or_else(replaced_error)
 }

@@ -3,7 +3,7 @@
 use crate::{
     Damage, Error, VolumeRef,
     read::{
-        parts::{LocatedParts, PartPager, PartQuery},
+        parts::{LocatedParts, PartPager},
         reader::{ChunkLocations, HashedSpan, ReadMetadata, ReadSection, SectionStream},
         version::VersionMetadata,
     },
@@ -73,8 +73,12 @@ struct PageMetadata {
 
 impl ReadMetadata for PageMetadata {
     fn locate(&self) -> BoxFuture<'static, Result<(Object, Vec<VolumeRef>), Error>> {
-        let (read, query) = (self.read.clone(), PartQuery::Bytes(self.bytes.clone()));
-        Box::pin(async move { Ok(read.page_as_object(read.parts.page(&query).await?)) })
+        let (read, bytes) = (self.read.clone(), self.bytes.clone());
+        Box::pin(async move {
+            // Re-encoded parts may have more metachunks, and no longer fit into one page.
+            let pages = read.parts.clone().pages(bytes.clone()).try_collect().await?;
+            Ok(read.page_as_object(LocatedParts::join(pages, bytes)))
+        })
     }
 
     fn report(&self, damages: Vec<Damage>) -> BoxFuture<'static, Result<(), Error>> {

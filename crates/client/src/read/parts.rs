@@ -4,7 +4,9 @@
 use crate::{
     Error, VolumeRef,
     rpc::{
-        capabilities::volumes_with_capabilities, container_handle::ContainerHandle, metadata::call,
+        capabilities::{CapabilitySet, volumes_with_capabilities},
+        container_handle::ContainerHandle,
+        metadata::call,
         upload_handle::UploadHandle,
     },
 };
@@ -48,6 +50,19 @@ pub(crate) struct PartLocation {
 }
 
 impl LocatedParts {
+    /// Joins the consecutive pages that cover `bytes`.
+    pub(crate) fn join(pages: Vec<Self>, bytes: Range<u64>) -> Self {
+        let first_volumes = pages.iter().filter_map(|page| page.volumes.first());
+        let all = CapabilitySet::union(first_volumes.map(|volume| &volume.capabilities));
+        let with_all = |volume| VolumeRef { capabilities: all.clone(), ..volume };
+        let mut joined = Self { parts: Vec::new(), bytes, volumes: Vec::new() };
+        for page in pages {
+            joined.parts.extend(page.parts);
+            joined.volumes.extend(page.volumes.into_iter().map(with_all));
+        }
+        joined
+    }
+
     pub(crate) fn take_extents(&mut self) -> Vec<Extent> {
         self.parts.iter_mut().filter_map(|located| located.extent.take()).collect()
     }
@@ -128,4 +143,26 @@ fn parse_part_location(message: v1::LocatedPart) -> Result<PartLocation, Error> 
         part: message.part.unwrap_or_default().try_into()?,
         extent: message.extent.map(TryInto::try_into).transpose()?,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::{BlobId, VolumeId};
+    use transport::{Secret, Verbs};
+
+    #[test]
+    fn a_volume_of_joined_pages_has_the_capabilities_of_all() {
+        let (blobs, id) = ([1, 2].map(|n| BlobId([n; 16])), VolumeId(1));
+        let key = Secret::new([1; 32]).keys().capabilities;
+        let page = |blob: BlobId| {
+            let proof = key.mint(&blob, id, Verbs::GET, 100).as_bytes().to_vec();
+            let issued = vec![v1::Capability { blob: blob.0.to_vec(), volume: id.0, proof }];
+            let capabilities = CapabilitySet::new(issued, 10, Instant::now());
+            let volumes = vec![VolumeRef { capabilities, ..VolumeRef::unknown(id) }];
+            LocatedParts { parts: Vec::new(), bytes: 0..0, volumes }
+        };
+        let volume = LocatedParts::join(blobs.map(page).into(), 0..0).volumes.pop().unwrap();
+        assert!(blobs.iter().all(|blob| volume.capabilities.header(blob, id).is_some()));
+    }
 }

@@ -14,7 +14,7 @@ use futures::{
     future::BoxFuture,
     stream::{self, BoxStream},
 };
-use model::{BlobId, Extent, Hash, Metachunk, Method, Object, ObjectName, VolumeId};
+use model::{BlobId, Extent, Hash, Object, ObjectName, VolumeId};
 use std::{collections::BTreeMap, convert::Infallible, ops::Range, sync::Arc, time::Duration};
 use tokio::{runtime::Handle, sync::mpsc, task::JoinHandle};
 use tokio_util::task::AbortOnDropHandle;
@@ -186,36 +186,51 @@ impl ReaderTask {
         locations: &mut ChunkLocations,
         spans: Vec<HashedSpan>,
     ) -> Result<(), Error> {
+        // The object may be located again during the read. The addresses of its first state identify the bytes.
+        let blobs: Vec<_> =
+            locations.object.extents().iter().map(|e| (e.blob, e.length())).collect();
         for HashedSpan { ranges, hash } in spans {
             self.sink.hasher = hash.map(|_| blake3::Hasher::new());
             self.sink.remaining_bytes = ranges.iter().map(|range| range.end - range.start).sum();
-            self.read(locations, ranges).await?;
+            for range in ranges {
+                let mut start = 0;
+                for (blob, length) in &blobs {
+                    let (mut from, to) = (range.start.max(start), range.end.min(start + length));
+                    while from < to {
+                        from +=
+                            self.read_next(locations, from..to, blob.address(from - start)).await?;
+                    }
+                    start += length;
+                }
+            }
             self.sink.check_hash(hash, &locations.object)?;
             self.sink.flush().await?;
         }
         Ok(())
     }
 
-    async fn read(
+    /// Reads the start of a range, whose first byte must have this address. Stops at the end of the metachunk, or
+    /// earlier if the metachunk was re-encoded. Returns the number of bytes read.
+    async fn read_next(
         &mut self,
         locations: &mut ChunkLocations,
-        ranges: Vec<Range<u64>>,
-    ) -> Result<(), Error> {
-        // Split all ranges using one state of the object. The object may be located again during the read, so the loop
-        // checks that each piece's metachunk is unchanged.
-        let object = &locations.object;
-        let pieces: Vec<MetachunkRange> =
-            ranges.into_iter().flat_map(|range| pieces(object, range)).collect();
-        for piece in pieces {
-            self.renew_capabilities(locations).await;
-            if !piece.is_in(&locations.object) {
-                return Err(Error::unavailable("the object was replaced while it was read"));
+        range: Range<u64>,
+        address: u64,
+    ) -> Result<u64, Error> {
+        self.renew_capabilities(locations).await;
+        let piece =
+            first_piece(locations.object.extents(), &range, address).ok_or_else(replaced_error)?;
+        let remaining_bytes = self.sink.remaining_bytes;
+        let reader = MetachunkReader::new(&self.context, locations, piece.extent, piece.metachunk)?;
+        if let Err(error) = Box::pin(reader.read(piece.range.clone(), &mut self.sink)).await {
+            if first_piece(locations.object.extents(), &range, address)
+                .is_none_or(|now| now == piece)
+            {
+                return Err(error);
             }
-            let reader =
-                MetachunkReader::new(&self.context, locations, piece.extent, piece.metachunk)?;
-            Box::pin(reader.read(piece.range, &mut self.sink)).await?;
+            self.context.damages.forget(piece.blob, piece.metachunk);
         }
-        Ok(())
+        Ok(remaining_bytes - self.sink.remaining_bytes)
     }
 
     /// Locates the version again if its capabilities need renewal. A failure is ignored, because the old capabilities
@@ -248,60 +263,35 @@ async fn keep(metadata: Arc<dyn ReadMetadata>) -> Infallible {
 struct MetachunkRange {
     extent: usize,
     metachunk: u32,
-    identity: MetachunkIdentity,
+    blob: BlobId,
     /// Relative to the start of the metachunk.
     range: Range<u64>,
 }
 
-/// The identity of a metachunk, independent of where its chunks are.
-#[derive(Debug, PartialEq, Eq)]
-struct MetachunkIdentity {
-    origin: BlobId,
-    method: Method,
-    length: u64,
-}
-
-impl MetachunkIdentity {
-    fn new(extent: &Extent, metachunk: &Metachunk) -> Self {
-        Self { origin: extent.origin, method: extent.method, length: metachunk.length }
-    }
-}
-
-impl MetachunkRange {
-    /// Whether a newly located object still contains this metachunk.
-    fn is_in(&self, object: &Object) -> bool {
-        let extent = object.extents().get(self.extent);
-        let identity = extent.and_then(|extent| {
-            extent
-                .metachunks
-                .get(self.metachunk as usize)
-                .map(|metachunk| MetachunkIdentity::new(extent, metachunk))
-        });
-        identity.as_ref() == Some(&self.identity)
-    }
-}
-
-/// Splits a byte range of the object into ranges of metachunks.
-fn pieces(object: &Object, range: Range<u64>) -> Vec<MetachunkRange> {
-    let mut pieces = Vec::new();
+/// The part of a byte range that lies in its first metachunk. `None` unless the first byte has this address.
+fn first_piece(extents: &[Extent], range: &Range<u64>, address: u64) -> Option<MetachunkRange> {
     let mut start = 0;
-    for (extent_index, extent) in object.extents().iter().enumerate() {
-        for (number, metachunk) in (0u32..).zip(&extent.metachunks) {
-            let end = start + metachunk.length;
-            let (from, to) = (range.start.max(start), range.end.min(end));
-            if from < to {
-                let identity = MetachunkIdentity::new(extent, metachunk);
-                pieces.push(MetachunkRange {
-                    extent: extent_index,
-                    metachunk: number,
-                    identity,
-                    range: from - start..to - start,
+    for (extent, Extent { blob, metachunks, .. }) in extents.iter().enumerate() {
+        let has_address = blob.address(range.start - start) == address;
+        for (metachunk, locations) in (0u32..).zip(metachunks) {
+            let end = start + locations.length;
+            if range.start < end {
+                let range = range.start - start..range.end.min(end) - start;
+                return has_address.then_some(MetachunkRange {
+                    extent,
+                    metachunk,
+                    blob: *blob,
+                    range,
                 });
             }
             start = end;
         }
     }
-    pieces
+    None
+}
+
+pub(crate) fn replaced_error() -> Error {
+    Error::unavailable("the object was replaced while it was read")
 }
 
 /// How long a finished read waits for its damage report. The report continues in the background after that.

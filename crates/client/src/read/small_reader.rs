@@ -7,7 +7,10 @@ use crate::{
     counters::Counters,
     read::{
         locate::{LocateMode, LocatedRevision, locate_revision},
-        reader::{self, ChunkLocations, ReadContext, ReadMetadata, ReadSection, hash_mismatch},
+        reader::{
+            self, ChunkLocations, ReadContext, ReadMetadata, ReadSection, hash_mismatch,
+            replaced_error,
+        },
         small::hash_of,
         version::VersionMetadata,
     },
@@ -63,7 +66,7 @@ impl<'a> SmallRead<'a> {
         }
     }
 
-    /// Retries if the data has moved: its pack was compacted, or it got chunks of its own.
+    /// Retries if the data has moved: its pack was compacted or re-encoded, or it got chunks of its own.
     async fn retry_after_move(&self, mut error: Error) -> Result<Bytes, Error> {
         let entry = &self.located.object.entry;
         let mut last_place = self.located.small_place();
@@ -83,9 +86,7 @@ impl<'a> SmallRead<'a> {
                 Ok(bytes) => return Ok(bytes),
                 // The object was truncated; an append would have left these bytes unchanged. Report it as
                 // replaced, not as corrupt.
-                Err(_) if current.object.entry.hash != entry.hash => {
-                    Error::unavailable("the object was replaced while it was read")
-                }
+                Err(_) if current.object.entry.hash != entry.hash => replaced_error(),
                 Err(error) => error,
             };
         }

@@ -5,16 +5,17 @@ use crate::{
     ChunkState, Damage, DamageKind, Error, VolumeRef,
     read::{
         locate::{LocateMode, LocatedRevision, fetch_metadata, locate_revision},
-        reader::{DAMAGES_PER_REPORT, REPORT_WAIT, ReadMetadata},
+        reader::{DAMAGES_PER_REPORT, REPORT_WAIT, ReadMetadata, replaced_error},
     },
     rpc::{container_handle::ContainerHandle, metadata::call},
 };
 use futures::future::BoxFuture;
 use model::{BlobId, ChunkName, Object, ObjectName, Version, VolumeId, Which};
+use parking_lot::Mutex;
 use proto::v1::{self, metadata_client::MetadataClient};
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
-/// Maximum number of blobs that a download protects from deletion. Only appended objects have more than one.
+/// Maximum number of blobs that a download protects from deletion.
 const MAX_KEPT_BLOBS: usize = 1024;
 
 /// Retry delay after a failed `keep_content` call. Older metadata nodes reject the call.
@@ -28,15 +29,19 @@ pub(crate) struct VersionMetadata {
     version: Version,
     /// How the caller addressed the version.
     requested: Which,
-    /// The version's blob IDs, or the ID of its multipart upload.
-    ids: Vec<BlobId>,
+    /// The version's blob IDs as last located, or the ID of its multipart upload.
+    ids: Arc<Mutex<Vec<BlobId>>>,
+}
+
+fn ids_to_keep(object: &Object) -> Vec<BlobId> {
+    let upload = object.entry.parts.map(|parts| BlobId(parts.upload.0));
+    let blobs = object.extents().iter().map(|extent| extent.blob);
+    upload.into_iter().chain(blobs).take(MAX_KEPT_BLOBS).collect()
 }
 
 impl VersionMetadata {
     pub(crate) fn new(handle: ContainerHandle, object: &Object) -> Self {
-        let upload = object.entry.parts.map(|parts| BlobId(parts.upload.0));
-        let blobs = object.extents().iter().map(|extent| extent.blob);
-        let ids = upload.into_iter().chain(blobs).take(MAX_KEPT_BLOBS).collect();
+        let ids = Arc::new(Mutex::new(ids_to_keep(object)));
         let (object, version) = (object.entry.name.clone(), object.entry.version);
         Self { handle, object, version, requested: Which::Number(version), ids }
     }
@@ -58,8 +63,12 @@ impl VersionMetadata {
 
 impl ReadMetadata for VersionMetadata {
     fn locate(&self) -> BoxFuture<'static, Result<(Object, Vec<VolumeRef>), Error>> {
-        let located = self.locate_with(LocateMode::OwnChunks);
-        Box::pin(async move { located.await.map(|located| (located.object, located.volumes)) })
+        let (located, ids) = (self.locate_with(LocateMode::OwnChunks), self.ids.clone());
+        Box::pin(async move {
+            let LocatedRevision { object, volumes, .. } = located.await?;
+            *ids.lock() = ids_to_keep(&object);
+            Ok((object, volumes))
+        })
     }
 
     fn error_for_caller(&self, error: Error) -> BoxFuture<'_, Error> {
@@ -70,7 +79,7 @@ impl ReadMetadata for VersionMetadata {
         let request = v1::KeepContentRequest {
             account: self.handle.account.to_string(),
             container: self.handle.container.to_string(),
-            ids: self.ids.iter().map(|id| id.0.to_vec()).collect(),
+            ids: self.ids.lock().iter().map(|id| id.0.to_vec()).collect(),
         };
         // The client's deadline does not limit a download.
         let (metadata, route) = (self.handle.metadata.without_deadline(), self.handle.route());
@@ -119,7 +128,7 @@ pub(crate) async fn error_for_caller(
     }
     match Box::pin(fetch_metadata(handle, object, requested, false)).await {
         Ok(successor) if successor.entry.marker => error,
-        Ok(_) => Error::unavailable("the object was replaced while it was read"),
+        Ok(_) => replaced_error(),
         Err(error) => error,
     }
 }

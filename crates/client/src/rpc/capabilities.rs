@@ -37,6 +37,16 @@ impl CapabilitySet {
         }
     }
 
+    /// The capabilities of several responses, given oldest first.
+    pub(crate) fn union<'a>(sets: impl Iterator<Item = &'a Self>) -> Self {
+        let (mut all, mut renew_at) = (BTreeMap::new(), None);
+        for set in sets {
+            all.extend(BTreeMap::clone(&set.by_blob_and_volume));
+            renew_at = renew_at.or(set.renew_at);
+        }
+        Self { by_blob_and_volume: Arc::new(all), renew_at }
+    }
+
     /// Whether renewal is due: half of the lifetime has passed.
     pub(crate) fn is_stale(&self) -> bool {
         self.renew_at.is_some_and(|renew_at| Instant::now() >= renew_at)
