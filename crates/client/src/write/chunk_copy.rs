@@ -27,6 +27,11 @@ pub(crate) struct CopyTarget {
     pub(crate) capabilities: CapabilitySet,
 }
 
+/// Identifies the chunks of an extent, wherever they are. Re-encoding and truncation change it.
+pub(crate) fn layout_of(extent: &Extent) -> (BlobId, usize) {
+    (extent.blob, extent.metachunks.len())
+}
+
 /// A chunk to copy.
 #[derive(Debug, Clone)]
 struct ChunkCopyTask {
@@ -86,7 +91,8 @@ impl<'a> ExtentCopy<'a> {
         self.found_missing_chunk
     }
 
-    /// Copies the remaining chunks. Call it again with a fresh chunk map to follow chunks that have moved.
+    /// Copies the remaining chunks. Call it again with a fresh chunk map to follow chunks that have moved. The
+    /// [`layout_of`] each extent must be unchanged, or the copy would mix the chunks of two codes.
     pub(crate) async fn run(&mut self, sources: &[Extent], volumes: &[VolumeRef]) {
         let volumes = volumes.iter().map(|v| (v.id, v)).collect();
         let tasks = self.plan_tasks(sources, &volumes);

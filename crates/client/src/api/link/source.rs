@@ -6,7 +6,7 @@ use crate::{
     read::locate::locate_own_chunks,
     rpc::{container_handle::ContainerHandle, context::ClientContext},
     write::{
-        chunk_copy::{CopyTarget, ExtentCopy},
+        chunk_copy::{CopyTarget, ExtentCopy, layout_of},
         orphans::OrphanGuard,
     },
 };
@@ -35,10 +35,12 @@ impl LinkSource<'_> {
             let entry = &self.object.entry;
             let (current, volumes) =
                 locate_own_chunks(self.handle, &entry.name, Which::Number(entry.version)).await?;
-            let blobs = |object: &Object| -> Vec<_> {
-                object.extents().iter().map(|e| (e.blob, e.metachunks.len())).collect()
-            };
-            if blobs(&current) != blobs(self.object) {
+            if current.extents().iter().map(layout_of).ne(self
+                .object
+                .extents()
+                .iter()
+                .map(layout_of))
+            {
                 return Err(source_changed_error(&entry.name));
             }
             copy.run(current.extents(), &volumes).await;

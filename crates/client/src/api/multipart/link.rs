@@ -5,10 +5,14 @@ use crate::{
     Error, VolumeFailure, VolumeRef,
     read::parts::{PartLocation, PartPager, PartQuery},
     rpc::{context::ClientContext, upload_handle::UploadHandle},
-    write::{chunk_copy::ExtentCopy, orphans::OrphanGuard, prepare::prepare_copy},
+    write::{
+        chunk_copy::{ExtentCopy, layout_of},
+        orphans::OrphanGuard,
+        prepare::prepare_copy,
+    },
 };
 use futures::future::join_all;
-use model::{Extent, JobId, MAX_WIDTH, Part};
+use model::{ErrorKind, Extent, JobId, MAX_WIDTH, Part, Subject};
 use std::sync::Arc;
 
 /// The number of parts that are located together and copied concurrently.
@@ -89,7 +93,16 @@ impl PartsCopy<'_> {
             if copy.has_missing_chunks() {
                 let mut current =
                     self.source.page(&PartQuery::Ordinals(ordinal..ordinal + 1)).await?;
-                copy.run(&current.take_extents(), &current.volumes).await;
+                let extents = current.take_extents();
+                if extents.iter().map(layout_of).ne(extent.iter().map(layout_of)) {
+                    let why = "the object was re-encoded while it was linked: try again";
+                    return Err(Error::Conflict(model::Error::new(
+                        ErrorKind::Conflict,
+                        Subject::Object,
+                        why,
+                    )));
+                }
+                copy.run(&extents, &current.volumes).await;
             }
             let (mut extents, failures) = copy.finish()?;
             let mut copied = CopiedParts::new(failures);
