@@ -10,13 +10,22 @@ use crate::{
         version::report_states,
     },
     rpc::{container_handle::ContainerHandle, context::ClientContext},
+    write::chunk_copy::layout_of,
 };
 use futures::{StreamExt, TryStreamExt, stream};
-use model::{AccountName, ChunkName, ContainerName, Extent, Object, ObjectName, VolumeId, Which};
-use std::{collections::BTreeMap, sync::Arc};
+use model::{
+    AccountName, BlobId, ChunkName, ContainerName, Extent, Object, ObjectName, VolumeId, Which,
+};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 /// Maximum number of metachunks checked concurrently, each on all its chunk servers.
 const MAX_CONCURRENT_METACHUNKS: usize = 8;
+
+/// Maximum number of checks. A check restarts if its chunks were replaced meanwhile.
+const MAX_ATTEMPTS: usize = 4;
 
 /// How much must exist for an object to count as present. For a packed object, the servers fully verify the pack's
 /// chunks. An object with inline data needs no chunks.
@@ -89,22 +98,48 @@ impl HeadObject {
                 .entry
                 .marker);
         }
+        for _ in 0..MAX_ATTEMPTS {
+            if let Some(exists) = self.check_chunks().await? {
+                return Ok(exists);
+            }
+        }
+        Err(Error::unavailable(format!(
+            "{} keeps changing while it is checked: try again",
+            self.object
+        )))
+    }
+
+    /// Whether enough chunks are present. `None` if chunks are missing that the object may no longer need.
+    async fn check_chunks(&self) -> Result<Option<bool>, Error> {
         let LocatedRevision { object, volumes, small } =
             locate_revision(&self.handle, &self.object, self.which, LocateMode::ChunkStates)
                 .await?;
         if object.entry.marker {
-            return Ok(false);
+            return Ok(Some(false));
         }
         if let Some(small) = small {
-            return self.check_small(&small, object.entry.size);
+            return self.check_small(&small, object.entry.size).map(Some);
         }
         let mut chunk_map_pages = chunk_maps(&self.handle, &object, volumes);
         while let Some(batch) = chunk_map_pages.try_next().await? {
+            let checked: BTreeSet<_> = batch.0.iter().map(layout_of).collect();
             if !self.check_extents(&object, batch).await? {
-                return Ok(false);
+                return Ok(self.current_layouts().await?.is_superset(&checked).then_some(false));
             }
         }
-        Ok(true)
+        Ok(Some(true))
+    }
+
+    async fn current_layouts(&self) -> Result<BTreeSet<(BlobId, usize)>, Error> {
+        let LocatedRevision { object, volumes, .. } =
+            locate_revision(&self.handle, &self.object, self.which, LocateMode::LocationOnly)
+                .await?;
+        let (mut pages, mut layouts) =
+            (chunk_maps(&self.handle, &object, volumes), BTreeSet::new());
+        while let Some((extents, _)) = pages.try_next().await? {
+            layouts.extend(extents.iter().map(layout_of));
+        }
+        Ok(layouts)
     }
 
     fn check_small(&self, small: &SmallLocation, size: u64) -> Result<bool, Error> {
