@@ -136,25 +136,29 @@ impl CapabilityKey {
             && now < expires
     }
 
-    /// Computes a MAC that proves that a blob was issued for uploads into this incarnation of a container.
+    /// Returns a proof that a blob was issued for uploads into this incarnation of a container: a MAC, followed by
+    /// `terms`, which the MAC covers too.
     pub fn vouch(
         &self,
         blob: &BlobId,
         container: &ContainerId,
         incarnation: u64,
-    ) -> [u8; MAC_BYTES] {
-        truncated_mac(&self.0[0], &upload_message(blob, container, incarnation))
+        terms: &[u8],
+    ) -> Vec<u8> {
+        let mac = truncated_mac(&self.0[0], &upload_message(blob, container, incarnation, terms));
+        [&mac[..], terms].concat()
     }
 
-    /// Verifies a MAC from `vouch`.
-    pub fn vouches(
+    /// Returns the terms of a proof from `vouch`, if the proof is valid.
+    pub fn vouched_terms<'a>(
         &self,
-        presented: &[u8],
+        proof: &'a [u8],
         blob: &BlobId,
         container: &ContainerId,
         incarnation: u64,
-    ) -> bool {
-        self.verify_mac(&upload_message(blob, container, incarnation), presented)
+    ) -> Option<&'a [u8]> {
+        let (mac, terms) = proof.split_at_checked(MAC_BYTES)?;
+        self.verify_mac(&upload_message(blob, container, incarnation, terms), mac).then_some(terms)
     }
 
     fn verify_mac(&self, message: &[u8], mac: &[u8]) -> bool {
@@ -174,12 +178,13 @@ fn capability_message(blob: &BlobId, volume: VolumeId, verbs: Verbs, expires: u6
 
 /// The bytes that an upload's MAC covers. They are longer than those of a capability, so the two MACs cannot be
 /// confused.
-fn upload_message(blob: &BlobId, container: &ContainerId, incarnation: u64) -> [u8; 56] {
-    let mut message = [0; 16 + 32 + 8];
-    message[..16].copy_from_slice(&blob.0);
-    message[16..48].copy_from_slice(&container.0);
-    message[48..].copy_from_slice(&incarnation.to_be_bytes());
-    message
+fn upload_message(
+    blob: &BlobId,
+    container: &ContainerId,
+    incarnation: u64,
+    terms: &[u8],
+) -> Vec<u8> {
+    [&blob.0[..], &container.0, &incarnation.to_be_bytes(), terms].concat()
 }
 
 fn truncated_mac(key: &blake3::Hash, message: &[u8]) -> [u8; MAC_BYTES] {
@@ -247,16 +252,21 @@ mod tests {
     }
 
     #[test]
-    fn an_upload_mac_is_bound_to_blob_container_and_incarnation() {
+    fn an_upload_mac_is_bound_to_blob_container_incarnation_and_terms() {
         let (c, d) = (ContainerId([1; 32]), ContainerId([2; 32]));
-        let presented = key(1).vouch(&BLOB, &c, 5);
-        assert!(key(1).vouches(&presented, &BLOB, &c, 5));
-        assert!(!key(1).vouches(&presented, &BLOB, &d, 5), "another container");
-        assert!(!key(1).vouches(&presented, &BLOB, &c, 6), "re-created");
-        assert!(!key(1).vouches(&presented, &BlobId([8; 16]), &c, 5), "another blob");
-        assert!(!key(2).vouches(&presented, &BLOB, &c, 5), "another cluster");
-        for bad in [&[][..], &presented[..15], &[0; 16], &[0; 40]] {
-            assert!(!key(1).vouches(bad, &BLOB, &c, 5));
+        let presented = key(1).vouch(&BLOB, &c, 5, b"terms");
+        assert_eq!(key(1).vouched_terms(&presented, &BLOB, &c, 5).unwrap(), b"terms");
+        assert!(key(1).vouched_terms(&presented, &BLOB, &d, 5).is_none(), "another container");
+        assert!(key(1).vouched_terms(&presented, &BLOB, &c, 6).is_none(), "re-created");
+        assert!(
+            key(1).vouched_terms(&presented, &BlobId([8; 16]), &c, 5).is_none(),
+            "another blob"
+        );
+        assert!(key(2).vouched_terms(&presented, &BLOB, &c, 5).is_none(), "another cluster");
+        for bad in
+            [&[][..], &presented[..15], &presented[..16], &presented[..20], &[0; 16], &[0; 40]]
+        {
+            assert!(key(1).vouched_terms(bad, &BLOB, &c, 5).is_none());
         }
     }
 

@@ -1,7 +1,7 @@
 //! Issues capabilities to read and write chunks. The calling handler must have authorized the request.
 
 use crate::{node::chunk_rpc::volume_refs, service::Services};
-use model::{BlobId, ContainerId, Error, ErrorKind, Extent, Subject, VolumeId};
+use model::{BlobId, Class, ContainerId, Error, ErrorKind, Extent, Method, Subject, VolumeId};
 use proto::v1;
 use std::collections::BTreeSet;
 use transport::{ANY_VOLUME, Verbs, denied};
@@ -11,6 +11,27 @@ const WRITER_VERBS: Verbs = Verbs::PUT.and(Verbs::DELETE);
 
 /// The rights of a client that makes a server-side copy to the chunks of that copy.
 const COPIER_VERBS: Verbs = Verbs::COPY.and(Verbs::DELETE);
+
+/// The code and the volume class that a blob keeps, even if its policy is redefined during the upload.
+pub(crate) struct UploadTerms {
+    pub(crate) method: Method,
+    pub(crate) class: Option<Class>,
+}
+
+impl UploadTerms {
+    fn encode(&self) -> String {
+        match &self.class {
+            Some(class) => format!("{} {class}", self.method),
+            None => self.method.to_string(),
+        }
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        let mut words = str::from_utf8(bytes).ok()?.split(' ');
+        let method = words.next()?.parse().ok()?;
+        Some(Self { method, class: words.next().map(str::parse).transpose().ok()? })
+    }
+}
 
 impl Services {
     /// The lifetime of a new capability, in seconds.
@@ -70,28 +91,30 @@ impl Services {
         blob: &BlobId,
         container: &ContainerId,
         incarnation: u64,
+        terms: Option<&UploadTerms>,
     ) -> Vec<u8> {
-        self.node.keys.capabilities.vouch(blob, container, incarnation).to_vec()
+        let terms = terms.map(UploadTerms::encode).unwrap_or_default();
+        self.node.keys.capabilities.vouch(blob, container, incarnation, terms.as_bytes())
     }
 
     /// Rejects a blob that was not prepared for this container, or is already committed: after the commit, the writer
-    /// may no longer change the chunks.
+    /// may no longer change the chunks. Returns the terms of the proof, if it has any.
     pub(crate) fn check_upload(
         &self,
         view: &dyn kvstore::Read,
         blob: &BlobId,
         container: &model::Container,
         proof: &[u8],
-    ) -> Result<(), Error> {
+    ) -> Result<Option<UploadTerms>, Error> {
         let keys = &self.node.keys.capabilities;
-        if !keys.vouches(proof, blob, &container.id, container.incarnation) {
-            return Err(denied());
-        }
+        let terms = keys
+            .vouched_terms(proof, blob, &container.id, container.incarnation)
+            .ok_or_else(denied)?;
         let owner = state::read::blob_owner(view, blob);
         if owner.map_err(|e| Error::internal(e.to_string()))?.is_some() {
             let why = "the upload is already committed, and cannot be continued";
             return Err(Error::new(ErrorKind::Conflict, Subject::Object, why));
         }
-        Ok(())
+        Ok(UploadTerms::decode(terms))
     }
 }

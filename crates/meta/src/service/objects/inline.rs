@@ -9,7 +9,7 @@ mod intake;
 
 use super::{
     commit::commit_response,
-    prepare::{check_encryption, check_frozen, check_quota},
+    prepare::{check_encryption, check_frozen, check_quota, choose_policy},
 };
 use crate::{
     consensus::partition::{Partition, RequestError},
@@ -19,7 +19,7 @@ use crate::{
 use intake::{ChunksReason, InlineOffer, pack_tolerance};
 use kvstore::Read;
 use model::{
-    AccountName, BlobId, ClusterMap, Container, ContainerId, ContentId, Error, Hash, JobId,
+    AccountName, BlobId, ClusterMap, Container, ContainerId, ContentId, Error, Goals, Hash, JobId,
     MAX_SMALL_BYTES, ObjectEntry, Policy, PolicyName, SmallBytes,
 };
 use proto::{
@@ -61,8 +61,8 @@ impl Services {
         let request_id = take(&mut object.request_id);
 
         let view = partition.linearizable_view().await?;
-        let (map, now) = (self.node.registry.map()?, self.log_time(partition)?);
-        let target = container_and_policy(&*view, &map, &id, &object);
+        let ((map, goals), now) = (self.node.registry.map_and_goals()?, self.log_time(partition)?);
+        let target = container_and_policy(&*view, &map, &goals, &id, &object);
         let policy = target.as_ref().ok().map(|(_, policy)| *policy);
         let admitted = async {
             if !age::is_timely(object.first_sent, now) {
@@ -113,12 +113,13 @@ impl Services {
         let entry = version.entry.take().filter(|entry| !entry.marker && !entry.drained);
         let entry =
             entry.ok_or_else(|| Error::invalid("inline data requires a version that has data"))?;
-        let entry = ObjectEntry::try_from(entry)?;
+        let mut entry = ObjectEntry::try_from(entry)?;
         let (bytes, hash) = verify_inline_data(message.content, entry.size, entry.hash)?;
         let job = JobId::try_from(&version.job[..])?;
 
         let view = partition.linearizable_view().await?;
-        let map = self.node.registry.map()?;
+        let (map, goals) = self.node.registry.map_and_goals()?;
+        entry.policy = goals.resolve(&entry.policy).clone();
         let admitted = async {
             read::show_snapshot_target(&*view, &id, &job)?;
             let policy = map.policy(&entry.policy)?;
@@ -212,6 +213,7 @@ pub(crate) fn store_response(
 fn container_and_policy<'a>(
     view: &dyn Read,
     map: &'a ClusterMap,
+    goals: &Goals,
     id: &ContainerId,
     object: &v1::StoreObjectRequest,
 ) -> Result<(Container, &'a Policy), Failure> {
@@ -224,8 +226,12 @@ fn container_and_policy<'a>(
         // This read produces the error message.
         None => read::show_container(view, id)?,
     };
-    let policy =
-        map.choose_policy(requested.as_ref(), container.policy.as_ref(), Some(object.size))?;
+    let policy = choose_policy(
+        map,
+        goals,
+        requested.as_ref().or(container.policy.as_ref()),
+        Some(object.size),
+    )?;
     Ok((container, policy))
 }
 

@@ -4,11 +4,11 @@ use super::commit::blob_from;
 use crate::{
     consensus::partition::RequestError,
     node::chunk_rpc::volume_refs,
-    service::{Services, parse_container, read_failed},
+    service::{Services, auth::capabilities::UploadTerms, parse_container, read_failed},
 };
 use model::{
-    AccountName, BlobId, ClusterMap, ContainerId, DocumentKind, Error, ErrorKind, JobId, Method,
-    ObjectName, Policy, PolicyName, Subject, VolumeId, WriteId,
+    AccountName, BlobId, Class, ClusterMap, ContainerId, DocumentKind, Error, ErrorKind, Goals,
+    JobId, Method, ObjectName, Policy, PolicyName, Subject, VolumeId, WriteId, level,
 };
 use placement::Placement;
 use proto::v1;
@@ -38,7 +38,7 @@ impl Services {
         self.node.space.check_growth().await?;
         let requested: Option<PolicyName> =
             message.policy.as_deref().map(str::parse).transpose()?;
-        let map = self.node.registry.map()?;
+        let (map, goals) = self.node.registry.map_and_goals()?;
         // Report an unknown policy before the caller creates a container for the object.
         requested.as_ref().map_or(Ok(()), |requested| map.policy(requested).map(drop))?;
         let view = partition.linearizable_view().await?;
@@ -78,16 +78,32 @@ impl Services {
                 ..prepared
             });
         }
-        let policy = match message.append_to {
+        let (blob, terms) = match &message.blob[..] {
+            [] => (new_blob(), None),
+            given => {
+                let blob = blob_from(given)?;
+                (blob, self.check_upload(&*view, &blob, &container, &message.upload)?)
+            }
+        };
+        let existing = match message.append_to {
             Some(name) => policy_of_existing(&*view, &id, &name.parse()?, &map)?,
             None => None,
         };
-        // Ignore the size of a part, because all parts of a version must have the same method.
+        // Ignore the size of a part, because all parts of a version must have the same policy.
         let size = message.size.filter(|_| message.part_of.is_none());
-        let policy = match policy {
-            Some(policy) => policy,
-            None => map.choose_policy(requested.as_ref(), container.policy.as_ref(), size)?,
+        let policy = match (existing, requested) {
+            (Some(existing), _) => map.policy(goals.resolve(&existing.name))?,
+            // A blob keeps its policy, even if a goal has replaced that meanwhile.
+            (None, Some(requested)) if !message.blob.is_empty() => map.policy(&requested)?,
+            (None, requested) => {
+                choose_policy(&map, &goals, requested.or(container.policy).as_ref(), size)?
+            }
         };
+        let terms = terms.unwrap_or_else(|| UploadTerms {
+            method: policy.method,
+            class: map.classes.get(&policy.name).cloned(),
+        });
+        let policy = Policy { method: terms.method, ..policy.clone() };
         if self.node.admission.awaits_volumes.load(std::sync::atomic::Ordering::Relaxed)
             && map.pool_of(&policy.name).len() < policy.method.width()
         {
@@ -100,39 +116,48 @@ impl Services {
         let avoid: Vec<_> = message.avoid.into_iter().map(VolumeId).collect();
         let count = message.metachunks.clamp(1, MAX_METACHUNKS);
         let placements = (0..count)
-            .map(|_| self.place(&map, policy, &avoid))
+            .map(|_| self.place_in_class(&map, &goals, &policy, terms.class.as_ref(), &avoid))
             .collect::<Result<Vec<_>, Error>>()?;
-        let blob = match &message.blob[..] {
-            [] => new_blob(),
-            given => {
-                let blob = blob_from(given)?;
-                self.check_upload(&*view, &blob, &container, &message.upload)?;
-                blob
-            }
-        };
         let width = policy.method.width();
         let placed: BTreeSet<_> = placements.iter().flat_map(all_volumes).collect();
+        // Metadata nodes of earlier releases reject a proof with terms.
+        let terms = (partition.feature_level() >= level::REENCODING).then_some(&terms);
         Ok(v1::PrepareResponse {
-            upload: self.upload_proof(&blob, &id, container.incarnation),
+            upload: self.upload_proof(&blob, &id, container.incarnation, terms),
             capabilities: self.write_capabilities(&blob, placed.iter().copied()),
             capability_seconds: self.capability_seconds(),
             blob: blob.0.to_vec(),
-            policy: Some(policy.clone().into()),
+            policy: Some(policy.into()),
             volumes: volume_refs(&map, placed.into_iter())?,
             placements: placements.into_iter().map(|p| placement_to_proto(p, width)).collect(),
             ..prepared
         })
     }
 
+    /// Places one metachunk of a policy, within its goal's limit for each host.
     pub(crate) fn place(
         &self,
         map: &ClusterMap,
         policy: &Policy,
         avoid: &[VolumeId],
     ) -> Result<Placement, Error> {
+        let goals = self.node.registry.goals()?;
+        self.place_in_class(map, &goals, policy, map.classes.get(&policy.name), avoid)
+    }
+
+    fn place_in_class(
+        &self,
+        map: &ClusterMap,
+        goals: &Goals,
+        policy: &Policy,
+        class: Option<&Class>,
+        avoid: &[VolumeId],
+    ) -> Result<Placement, Error> {
         let seed = u64::from_le_bytes(self.node.seams.random_bytes());
-        let pool = map.pool_of(&policy.name);
-        let place = |method| placement::place(&pool, method, avoid, SPARES, seed);
+        let pool = map.pool(class);
+        let place = |method| {
+            placement::place(&pool, goals.spread(&policy.name, method), avoid, SPARES, seed)
+        };
         let failure = match place(policy.method) {
             Ok(placement) => return Ok(placement),
             Err(failure) => failure,
@@ -145,7 +170,7 @@ impl Services {
         }
         let (full_volumes, error) =
             (pool.iter().filter(|v| v.is_full()).count(), Error::from(failure.clone()));
-        let class = map.classes.get(&policy.name).map(|class| format!(" (class {class})"));
+        let class = class.map(|class| format!(" (class {class})"));
         let name = format!("{}{}", policy.name, class.unwrap_or_default());
         let volume_error = pool.iter().find_map(|volume| {
             Some(format!("; volume {}: {}", volume.id, volume.vitals.trouble.as_ref()?))
@@ -177,6 +202,17 @@ impl Services {
             }),
         }
     }
+}
+
+/// The policy of new data: the requested one or the default, or its policy for small objects. A goal may replace each.
+pub(super) fn choose_policy<'a>(
+    map: &'a ClusterMap,
+    goals: &Goals,
+    requested: Option<&PolicyName>,
+    size: Option<u64>,
+) -> Result<&'a Policy, Error> {
+    let requested = goals.resolve(requested.unwrap_or(&map.default_policy));
+    map.policy(goals.resolve(&map.choose_policy(Some(requested), None, size)?.name))
 }
 
 /// Reduces a method's redundancy by the number of missing volumes. While enough volumes exist but some are down, a
