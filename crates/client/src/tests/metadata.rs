@@ -233,6 +233,8 @@ impl Metadata for ScriptedServer {
         make_current: MakeCurrentRequest => CommitResponse;
         describe_object: DescribeObjectRequest => CommitResponse;
         lock_object: LockObjectRequest => CommitResponse;
+        change_policies: ChangePoliciesRequest => ChangePoliciesResponse;
+        show_policy_change: ShowPolicyChangeRequest => PolicyChange;
         keep_content: KeepContentRequest => KeepContentResponse;
         report_damage: ReportDamageRequest => Empty;
         check_chunks: CheckChunksRequest => CheckChunksResponse;

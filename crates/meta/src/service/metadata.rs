@@ -4,7 +4,7 @@
 use super::{
     Services,
     auth::rights::{admit, highest_right, is_daemon},
-    compat::rejected_requests::LegacyRequest,
+    compat::{part_links::predates_reencoding, rejected_requests::LegacyRequest},
     error_status,
     objects::quota::quota_account,
 };
@@ -110,6 +110,8 @@ calls! {
     make_current: MakeCurrentRequest => CommitResponse with quota_account;
     describe_object: DescribeObjectRequest => CommitResponse;
     lock_object: LockObjectRequest => CommitResponse;
+    change_policies: ChangePoliciesRequest => ChangePoliciesResponse;
+    show_policy_change: ShowPolicyChangeRequest => PolicyChange;
     show_revision: LocateRequest => Object;
     locate_revision: LocateRequest => LocateResponse with is_daemon;
     create_snapshot: CreateSnapshotRequest => CreateSnapshotResponse;
@@ -131,7 +133,7 @@ calls! {
     abort_upload: AbortUploadRequest => Empty;
     list_parts: ListPartsRequest => ListPartsResponse;
     list_uploads: ListUploadsRequest => ListUploadsResponse;
-    locate_parts: LocatePartsRequest => LocatePartsResponse;
+    locate_parts: LocatePartsRequest => LocatePartsResponse with predates_reencoding;
 }
 
 calls! {

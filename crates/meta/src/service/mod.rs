@@ -2,7 +2,7 @@
 //! right partition, and converts the result to a response.
 //!
 //! The handlers are in `objects`, `containers`, `auth` and `cluster`. `metadata` dispatches the calls on accounts,
-//! containers and objects, and `compat` has the code for clients of release 0.1.
+//! containers and objects, and `compat` has the code for clients of earlier releases.
 
 mod auth;
 mod cluster;

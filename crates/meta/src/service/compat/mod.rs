@@ -1,3 +1,4 @@
-//! Code that exists only for clients of release 0.1.
+//! Code that exists only for clients of earlier releases.
 
+pub(crate) mod part_links;
 pub(crate) mod rejected_requests;

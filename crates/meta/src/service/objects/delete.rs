@@ -183,19 +183,19 @@ async fn run_deletions<T>(
     replies.into_iter().map(outcome).collect()
 }
 
-fn object_error(error: Error) -> Error {
+pub(super) fn object_error(error: Error) -> Error {
     Error { subject: Subject::Object, ..error }
 }
 
 /// The id of one of a request's commands. A retry of the request derives the same id.
-fn derived_id(request: &[u8], index: usize) -> Vec<u8> {
+pub(super) fn derived_id(request: &[u8], index: usize) -> Vec<u8> {
     let mut hasher = blake3::Hasher::new();
     hasher.update(request).update(&(index as u64).to_le_bytes());
     hasher.finalize().as_bytes()[..RequestId::LEN].to_vec()
 }
 
 /// Whether an error is final and concerns a single object.
-fn concerns_one_object(error: &Error) -> bool {
+pub(super) fn concerns_one_object(error: &Error) -> bool {
     error.subject == Subject::Object
         && !matches!(error.kind, ErrorKind::Unavailable | ErrorKind::Indeterminate)
 }

@@ -9,6 +9,7 @@ pub(crate) mod locate;
 pub(crate) mod multipart;
 pub(crate) mod prepare;
 pub(crate) mod quota;
+pub(crate) mod transitions;
 pub(crate) mod update;
 pub(crate) mod verify;
 pub(crate) mod versions;

@@ -1,9 +1,15 @@
 //! The `Uploads` service: multipart uploads, and the chunks of the versions that they become.
 
-use super::commit::{commit_response, mode_from, reject_pack};
+use super::{
+    commit::{commit_response, mode_from, reject_pack},
+    prepare::choose_policy,
+};
 use crate::{
     consensus::partition::{Partition, RequestError},
-    service::{Services, parse_container, read_failed, unexpected_result},
+    service::{
+        Services, compat::part_links::check_part_lookup, parse_container, read_failed,
+        unexpected_result,
+    },
 };
 use model::{
     AccountName, ContainerId, ContentId, Error, JobId, ObjectName, Part, PolicyName, UploadId,
@@ -58,13 +64,8 @@ impl Services {
                     .policy
             }
         };
-        let policy = self
-            .node
-            .registry
-            .logged_map()?
-            .choose_policy(requested.as_ref(), None, None)?
-            .name
-            .clone();
+        let (map, goals) = self.node.registry.map_and_goals()?;
+        let policy = choose_policy(&map, &goals, requested.as_ref(), None)?.name.clone();
         let command = Command::CreateUpload(Box::new(CreateUpload {
             container,
             job: message.job.as_deref().map(JobId::try_from).transpose()?,
@@ -183,15 +184,19 @@ impl Services {
     pub(crate) async fn locate_parts(
         &self,
         message: v1::LocatePartsRequest,
+        predates_reencoding: bool,
     ) -> Result<v1::LocatePartsResponse, RequestError> {
         let UploadTarget { partition, container, upload, .. } =
             self.upload_target(message.upload)?;
         let requested = part_range_from(message.wanted)?;
         let view = partition.linearizable_view().await?;
-        let mut parts =
-            read::locate_parts(&*view, &container, &upload, requested).map_err(read_failed)?;
+        let mut parts = read::locate_parts(&*view, &container, &upload, requested.clone())
+            .map_err(read_failed)?;
         if !message.tables {
             parts.iter_mut().for_each(|located| located.extent = None);
+        }
+        if predates_reencoding {
+            check_part_lookup(&requested, &parts)?;
         }
         let (volumes, capabilities) =
             self.read_access_to(parts.iter().flat_map(|located| &located.extent))?;

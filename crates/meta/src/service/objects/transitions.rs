@@ -1,0 +1,207 @@
+//! Requests to move versions to another policy. The worker `reencode` carries them out.
+
+use super::{
+    delete::{concerns_one_object, derived_id, object_error},
+    prepare::choose_policy,
+};
+use crate::{
+    consensus::partition::RequestError,
+    service::{Services, feature_level_error, parse_container, read_failed, unexpected_result},
+};
+use futures::future::join_all;
+use kvstore::Read;
+use model::{
+    ClusterMap, ContainerId, Error, ErrorKind, Lookup, Method, Object, ObjectEntry, Policy,
+    PolicyName, Subject, Version, Volume, level,
+};
+use proto::{
+    convert::{conditions_from, which_from},
+    v1::{
+        self,
+        change_policies_request::Item,
+        change_policies_response::{Outcome, outcome},
+    },
+};
+use state::{
+    Command, CommandResponse, Failure, QueueTransition, VersionKey,
+    read::{self, SmallSource},
+};
+
+/// Maximum versions per call.
+const MAX_VERSIONS: usize = 1000;
+
+impl Services {
+    pub(crate) async fn change_policies(
+        &self,
+        message: v1::ChangePoliciesRequest,
+    ) -> Result<v1::ChangePoliciesResponse, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        if message.items.len() > MAX_VERSIONS {
+            let why = format!("a request can change the policy of at most {MAX_VERSIONS} objects");
+            return Err(Error::invalid(why).into());
+        }
+        let partition = self.node.partition_for_container(&container)?;
+        let view = partition.linearizable_view().await?;
+        if partition.feature_level() < level::REENCODING {
+            return Err(feature_level_error(level::REENCODING, partition.feature_level()).into());
+        }
+        let requested: PolicyName = message.policy.parse()?;
+        let plans = message
+            .items
+            .into_iter()
+            .map(|item| self.plan_transition(&*view, container, &requested, item));
+        let plans: Vec<_> = plans.collect();
+        drop(view);
+        let changes = plans.into_iter().enumerate().map(|(index, plan)| {
+            let request_id = derived_id(&message.request_id, index);
+            async move {
+                let (change, command) = plan.map_err(read_failed)?;
+                let Some(command) = command else { return Ok(change) };
+                match self.propose(partition, &request_id, command).await? {
+                    CommandResponse::Changed(queued) => Ok(v1::PolicyChange { queued, ..change }),
+                    other => Err(unexpected_result(other)),
+                }
+            }
+        });
+        let mut outcomes = Vec::new();
+        for reply in join_all(changes).await {
+            let outcome = match reply {
+                Ok(change) => outcome::Outcome::Change(change),
+                Err(RequestError::Failed(error)) if concerns_one_object(&error) => {
+                    outcome::Outcome::Failed(error.into())
+                }
+                Err(error) => return Err(error),
+            };
+            outcomes.push(Outcome { outcome: Some(outcome) });
+        }
+        Ok(v1::ChangePoliciesResponse { outcomes })
+    }
+
+    /// The state of a version's change, and the command that queues it. Lifecycle passes repeat their requests, so a
+    /// change that is queued or done needs no command.
+    fn plan_transition(
+        &self,
+        view: &dyn Read,
+        container: ContainerId,
+        requested: &PolicyName,
+        item: Item,
+    ) -> Result<(v1::PolicyChange, Option<Command>), Failure> {
+        let name = item.object.parse().map_err(object_error)?;
+        let which = which_from(item.which).map_err(object_error)?;
+        let conditions = conditions_from(item.conditions).map_err(object_error)?;
+        let object = read::show_object(
+            view,
+            &container,
+            &name,
+            Lookup { which, rules: None, markers: false },
+        )?;
+        let (entry, (map, goals)) = (&object.entry, self.node.registry.map_and_goals()?);
+        let size = entry.parts.is_none().then_some(entry.size);
+        let target = choose_policy(&map, &goals, Some(requested), size)?;
+        let at = VersionKey { container, object: name, version: entry.version };
+        if let Some(change) = self.policy_change(view, &at, &object, &target.name)?
+            && (!change.done || has_layout(view, &map, &at, entry, target)?)
+        {
+            return Ok((change, None));
+        }
+        // A policy that accepts no upload accepts no transition either.
+        self.place(&map, target, &[])?;
+        let (policy, weakens) = (target.name.clone(), weakens(&map, &object, target)?);
+        let change = v1::PolicyChange {
+            version: at.version.0,
+            policy: policy.to_string(),
+            ..Default::default()
+        };
+        Ok((
+            change,
+            Some(Command::QueueTransition(QueueTransition { at, conditions, policy, weakens })),
+        ))
+    }
+
+    pub(crate) async fn show_policy_change(
+        &self,
+        message: v1::ShowPolicyChangeRequest,
+    ) -> Result<v1::PolicyChange, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let at = VersionKey {
+            container,
+            object: message.object.parse()?,
+            version: Version(message.version),
+        };
+        let target: PolicyName = message.policy.parse()?;
+        let view = self.node.partition_for_container(&container)?.linearizable_view().await?;
+        let object = read::show_object(&*view, &container, &at.object, Some(at.version))
+            .map_err(read_failed)?;
+        self.policy_change(&*view, &at, &object, &target).map_err(read_failed)?.ok_or_else(|| {
+            let why = format!(
+                "the change of {} to policy {target} was superseded by another request",
+                at.object
+            );
+            Error::new(ErrorKind::Conflict, Subject::Object, why).into()
+        })
+    }
+
+    /// The state of a version's change to `target`. `None` if that change is neither queued nor done.
+    fn policy_change(
+        &self,
+        view: &dyn Read,
+        at: &VersionKey,
+        Object { entry, .. }: &Object,
+        target: &PolicyName,
+    ) -> Result<Option<v1::PolicyChange>, Failure> {
+        let (goals, request) = (self.node.registry.goals()?, read::transition(view, at)?);
+        let policy =
+            goals.resolve(request.as_ref().map_or(&entry.policy, |request| &request.policy));
+        if entry.marker || entry.drained || policy != goals.resolve(target) {
+            return Ok(None);
+        }
+        let obstacle = |_| self.node.transition_obstacle(&at.container, &at.object, at.version);
+        Ok(Some(v1::PolicyChange {
+            version: at.version.0,
+            policy: policy.to_string(),
+            queued: false,
+            done: request.is_none(),
+            stuck: request.as_ref().and_then(obstacle),
+        }))
+    }
+}
+
+/// Whether a version is known to have the code and the volume class of its policy, which may have been redefined.
+/// Versions of several extents or parts are left to the worker, so that a call reads little.
+fn has_layout(
+    view: &dyn Read,
+    map: &ClusterMap,
+    VersionKey { container, object, version }: &VersionKey,
+    entry: &ObjectEntry,
+    policy: &Policy,
+) -> Result<bool, Failure> {
+    if entry.parts.is_some() {
+        return Ok(false);
+    }
+    let (method, metachunks) = match read::small_object(view, container, object, Some(*version))? {
+        Some(small) => match read::small_source(view, small.at.location)? {
+            Some(SmallSource::Packed { extent, .. }) => (extent.method, extent.metachunks),
+            _ => return Ok(true),
+        },
+        None => match &read::list_extents(view, container, object, Some(*version))?.extents[..] {
+            [only] => (
+                only.method,
+                read::metachunks(view, container, object, *version, &only.blob, 0, 1)?,
+            ),
+            extents => return Ok(extents.is_empty()),
+        },
+    };
+    let class = metachunks.first().and_then(|first| map.class_of_row(&first.volumes));
+    Ok(method == policy.method && class == map.classes.get(&policy.name))
+}
+
+/// Whether `target` would leave a version with less parity on disks. Data at a provider counts as having the default
+/// policy's parity, or a move there and back would evade the check.
+fn weakens(map: &ClusterMap, object: &Object, target: &Policy) -> Result<bool, Error> {
+    let is_remote = |policy: &PolicyName| map.pool_of(policy).iter().any(Volume::is_remote);
+    let entry = &object.entry;
+    let own = if is_remote(&entry.policy) { &map.default_policy } else { &entry.policy };
+    // The method is that of the first extent, which an unfinished transition may have moved to a provider.
+    let parity = map.policy(own)?.method.parity().max(object.method.map_or(0, Method::parity));
+    Ok(entry.size > 0 && !is_remote(&target.name) && target.method.parity() < parity)
+}
