@@ -243,7 +243,7 @@ pub(crate) use {
 /// Default page size.
 pub(crate) const DEFAULT_LIMIT: u32 = 1000;
 
-/// Maximum number of objects that one request deletes.
+/// Maximum number of objects that one request deletes or changes.
 pub(crate) const OBJECTS_PER_CALL: usize = 1000;
 
 /// Rejects a response that does not have exactly one result for each object.
@@ -251,9 +251,7 @@ pub(crate) fn check_count(objects: usize, outcomes: usize) -> Result<(), Error> 
     if objects == outcomes {
         return Ok(());
     }
-    let message = format!(
-        "the response to a delete has the wrong number of results: {outcomes} instead of \
-     {objects}"
-    );
+    let message =
+        format!("the response has the wrong number of results: {outcomes} instead of {objects}");
     Err(Error::indeterminate(message))
 }

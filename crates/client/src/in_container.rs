@@ -1,14 +1,14 @@
 //! A handle that binds the client's calls to one container.
 
 use crate::{
-    Client, CreateContainer, DeleteObject, Deleted, DescribeObject, DrainObject, Error, GetObject,
-    HeadObject, Link, ListObjects, LocateObject, LockObject, MakeCurrent, PlaceOfObject, PutObject,
-    RemoveObject, RemoveObjects, RepairObject, ShowObject, Source, TouchObject, TruncateObject,
-    UpdateContainer, UpdateObject,
+    ChangePolicy, Client, CreateContainer, DeleteObject, Deleted, DescribeObject, DrainObject,
+    Error, GetObject, HeadObject, Link, ListObjects, LocateObject, LockObject, MakeCurrent,
+    PlaceOfObject, PutObject, RemoveObject, RemoveObjects, RepairObject, ShowObject, Source,
+    TouchObject, TruncateObject, UpdateContainer, UpdateObject,
 };
 use model::{
-    AccountName, Container, ContainerLock, ContainerName, DescriptionChanges, ObjectName, Version,
-    Which,
+    AccountName, Container, ContainerLock, ContainerName, DescriptionChanges, ObjectName,
+    PolicyName, Version, Which,
 };
 
 /// A handle for one container, from [`Client::container`]. It offers the calls of [`Client`] without their account and
@@ -68,6 +68,7 @@ calls! {
     set_object_metadata(object: &ObjectName, changes: DescriptionChanges) -> DescribeObject;
     describe_object(object: &ObjectName, changes: DescriptionChanges) -> DescribeObject;
     lock_object(object: &ObjectName) -> LockObject;
+    change_policy(object: &ObjectName, policy: PolicyName) -> ChangePolicy;
 }
 
 impl InContainer {

@@ -72,7 +72,7 @@
 //! | 9 | inline storage of small objects; below this level they are written as chunks |
 //! | 10 | [`Cluster::set_worker`], `drain_volumes`, `pause_volume`, `allow_garbage` |
 //! | 11 | membership changes, single-use tokens, backups, volume classes |
-//! | 12 | [`AccessKeys::set_secret_key`]; events for `touch_object` and `touch_container`, which send none below this level |
+//! | 12 | [`Cluster::set_goal`]; [`Client::change_policy`], [`AccessKeys::set_secret_key`]; events for `touch_object` and `touch_container`, which send none below this level |
 //!
 //! Reads of [`Which::Null`] and with [`ShowObject::markers`] need only servers that support feature level 2.
 //!
@@ -194,6 +194,7 @@ pub use api::{
     lock::LockObject,
     multipart::{CompleteUpload, CreateUpload, PutPart},
     object::ShowObject,
+    policy::{ChangePolicy, PolicyChange},
     purge::{FlushContainer, Flushed, PurgeContainer, Removed},
     put::{PutObject, Stored},
     remove::{RemoveObject, RemoveObjects},
@@ -210,9 +211,10 @@ pub use compat::{
 pub use counters::Counters;
 pub use credentials::Credentials;
 pub use diagnosis::{
-    Advice, DiskStatus, DrainPlan, Explanation, Finding, Health, Kind as ProblemKind, NodeStatus,
-    Note, Problem, RebalancePlan, RepairStatus, ReplicaStatus, SearchStatus, StopVerdict, Survey,
-    Topic, Verdict, WaitingStatus, Warning, WorkerHealth, advice,
+    Advice, DiskStatus, DrainPlan, Explanation, Finding, GoalPlan, GoalRequest, GoalStatus, Health,
+    Kind as ProblemKind, NodeStatus, Note, Problem, RebalancePlan, RepairStatus, ReplicaStatus,
+    SearchStatus, StopVerdict, Survey, Topic, Verdict, WaitingStatus, Warning, WorkerHealth,
+    advice,
 };
 pub use error::{Error, VolumeFailure};
 pub use in_container::InContainer;
@@ -237,16 +239,16 @@ pub use model::{
     BlobId, Body, Cause, Checksum, ChecksumAlgorithm, ChunkName, Claim, Class, ClusterId,
     ClusterMap, Condition, Container, ContainerEntry, ContainerId, ContainerLock, ContainerName,
     ContentId, DefaultRetention, Description, DescriptionChanges, DocumentKind, Documents,
-    Encryption, ErrorKind, Event, EventId, EventKind, Extent, Frozen, Garbage, Grant, Grantee,
-    Hash, Header, Headers, Job, JobCounts, JobId, JobKind, JobStep, KeyHolder, ListedName, Listing,
-    Liveness, Location, Lock, LockMode, Lookup, MAX_ACCESS_KEYS, MAX_CONDITIONS,
+    Encryption, ErrorKind, Event, EventId, EventKind, Extent, Failures, Frozen, Garbage, Grant,
+    Grantee, Hash, Header, Headers, Job, JobCounts, JobId, JobKind, JobStep, KeyHolder, ListedName,
+    Listing, Liveness, Location, Lock, LockMode, Lookup, MAX_ACCESS_KEYS, MAX_CONDITIONS,
     MAX_DOCUMENT_BYTES, MAX_GRANTS, MAX_PARTS, Member, MemberReport, MembersReport, Metachunk,
     Method, Node, NodeId, Notes, Object, ObjectEntry, ObjectName, Part, Partition, PartitionId,
     PartitionTable, PartsPage, Pass, Period, Permission, Policy, PolicyName, Precondition,
     Properties, Protection, Remains, Removal, Retention, Revision, Role, Rules, SYSTEM_ACCOUNT,
     Sealed, SecretKey, Slot, SmallObjects, SmallPlace, Subject, Tags, TokenKind, TraceId, Upload,
     UploadId, UploadsPage, UploadsQuery, User, UserKey, UserName, Version, VersionId, Versioning,
-    Via, Volume, VolumeId, Which, Worker, WorkerChange, WorkerSetting, WriteId,
+    Via, Volume, VolumeId, Which, Worker, WorkerChange, WorkerId, WorkerSetting, WriteId,
 };
 pub use multimd5::Hashers;
 pub use transport::{

@@ -15,6 +15,7 @@ pub(crate) mod locate;
 pub(crate) mod lock;
 pub(crate) mod multipart;
 pub(crate) mod object;
+pub(crate) mod policy;
 pub(crate) mod purge;
 pub(crate) mod put;
 pub(crate) mod refresh;

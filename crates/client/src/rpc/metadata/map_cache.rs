@@ -2,7 +2,7 @@
 
 use super::{MAX_MESSAGE_BYTES, MetadataRpc, inline_limits::InlineLimits};
 use crate::Error;
-use model::ClusterMap;
+use model::{ClusterMap, Goals};
 use proto::v1;
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
@@ -16,6 +16,8 @@ const REFRESH_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Default)]
 pub(super) struct CachedMap {
     map: Option<(Arc<ClusterMap>, Instant)>,
+    /// The goals of the map's epoch.
+    goals: Arc<Goals>,
     refreshing: bool,
     pub(super) inline_limits: InlineLimits,
 }
@@ -64,14 +66,21 @@ impl MetadataRpc {
         self.map.lock().map.as_ref().map(|(map, _)| map.clone())
     }
 
+    /// Like [`Self::known_map`], with the goals of the same epoch.
+    pub(crate) fn known_map_and_goals(&self) -> Option<(Arc<ClusterMap>, Arc<Goals>)> {
+        let cached = self.map.lock();
+        cached.map.as_ref().map(|(map, _)| (map.clone(), cached.goals.clone()))
+    }
+
     /// Caches a map that was requested at `sent_at`, unless the cached map is newer. Returns the newer of the two.
     pub(crate) fn cache_map(
         &self,
-        response: v1::ClusterMap,
+        mut response: v1::ClusterMap,
         sent_at: Instant,
     ) -> Result<Arc<ClusterMap>, Error> {
         self.time.update(response.time, sent_at);
         let small_bytes = response.small_bytes;
+        let goals = Goals::try_from(response.goals.take().unwrap_or_default())?;
         let map: Arc<ClusterMap> = Arc::new(response.try_into()?);
         let mut cached = self.map.lock();
         if let Some((newer, fetched_at)) = &mut cached.map
@@ -81,6 +90,7 @@ impl MetadataRpc {
             return Ok(newer.clone());
         }
         cached.inline_limits.map_limit = small_bytes.into();
+        cached.goals = Arc::new(goals);
         cached.map = Some((map.clone(), Instant::now()));
         Ok(map)
     }
