@@ -19,8 +19,8 @@ use crate::{
     },
 };
 use model::{
-    AccountName, BlobId, ContainerName, Description, EncryptionMark, Extent, JobId, Part,
-    PolicyName, Upload, UploadId, level,
+    AccountName, ContainerName, Description, EncryptionMark, Extent, JobId, Label, Part,
+    PolicyName, Upload, level,
 };
 use proto::{
     convert::part_number,
@@ -115,7 +115,7 @@ impl PutPart {
             handle: &upload.handle,
             object: &upload.object,
             prepared: &prepared,
-            content: self.encryption_mark.apply(footer_content(upload.id, number)),
+            content: self.encryption_mark.apply(Label::content_of_part(upload.id, number)),
             orphans,
             shrinks: false,
         };
@@ -147,14 +147,6 @@ impl PutPart {
         Counters::add(&client.counters.bytes_written, part.size);
         Ok(part)
     }
-}
-
-/// The `content` field in the footers of a part's chunks: the upload ID, with the part number in its last four bytes. A
-/// salvage without metadata uses it to order the parts.
-fn footer_content(upload: UploadId, number: u32) -> BlobId {
-    let mut bytes = upload.0;
-    bytes[12..].copy_from_slice(&number.to_be_bytes());
-    BlobId(bytes)
 }
 
 /// A part whose chunks are durable.
