@@ -33,6 +33,7 @@ async fn level_1_accepts_old_calls_and_rejects_new_ones_immediately() {
     assert_needs_level(5, client.access_keys().drop_old_secret().await.err());
     let info = client.show_container(&acme, &name).await.unwrap();
     assert_needs_level(7, client.put_document(&info, DocumentKind::Cors, None).await.err());
+    assert_needs_level(12, stones.change_policy(&o, "EC".parse().unwrap()).await.err());
     assert_eq!((revisions(&stones).await, cluster.chunk_file_count()), before);
 
     stones.delete_object(&o).await.unwrap();
