@@ -3,6 +3,7 @@
 import gc
 import hashlib
 import io
+import math
 import os
 import zipfile
 from concurrent.futures import ThreadPoolExecutor
@@ -25,6 +26,17 @@ def test_every_source_type_round_trips(box, tmp_path, size):
         assert box.read("a") == data
     assert box.download("a", tmp_path / "out").version == stored.version
     assert (tmp_path / "out").read_bytes() == data
+
+
+@pytest.mark.parametrize("size", [0, 100, len(DATA)])
+def test_a_change_of_policy_keeps_the_version(box: cairn.Container, size: int) -> None:
+    version = box.put("a", DATA[:size]).version
+    assert box.change_policy("a", "SINGLE", wait=math.inf) == cairn.PolicyChange(version, "SINGLE", True, True, None)
+    assert (box.stat("a").policy, box.read("a", version=version)) == ("SINGLE", DATA[:size])
+    assert not box.change_policy("a", "SINGLE", version=version).queued
+    for policy, wait in ("UNKNOWN", 0), ("EC42", -1):
+        with pytest.raises(cairn.Invalid):
+            box.change_policy("a", policy, wait=wait)
 
 
 def test_ranges_are_slices(box):

@@ -88,7 +88,14 @@ def test_ids_can_replace_names(api, at):
 
 def test_a_change_of_policy_keeps_the_object(api, at):
     api.object_create(*at, obj_name="a", data=DATA, mime_type="text/x", properties={"a": "1"})
-    api.object_change_policy(*at, "a", "EC42")
+    before = api.object_get_properties(*at, "a")
+    chunks, size, md5, meta = api.object_change_policy(*at, "a", "EC42")
+    assert chunks and (size, md5, meta["version"], meta["id"]) == (len(DATA), MD5, before["version"], before["id"])
+    assert fetch(api, *at, "a") == DATA
+    with pytest.raises(exc.Conflict):
+        api.object_change_policy(*at, "a", "EC42")
+    with pytest.raises(exc.NoSuchObject):
+        api.object_change_policy(*at, "b", "EC42")
     meta = api.object_get_properties(*at, "a")
     assert (meta["policy"], meta["hash"], meta["mime_type"], meta["properties"]) == ("EC42", MD5, "text/x", {"a": "1"})
 

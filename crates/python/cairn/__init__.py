@@ -13,6 +13,7 @@ from .answers import (
     ObjectInfo,
     Page,
     Place,
+    PolicyChange,
     Removed,
     Stored,
     Versioning,
@@ -53,6 +54,6 @@ __all__ = [
     "Container", "ContainerEntry", "ContainerInfo", "Corrupt", "DeadlineReached", "Denied", "Drained", "Error",
     "EtagMismatch", "Exhausted", "Frozen", "Indeterminate", "Invalid", "LengthMismatch", "Locked", "Newest",
     "NoSuchAccount", "NoSuchContainer", "NoSuchObject", "NotFound", "ObjectEntry", "ObjectInfo", "Page", "Place",
-    "PreconditionFailed", "PutOptions", "RangeNotSatisfiable", "Reader", "Removed", "Source", "Stored", "TextWriter",
-    "TimedOut", "Unavailable", "Versioning", "Writer", "container_id",
+    "PolicyChange", "PreconditionFailed", "PutOptions", "RangeNotSatisfiable", "Reader", "Removed", "Source", "Stored",
+    "TextWriter", "TimedOut", "Unavailable", "Versioning", "Writer", "container_id",
 ]

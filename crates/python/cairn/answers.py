@@ -115,6 +115,20 @@ class Stored:
 
 
 @dataclass(frozen=True)
+class PolicyChange:
+    """The state of a version's change to `policy`. `queued` is false if it was already queued or done.
+
+    `stuck` says why the change cannot proceed now; the servers keep trying.
+    """
+
+    version: int
+    policy: str
+    queued: bool
+    done: bool
+    stuck: str | None
+
+
+@dataclass(frozen=True)
 class Removed:
     """The numbers of versions and delete markers that a purge or a flush removed."""
 

@@ -11,7 +11,7 @@ from typing import Literal, Protocol, Unpack, overload
 from . import _decode
 from ._caller import Caller
 from ._options import PutOptions, changes, name_list, put_arguments
-from .answers import ObjectInfo, Place, Stored
+from .answers import ObjectInfo, Place, PolicyChange, Stored
 from .errors import Invalid, NoSuchAccount, NoSuchContainer, NoSuchObject
 from .files import PIECE_BYTES, Reader, TextWriter, Writer
 
@@ -173,6 +173,15 @@ class Objects:
     def truncate(self, name: str, size: int, *, version: int | None = None) -> None:
         """Truncates an object to `size` bytes."""
         self._call("object.truncate", name=name, size=size, version=version)
+
+    def change_policy(self, name: str, policy: str, *, version: int | None = None, wait: float = 0) -> PolicyChange:
+        """Has the servers re-encode a version under another policy. It keeps its number, times and hashes.
+
+        Waits up to `wait` seconds, which may be `math.inf`, for the change to be done or stuck.
+        """
+        seconds = min(wait, 2**32) or None  # JSON has no infinity
+        change = self._call("object.change_policy", name=name, policy=policy, version=version, wait=seconds)
+        return _decode.result(PolicyChange, change)
 
     def drain(self, name: str, *, version: int | None = None) -> None:
         """Permanently deletes the object's data, and keeps its metadata."""

@@ -39,6 +39,11 @@ pub async fn call(call: &str, client: &Client, arguments: &Arguments) -> Result<
             let truncate = client.truncate_object(account, container, name, arguments.get("size")?);
             json!(with!(truncate, arguments, version).await?)
         }
+        "change_policy" => {
+            let change = client.change_policy(account, container, name, arguments.get("policy")?);
+            let change = change.wait(arguments.timeout("wait")?.unwrap_or_default());
+            json!(with!(change, arguments, version).await?)
+        }
         "head" => {
             let trust = match arguments.get::<String>("trust")?.as_str() {
                 "metadata" => TrustLevel::Metadata,

@@ -1,5 +1,6 @@
 """The methods that transfer object data."""
 
+import math
 import os
 import time
 from collections.abc import Generator, Iterable, Iterator
@@ -59,18 +60,21 @@ class Contents(Calls):
     def object_change_policy(
         self, account: str, container: str, obj: str, policy: str, **kwargs: Any
     ) -> tuple[Chunks, int, str, dict[str, Any]]:
-        """Uploads the current version again. Raises `PreconditionFailed` if it is no longer current by then."""
-        keywords = kwargs | {"perfdata": None}
-        with self._object(account, container, obj, kwargs.get("version"), keywords, "version") as target:
-            bucket, name, version = target
-            info, pieces = bucket.stream(name, version=version, read_timeout=self._timeout(kwargs, "read_timeout"))
-            with closing(pieces):
-                stored = bucket.put(
-                    name, pieces, policy=policy, if_version=info.version, size=info.size, md5=True, etag=info.md5,
-                    media_type=info.media_type, properties=info.properties, headers=info.headers or None,
-                    tags=info.tags or None, expires=info.expires, write_timeout=self._timeout(kwargs, "write_timeout"),
-                )
-            return self._created(bucket, name, stored, kwargs)
+        """Re-encodes a version, and waits for that. Raises `Conflict` if the version already has the policy."""
+        with self._object(account, container, obj, kwargs.get("version"), kwargs, "version") as (bucket, name, version):
+            info = bucket.stat(name, version=version)
+            if info.policy == policy:
+                raise cairn.Conflict(f"{name} already has the policy {policy}")
+            try:
+                change = bucket.change_policy(name, policy, version=info.version, wait=math.inf)
+            except cairn.Unavailable as error:
+                if "needs feature level" not in str(error):
+                    raise
+                return self._created(bucket, name, self._upload_again(bucket, info, policy, kwargs), {"perfdata": None})
+            if not change.done:
+                raise cairn.Unavailable(f"the change of policy is queued, but cannot proceed now: {change.stuck}")
+            place = bucket.locate(name, version=info.version)
+            return _shapes.chunks(bucket, place), info.size, (info.md5 or "").upper(), _shapes.description(place.object)
 
     def object_fetch(
         self, account: str, container: str, obj: str | None, version: Version = None,
@@ -95,6 +99,18 @@ class Contents(Calls):
             times["ttlb"] = time.monotonic() - start
 
         return _shapes.description(info) | {"container_id": bucket.id.upper(), "ns": self.namespace}, stream()
+
+    def _upload_again(
+        self, bucket: cairn.Container, info: cairn.ObjectInfo, policy: str, kwargs: dict[str, Any]
+    ) -> cairn.Stored:
+        """Replaces the current version with a copy, in a cluster that cannot re-encode yet."""
+        _, pieces = bucket.stream(info.name, version=info.version, read_timeout=self._timeout(kwargs, "read_timeout"))
+        with closing(pieces):
+            return bucket.put(
+                info.name, pieces, policy=policy, if_version=info.version, size=info.size, md5=True, etag=info.md5,
+                media_type=info.media_type, properties=info.properties, headers=info.headers or None,
+                tags=info.tags or None, expires=info.expires, write_timeout=self._timeout(kwargs, "write_timeout"),
+            )
 
     def _created(
         self, bucket: cairn.Container, name: str, stored: cairn.Stored, kwargs: dict[str, Any]
