@@ -1,8 +1,8 @@
 //! The state of a cluster after a metadata restore, and the chunks that the recovery finds on the volumes.
 
 use crate::{
-    AccountName, BlobId, ChunkName, ContainerName, Error, Extent, MAX_CHUNK_BLOCKS, Metachunk,
-    Method, ObjectName, PolicyName, VolumeId,
+    AccountName, BlobId, ChunkName, ContainerName, Error, Extent, MAX_CHUNK_BLOCKS, MAX_PARTS,
+    Metachunk, Method, ObjectName, PolicyName, Slot, UploadId, Version, VolumeId,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -44,7 +44,8 @@ pub struct RecoveryPass {
     pub unclaimed: u64,
     /// Unclaimed chunks that were written for containers with object lock.
     pub locked: u64,
-    /// Unclaimed packs that could not be searched for objects that the backup references.
+    /// Unclaimed packs that could not be searched for objects that the backup references, and re-encoded blobs that
+    /// hold data of an unreadable object but could not be adopted.
     pub unread_packs: u64,
 }
 
@@ -53,7 +54,8 @@ pub struct RecoveryPass {
 pub struct Label {
     /// The blob under which the bytes were first written.
     pub origin: BlobId,
-    /// The content id that the bytes were written for. For a part, its upload and part number.
+    /// The content id that the bytes were written for. For a part, its upload and part number. For other
+    /// re-encoded data, its version.
     pub content: BlobId,
     /// Bytes of object data in the metachunk.
     pub length: u64,
@@ -94,7 +96,35 @@ impl EncryptionMark {
     }
 }
 
+/// The end of the content id of re-encoded data.
+const REENCODED: &[u8; 6] = b"\xffrecod";
+
 impl Label {
+    /// The content id of a part: the first 12 bytes of the upload's id, and the part number.
+    pub fn content_of_part(UploadId(mut bytes): UploadId, number: u32) -> BlobId {
+        bytes[12..].copy_from_slice(&number.to_be_bytes());
+        BlobId(bytes)
+    }
+
+    /// The content id of re-encoded data of a version that has no parts.
+    pub fn content_of_reencoded(slot: Slot, version: Version) -> BlobId {
+        let mut bytes = [0; 14];
+        bytes[..8].copy_from_slice(&version.0.to_be_bytes());
+        bytes[8..].copy_from_slice(REENCODED);
+        BlobId::new(slot, bytes)
+    }
+
+    /// The part number, if the blob is a part of a multipart upload.
+    pub fn part_number(&self) -> Option<u32> {
+        Some(u32::from_be_bytes(*self.content.0.last_chunk()?))
+            .filter(|number| (1..=MAX_PARTS).contains(number))
+    }
+
+    /// The version, if the blob was written by re-encoding and is not a part.
+    pub fn reencoded_version(&self) -> Option<Version> {
+        Some(Version(u64::from_be_bytes(*self.content.0.strip_suffix(REENCODED)?.last_chunk()?)))
+    }
+
     /// Whether the blob is encrypted.
     pub fn encryption(&self) -> EncryptionMark {
         match self.content.slot().0 ^ self.origin.slot().0 {
