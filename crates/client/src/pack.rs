@@ -5,7 +5,7 @@ mod read;
 mod write;
 
 pub use read::BlobReader;
-pub use write::{NewBlob, WrittenBlob};
+pub use write::{NewBlob, StreamedBlob, WrittenBlob};
 
 use crate::{Client, Error, read::small_reader};
 use boxed::boxed;

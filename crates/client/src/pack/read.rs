@@ -72,6 +72,11 @@ impl BlobReader {
         Ok(bytes.freeze())
     }
 
+    /// The range as a stream, for a caller that has not read from it yet.
+    pub fn into_download(self) -> Download {
+        self.download
+    }
+
     /// The damaged chunks found so far.
     pub fn damages(&self) -> Vec<Damage> {
         self.download.damages().list()

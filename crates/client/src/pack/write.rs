@@ -3,6 +3,7 @@
 use super::to_service_error;
 use crate::{
     Client, Damage, DamageKind, Error, Source,
+    read::reader::hash_mismatch,
     rpc::container_handle::ContainerHandle,
     write::{
         blob::BlobWrite, commit_outcome::abort, metachunk::MetachunkPlacement,
@@ -13,7 +14,8 @@ use boxed::boxed;
 use bytes::Bytes;
 use futures::{future::BoxFuture, stream};
 use model::{
-    AccountName, ContainerName, Extent, ObjectName, PACKS_ACCOUNT, PACKS_CONTAINER, VolumeId,
+    AccountName, BlobId, ContainerName, Extent, Hash, ObjectName, PACKS_ACCOUNT, PACKS_CONTAINER,
+    VolumeId,
 };
 use proto::v1;
 use std::{future::Future, io, sync::Arc};
@@ -42,6 +44,49 @@ impl NewBlob {
     /// Writes the blob with its policy's write quorum.
     #[boxed]
     pub async fn write(self, client: &Client) -> Result<WrittenBlob, model::Error> {
+        let Self { account, container, object, pieces, place } = self;
+        let length = pieces.iter().map(|piece| piece.len() as u64).sum();
+        let source =
+            Source::stream(stream::iter(pieces.into_iter().map(io::Result::Ok))).sized(length);
+        StreamedBlob {
+            account,
+            container,
+            object,
+            content: None,
+            source,
+            hash: None,
+            needs_all_chunks: false,
+            place,
+        }
+        .write(client)
+        .await
+    }
+}
+
+/// A blob whose data need not fit into memory.
+pub struct StreamedBlob {
+    /// As [`NewBlob::account`].
+    pub account: AccountName,
+    /// As [`NewBlob::container`].
+    pub container: ContainerName,
+    /// As [`NewBlob::object`].
+    pub object: Option<ObjectName>,
+    /// The content id of its footers, with the encryption mark. The default is derived from the blob's id.
+    pub content: Option<BlobId>,
+    /// The blob's data.
+    pub source: Source,
+    /// The write fails unless the data has this hash.
+    pub hash: Option<Hash>,
+    /// Whether the write waits longer for a slow chunk, and fails at once if it loses one.
+    pub needs_all_chunks: bool,
+    /// As [`NewBlob::place`].
+    pub place: Box<PlaceMetachunks>,
+}
+
+impl StreamedBlob {
+    /// Writes the blob.
+    #[boxed]
+    pub async fn write(self, client: &Client) -> Result<WrittenBlob, model::Error> {
         let handle = client.handle(&self.account, &self.container);
         let orphans = Arc::new(OrphanGuard::new(client.inner.chunk_servers.clone()));
         let extent = self.write_chunks(client, &orphans).await.map_err(to_service_error)?;
@@ -67,20 +112,26 @@ impl NewBlob {
                 prepared.blob.to_string().parse()?,
             ),
         };
-        let length = self.pieces.iter().map(|piece| piece.len() as u64).sum();
-        let pieces = stream::iter(self.pieces.into_iter().map(io::Result::Ok));
-        let source = Source::stream(pieces).sized(length);
         let blob_write = BlobWrite {
             client: &client.inner,
             handle: &client.handle(&account, &container),
             object: &object,
             prepared: &prepared,
-            content: mark.apply(prepared.blob),
+            content: self.content.unwrap_or(mark.apply(prepared.blob)),
             orphans,
             shrinks: false,
         };
-        let writer = blob_write.writer(Arc::new(placer), Some(length), false)?;
-        Ok(prepared.extent(Box::pin(writer.write_unhashed(source)).await?))
+        let method = prepared.policy.method;
+        let quorum = if self.needs_all_chunks { method.width() } else { method.quorum() };
+        let writer = blob_write.writer(Arc::new(placer), self.source.size, false, quorum)?;
+        let Some(hash) = self.hash else {
+            return Ok(prepared.extent(Box::pin(writer.write_unhashed(self.source)).await?));
+        };
+        let written = Box::pin(writer.write(self.source)).await?;
+        if written.hash != hash {
+            return Err(hash_mismatch(&object));
+        }
+        Ok(prepared.extent(written.metachunks))
     }
 }
 

@@ -41,7 +41,8 @@ impl BlobWrite<'_> {
             shrinks: self.shrinks,
             ..MetadataPlacer::new(self.handle)
         };
-        self.writer(Arc::new(placer), source.size, md5)?.write(source).await
+        let quorum = prepared.policy.method.quorum();
+        self.writer(Arc::new(placer), source.size, md5, quorum)?.write(source).await
     }
 
     /// Creates a writer that calls `placer` once the prepared placements are used up.
@@ -50,6 +51,7 @@ impl BlobWrite<'_> {
         placer: Arc<dyn MetachunkPlacer>,
         length: Option<u64>,
         md5: bool,
+        quorum: usize,
     ) -> Result<ObjectWriter, Error> {
         let prepared = self.prepared;
         let spec = WriteSpec {
@@ -67,7 +69,7 @@ impl BlobWrite<'_> {
             counters: self.client.counters.clone(),
             orphans: self.orphans.clone(),
             blob: prepared.blob,
-            quorum: prepared.policy.method.quorum(),
+            quorum,
             failed: CancellationToken::new(),
             error: Default::default(),
         };
