@@ -1,19 +1,24 @@
 //! After a restore: finds the chunks that have moved since the backup, and counts those that the backup does not know.
 //!
 //! A backup references chunks at their old locations. A pass lists all volumes, and updates each chunk map to the
-//! chunks that exist now. Small objects that moved to packs unknown to the backup are packed again. The pass is
-//! repeated whenever another volume comes up, and a new leader restarts it. Nothing is deleted meanwhile.
+//! chunks that exist now. Re-encoded blobs replace their extents, and small objects that moved to packs unknown to the
+//! backup are packed again. The pass is repeated whenever another volume comes up, and a new leader restarts it.
+//! Nothing is deleted meanwhile.
+
+mod reencoded;
 
 use super::{IDLE, PartitionLeader, internal_error, reconcile::listing::VolumeArea};
 use crate::node::chunk_rpc::find_volume;
+use futures::{StreamExt, TryStreamExt, stream};
 use model::{
     Administrative, BlobId, ChunkName, ClusterMap, ContainerId, Error, ErrorKind, Label, Liveness,
     Recovery, RecoveryPass, Remains, SYSTEM_ACCOUNT, VolumeId,
 };
 use proto::v1;
+use reencoded::ReencodedCopies;
 use state::{
     Command,
-    read::{self, StrayChunk},
+    read::{self, ListedChunks, ReconcileResult, StrayChunk},
 };
 use std::{collections::BTreeSet, time::Duration};
 use tokio::time::Instant;
@@ -22,11 +27,14 @@ use work::{BackgroundTask, NextStep, WorkMeter};
 /// A pass starts once the set of volumes that are up has been stable for this long.
 const SETTLE_TIME: Duration = Duration::from_secs(3);
 
-/// The time between passes while a pack cannot be read.
+/// The time between passes while a blob with data of the backup cannot be used.
 const RETRY_DELAY: Duration = Duration::from_secs(30);
 
 /// Metachunks per command. Each needs at most a kilobyte.
 const METACHUNKS_PER_COMMAND: usize = 200;
+
+/// Maximum concurrent reads of footers.
+const MAX_CONCURRENT_FOOTERS: usize = 16;
 
 /// An incomplete blob younger than this many milliseconds counts as an upload in progress. A complete blob counts at
 /// any age, because the old nodes may have written until a moment ago.
@@ -94,6 +102,11 @@ impl RecoveryWorker {
     }
 }
 
+/// No backup contains its own blob, so the blob of a backup that is stored in the cluster is always unknown.
+fn is_user_data(blob: &Remains) -> bool {
+    blob.extent.blob.is_pack() || blob.label.account.as_str() != SYSTEM_ACCOUNT
+}
+
 impl PartitionLeader {
     /// Processes the next blobs, and returns the blob at which to continue.
     async fn recover_next_blobs(
@@ -107,7 +120,6 @@ impl PartitionLeader {
         let Some(listing) = self.list_chunks(map, volumes, VolumeArea::Chunks, from).await else {
             return Ok(None);
         };
-        pass.volumes.retain(|id| listing.volumes.contains(id));
         let mut reconciled = self.reconcile_listing(listing.clone()).await?;
         let adoptions =
             read::adoptions(&*self.partition.local_view(), &listing, &reconciled.strays)
@@ -117,11 +129,29 @@ impl PartitionLeader {
                 self.propose(Command::Adopt(batch.to_vec())).await?;
             }
             reconciled = self
-                .reconcile_listing(read::ListedChunks { to: reconciled.next, ..listing })
+                .reconcile_listing(ListedChunks { to: reconciled.next, ..listing.clone() })
                 .await?;
         }
         pass.chunks += reconciled.seen.values().sum::<u64>();
-        for (remains, chunks) in self.unclaimed_blobs(map, recovery, &reconciled.strays).await? {
+        let unclaimed = self.unclaimed_blobs(map, recovery, &reconciled.strays).await?;
+        let mut copies =
+            ReencodedCopies::find(self, (map, recovery), (listing, &reconciled), &unclaimed)
+                .await?;
+        pass.volumes.retain(|id| copies.volumes.contains(id));
+        copies.adopt().await?;
+        for (remains, chunks) in unclaimed {
+            let is_covered = copies.is_covered(&remains)?;
+            if is_covered == Some(true) || !is_user_data(&remains) {
+                continue;
+            }
+            if is_covered == Some(false) {
+                let Label { account, container, object, .. } = &remains.label;
+                tracing::warn!(
+                    blob = %remains.extent.blob, %account, %container, %object,
+                    "an object of the backup is unreadable, and its re-encoded data cannot be adopted"
+                );
+                pass.unread_packs += 1;
+            }
             pass.unclaimed += chunks;
             match self.salvage_blob(&remains, recovery).await {
                 Ok(containers) if self.is_any_locked(&containers)? => pass.locked += chunks,
@@ -133,9 +163,9 @@ impl PartitionLeader {
             }
         }
         for StrayChunk { chunk, volume, .. } in &reconciled.strays {
-            if read::blob_owner(&*self.partition.local_view(), &chunk.blob)
-                .map_err(internal_error)?
-                .is_some()
+            let view = self.partition.local_view();
+            if read::blob_owner(&*view, &chunk.blob).map_err(internal_error)?.is_some()
+                && read::find_chunk(&*view, chunk).map_err(internal_error)? != Some(*volume)
             {
                 self.node.repairs.last_copies.add(*chunk, *volume);
             }
@@ -144,8 +174,28 @@ impl PartitionLeader {
         Ok(reconciled.next)
     }
 
+    /// The blobs of a page that hold users' data which the metadata cannot read.
+    pub(crate) async fn claimable_blobs(
+        &self,
+        map: &ClusterMap,
+        recovery: &Recovery,
+        listing: ListedChunks,
+        page: &ReconcileResult,
+    ) -> Result<Vec<Remains>, Error> {
+        let unclaimed = self.unclaimed_blobs(map, recovery, &page.strays).await?;
+        let copies =
+            ReencodedCopies::find(self, (map, recovery), (listing, page), &unclaimed).await?;
+        let mut claimable = Vec::new();
+        for (blob, _) in unclaimed {
+            if is_user_data(&blob) && copies.is_covered(&blob)? != Some(true) {
+                claimable.push(blob);
+            }
+        }
+        Ok(claimable)
+    }
+
     /// The blobs among `strays` that are unknown to the backup, each with its number of chunks.
-    pub(crate) async fn unclaimed_blobs(
+    async fn unclaimed_blobs(
         &self,
         map: &ClusterMap,
         recovery: &Recovery,
@@ -153,28 +203,26 @@ impl PartitionLeader {
     ) -> Result<Vec<(Remains, u64)>, Error> {
         let cutoff_millis = (recovery.began / 1000)
             .max((self.log_time() / 1000).saturating_sub(UPLOAD_WINDOW_MILLIS));
-        let (view, mut unclaimed) = (self.partition.local_view(), Vec::new());
+        let view = self.partition.local_view();
         let strays: Vec<_> = strays.iter().map(|stray| (stray.chunk, stray.volume)).collect();
         let blobs: Vec<_> = strays.chunk_by(|a, b| a.0.blob == b.0.blob).collect();
+        let mut unclaimed = Vec::new();
         for chunks in blobs {
             let is_old = chunks.iter().any(|(chunk, _)| chunk.write.millis() < cutoff_millis);
             if read::is_unclaimed(&*view, &chunks[0].0.blob, recovery).map_err(internal_error)? {
-                let remains =
-                    Remains::gather(chunks, |chunk, volume| self.read_label(map, chunk, volume))
-                        .await?;
-                // Skip the blob of a backup stored in the cluster: no backup contains its own blob, so it is always
-                // unknown.
-                let is_user_data = |remains: &Remains| {
-                    remains.extent.blob.is_pack()
-                        || remains.label.account.as_str() != SYSTEM_ACCOUNT
-                };
-                let remains = remains.filter(|remains| is_old || remains.written().is_some());
-                unclaimed.extend(
-                    remains.filter(is_user_data).map(|remains| (remains, chunks.len() as u64)),
-                );
+                unclaimed.push(async move {
+                    let remains = Remains::gather(chunks, |chunk, volume| {
+                        self.read_label(map, chunk, volume)
+                    })
+                    .await?;
+                    let remains = remains.filter(|remains| is_old || remains.written().is_some());
+                    Ok::<_, Error>(remains.map(|remains| (remains, chunks.len() as u64)))
+                });
             }
         }
-        Ok(unclaimed)
+        let gathered: Vec<_> =
+            stream::iter(unclaimed).buffered(MAX_CONCURRENT_FOOTERS).try_collect().await?;
+        Ok(gathered.into_iter().flatten().collect())
     }
 
     async fn read_label(
@@ -207,18 +255,25 @@ impl PartitionLeader {
         let Remains { label, extent } = blob;
         let recover =
             |only| self.node.recover_pack(&self.partition, extent.clone(), only, recovery.began);
+        let incomplete = || Error::unavailable("too few of its chunks are on volumes that respond");
         if extent.blob.is_pack() {
-            blob.written().ok_or_else(|| {
-                Error::unavailable("too few of its chunks are on volumes that respond")
-            })?;
+            blob.written().ok_or_else(incomplete)?;
             return recover(None).await;
         }
-        // A small object may have been moved to its own chunks since the backup, for an append or for an old client.
+        // A small object may have been moved to its own chunks since the backup: for an append, for an old client,
+        // or on its way to a provider.
         let container = ContainerId::of(&label.account, &label.container);
-        let small =
-            read::small_object(&*self.partition.local_view(), &container, &label.object, None)
-                .ok()
-                .flatten();
+        let small = read::small_object(
+            &*self.partition.local_view(),
+            &container,
+            &label.object,
+            label.reencoded_version(),
+        )
+        .ok()
+        .flatten();
+        if small.is_some() && label.reencoded_version().is_some() {
+            blob.written().ok_or_else(incomplete)?;
+        }
         if let Some(small_object) =
             small.filter(|small_object| small_object.size == extent.length())
         {

@@ -55,21 +55,17 @@ impl Services {
             return Ok(v1::ListUnclaimedResponse::default());
         };
         let read::ReconcileResult { mut strays, mut next, .. } =
-            leader.reconcile_listing(listing).await?;
+            leader.reconcile_listing(listing.clone()).await?;
         if let Some(end) = (PAGE_CHUNKS..strays.len())
             .find(|at| strays[at - 1].chunk.blob != strays[*at].chunk.blob)
         {
             next = Some(strays[end].chunk.blob);
             strays.truncate(end);
         }
-        let blobs = leader
-            .unclaimed_blobs(&map, &recovery, &strays)
-            .await?
-            .into_iter()
-            .map(|unclaimed| unclaimed.0.into())
-            .collect();
+        let page = read::ReconcileResult { strays, next, ..Default::default() };
+        let blobs = leader.claimable_blobs(&map, &recovery, listing, &page).await?;
         Ok(v1::ListUnclaimedResponse {
-            blobs,
+            blobs: blobs.into_iter().map(Into::into).collect(),
             next: next.map(|blob| blob.0.to_vec()).unwrap_or_default(),
         })
     }
@@ -91,11 +87,11 @@ fn check_finish(map: &ClusterMap, recovery: &Recovery, force: bool) -> Result<()
         ));
     }
     match (pass.unread_packs, pass.locked) {
-        (1.., _) if !force => {
-            Err("some unclaimed packs could not be searched, and may hold small objects of the \
+        (1.., _) if !force => Err(
+            "some unclaimed packs or re-encoded blobs cannot be used, but may hold objects of the \
              backup: bring their volumes back, or abandon them with --force"
-                .to_owned())
-        }
+                .to_owned(),
+        ),
         (_, 1..) if !force => {
             Err("some unclaimed chunks belong to buckets with object lock: salvage their objects \
              with `cairn recovery claim`, then finish with --force"

@@ -1,0 +1,230 @@
+//! Adopts the blobs into which extents were re-encoded after the backup.
+//!
+//! Such a blob has addresses of its extent, so volumes list the two close to each other. A page of the listing is
+//! therefore completed by the few extents that reach beyond it, and nothing is carried from page to page.
+
+use crate::worker::{PartitionLeader, internal_error, reconcile::listing::VolumeArea};
+use futures::{StreamExt, TryStreamExt, stream};
+use model::{
+    BlobId, ChunkName, ClusterMap, Error, ErrorKind, Extent, Recovery, Remains, VolumeId, WriteId,
+};
+use state::{
+    Command,
+    read::{self, Adoptable, ListedChunks, ReconcileResult},
+};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
+
+/// Maximum extents whose adoptions are proposed concurrently.
+const MAX_CONCURRENT: usize = 64;
+
+/// The re-encoded copies of the extents in one page of the listing.
+pub(super) struct ReencodedCopies<'a> {
+    leader: &'a PartitionLeader,
+    map: &'a ClusterMap,
+    /// The volumes that listed everything.
+    pub(super) volumes: BTreeSet<VolumeId>,
+    chunks: BTreeSet<(ChunkName, VolumeId)>,
+    /// By the blob of the extent, and by their own.
+    copies: BTreeMap<BlobId, BTreeMap<BlobId, Remains>>,
+}
+
+impl<'a> ReencodedCopies<'a> {
+    /// Finds all copies of the extents that lack chunks in the page, or that one of its `unclaimed` blobs belongs to.
+    pub(super) async fn find(
+        leader: &'a PartitionLeader,
+        (map, recovery): (&'a ClusterMap, &Recovery),
+        (listing, page): (ListedChunks, &ReconcileResult),
+        unclaimed: &[(Remains, u64)],
+    ) -> Result<Self, Error> {
+        let ListedChunks { from, volumes, chunks, .. } = listing;
+        let mut found = Self { leader, map, volumes, chunks, copies: BTreeMap::new() };
+        found.add(unclaimed)?;
+        let mut blobs: BTreeSet<_> = page.unlisted.iter().map(|(chunk, _)| chunk.blob).collect();
+        blobs.extend(found.copies.keys());
+        for &blob in &blobs {
+            let extent = read::blob_extent(&*leader.partition.local_view(), &blob)
+                .map_err(internal_error)?;
+            let Some(extent) = extent else { continue };
+            for (first, last) in id_ranges(blob, extent.length()) {
+                if first < from || page.next.is_some_and(|end| last >= end) {
+                    found.search(recovery, first, last).await?;
+                }
+            }
+        }
+        found.copies.retain(|blob, _| blobs.contains(blob));
+        Ok(found)
+    }
+
+    async fn search(
+        &mut self,
+        recovery: &Recovery,
+        first: BlobId,
+        last: BlobId,
+    ) -> Result<(), Error> {
+        let (leader, map, mut next) = (self.leader, self.map, Some(first));
+        while let Some(from) = next.filter(|from| *from <= last) {
+            let volumes = map.volumes.iter().filter(|volume| volume.exists());
+            let Some(listing) = leader.list_chunks(map, volumes, VolumeArea::Chunks, from).await
+            else {
+                break;
+            };
+            self.volumes.retain(|id| listing.volumes.contains(id));
+            self.chunks.extend(listing.chunks.iter().take_while(|(chunk, _)| chunk.blob <= last));
+            let mut page = leader.reconcile_listing(listing).await?;
+            page.strays.retain(|stray| stray.chunk.blob <= last);
+            self.add(&leader.unclaimed_blobs(map, recovery, &page.strays).await?)?;
+            next = page.next;
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, unclaimed: &[(Remains, u64)]) -> Result<(), Error> {
+        for (blob, _) in unclaimed {
+            if let Some(Adoptable { current, .. }) = self.adoptable(blob)? {
+                self.copies.entry(current.blob).or_default().insert(blob.extent.blob, blob.clone());
+            }
+        }
+        Ok(())
+    }
+
+    /// Adopts each copy that survives more losses than its extent.
+    pub(super) async fn adopt(&mut self) -> Result<(), Error> {
+        self.confirm_chunks().await?;
+        let adoptions: Vec<_> =
+            self.copies.iter().map(|(blob, copies)| self.adopt_for(*blob, copies)).collect();
+        stream::iter(adoptions).buffer_unordered(MAX_CONCURRENT).try_collect().await
+    }
+
+    /// Reads all footers where there is a choice, because a volume's index may list a file that is gone.
+    async fn confirm_chunks(&mut self) -> Result<(), Error> {
+        let (leader, map, mut checks) = (self.leader, self.map, Vec::new());
+        for (blob, copies) in &self.copies {
+            let addresses = BTreeSet::from_iter(copies.keys().map(|copy| copy.address(0)));
+            if addresses.len() == copies.len() && self.listed(*blob).next().is_none() {
+                continue;
+            }
+            for (chunk, volume) in copies.keys().chain([blob]).flat_map(|blob| self.listed(*blob)) {
+                checks.push(async move {
+                    ((chunk, volume), leader.read_label(map, chunk, volume).await)
+                });
+            }
+        }
+        let mut checks = stream::iter(checks).buffer_unordered(super::MAX_CONCURRENT_FOOTERS);
+        while let Some((placed, label)) = checks.next().await {
+            if label?.is_none() {
+                self.chunks.remove(&placed);
+            }
+        }
+        Ok(())
+    }
+
+    fn listed(&self, blob: BlobId) -> impl Iterator<Item = (ChunkName, VolumeId)> {
+        let first = ChunkName { blob, metachunk: 0, position: 0, write: WriteId(0) };
+        self.chunks
+            .range((first, VolumeId(0))..)
+            .copied()
+            .take_while(move |(chunk, _)| chunk.blob == blob)
+    }
+
+    async fn adopt_for(
+        &self,
+        blob: BlobId,
+        copies: &BTreeMap<BlobId, Remains>,
+    ) -> Result<(), Error> {
+        // Only the tail of an extent can be replaced, so the last segment comes first.
+        let mut copies = Vec::from_iter(copies.values());
+        copies.sort_by_cached_key(|copy| {
+            let offset = blob.offset_of(copy.extent.blob.address(0));
+            Reverse((offset, self.tolerance(&copy.extent), copy.written()))
+        });
+        for copy in copies {
+            let Some(Adoptable { current, command: Some(mut command), .. }) =
+                self.adoptable(copy)?
+            else {
+                continue;
+            };
+            // The whole extent counts, because an intact tail would otherwise block the segments before it.
+            if self.tolerance(&command.extent) <= self.tolerance(&current) {
+                continue;
+            }
+            // A new name queues a transition, which must not lead back to the backup's definition of that name.
+            let new = &mut command.extent;
+            if !self.map.policy(&new.policy).is_ok_and(|policy| policy.method == new.method) {
+                new.policy = current.policy;
+            }
+            command.delete_grace = self.leader.node.config.delete_grace.as_micros() as u64;
+            let adopted = self.leader.propose(Command::ReplaceExtent(Box::new(command))).await;
+            if let Err(error) = adopted.map_err(Error::from) {
+                if matches!(error.kind, ErrorKind::Unavailable | ErrorKind::Indeterminate) {
+                    return Err(error);
+                }
+                tracing::warn!(blob = %copy.extent.blob, %error, "cannot adopt a re-encoded blob");
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the metadata can read this blob's bytes. `None` unless the blob is a copy of an extent.
+    pub(super) fn is_covered(&self, blob: &Remains) -> Result<Option<bool>, Error> {
+        let owner = read::blob_owner(&*self.leader.partition.local_view(), &blob.extent.blob);
+        if owner.map_err(internal_error)?.is_some() {
+            return Ok(Some(true));
+        }
+        Ok(self.adoptable(blob)?.map(|copy| self.tolerance(&copy.current).is_some()))
+    }
+
+    fn adoptable(&self, blob: &Remains) -> Result<Option<Adoptable>, Error> {
+        if blob.label.reencoded_version().is_none() && blob.label.part_number().is_none() {
+            return Ok(None);
+        }
+        read::adoptable(&*self.leader.partition.local_view(), blob).map_err(internal_error)
+    }
+
+    /// The losses that an extent's weakest metachunk survives, by the listed chunks. `None` if it is unreadable.
+    fn tolerance(&self, extent: &Extent) -> Option<usize> {
+        let mut positions = vec![0u32; extent.metachunks.len()];
+        for (chunk, _) in self.listed(extent.blob) {
+            if let Some(mask) = positions.get_mut(chunk.metachunk as usize)
+                && usize::from(chunk.position) < extent.method.width()
+            {
+                *mask |= 1 << chunk.position;
+            }
+        }
+        positions
+            .iter()
+            .map(|mask| mask.count_ones() as usize)
+            .min()?
+            .checked_sub(extent.method.data())
+    }
+}
+
+/// The first and last ids of blobs that begin within `length` bytes of `blob`. Addresses may wrap around.
+fn id_ranges(blob: BlobId, length: u64) -> Vec<(BlobId, BlobId)> {
+    let range = |first, last| (blob.reencoded(first, [0; 6]), blob.reencoded(last, [0xff; 6]));
+    match blob.offset_of(0) {
+        wrap @ 1.. if wrap < length => vec![range(0, wrap - 1), range(wrap, length - 1)],
+        _ => vec![range(0, length - 1)],
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_ranges_hold_all_segments_also_where_addresses_wrap() {
+        for address in [0, 7, u64::MAX - 9, u64::MAX - 4, u64::MAX] {
+            let blob = BlobId::NONE.reencoded(address, [9; 6]);
+            for offset in 0..12 {
+                let id = blob.reencoded(offset, [1; 6]);
+                let is_within = id_ranges(blob, 10)
+                    .into_iter()
+                    .any(|(first, last)| (first..=last).contains(&id));
+                assert_eq!(is_within, offset < 10, "{address} + {offset}");
+            }
+        }
+    }
+}
