@@ -223,6 +223,7 @@ impl ReconcileWorker {
         let last_epoch = passes.last.as_ref().map_or(0, |last| last.epoch);
         let is_allowed =
             |id| map.volume(id).is_some_and(|volume| volume.standing.garbage_allowed > last_epoch);
+        let recovery = self.leader.recovery_with_losses()?;
         let mut garbage = BTreeMap::<VolumeId, Vec<ChunkName>>::new();
         for stray in reconciled.strays {
             match stray.verdict {
@@ -234,6 +235,7 @@ impl ReconcileWorker {
                 ChunkVerdict::Orphan
                     if !is_allowed(stray.volume)
                         && (pass.held.contains_key(&stray.volume)
+                            || recovery.as_ref().is_some_and(|last| was_missed(last, &stray))
                             || self.breaker.blocks(stray.volume)) =>
                 {
                     *pass.held.entry(stray.volume).or_default() += 1;
@@ -260,7 +262,21 @@ impl ReconcileWorker {
     }
 }
 
+/// Whether a chunk existed at the restore, on a volume that the recovery did not search.
+fn was_missed(recovery: &model::Recovery, stray: &read::StrayChunk) -> bool {
+    stray.chunk.write.millis() <= recovery.began / 1000
+        && recovery.pass.as_ref().is_some_and(|pass| !pass.volumes.contains(&stray.volume))
+}
+
 impl PartitionLeader {
+    /// The last recovery, while data is unreadable. An orphan that it missed may be the re-encoded copy of that data.
+    fn recovery_with_losses(&self) -> Result<Option<model::Recovery>, Error> {
+        let view = self.partition.local_view();
+        let has_losses =
+            read::least_tolerance(&*view).map_err(internal_error)?.is_some_and(|least| least < 0);
+        Ok(read::recovery(&*view).map_err(internal_error)?.filter(|_| has_losses))
+    }
+
     /// Compares listed chunks with a fresh view of the metadata.
     pub(crate) async fn reconcile_listing(
         &self,
