@@ -6,6 +6,7 @@ mod ciphertext;
 mod orphan_blob;
 pub mod rescue;
 mod salvage;
+mod segments;
 
 use super::common::{input, session, waiting};
 use crate::{
@@ -107,7 +108,7 @@ fn text(report: &RecoveryReport) -> String {
         ),
     ];
     lines.extend((report.unread_packs > 0).then(|| {
-        format!("unread      {}: see the node's log", format_count(report.unread_packs, "pack"))
+        format!("unread      {}: see the node's log", format_count(report.unread_packs, "blob"))
     }));
     lines.push(match (report.finished, pending_step(report)) {
         (Some(finished), _) => format!("finished    {}", format_time(finished)),

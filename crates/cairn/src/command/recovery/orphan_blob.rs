@@ -1,18 +1,31 @@
-//! Reads a blob that no metadata references.
+//! Reads blobs that no metadata references.
 
+use super::segments::Segment;
 use bytes::Bytes;
 use client::{Client, pack::BlobReader};
-use futures::{Stream, TryFutureExt, stream};
+use futures::{Stream, StreamExt, TryFutureExt, stream};
 use model::{Error, Extent, VolumeId};
 use proto::v1::VolumeRef;
 use std::collections::BTreeMap;
 
 const PIECE_BYTES: u64 = 1 << 20;
 
-/// Reads a blob, verified and decoded like any object. The client must have a daemon's rights.
+/// Reads an object's segments, verified and decoded like any object. The client must have a daemon's rights.
 pub fn read(
     client: &Client,
+    segments: &[Segment],
+    addresses: &BTreeMap<VolumeId, String>,
+) -> impl Stream<Item = Result<Bytes, Error>> + Send + use<> {
+    let (client, addresses, segments) = (client.clone(), addresses.clone(), segments.to_vec());
+    stream::iter(segments).flat_map(move |Segment { blob, start }| {
+        read_from(&client, &blob.extent, start, &addresses)
+    })
+}
+
+fn read_from(
+    client: &Client,
     extent: &Extent,
+    start: u64,
     addresses: &BTreeMap<VolumeId, String>,
 ) -> impl Stream<Item = Result<Bytes, Error>> + Send + use<> {
     // Any volume may be remote, so mark all as remote to get the longer timeout.
@@ -25,9 +38,9 @@ pub fn read(
     };
     let length = extent.length();
     let opened =
-        BlobReader::open(client, extent, addresses.iter().map(volume).collect(), 0..length);
+        BlobReader::open(client, extent, addresses.iter().map(volume).collect(), start..length);
     let pieces = opened.map(|reader| {
-        stream::try_unfold((reader, 0), move |(mut reader, offset)| async move {
+        stream::try_unfold((reader, start), move |(mut reader, offset)| async move {
             let size = PIECE_BYTES.min(length - offset);
             Ok(if size == 0 {
                 None

@@ -4,7 +4,10 @@
 //! directory or a chunk server's address. A chunk server in this process serves the directories, so both kinds of
 //! sources use the same RPCs.
 
-use super::{backup, orphan_blob};
+use super::{
+    backup, orphan_blob,
+    segments::{self, Segment},
+};
 use crate::{
     arguments::RescueCommand,
     config::fitting_policy,
@@ -210,14 +213,15 @@ impl VolumeScanner {
                 (&blob.label.account, &blob.label.container) == (&account, &container)
             }));
         }
+        let mut backups = segments::group_by_object(backups);
         // Backups are named by their times, so this puts the newest first.
-        backups.sort_by(|a, b| b.label.object.cmp(&a.label.object));
+        backups.sort_by(|a, b| b[0].blob.label.object.cmp(&a[0].blob.label.object));
         for backup in &backups {
             match self.fetch(backup, scratch).await {
                 Ok(file) => return Ok(file),
                 Err(error) => self.output.note(&format!(
                     "skipping the backup of {}: {}",
-                    backup.label.object,
+                    backup[0].blob.label.object,
                     chain(&error)
                 )),
             }
@@ -280,14 +284,16 @@ impl VolumeScanner {
         Ok(footer_response.ok().and_then(|response| response.into_inner().label?.try_into().ok()))
     }
 
-    async fn fetch(&self, backup: &Remains, scratch: &Path) -> anyhow::Result<NamedTempFile> {
-        anyhow::ensure!(backup.written().is_some(), "too few of its chunks are on these volumes");
+    async fn fetch(&self, backup: &[Segment], scratch: &Path) -> anyhow::Result<NamedTempFile> {
+        anyhow::ensure!(
+            backup.iter().all(Segment::is_readable),
+            "too few of its chunks are on these volumes"
+        );
         let client = Client::builder()
             .seed(LOCAL_ADDRESS)
             .access_key(self.secret.access_key())
             .connector(self.connector.clone());
-        let mut bytes =
-            Box::pin(orphan_blob::read(&client.build()?, &backup.extent, &self.volumes));
+        let mut bytes = Box::pin(orphan_blob::read(&client.build()?, backup, &self.volumes));
         let mut file = NamedTempFile::new_in(scratch)?;
         while let Some(piece) = bytes.try_next().await? {
             file.write_all(&piece)?;

@@ -1,16 +1,19 @@
 //! Salvages objects that are missing from the backup: copies them into a container, under the names in their
 //! chunks' footers.
 
-use super::{ciphertext::looks_random, orphan_blob};
+use super::{
+    ciphertext::looks_random,
+    orphan_blob,
+    segments::{Segment, group_by_object},
+};
 use crate::output::{Output, printable, words};
 use client::{Client, Error, Remains, Source};
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::TryStreamExt;
 use model::{
-    AccountName, BlobId, ClusterMap, ContainerName, DocumentKind, EncryptionMark, Extent, Label,
-    MAX_PARTS, ObjectName, Properties, Versioning,
+    AccountName, BlobId, ClusterMap, ContainerName, DocumentKind, EncryptionMark, Label,
+    ObjectName, Properties, Versioning,
 };
 use serde::Serialize;
-use std::collections::BTreeMap;
 
 /// Maximum length of an object's name, in bytes.
 const MAX_NAME_BYTES: usize = 1024;
@@ -89,13 +92,13 @@ pub async fn run(
     };
     let mut task = SalvageTask { client, account, container, output, summary };
     let objects = group_by_object(orphan_blobs);
-    for (index, blobs) in objects.iter().enumerate() {
+    for (index, segments) in objects.iter().enumerate() {
         if index % 1000 == 999 {
             output.note(&format!("copied {index} of {} objects", objects.len()));
         }
-        if let Err(error) = Box::pin(task.salvage_object(&map, blobs)).await {
+        if let Err(error) = Box::pin(task.salvage_object(&map, segments)).await {
             task.summary.failed += 1;
-            output.note(&format!("{}: {error}", printable(blobs[0].label.object.as_str())));
+            output.note(&format!("{}: {error}", printable(segments[0].blob.label.object.as_str())));
         }
     }
     output.show(&task.summary, SalvageSummary::text)?;
@@ -139,62 +142,32 @@ impl SalvageSummary {
     }
 }
 
-/// The part number, if the blob is a part of a multipart upload. The content ID in a part's footers is the first 12
-/// bytes of the upload ID, followed by the part number.
-fn part_number(label: &Label) -> Option<u32> {
-    Some(u32::from_be_bytes(*label.content.0.last_chunk()?))
-        .filter(|number| (1..=MAX_PARTS).contains(number))
-}
-
-/// Groups blobs by object, the oldest object first. Parts are ordered by number, and the last upload of a part wins.
-/// Appended data forms a group of its own, because its footers do not identify the data that it extends. Linked copies
-/// have the same original chunk, and count once.
-fn group_by_object(mut orphan_blobs: Vec<Remains>) -> Vec<Vec<Remains>> {
-    orphan_blobs.sort_by_key(|blob| (blob.label.origin, blob.written().is_none(), blob.written()));
-    orphan_blobs.dedup_by_key(|blob| blob.label.origin);
-    orphan_blobs.sort_by_key(Remains::written);
-    let mut objects = BTreeMap::<_, BTreeMap<_, Remains>>::new();
-    for blob in orphan_blobs {
-        let Label { account, container, object, content, .. } = blob.label.clone();
-        let (id, position) = match part_number(&blob.label) {
-            // Skip the first two bytes: they hold the encryption mark, which parts from older gateways lack.
-            Some(number) => (content.0[2..12].to_vec(), number),
-            None => (blob.extent.blob.0.to_vec(), 0),
-        };
-        objects.entry((account, container, object, id)).or_default().insert(position, blob);
-    }
-    let mut objects: Vec<Vec<_>> =
-        objects.into_values().map(|blobs| blobs.into_values().collect()).collect();
-    objects.sort_by_key(|blobs| blobs[0].written());
-    objects
-}
-
 impl SalvageTask<'_> {
-    async fn salvage_object(&mut self, map: &ClusterMap, blobs: &[Remains]) -> Result<(), Error> {
-        if blobs.iter().any(|blob| blob.written().is_none()) {
+    async fn salvage_object(
+        &mut self,
+        map: &ClusterMap,
+        segments: &[Segment],
+    ) -> Result<(), Error> {
+        if !segments.iter().all(Segment::is_readable) {
             self.summary.incomplete += 1;
             return Ok(());
         }
-        let client = self.client.clone();
         let addresses =
             map.volumes.iter().map(|volume| (volume.id, volume.address.clone())).collect();
-        let Remains { label, extent } = &blobs[0];
-        let mut marks = blobs.iter().map(|blob| blob.label.encryption());
+        let Remains { label, extent } = &segments[0].blob;
+        let read = || orphan_blob::read(self.client, segments, &addresses);
+        let mut marks = segments.iter().map(|segment| segment.blob.label.encryption());
         let mut mark =
             marks.find(|mark| *mark != EncryptionMark::Unknown).unwrap_or(EncryptionMark::Unknown);
         if extent.blob.is_pack() {
-            let pack =
-                orphan_blob::read(&client, extent, &addresses).try_collect::<Vec<_>>().await?;
+            let pack = read().try_collect::<Vec<_>>().await?;
             return self.salvage_pack(pack.concat().into(), mark).await;
         }
         if mark == EncryptionMark::Unknown {
-            let start = Box::pin(orphan_blob::read(&client, extent, &addresses)).try_next().await?;
+            let start = Box::pin(read()).try_next().await?;
             mark = guess_mark(&start.unwrap_or_default());
         }
-        let extents: Vec<Extent> = blobs.iter().map(|blob| blob.extent.clone()).collect();
-        let length = extents.iter().map(Extent::length).sum();
-        let bytes = stream::iter(extents)
-            .flat_map(move |extent| orphan_blob::read(&client, &extent, &addresses));
+        let (bytes, length) = (read(), segments.iter().map(Segment::length).sum());
         let Label { account, container, object, .. } = label;
         let orphan = OrphanObject { account, container, object, mark, media_type: None };
         self.store(orphan, Source::stream(bytes).sized(length)).await
