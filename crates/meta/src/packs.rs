@@ -1,16 +1,24 @@
 //! The interface between a node and the packer, which runs in the same process and handles chunks.
 //!
-//! The packer reads and moves a partition's small objects through a [`PartitionHandle`]. The node calls the packer
+//! The packer reads and moves a partition's data through a [`PartitionHandle`]. The node calls the packer
 //! through [`PackerBackend`]. A node without a packer accepts no inline data.
 
 mod handle;
 mod placement;
 mod redundancy;
+mod reencode;
 
-pub use crate::node::packer::{PackerAttachment, PackerBackend, PartitionHandle};
+pub use crate::node::packer::{
+    PackerAttachment, PackerBackend, PartitionHandle,
+    reencoding::{ReencodeData, ReencodeItem},
+};
 pub use placement::{BlobPlacer, BlobPurpose};
 pub use redundancy::PackRedundancy;
+pub use reencode::ReencodeTarget;
 pub use state::{
-    PackMove, SmallVersion,
-    read::{PackUse, SmallObjectInfo, SmallSource, StoredPack, UnpackedObject},
+    MAX_EXTENTS, MAX_METACHUNKS, METACHUNKS_PER_PAGE, PackMove, SmallVersion, VersionKey,
+    read::{
+        ChunkMapCursor, ExtentSource, PackUse, SmallObjectInfo, SmallSource, StoredPack,
+        Transition, UnpackedObject, VersionContent,
+    },
 };

@@ -3,11 +3,11 @@
 use crate::format;
 use bytes::Bytes;
 use client::{
-    Client, DamageKind,
+    Client, Damage, DamageKind,
     pack::{BlobReader, NewBlob, WrittenBlob},
 };
 use meta::packs::{BlobPlacer, PartitionHandle, SmallObjectInfo};
-use model::{Error, ErrorKind, Extent, ObjectName, Policy, PolicyName, SmallPlace, Subject};
+use model::{Error, ErrorKind, Extent, ObjectName, Policy, SmallPlace, Subject};
 use std::ops::Range;
 
 /// Reads and writes blobs for one partition.
@@ -17,12 +17,6 @@ pub(crate) struct BlobAccess {
 }
 
 impl BlobAccess {
-    /// The current definition of a policy, for packing inline data. `small` is cleared, so that the result compares
-    /// equal to those of [`policy_of`].
-    pub(crate) fn current_policy(&self, name: &PolicyName) -> Result<Policy, Error> {
-        Ok(Policy { small: None, ..self.partition.policy(name)? })
-    }
-
     /// Writes a blob in the hash slot of the container of `first`, reads it back, and checks each part at its offset.
     /// The blob holds the one unpacked `object`, or is a pack if that is `None`.
     pub(crate) async fn write(
@@ -82,14 +76,18 @@ impl BlobAccess {
             Ok::<_, Error>(data)
         };
         let data = reading.await;
-        // Report damage before the objects move. Once the pack is deleted, the damage cannot be confirmed, and its
-        // volume would not be checked.
-        let damaged = reader.damages().into_iter().filter(|damage| damage.kind != DamageKind::Slow);
+        self.report_damage(reader.damages()).await;
+        data
+    }
+
+    /// Reports damage before the data moves. Once the old chunks are deleted, the damage cannot be confirmed, and its
+    /// volume would not be checked.
+    pub(crate) async fn report_damage(&self, damages: Vec<Damage>) {
+        let damaged = damages.into_iter().filter(|damage| damage.kind != DamageKind::Slow);
         let chunks: Vec<_> = damaged.map(|damage| (damage.chunk, damage.volume)).collect();
         if let Err(error) = self.partition.report_damage(&chunks).await {
             tracing::debug!(%error, "cannot report damaged chunks");
         }
-        data
     }
 
     /// Reads a whole blob.
@@ -97,7 +95,7 @@ impl BlobAccess {
         self.open(extent, 0..extent.length())?.read(0, extent.length()).await
     }
 
-    fn open(&self, extent: &Extent, range: Range<u64>) -> Result<BlobReader, Error> {
+    pub(crate) fn open(&self, extent: &Extent, range: Range<u64>) -> Result<BlobReader, Error> {
         BlobReader::open(&self.client, extent, self.partition.volumes(extent)?, range)
     }
 }

@@ -24,7 +24,7 @@ pub struct Config {
     pub longest_wait: Duration,
     /// The interval between checks of a partition while it applies commands.
     pub check_interval: Duration,
-    /// The backoff after a failed pack. It doubles with each failure, up to 16 times this value.
+    /// The backoff after a failed pack or re-encoding. It doubles with each failure, up to 16 times this value.
     pub retry_pause: Duration,
     /// The interval between reviews, which search for packs to compact.
     pub review_every: Duration,
@@ -34,6 +34,9 @@ pub struct Config {
     pub removed_wait: Duration,
     /// Maximum objects that one command moves; at most 512.
     pub moves_per_command: usize,
+    /// Re-encoding splits longer extents into segments of at most this size. A recovery finds segments only at the
+    /// backup's metachunk boundaries, so this must never shrink, and never be less than a metachunk.
+    pub segment_bytes: u64,
 }
 
 impl Default for Config {
@@ -49,6 +52,7 @@ impl Default for Config {
             sparse_wait: DAY,
             removed_wait: 30 * DAY,
             moves_per_command: 512,
+            segment_bytes: 8 << 30,
         }
     }
 }

@@ -7,7 +7,7 @@ use crate::{
     draft::PackDraft,
 };
 use meta::packs::{BlobPurpose, PackMove, PartitionHandle, SmallObjectInfo, StoredPack};
-use model::{BlobId, Error, Extent, Policy, SmallPlace};
+use model::{BlobId, Error, Extent, Policy, PolicyName, SmallPlace};
 use std::{collections::BTreeSet, time::Duration};
 use tokio::time::Instant;
 
@@ -58,7 +58,7 @@ impl PackJob {
         let extent = written.extent().clone();
         let storing = async {
             check_redundancy(&blobs.partition, draft.objects(), &extent)?;
-            store(&blobs.partition, config, &extent, draft.objects()).await
+            store(&blobs.partition, config, &extent, draft.objects(), &[]).await
         };
         let stored = written.commit_or_abort(storing).await?;
         if stored {
@@ -142,11 +142,12 @@ async fn add_pack(
 
 /// Commits the objects' new locations, one command at a time, so that users' commands can run in between. Returns
 /// whether any object was moved.
-async fn store(
+pub(crate) async fn store(
     partition: &PartitionHandle,
     config: &Config,
     extent: &Extent,
     objects: &[(u64, SmallObjectInfo)],
+    relabel: &[PolicyName],
 ) -> Result<bool, Error> {
     let data_bytes = objects.iter().map(|(_, object)| object.size).sum();
     let mut stored = false;
@@ -155,7 +156,7 @@ async fn store(
             .iter()
             .map(|(offset, object)| PackMove { from: object.at.clone(), offset: *offset })
             .collect();
-        let moved = partition.store_pack(extent, data_bytes, &moves).await?;
+        let moved = partition.store_pack(extent, data_bytes, &moves, relabel).await?;
         if moved < moves.len() && any_still_inline(partition, &moves)? {
             return Err(Error::unavailable(format!(
                 "pack {} was closed before all its objects were moved",

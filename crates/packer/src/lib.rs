@@ -1,9 +1,9 @@
-//! Moves the inline data of small objects from the metadata into packs, and compacts fragmented packs.
+//! Moves the inline data of small objects from the metadata into packs, compacts packs, and re-encodes stored data.
 //!
 //! A [`Packer`] runs in the process of a metadata node and serves the partitions that the node leads. It also reads
 //! packed objects for users, and unpacks an object into its own chunks when a call needs them.
 //!
-//! Every move has the same steps: check each object's BLAKE3, write a blob with the usual quorum, read it back and
+//! Every pack has the same steps: check each object's BLAKE3, write a blob with the usual quorum, read it back and
 //! compare, and only then propose the new locations. A command moves an object only if it is still where it was read.
 //! Once a command is proposed, chunks are deleted only after a successful abort. So the packer keeps no state that a
 //! crash could lose, and two concurrent packers do no harm.
@@ -19,6 +19,7 @@
 //! | `worker` | the jobs of one partition |
 //! | `service` | reads and unpacks for the node's callers |
 //! | `recovery` | objects in packs that are newer than a restored backup |
+//! | `reencode` | rewrites stored data for transitions and redundancy goals |
 //! | `packer` | startup and shutdown |
 #![forbid(unsafe_code)]
 
@@ -31,6 +32,7 @@ pub mod format;
 mod job;
 mod packer;
 mod recovery;
+mod reencode;
 mod service;
 mod worker;
 

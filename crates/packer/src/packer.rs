@@ -3,6 +3,7 @@
 use crate::{
     Config,
     blobs::BlobAccess,
+    reencode::{self, Converter},
     service::PackService,
     worker::{MAX_CONCURRENT_PACKS, PackWorker},
 };
@@ -25,6 +26,7 @@ use work::{BackgroundTask, NextStep, WorkMeter};
 pub struct Packer {
     attachment: PackerAttachment,
     handle: PackerHandle,
+    converters: Vec<Converter>,
     check_interval: Duration,
 }
 
@@ -50,10 +52,19 @@ impl Packer {
             Arc::new(PartitionPacker { handle: partition_handle, worker })
         };
         let handle = PackerHandle(node.partition_handles().into_iter().map(partition).collect());
+        let limits = Arc::default();
+        let converter = |partition| Converter {
+            blobs: BlobAccess { client: client.clone(), partition },
+            config: config.clone(),
+            limits: Arc::clone(&limits),
+        };
+        let converters = node.partition_handles().into_iter().map(converter).collect();
         // Publish the counters as zero, or an alert on their increase would miss the first event.
         metrics::counter!("cairn_pack_failures_total").increment(0);
         metrics::counter!("cairn_pack_damaged_contents_total").increment(0);
-        Self { attachment, handle, check_interval: config.check_interval }
+        metrics::counter!("cairn_reencoded_bytes_total").increment(0);
+        metrics::counter!("cairn_reencode_failures_total").increment(0);
+        Self { attachment, handle, converters, check_interval: config.check_interval }
     }
 
     /// A handle on this packer.
@@ -61,9 +72,9 @@ impl Packer {
         self.handle.clone()
     }
 
-    /// Packs and compacts until `shutdown` resolves. The next leader packs any remaining inline data.
+    /// Packs, compacts and re-encodes until `shutdown` resolves. The next leader packs any remaining inline data.
     pub async fn run(self, shutdown: impl Future<Output = ()>) {
-        let mut tasks = self.handle.start(self.check_interval);
+        let mut tasks = self.handle.start(self.check_interval, self.converters);
         shutdown.await;
         tasks.shutdown().await;
         drop(self.attachment);
@@ -73,8 +84,12 @@ impl Packer {
 impl PackerHandle {
     /// Not generic, or the packer would be compiled in the caller's crate.
     #[inline(never)]
-    fn start(self, check_interval: Duration) -> JoinSet<()> {
-        self.0.into_iter().map(|partition| partition.serve(check_interval)).collect()
+    fn start(self, check_interval: Duration, converters: Vec<Converter>) -> JoinSet<()> {
+        let mut tasks: JoinSet<()> = converters.into_iter().map(reencode::serve).collect();
+        for partition in self.0 {
+            tasks.spawn(partition.serve(check_interval));
+        }
+        tasks
     }
 
     /// Packs all inline objects in the partitions that the node leads.

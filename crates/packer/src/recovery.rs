@@ -10,8 +10,8 @@ use crate::{
 };
 use bytes::Bytes;
 use meta::packs::{BlobPurpose, PackMove, SmallObjectInfo};
-use model::{ContainerId, Error, Extent, SmallPlace};
-use std::collections::BTreeSet;
+use model::{ContainerId, Error, Extent, Policy, PolicyName, SmallPlace};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A sanity limit, far above the size of any pack. The length comes from chunk footers.
 const MAX_BYTES: u64 = 256 << 20;
@@ -44,33 +44,40 @@ pub(crate) async fn recover(
             }
         }
     }
-    repack(blobs, recovered, restored_at).await?;
+    // Re-encoding may have gathered objects that have different policies in the backup.
+    let mut drafts = BTreeMap::<PolicyName, (Policy, PackDraft)>::new();
+    for (object, bytes) in recovered {
+        if let SmallPlace::Packed { pack, .. } = object.at.location
+            && let Some(referenced) = blobs.partition.pack(&pack)?
+            && referenced.created < restored_at
+        {
+            let new_draft = || (policy_of(&referenced.extent), PackDraft::default());
+            drafts.entry(object.policy.clone()).or_insert_with(new_draft).1.add(object, bytes);
+        }
+    }
+    for (policy, draft) in drafts.into_values() {
+        repack(blobs, policy, draft, blob).await?;
+    }
     Ok(unknown_containers)
 }
 
 async fn repack(
     blobs: &BlobAccess,
-    recovered: Vec<(SmallObjectInfo, Bytes)>,
-    restored_at: u64,
+    policy: Policy,
+    mut draft: PackDraft,
+    found: &Extent,
 ) -> Result<(), Error> {
-    let (partition, mut draft, mut policy) = (&blobs.partition, PackDraft::default(), None);
-    for (object, bytes) in recovered {
-        let SmallPlace::Packed { pack: referenced, .. } = object.at.location else { continue };
-        let Some(referenced) =
-            partition.pack(&referenced)?.filter(|pack| pack.created < restored_at)
-        else {
-            continue;
-        };
-        policy = Some(policy_of(&referenced.extent));
-        draft.add(object, bytes);
-    }
-    let parts = draft.take_parts()?;
-    let (Some(policy), Some((_, first))) = (policy, draft.objects().first()) else {
-        return Ok(());
+    let (partition, parts) = (&blobs.partition, draft.take_parts()?);
+    let Some((_, first)) = draft.objects().first() else { return Ok(()) };
+    // The cluster may have become too small for the backup's code since the objects were re-encoded.
+    let with_found_code = Policy { name: policy.name.clone(), ..policy_of(found) };
+    let placer = match partition.begin_blob(policy, BlobPurpose::Pack).await {
+        Err(_) if found.blob.is_pack() => {
+            partition.begin_blob(with_found_code, BlobPurpose::Pack).await?
+        }
+        placer => placer?,
     };
-    let written = blobs
-        .write(partition.begin_blob(policy, BlobPurpose::Pack).await?, first, None, parts)
-        .await?;
+    let written = blobs.write(placer, first, None, parts).await?;
     let moves = draft
         .objects()
         .iter()
@@ -78,7 +85,9 @@ async fn repack(
     let (moves, extent): (Vec<_>, _) = (moves.collect(), written.extent().clone());
     let data_bytes = draft.objects().iter().map(|(_, object)| object.size).sum();
     written
-        .commit_or_abort(async { Ok(partition.store_pack(&extent, data_bytes, &moves).await? > 0) })
+        .commit_or_abort(async {
+            Ok(partition.store_pack(&extent, data_bytes, &moves, &[]).await? > 0)
+        })
         .await
         .map(drop)
 }

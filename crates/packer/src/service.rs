@@ -90,7 +90,7 @@ async fn unpack(blobs: &BlobAccess, requested: &SmallObjectInfo) -> Result<(), E
     };
     let Some(source) = partition.source(object.at.location)? else { return Ok(()) };
     let policy = match &source {
-        SmallSource::Waiting { .. } => blobs.current_policy(&object.policy)?,
+        SmallSource::Waiting { .. } => partition.policy(&object.policy)?,
         SmallSource::Packed { extent, .. } => policy_of(extent),
     };
     let placer = partition.begin_blob(policy, BlobPurpose::Unpack).await?;

@@ -80,7 +80,7 @@ impl PackWorker {
         self.catch_up().await?;
         while let Some(batch) = self.backlog.batches(&self.config, END_OF_TIME, 1).pop() {
             let PackBatch { policy, numbers, .. } = batch;
-            self.run(vec![PackJob::for_inline(self.blobs.current_policy(&policy)?, numbers)])
+            self.run(vec![PackJob::for_inline(self.blobs.partition.policy(&policy)?, numbers)])
                 .await?;
         }
         Ok(())
@@ -140,7 +140,7 @@ impl PackWorker {
         for PackBatch { policy, numbers, weight } in
             self.backlog.batches(config, now, MAX_CONCURRENT_PACKS)
         {
-            let mut job = match self.blobs.current_policy(&policy) {
+            let mut job = match self.blobs.partition.policy(&policy) {
                 Ok(policy) => PackJob::for_inline(policy, numbers),
                 // The cluster map of a new leader may lag.
                 Err(error) => {

@@ -1,6 +1,7 @@
 //! The packer that is attached to a node, and the node's calls to it. [`crate::packs`] exports the interface.
 
 pub(crate) mod full;
+pub(crate) mod reencoding;
 
 use super::Node;
 use crate::{consensus::partition::Partition, storage::free_space::SpaceShortage};
@@ -74,6 +75,8 @@ pub(crate) struct PackerSlot {
     packer: Mutex<Option<Arc<dyn PackerBackend>>>,
     /// The policies whose last pack failed, with the reasons.
     pub(crate) failures: Mutex<BTreeMap<PartitionId, Vec<(PolicyName, String)>>>,
+    /// The data that cannot be re-encoded, with the reasons.
+    pub(crate) stuck: Mutex<BTreeMap<PartitionId, BTreeMap<reencoding::ReencodeItem, String>>>,
 }
 
 /// Keeps a packer attached to a node until it is dropped.

@@ -122,9 +122,10 @@ impl PartitionHandle {
         Box::pin(leader.confirm_damage(chunks)).await.map(drop)
     }
 
-    /// The current definition of a policy.
+    /// The current definition of a policy, without its rule for small objects.
+    /// A name that a goal replaces has the code of that goal.
     pub fn policy(&self, name: &PolicyName) -> Result<Policy, Error> {
-        self.node.registry.map()?.policy(name).cloned()
+        Ok(Policy { name: name.clone(), ..self.target(name)?.policy })
     }
 
     /// Whether the volumes are too full for the default policy, or for `method` within the volume class of `policy`.
@@ -158,7 +159,7 @@ impl PartitionHandle {
             BlobPurpose::FreeSpace { bytes } => {
                 bytes * policy.method.width() as u64 / policy.method.data() as u64
             }
-            BlobPurpose::Unpack | BlobPurpose::Pack => 0,
+            BlobPurpose::Unpack | BlobPurpose::Pack | BlobPurpose::Segment { .. } => 0,
         };
         self.node.space.check_after(bytes_from_reserve).await?;
         let view =
@@ -169,6 +170,7 @@ impl PartitionHandle {
 
     /// Moves objects into a pack whose chunks are durable, and returns how many were still at their old location.
     /// `data_bytes` is the total size of the pack's objects. The pack is recorded once any object was moved.
+    /// `relabel` is [`StorePack::relabel`].
     ///
     /// # Errors
     /// After any error the pack may still be recorded, now or later.
@@ -177,6 +179,7 @@ impl PartitionHandle {
         extent: &Extent,
         data_bytes: u64,
         moves: &[PackMove],
+        relabel: &[PolicyName],
     ) -> Result<usize, Error> {
         let mut moved = 0;
         for command in StorePack::split(
@@ -185,6 +188,7 @@ impl PartitionHandle {
             moves.iter().cloned(),
             self.pack_grace_micros(extent.blob),
         ) {
+            let command = StorePack { relabel: relabel.to_vec(), ..command };
             match self.propose(Command::StorePack(Box::new(command))).await {
                 Ok(CommandResponse::Moved { contents, .. }) => moved += contents as usize,
                 Ok(_) => {
@@ -228,11 +232,14 @@ impl PartitionHandle {
         (if into.makes_room() { grace.min(SHORT_GRACE) } else { grace }).as_micros() as u64
     }
 
-    fn read<T>(&self, read: impl FnOnce(&dyn Read) -> Result<T, Failure>) -> Result<T, Error> {
+    pub(super) fn read<T>(
+        &self,
+        read: impl FnOnce(&dyn Read) -> Result<T, Failure>,
+    ) -> Result<T, Error> {
         read(&*self.partition.local_view()).map_err(to_error)
     }
 
-    async fn propose(&self, command: Command) -> Result<CommandResponse, Error> {
+    pub(super) async fn propose(&self, command: Command) -> Result<CommandResponse, Error> {
         self.partition
             .propose(self.node.now(), None, command)
             .await
@@ -249,7 +256,7 @@ impl PartitionHandle {
     }
 }
 
-fn to_error(failure: Failure) -> Error {
+pub(super) fn to_error(failure: Failure) -> Error {
     match failure {
         Failure::Rejected(error) => error,
         Failure::Fatal(fatal) => Error::internal(fatal.to_string()),

@@ -5,7 +5,8 @@ use crate::{
     node::{Node, chunk_rpc::volume_refs, packer::full::is_full},
     service::objects::prepare::{all_volumes, placement_to_proto},
 };
-use model::{BlobId, ClusterMap, Error, Policy, Slot, VolumeId, WriteId};
+use model::{BlobId, ClusterMap, Error, Extent, Metachunk, Policy, Slot, VolumeId, WriteId};
+use placement::Placement;
 use proto::v1;
 use std::sync::Arc;
 
@@ -21,6 +22,13 @@ pub enum BlobPurpose {
     FreeSpace {
         /// The pack's expected length.
         bytes: u64,
+    },
+    /// Re-encoded data of an extent, from an offset to its end.
+    Segment {
+        /// The extent's blob.
+        of: BlobId,
+        /// The offset in the extent.
+        offset: u64,
     },
 }
 
@@ -48,8 +56,31 @@ impl BlobPlacer {
             u16::from_le_bytes(seams.random_bytes()),
         );
         let placer = Self { services, policy, purpose, write, random: seams.random_bytes() };
-        placer.services.place(&*placer.map()?, &placer.policy, &[])?;
+        placer.sample()?;
         Ok(placer)
+    }
+
+    /// An extent of one empty metachunk, placed as the blob's would be now.
+    pub(super) fn sample(&self) -> Result<Extent, Error> {
+        let volumes = self.place_one(&*self.map()?, &[])?.volumes.into_iter().map(Some).collect();
+        let metachunks =
+            vec![Metachunk { length: 0, write: self.write, volumes, rewritten: Vec::new() }];
+        let Policy { name: policy, method, chunk_blocks, .. } = self.policy.clone();
+        Ok(Extent {
+            blob: BlobId::NONE,
+            origin: BlobId::NONE,
+            policy,
+            method,
+            chunk_blocks,
+            metachunks,
+        })
+    }
+
+    /// A blob that has the code of its goal also gets the goal's volume class, whatever its policy's name is.
+    fn place_one(&self, map: &ClusterMap, avoid: &[VolumeId]) -> Result<Placement, Error> {
+        let current = map.policy(self.services.node.registry.goals()?.resolve(&self.policy.name));
+        let current = current.ok().filter(|current| current.method == self.policy.method);
+        self.services.place(map, current.unwrap_or(&self.policy), avoid)
     }
 
     fn map(&self) -> Result<Arc<ClusterMap>, Error> {
@@ -68,6 +99,9 @@ impl BlobPlacer {
             BlobPurpose::Unpack => blob,
             BlobPurpose::Pack => blob.for_pack(false),
             BlobPurpose::FreeSpace { .. } => blob.for_pack(true),
+            BlobPurpose::Segment { of, offset } => {
+                of.reencoded(offset, std::array::from_fn(|index| self.random[index]))
+            }
         }
     }
 
@@ -79,7 +113,7 @@ impl BlobPlacer {
         avoid: &[VolumeId],
     ) -> Result<v1::PrepareResponse, Error> {
         let map = self.map()?;
-        let placements = (0..count).map(|_| self.services.place(&map, &self.policy, avoid));
+        let placements = (0..count).map(|_| self.place_one(&map, avoid));
         let placements = placements.collect::<Result<Vec<_>, _>>()?;
         let width = self.policy.method.width();
         Ok(v1::PrepareResponse {

@@ -47,7 +47,7 @@ impl PackFixture {
 
     async fn store(&self, extent: &Extent) -> Result<bool, Error> {
         let moves = [PackMove { from: self.inline_object.at.clone(), offset: 0 }];
-        Ok(self.partition.store_pack(extent, SIZE as u64, &moves).await? > 0)
+        Ok(self.partition.store_pack(extent, SIZE as u64, &moves, &[]).await? > 0)
     }
 
     fn open(&self, extent: &Extent) -> BlobReader {

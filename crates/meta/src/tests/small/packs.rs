@@ -54,7 +54,7 @@ async fn extent(
 async fn move_to_new_pack(handle: &PartitionHandle, object: &SmallObjectInfo) -> SmallObjectInfo {
     let pack = extent(handle, object, BlobPurpose::Pack).await;
     let moves = [PackMove { from: object.at.clone(), offset: 0 }];
-    assert_eq!(handle.store_pack(&pack, object.size, &moves).await, Ok(1));
+    assert_eq!(handle.store_pack(&pack, object.size, &moves, &[]).await, Ok(1));
     handle.pack_objects(&pack.blob).unwrap().remove(0)
 }
 

@@ -1,0 +1,62 @@
+//! What keeps the worker `reencode` from its work.
+
+use crate::node::Node;
+use model::{BlobId, ContainerId, ObjectName, PolicyName, SmallPlace, Version, WorkerId};
+use state::{VersionKey, read};
+
+/// Why nothing is re-encoded between a restore and the end of its recovery.
+pub(crate) const AWAITS_RECOVERY: &str = "re-encoding waits for `cairn recovery finish`";
+
+/// Data that is re-encoded as a unit.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ReencodeData {
+    /// All data of a version.
+    Version(VersionKey),
+    /// An extent or a part.
+    Extent(BlobId),
+    /// Objects of a pack.
+    Pack(BlobId),
+}
+
+/// Data to re-encode, and why.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ReencodeItem {
+    /// The data.
+    pub data: ReencodeData,
+    /// The policy that a transition requests. `None` for the work of a goal.
+    pub request: Option<PolicyName>,
+}
+
+impl Node {
+    /// A lasting reason why the queued transition of a version does not proceed.
+    pub(crate) fn transition_obstacle(
+        &self,
+        container: &ContainerId,
+        object: &ObjectName,
+        version: Version,
+    ) -> Option<String> {
+        let partition = self.partition_for_container(container).ok()?;
+        if partition.recovery().is_some() {
+            return Some(AWAITS_RECOVERY.to_owned());
+        }
+        if self.registry.settings().pause(WorkerId::Reencode, self.time()).is_some() {
+            return Some("re-encoding is paused until `cairn worker resume reencode`".to_owned());
+        }
+        let (view, at) = (
+            partition.local_view(),
+            VersionKey { container: *container, object: object.clone(), version },
+        );
+        let request = Some(read::transition(&*view, &at).ok()??.policy);
+        let mut candidates = vec![ReencodeData::Version(at)];
+        if let Ok(Some(small)) = read::small_object(&*view, container, object, Some(version))
+            && let SmallPlace::Packed { pack, .. } = small.at.location
+        {
+            candidates.push(ReencodeData::Pack(pack));
+        }
+        let stuck = self.packs.stuck.lock();
+        let reasons = stuck.get(&partition.id())?;
+        candidates
+            .into_iter()
+            .find_map(|data| reasons.get(&ReencodeItem { data, request: request.clone() }).cloned())
+    }
+}

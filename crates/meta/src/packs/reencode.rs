@@ -1,0 +1,300 @@
+//! The access of the worker `reencode` to one partition.
+
+use super::{BlobPlacer, BlobPurpose, handle::to_error};
+use crate::node::packer::{
+    PartitionHandle,
+    reencoding::{AWAITS_RECOVERY, ReencodeData, ReencodeItem},
+};
+use model::{
+    AccountName, Administrative, BlobId, ClusterMap, ContainerId, Error, ErrorKind, Extent,
+    Failures, Goal, Method, Policy, PolicyName, ReencodeStatus, Subject, Volume, WorkerId, level,
+};
+use placement::{FailureDomains, GoalRules};
+use state::{
+    Command, FinishTransition, VersionKey,
+    read::{self, ChunkMapCursor, ExtentSource, Transition, VersionContent},
+};
+use std::{collections::BTreeMap, sync::Arc};
+
+/// Records and metachunks in one page of a goal's walk.
+const PAGE_RECORDS: usize = 2048;
+
+/// Data may grow only while this fraction of its volume class is free.
+const MIN_FREE_DIVISOR: u128 = 10;
+
+/// The policy to which data is re-encoded, as it is defined now.
+pub struct ReencodeTarget {
+    /// The policy. No goal replaces its name.
+    pub policy: Policy,
+    map: Arc<ClusterMap>,
+}
+
+impl ReencodeTarget {
+    /// Whether the policy writes to a provider, which gets no packs.
+    pub fn is_remote(&self) -> bool {
+        self.volumes().any(Volume::is_remote)
+    }
+
+    /// Whether an extent has the policy's code and volume class already.
+    pub fn is_met_by(&self, extent: &Extent) -> bool {
+        extent.method == self.policy.method && self.has_class(extent)
+    }
+
+    /// Rejects re-encoding that would make a nearly full volume class fuller.
+    pub fn check_space(&self, old: &Extent) -> Result<(), Error> {
+        let cross = |a: Method, b: Method| a.width() * b.data();
+        // A link shares its old chunks, and an old pack is kept for days.
+        let (new, old_stays) = (self.policy.method, old.blob != old.origin || old.blob.is_pack());
+        let grows =
+            old_stays || !self.has_class(old) || cross(new, old.method) > cross(old.method, new);
+        let sum = |bytes: fn(&Volume) -> u64| -> u128 {
+            let in_use = self.volumes().filter(|volume| volume.takes_chunks() || volume.is_full());
+            in_use.map(|volume| u128::from(bytes(volume))).sum()
+        };
+        if grows && sum(|volume| volume.free) * MIN_FREE_DIVISOR < sum(|volume| volume.capacity) {
+            let why = format!(
+                "the volumes of policy {} are over 90 % full: add volumes, delete data, or wait until \
+                 replaced data is deleted",
+                self.policy.name
+            );
+            return Err(Error::new(ErrorKind::Exhausted, Subject::Volume, why));
+        }
+        Ok(())
+    }
+
+    fn has_class(&self, extent: &Extent) -> bool {
+        let class = self.map.classes.get(&self.policy.name);
+        extent.metachunks.iter().all(|metachunk| self.map.class_of_row(&metachunk.volumes) == class)
+    }
+
+    fn volumes(&self) -> impl Iterator<Item = &Volume> {
+        let class = self.map.classes.get(&self.policy.name);
+        self.map.volumes.iter().filter(move |volume| volume.exists() && volume.class() == class)
+    }
+}
+
+/// Whether an extent depends on one host only because others accept no chunks now. Unlike an upload, it can wait.
+fn is_crowded(map: &ClusterMap, extent: &Extent) -> bool {
+    let (pool, one_host) = (map.pool_of(&extent.policy), Failures { hosts: 1, disks: 0 });
+    let domains = FailureDomains::new(&pool);
+    let in_service =
+        Vec::from_iter(pool.iter().filter(|volume| volume.administrative == Administrative::In));
+    !extent
+        .metachunks
+        .iter()
+        .all(|metachunk| domains.survives_host_loss(extent.method, &metachunk.volumes))
+        && placement::assess_code(&in_service, one_host, extent.method).is_some()
+}
+
+impl PartitionHandle {
+    /// Runs the worker while this node leads the partition, except during a pause. Never returns.
+    pub async fn run_reencoder<W: work::BackgroundTask>(&self, new: impl FnMut() -> W) {
+        let is_active =
+            || self.partition.is_leader() && self.partition.feature_level() >= level::REENCODING;
+        self.node.clone().run_worker(WorkerId::Reencode, is_active, new).await;
+    }
+
+    /// Why no step may start now.
+    pub fn reason_to_wait(&self) -> Option<&'static str> {
+        if self.partition.recovery().is_some() {
+            return Some(AWAITS_RECOVERY);
+        }
+        // Repairs that move no bytes may be hopeless until the data has a narrower code.
+        let partitions = self.node.partitions.values().filter(|partition| partition.is_leader());
+        partitions
+            .map(|partition| self.node.repairs.progress(partition.id()).current())
+            .any(|(counts, rate)| counts.active > 0 && rate > 0)
+            .then_some("re-encoding waits for repairs")
+    }
+
+    /// The node's limit in bytes of object data per second; 0 means none.
+    pub fn reencode_rate(&self) -> u64 {
+        self.node.registry.settings().rate(WorkerId::Reencode)
+    }
+
+    /// The epoch of the cluster map, and the goals that were set since the last restore.
+    pub fn active_goals(&self) -> Result<(u64, Vec<Goal>), Error> {
+        let (map, goals) = self.node.registry.map_and_goals()?;
+        Ok((
+            map.epoch,
+            goals.goals.iter().filter(|goal| !goals.is_dormant(goal)).cloned().collect(),
+        ))
+    }
+
+    /// The policy with this name, or the one that replaces it.
+    pub fn target(&self, name: &PolicyName) -> Result<ReencodeTarget, Error> {
+        let (map, goals) = self.node.registry.map_and_goals()?;
+        Ok(ReencodeTarget {
+            policy: Policy { small: None, ..map.policy(goals.resolve(name))?.clone() },
+            map,
+        })
+    }
+
+    /// When the last census began, and the margins at which it found data to rewrite, in ascending order.
+    pub fn outdated_margins(&self) -> Option<(u64, Vec<i32>)> {
+        let last = self.node.workers.census.last(self.id())?;
+        Some((last.census.began, last.outdated.keys().copied().collect()))
+    }
+
+    /// Tells the census that the work of a goal has changed chunk maps.
+    pub fn note_conversion(&self) {
+        self.node.workers.census.note_change(self.id());
+    }
+
+    /// A page of the data that goals rewrite, up to a margin, each with its target. Also returns the next cursor.
+    pub async fn outdated_data(
+        &self,
+        after: ChunkMapCursor,
+        margin: i32,
+    ) -> Result<(Vec<(ReencodeData, PolicyName)>, Option<ChunkMapCursor>), Error> {
+        let ((map, goals), partition) =
+            (self.node.registry.map_and_goals()?, self.partition.clone());
+        let scan = move || {
+            let (rules, view) = (GoalRules::new(map, goals.clone()), partition.local_view());
+            let (page, mut found) = (read::chunk_maps(&*view, &after, PAGE_RECORDS)?, Vec::new());
+            for (extent, usage) in page.extents.iter().zip(&page.uses) {
+                if let Some(goal) = goals.covering(&extent.policy)
+                    && !goals.is_dormant(goal)
+                    && usage.kind.follows_goals()
+                    && rules.needs_rewrite(extent)
+                    && rules.margin(extent) <= margin
+                {
+                    let data = match read::find_pack(&*view, &extent.blob)? {
+                        Some(_) => ReencodeData::Pack(extent.blob),
+                        None => ReencodeData::Extent(extent.blob),
+                    };
+                    found.push((data, goal.policy.clone()));
+                }
+            }
+            Ok((found, page.next))
+        };
+        let _guard = self.node.workers.long_reads.lock().await;
+        disk::offload(&*self.node.seams.disk, scan).await.map_err(to_error)
+    }
+
+    /// The first queued transition after that of a version.
+    pub fn next_transition(&self, after: Option<&VersionKey>) -> Result<Option<Transition>, Error> {
+        Ok(self.read(|view| read::transitions(view, after, 1))?.pop())
+    }
+
+    /// The policy that is requested for a version.
+    pub fn request(&self, at: &VersionKey) -> Result<Option<PolicyName>, Error> {
+        Ok(self.read(|view| read::transition(view, at))?.map(|transition| transition.policy))
+    }
+
+    /// The account of a container, if the container exists.
+    pub fn account_of(&self, id: &ContainerId) -> Result<Option<AccountName>, Error> {
+        Ok(self.read(|view| read::find_container(view, id))?.map(|container| container.account))
+    }
+
+    /// As [`read::version_content`].
+    pub fn version_content(&self, at: &VersionKey) -> Result<VersionContent, Error> {
+        self.read(|view| read::version_content(view, at))
+    }
+
+    /// As [`read::extent_source`].
+    pub fn extent_source(&self, blob: &BlobId) -> Result<Option<ExtentSource>, Error> {
+        self.read(|view| read::extent_source(view, blob))
+    }
+
+    /// The name and the size of data for a report, if it exists.
+    pub fn describe(&self, data: &ReencodeData) -> Option<(String, u64)> {
+        let view = &*self.partition.local_view();
+        let (at, bytes) = match data {
+            ReencodeData::Pack(id) => {
+                return Some((format!("pack {id}"), self.pack(id).ok()??.usage.bytes));
+            }
+            ReencodeData::Extent(blob) => {
+                self.extent_source(blob).ok()?.map(|source| (source.at, source.extent.length()))?
+            }
+            ReencodeData::Version(at) => {
+                let object = read::show_object(view, &at.container, &at.object, Some(at.version));
+                (at.clone(), object.ok()?.entry.size)
+            }
+        };
+        let container = read::find_container(view, &at.container).ok()??;
+        Some((
+            format!(
+                "version {} of {}/{}/{}",
+                at.version, container.account, container.name, at.object
+            ),
+            bytes,
+        ))
+    }
+
+    /// As [`Self::begin_blob`], but fails unless the blob can be placed as [`Self::check_placement`] demands.
+    pub async fn begin_full_blob(
+        &self,
+        policy: Policy,
+        purpose: BlobPurpose,
+    ) -> Result<BlobPlacer, Error> {
+        let placer = self.begin_blob(policy, purpose).await?;
+        self.check_placement(&placer.sample()?)?;
+        Ok(placer)
+    }
+
+    /// Rejects an extent that lacks a chunk, or that does not survive the failures of its goal or an avoidable
+    /// loss of a host.
+    pub fn check_placement(&self, extent: &Extent) -> Result<(), Error> {
+        let ((map, goals), width) = (self.node.registry.map_and_goals()?, extent.method.width());
+        let needs = if extent.metachunks.iter().any(|metachunk| metachunk.durable() < width) {
+            format!("{width} writable volumes")
+        } else if is_crowded(&map, extent) || !GoalRules::new(map, goals).survives(extent) {
+            "writable volumes on more hosts".to_owned()
+        } else {
+            return Ok(());
+        };
+        Err(Error::unavailable(format!(
+            "re-encoding to policy {} needs {needs}: add volumes, or bring them back",
+            extent.policy
+        )))
+    }
+
+    /// Replaces all but the first `keep` metachunks of an extent with a durable blob.
+    ///
+    /// # Errors
+    /// After any error the blob may still be recorded, now or later.
+    pub async fn replace_extent(
+        &self,
+        source: &ExtentSource,
+        keep: u32,
+        new: Extent,
+    ) -> Result<(), Error> {
+        let command = source.replace(keep, new, self.node.config.delete_grace.as_micros() as u64);
+        self.propose(Command::ReplaceExtent(Box::new(command))).await.map(drop)
+    }
+
+    /// Gives the name `policy` to the extents in `rename`, and ends the request if all of the version's data has it.
+    pub async fn finish_transition(
+        &self,
+        at: &VersionKey,
+        request: &PolicyName,
+        policy: &PolicyName,
+        mut rename: Vec<BlobId>,
+    ) -> Result<(), Error> {
+        loop {
+            let batch = rename.split_off(rename.len().saturating_sub(state::MAX_EXTENTS));
+            let (at, request, policy) = (at.clone(), request.clone(), policy.clone());
+            self.propose(Command::FinishTransition(FinishTransition {
+                at,
+                request,
+                policy,
+                rename: batch,
+            }))
+            .await?;
+            if rename.is_empty() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Publishes the worker's state for operators, and the reason of each stuck item for users.
+    pub fn set_reencode_status(
+        &self,
+        status: ReencodeStatus,
+        stuck: BTreeMap<ReencodeItem, String>,
+    ) {
+        self.node.workers.set_reencode_status(self.id(), status);
+        self.node.packs.stuck.lock().insert(self.id(), stuck);
+    }
+}

@@ -1,0 +1,94 @@
+//! The worker `reencode`: carries out the queued transitions and the redundancy goals of one partition.
+//!
+//! It stores no position, because a new leader just finds less to do.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | `segment` | which bytes one step rewrites (pure) |
+//! | `limits` | the concurrency and the rate that the partitions of a node share |
+//! | `convert` | the steps that rewrite a version, an extent or packs |
+//! | `jobs` | running jobs, and the retries of failed ones |
+//! | `requests` | finds the work of transitions, in turns by account |
+//! | `goals` | finds the work of goals, the weakest data first |
+
+mod convert;
+mod goals;
+mod jobs;
+mod limits;
+mod requests;
+mod segment;
+
+pub(crate) use convert::Converter;
+
+use goals::GoalWalk;
+use jobs::ReencodeJobs;
+use model::Error;
+use requests::RequestScans;
+use std::{sync::Arc, time::Duration};
+use tokio::time::{Instant, sleep, timeout};
+use work::{BackgroundTask, NextStep, WorkMeter};
+
+/// The time between checks while the partition applies no command.
+const IDLE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Runs the worker. Never returns.
+pub(crate) async fn serve(converter: Converter) {
+    let converter = Arc::new(converter);
+    let new = || ReencodeWorker {
+        converter: converter.clone(),
+        jobs: ReencodeJobs::new(converter.clone()),
+        requests: RequestScans::default(),
+        goals: GoalWalk::default(),
+        next_check: Instant::now(),
+    };
+    converter.blobs.partition.run_reencoder(new).await;
+}
+
+/// Dropping the worker, at a pause or when the node stops leading, cancels its jobs.
+struct ReencodeWorker {
+    converter: Arc<Converter>,
+    jobs: ReencodeJobs,
+    requests: RequestScans,
+    goals: GoalWalk,
+    next_check: Instant,
+}
+
+impl BackgroundTask for ReencodeWorker {
+    async fn step(&mut self, meter: &WorkMeter) -> Result<NextStep, Error> {
+        let (partition, interval) =
+            (&self.converter.blobs.partition, self.converter.config.check_interval);
+        let (mut applied, now, waiting) =
+            (partition.applied(), Instant::now(), partition.reason_to_wait());
+        applied.mark_unchanged();
+        self.jobs.meter = meter.clone();
+        self.jobs.collect_finished();
+        let is_check = now >= self.next_check;
+        if is_check {
+            let (epoch, goals) = partition.active_goals()?;
+            self.requests.discover(partition)?;
+            self.goals.update(partition, goals, &mut self.jobs);
+            let has_work =
+                !(self.jobs.is_idle() && self.requests.is_idle() && self.goals.is_idle());
+            self.jobs.review(epoch, waiting.filter(|_| has_work));
+            // A check is slow if it has to step over many removed requests.
+            self.next_check = now + interval.max((10 * now.elapsed()).min(IDLE_INTERVAL));
+        }
+        if waiting.is_none() {
+            self.jobs.start_retries();
+            if self.goals.advance(partition, &mut self.jobs).await?
+                | self.requests.advance(partition, &mut self.jobs)?
+            {
+                return Ok(NextStep::More);
+            }
+        }
+        if !self.jobs.is_idle() {
+            timeout(interval, self.jobs.wait_for_one()).await.ok();
+            return Ok(NextStep::More);
+        }
+        sleep(interval).await;
+        if is_check {
+            timeout(IDLE_INTERVAL, applied.changed()).await.ok();
+        }
+        Ok(NextStep::Wait(Duration::ZERO))
+    }
+}
