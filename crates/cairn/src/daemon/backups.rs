@@ -91,7 +91,8 @@ impl BackupWorker {
     async fn store(&self, now: u64) -> Result<(), client::Error> {
         let ((account, container), name) =
             (location()?, time::rfc3339_from_seconds(now / 1_000_000).parse()?);
-        let policy = safest_policy(&*self.client.cluster().map().await?);
+        let (map, goals) = self.client.map_and_goals().await?;
+        let policy = safest_policy(&map, &goals);
         let put = self.client.put_object(
             &account,
             &container,
@@ -138,8 +139,8 @@ pub fn location() -> Result<(AccountName, ContainerName), Error> {
 
 /// The policy that survives the most losses, among those narrow enough that backups never block a drain or a repair.
 /// It may be as wide as the default policy. If that is narrower than 3, it may be up to 3 wide while one volume stays
-/// spare.
-fn safest_policy(map: &ClusterMap) -> PolicyName {
+/// spare. A default policy with a goal is the only wide candidate, because no other follows a shrinking cluster.
+fn safest_policy(map: &ClusterMap, goals: &model::Goals) -> PolicyName {
     let class = map.classes.get(&map.default_policy);
     let volumes = map.pool(class).iter().filter(|volume| volume.takes_chunks()).count();
     let default_width = map
@@ -148,9 +149,12 @@ fn safest_policy(map: &ClusterMap) -> PolicyName {
         .find(|policy| policy.name == map.default_policy)
         .map_or(1, |policy| policy.method.width());
     let width = default_width.min(volumes).max(volumes.saturating_sub(1).min(3));
+    let goal = goals.covering(&map.default_policy);
     let fitting = map.policies.iter().filter(|policy| {
         map.classes.get(&policy.name) == class
             && policy.small.is_none()
+            && *goals.resolve(&policy.name) == policy.name
+            && goal.is_none_or(|goal| goal.policy == policy.name || policy.method.width() <= 3)
             && policy.method.width() <= width
     });
     let safest = fitting
