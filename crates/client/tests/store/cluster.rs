@@ -45,6 +45,8 @@ pub struct StoreFixture {
     pub packer: Option<packer::PackerHandle>,
     pub disk: Arc<VolumeDisk>,
     dir: tempfile::TempDir,
+    /// Keeps the port for a restore.
+    socket: std::net::TcpListener,
     server: ChunkServer,
     stop: CancellationToken,
     tasks: Vec<JoinHandle<()>>,
@@ -111,7 +113,8 @@ impl StoreFixture {
         Client::builder().seed(&self.address).user(name, key).connect().await.unwrap()
     }
 
-    async fn upgrade(self) -> Self {
+    /// Raises the feature level to the highest.
+    pub async fn upgrade(self) -> Self {
         let cluster = self.client.cluster();
         cluster.raise(cluster.levels(&[]).await.unwrap().known).await.unwrap();
         // Refresh the map, so that the client has the inline limit.
@@ -119,14 +122,38 @@ impl StoreFixture {
         self
     }
 
-    async fn start_with(
+    /// Starts a cluster at feature level 1.
+    pub async fn start_with(
         packing: Option<packer::Config>,
         adjust: impl FnOnce(&mut meta::Config),
     ) -> Self {
-        let dir = tempfile::tempdir().unwrap();
+        let socket = TcpListener::bind("127.0.0.1:0").await.unwrap().into_std().unwrap();
+        Box::pin(Self::open((tempfile::tempdir().unwrap(), socket), None, packing, adjust)).await
+    }
+
+    /// Restarts the cluster with the metadata of a backup.
+    pub async fn restore(mut self, backup: &[u8], packing: packer::Config) -> Self {
+        self.shut_down().await;
+        let place = {
+            let stopped = self;
+            (stopped.dir, stopped.socket)
+        };
+        let adjust = |config: &mut meta::Config| {
+            config.data_dir.set_extension("restored");
+            (config.delete_grace, config.takeover_after) = Default::default();
+        };
+        Box::pin(Self::open(place, Some(backup), Some(packing), adjust)).await
+    }
+
+    async fn open(
+        (dir, socket): (tempfile::TempDir, std::net::TcpListener),
+        backup: Option<&[u8]>,
+        packing: Option<packer::Config>,
+        adjust: impl FnOnce(&mut meta::Config),
+    ) -> Self {
         let keys = secret().keys();
         let key = keys.daemon.clone();
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let listener = TcpListener::from_std(socket.try_clone().unwrap()).unwrap();
         let address = listener.local_addr().unwrap().to_string();
         let connector = Arc::new(LocalConnector::new(Arc::new(TcpConnector)));
 
@@ -154,6 +181,13 @@ impl StoreFixture {
             random: Arc::new(|bytes| rand::fill(bytes)),
             stores: Arc::new(MemoryStoreOpener),
         };
+        if let Some(backup) = backup {
+            let file = dir.path().join("backup");
+            std::fs::write(&file, backup).unwrap();
+            meta::backup::restore(meta::backup::RestoreSource::Backup(&file), &config, &seams)
+                .await
+                .unwrap();
+        }
         let (node, _) = Node::open(config, seams, keys.clone()).await.unwrap();
         let disk = Arc::new(VolumeDisk::default());
         let server = open_volumes(dir.path(), &address, disk.clone()).await;
@@ -176,7 +210,17 @@ impl StoreFixture {
             let shared: Arc<dyn Connect> = connector.clone();
             transport::channel(shared, &address, &key, Duration::from_secs(5)).unwrap()
         };
-        let directory = Arc::new(DirectoryStub(DirectoryClient::new(channel.clone())));
+        let directory: Arc<dyn DirectoryApi> = if backup.is_some() {
+            // The stub knows no generations.
+            let real = chunk::DirectoryConnection::new(
+                connector.clone(),
+                key.clone(),
+                vec![address.clone()],
+            );
+            Arc::new(real.with_volumes(server.volumes().clone()))
+        } else {
+            Arc::new(DirectoryStub(DirectoryClient::new(channel.clone())))
+        };
         let heartbeats = server.run_heartbeats(directory, on_stop());
         work.push(tokio::spawn(async move { drop(heartbeats.await) }));
         let daemon = || {
@@ -189,8 +233,19 @@ impl StoreFixture {
             handle
         });
         let client = daemon().connect().await.unwrap();
-        let cluster =
-            Self { client, channel, address, node, packer, disk, dir, server, stop, tasks: work };
+        let cluster = Self {
+            client,
+            channel,
+            address,
+            node,
+            packer,
+            disk,
+            dir,
+            socket,
+            server,
+            stop,
+            tasks: work,
+        };
         cluster.wait_for_volumes().await;
         cluster
     }
@@ -238,9 +293,13 @@ impl StoreFixture {
     }
 
     /// Shuts the cluster down cleanly.
-    pub async fn stop(self) {
+    pub async fn stop(mut self) {
+        self.shut_down().await;
+    }
+
+    async fn shut_down(&mut self) {
         self.stop.cancel();
-        for work in self.tasks {
+        for work in self.tasks.drain(..) {
             work.await.unwrap();
         }
         self.server.close().await;
@@ -293,11 +352,14 @@ async fn open_volumes(dir: &Path, address: &str, disk: Arc<VolumeDisk>) -> Chunk
         (0..paths.chunk_dir_count())
             .for_each(|n| std::fs::create_dir_all(paths.nth_chunk_dir(n)).unwrap());
         std::fs::create_dir_all(paths.temporaries()).unwrap();
-        identity.write(&disk::OsDisk, &paths.identity()).unwrap();
+        if !paths.identity().exists() {
+            identity.write(&disk::OsDisk, &paths.identity()).unwrap();
+        }
         VolumeConfig::disk(path, format!("host{n}.disk").parse().unwrap())
     };
     let config = chunk::Config {
-        data_dir: dir.join("chunk"),
+        // A stopped server of this process may still lock its indexes.
+        data_dir: dir.join(format!("chunk-{}", rand::random::<u32>())),
         volumes: (1..=VOLUMES).map(volume).collect(),
         address: address.to_owned(),
         cluster: None,

@@ -45,8 +45,9 @@ impl Disk for VolumeDisk {
     fn exists(&self, path: &Path) -> io::Result<bool> {
         OsDisk.exists(path)
     }
-    fn lock(&self, path: &Path) -> io::Result<Box<dyn Send + Sync>> {
-        OsDisk.lock(path)
+    /// A stopped server stays in memory, and would lock out its successor.
+    fn lock(&self, _: &Path) -> io::Result<Box<dyn Send + Sync>> {
+        Ok(Box::new(()))
     }
     fn blocks(&self) -> bool {
         true
