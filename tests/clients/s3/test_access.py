@@ -35,7 +35,7 @@ def test_outsiders_are_denied_and_cannot_probe_names(main, other, anonymous, buc
         requests += [("GET", f"{key}?{it}") for it in ("acl", "tagging", "retention", "legal-hold", "versionId=null")]
         requests += [(method, f"{key}?uploadId={upload}") for method in ("GET", "DELETE")]
         requests += [("PUT", f"{key}?uploadId={upload}&partNumber=1"), ("PUT", f"{key}?acl")]
-        requests += [("POST", f"{key}?uploads"), ("DELETE", f"{key}?tagging")]
+        requests += [("POST", f"{key}?uploads"), ("POST", f"{key}?restore"), ("DELETE", f"{key}?tagging")]
     for user in (other, anonymous):
         assert [it for it in requests if user.send(it[0], f"/{bucket}{it[1]}").status != 403] == []
 

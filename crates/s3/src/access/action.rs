@@ -42,7 +42,7 @@ pub fn requirements(request: &AccessRequest<'_>) -> ActionRequirements {
         "AbortMultipartUpload" => (Write, Upload, Some(P::Write)),
         "GetObjectAcl" | "GetObjectVersionAcl" => (Read, Object, Some(P::ReadAcp)),
         "PutObjectAcl" | "PutObjectVersionAcl" => (Manage, Object, Some(P::WriteAcp)),
-        "GetObjectTagging" | "GetObjectVersionTagging" => (Read, Object, None),
+        "GetObjectTagging" | "GetObjectVersionTagging" | "RestoreObject" => (Read, Object, None),
         "PutObjectTagging" | "PutObjectVersionTagging" => (Write, Object, None),
         "DeleteObjectTagging" | "DeleteObjectVersionTagging" => (Write, Object, None),
         "PutObjectLegalHold" if releases_hold => (Manage, Bucket, None),

@@ -72,6 +72,7 @@ operations! {
     PutObjectRetention: PutObjectRetention;
     GetObjectLegalHold: GetObjectLegalHold;
     PutObjectLegalHold: PutObjectLegalHold;
+    RestoreObject: RestoreObject;
     // A browser's OPTIONS. It needs no permission, so its action is never checked.
     Preflight: GetBucketCORS;
 }

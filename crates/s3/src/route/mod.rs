@@ -21,8 +21,16 @@ use http::{HeaderMap, Method};
 use model::{ContainerName, ObjectName};
 
 /// The parameters that select an operation, besides those of [`BucketSetting`].
-const SUB_RESOURCES: [&str; 7] =
-    ["attributes", "delete", "legal-hold", "retention", "uploadId", "uploads", "versions"];
+const SUB_RESOURCES: [&str; 8] = [
+    "attributes",
+    "delete",
+    "legal-hold",
+    "restore",
+    "retention",
+    "uploadId",
+    "uploads",
+    "versions",
+];
 
 /// The operation and target of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -172,6 +180,7 @@ fn object_operation(method: &str, query: &Query, headers: &HeaderMap) -> Result<
         ("PUT", Some("retention")) => PutObjectRetention,
         ("GET", Some("legal-hold")) => GetObjectLegalHold,
         ("PUT", Some("legal-hold")) => PutObjectLegalHold,
+        ("POST", Some("restore")) => RestoreObject,
         ("PUT", Some("encryption")) => {
             return Err(Error::not_implemented("UpdateObjectEncryption"));
         }

@@ -11,7 +11,7 @@ use http::{HeaderMap, HeaderValue};
 
 /// The parameters of the features that Cairn does not have. Without this list, such requests would be routed as plain
 /// reads or writes of an object.
-const PARAMETERS: [(&str, &str); 14] = [
+const PARAMETERS: [(&str, &str); 13] = [
     ("annotation", "object annotations"),
     ("default-storage-class", "default storage classes"),
     ("max-directory-buckets", "directory buckets"),
@@ -22,7 +22,6 @@ const PARAMETERS: [(&str, &str); 14] = [
     ("metadataTable", "metadata tables"),
     ("part", "GetPart"),
     ("renameObject", "RenameObject"),
-    ("restore", "RestoreObject"),
     ("select", "S3 Select"),
     ("session", "directory buckets"),
     ("torrent", "torrents"),
@@ -101,9 +100,6 @@ fn unsupported_feature(operation: Operation, name: &str, value: &HeaderValue) ->
             "ranges in CopyObject: use UploadPartCopy".into()
         }
         "x-amz-mfa" => "MFA delete: omit x-amz-mfa".into(),
-        "x-amz-transition-default-minimum-object-size" if value != "all_storage_classes_128K" => {
-            format!("lifecycle transitions: omit {name}")
-        }
         "x-amz-rename-source" => "RenameObject".into(),
         // DeleteBucket handles this header itself: an empty bucket is deleted.
         "x-minio-force-delete" if is_on() && operation != DeleteBucket => {

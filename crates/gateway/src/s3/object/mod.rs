@@ -15,5 +15,6 @@ pub mod keep_alive;
 pub mod lock;
 pub mod metadata;
 pub mod put;
+pub mod restore;
 pub mod tags;
 pub mod write_context;
