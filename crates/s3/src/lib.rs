@@ -19,6 +19,7 @@ pub mod route;
 mod rule_id;
 pub mod settings;
 pub mod signature;
+pub mod storage_class;
 pub mod time;
 pub mod version;
 pub mod website;

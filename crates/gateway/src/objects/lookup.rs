@@ -15,6 +15,7 @@ use client::{
     AccessKeyId, Account, AccountName, ClusterMap, Container, ContainerName, Error as ClientError,
     User, UserKey, UserName,
 };
+use s3::storage_class::StorageClasses;
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
 use transport::SealingKey;
@@ -102,13 +103,26 @@ impl Gateway {
 
     /// The cached cluster map, which lists the policies.
     pub async fn map(&self) -> Result<Arc<ClusterMap>, Error> {
+        Ok(self.storage_classes().await?.map.clone())
+    }
+
+    /// Looks up the storage classes through the cache.
+    pub(crate) async fn storage_classes(&self) -> Result<Arc<StorageClasses>, Error> {
         let cached = self.caches.map.lock().clone();
-        if let Some((_, map)) = cached.filter(|(at, _)| at.elapsed() < CACHE_TTL) {
-            return Ok(map);
+        match cached.filter(|(at, _)| at.elapsed() < CACHE_TTL) {
+            Some((_, classes)) => Ok(classes),
+            None => Ok(Box::pin(self.storage_classes_uncached()).await?),
         }
-        let map = Box::pin(self.client.cluster().map()).await?;
-        *self.caches.map.lock() = Some((Instant::now(), map.clone()));
-        Ok(map)
+    }
+
+    /// Looks up the storage classes, bypassing the cache.
+    pub(crate) async fn storage_classes_uncached(
+        &self,
+    ) -> Result<Arc<StorageClasses>, ClientError> {
+        let (map, goals) = self.client.map_and_goals().await?;
+        let classes = Arc::new(StorageClasses { map, goals });
+        *self.caches.map.lock() = Some((Instant::now(), classes.clone()));
+        Ok(classes)
     }
 
     /// A recent map from the leader of the cluster partition, or `None` if the leader does not respond.

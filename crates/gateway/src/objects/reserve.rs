@@ -100,8 +100,8 @@ impl Gateway {
 
     /// The memory of a long transfer with a policy, or with the default one.
     async fn transfer_bytes(&self, policy: Option<&PolicyName>) -> u64 {
-        let map = self.map().await.ok();
-        let policy = map.as_ref().and_then(|map| map.choose_policy(policy, None, None).ok());
+        let classes = self.storage_classes().await.ok();
+        let policy = classes.as_ref().and_then(|classes| classes.choose(policy, None));
         STRIPES_BYTES
             + BYTES_PER_CHUNK * policy.map_or(DEFAULT_WIDTH, |policy| policy.method.width() as u64)
     }

@@ -4,7 +4,7 @@ use crate::{
     objects::{address::VersionAddress, gateway::Gateway},
     s3::error::{Result, S3Error},
 };
-use client::{AccountName, Container, ContainerName, ObjectName, Which};
+use client::{AccountName, Container, ContainerName, ObjectName, PolicyName, Which};
 use s3::{access::S3Caller, settings::BucketSettings};
 use std::sync::Arc;
 
@@ -18,6 +18,11 @@ pub struct S3Bucket {
 }
 
 impl S3Bucket {
+    /// The bucket's own storage policy, if it has one.
+    pub fn storage_policy(&self) -> Option<&PolicyName> {
+        self.container.policy.as_ref()
+    }
+
     /// The owning account.
     pub fn account(&self) -> &AccountName {
         &self.container.account

@@ -1,13 +1,10 @@
 //! Response builders, and object attributes that listings and headers share.
 
 use crate::{http::headers, objects::attributes::entry, s3::error::S3Error};
-use client::{ClusterMap, Container, ObjectEntry, PolicyName, VersionId};
+use client::{ObjectEntry, VersionId};
 use http::{HeaderMap, HeaderValue, Response, StatusCode, header};
 use s3::xml::XmlWriter;
 use transport::{Body, full_body};
-
-/// The storage class that stands for a bucket's own policy.
-pub const STANDARD: &str = "STANDARD";
 
 /// Maximum length of an error message in a header. Proxies limit response headers to a few KiB.
 const MAX_ERROR_BYTES: usize = 512;
@@ -86,13 +83,4 @@ pub fn etag(entry: &ObjectEntry) -> String {
         // No hash is known after an append. The ETag must still change with the data.
         (None, None, None) => format!("{}{:x}-0", entry.content, entry.modified),
     }
-}
-
-/// The storage class of a version or an upload that is written with `policy`.
-pub fn storage_class<'a>(policy: &'a PolicyName, bucket: &Container, map: &ClusterMap) -> &'a str {
-    let standard = bucket.policy.as_ref().unwrap_or(&map.default_policy);
-    let small_object_policy = || map.choose_policy(Some(standard), None, Some(0));
-    let is_standard =
-        policy == standard || small_object_policy().is_ok_and(|small| small.name == *policy);
-    if is_standard { STANDARD } else { policy.as_str() }
 }

@@ -85,11 +85,8 @@ async fn write_headers(
         headers::set(headers, ENABLED_HEADER, if enabled { "True" } else { "False" });
     }
     headers::set(headers, "accept-ranges", "bytes");
-    let policy = match &container.policy {
-        Some(policy) => policy.clone(),
-        None => call.gateway.map().await?.default_policy.clone(),
-    };
-    headers::set(headers, "x-storage-policy", policy.as_str());
+    let classes = call.gateway.storage_classes().await?;
+    headers::set(headers, "x-storage-policy", classes.standard(container.policy.as_ref()).as_str());
     metadata::write_headers(headers, &container.properties, ResourceKind::Container);
     if access.is_owner() {
         for name in OWNER_ONLY {
@@ -244,10 +241,8 @@ async fn has_policy(
     record: &Container,
     policy: &PolicyName,
 ) -> Result<bool, SwiftError> {
-    match &record.policy {
-        Some(container_policy) => Ok(container_policy == policy),
-        None => Ok(call.gateway.map().await?.default_policy == *policy),
-    }
+    let classes = call.gateway.storage_classes().await?;
+    Ok(classes.standard(record.policy.as_ref()) == classes.goals.resolve(policy))
 }
 
 async fn post(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {

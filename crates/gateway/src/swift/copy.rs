@@ -210,8 +210,9 @@ async fn store(
         _ => None,
     };
     // A different policy requires the data to be rewritten.
-    let same_policy =
-        destination.policy.is_none() || destination.policy.as_ref() == Some(&entry.policy);
+    let goals = &call.gateway.storage_classes().await?.goals;
+    let same_policy = (destination.policy.as_ref())
+        .is_none_or(|policy| goals.resolve(policy) == goals.resolve(&entry.policy));
     let same_cipher = match &resolved.object.encryption {
         Some(encryption) => encryption.by == KeyHolder::Cluster,
         None => !call.gateway.settings(destination).await?.encrypts_by_default(),

@@ -17,17 +17,24 @@ use transport::full_body;
 
 /// Handles `GET /info`.
 pub async fn handle(gateway: &Gateway) -> SwiftResult {
-    let map = gateway.map().await?;
-    let policy = |policy: &client::Policy| match policy.name == map.default_policy {
-        true => {
-            json!({ "name": policy.name.as_str(), "aliases": policy.name.as_str(), "default": true })
+    let classes = gateway.storage_classes().await?;
+    let (map, goals) = (&classes.map, &classes.goals);
+    // The policies that a goal replaces are aliases of the goal's policy.
+    let policy = |client::Policy { name, .. }: &client::Policy| {
+        let replaced = goals.covering(name).into_iter().flat_map(|goal| &goal.replaces);
+        let aliases = Vec::from_iter([name].into_iter().chain(replaced).map(|name| name.as_str()));
+        let mut entry = json!({ "name": name.as_str(), "aliases": aliases.join(", ") });
+        if name == classes.standard(None) {
+            entry["default"] = true.into();
         }
-        false => json!({ "name": policy.name.as_str(), "aliases": policy.name.as_str() }),
+        entry
     };
     let volumes = |policy: &client::Policy| {
         map.pool_of(&policy.name).iter().filter(|volume| volume.exists()).count()
     };
-    let usable = map.policies.iter().filter(|policy| policy.method.width() <= volumes(policy));
+    let usable = map.policies.iter().filter(|policy| {
+        *goals.resolve(&policy.name) == policy.name && policy.method.width() <= volumes(policy)
+    });
     let mut info = json!({
         "swift": {
             "version": env!("CARGO_PKG_VERSION"),

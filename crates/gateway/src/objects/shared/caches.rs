@@ -7,7 +7,7 @@ use client::{
 };
 use parking_lot::Mutex;
 use quick_cache::sync::Cache;
-use s3::settings::BucketSettings;
+use s3::{settings::BucketSettings, storage_class::StorageClasses};
 use std::{sync::Arc, time::Duration};
 use tokio::{sync::OnceCell, time::Instant};
 use transport::{Budget, SealingKey};
@@ -61,8 +61,8 @@ pub struct LookupCaches {
     pub access_keys: Cache<AccessKeyId, CachedLookup<CachedAccessKey>>,
     /// The master key, which never changes.
     pub master_key: OnceCell<SealingKey>,
-    /// The cluster's map.
-    pub map: Mutex<Option<(Instant, Arc<ClusterMap>)>>,
+    /// The cluster's map and goals.
+    pub map: Mutex<Option<(Instant, Arc<StorageClasses>)>>,
     /// The map from the last health check, if it succeeded. The lock is held during the query.
     pub probe: tokio::sync::Mutex<Option<CachedLookup<ClusterMap>>>,
 }

@@ -5,8 +5,8 @@ use crate::{
     objects::cluster_access::ClusterAccess,
     s3::{bucket_lookup::S3Bucket, call::S3Call, error::Result, listing::metadata, response},
 };
-use client::{ClusterMap, ListedName, ObjectEntry, Version};
-use s3::{listing::S3ListParams, time, xml::XmlWriter};
+use client::{ListedName, ObjectEntry, Version};
+use s3::{listing::S3ListParams, storage_class::StorageClasses, time, xml::XmlWriter};
 use std::sync::Arc;
 
 /// The name and version after which a page begins.
@@ -20,7 +20,7 @@ pub struct S3ListPage<'a> {
     pub items: Vec<ListedName<ObjectEntry>>,
     truncated: bool,
     bucket: &'a S3Bucket,
-    map: Arc<ClusterMap>,
+    classes: Arc<StorageClasses>,
 }
 
 impl<'a> S3ListPage<'a> {
@@ -54,8 +54,8 @@ impl<'a> S3ListPage<'a> {
             // Yield: a thousand evaluations of a long policy must not block other requests.
             tokio::task::coop::consume_budget().await;
         }
-        let map = call.gateway.map().await?;
-        Ok(Self { params, items, truncated: next.is_some(), bucket, map })
+        let classes = call.gateway.storage_classes().await?;
+        Ok(Self { params, items, truncated: next.is_some(), bucket, classes })
     }
 
     /// The last item, if more follow.
@@ -99,7 +99,8 @@ impl<'a> S3ListPage<'a> {
         xml.text("Key", self.params.encode(entry.name.as_str()));
         xml.text("LastModified", time::iso(time::seconds(entry.modified)));
         if !entry.marker {
-            let class = response::storage_class(&entry.policy, &self.bucket.container, &self.map);
+            let class =
+                self.classes.class_of(&entry.policy, entry.created, self.bucket.storage_policy());
             xml.text("ETag", format_args!("\"{}\"", response::etag(entry)));
             xml.text("Size", entry.notes.bytes.unwrap_or(entry.size)).text("StorageClass", class);
         }

@@ -34,11 +34,11 @@ pub async fn list(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
             parts.iter_mut().for_each(|part| part.checksum = None);
         }
     }
-    let map = call.gateway.map().await?;
+    let classes = call.gateway.storage_classes().await?;
 
     let mut xml = XmlWriter::new("ListPartsResult");
     xml.text("Bucket", bucket.name()).text("Key", lossy(upload.object.as_str()));
-    upload_fields::write_upload(&mut xml, &upload, bucket, &map);
+    upload_fields::write_upload(&mut xml, &upload, bucket, &classes);
     xml.text("PartNumberMarker", after);
     xml.text("NextPartNumberMarker", parts.last().map_or(after, |part| part.number));
     xml.text("MaxParts", limit).text("IsTruncated", truncated && limit > 0);

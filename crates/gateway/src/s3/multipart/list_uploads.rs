@@ -19,7 +19,7 @@ pub async fn list(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     let params = S3ListParams::parse(&call.query, "max-uploads")?;
     let (key, id) = markers(call)?;
     let page = read(&access, bucket, params, params.start((key.to_owned(), id))).await?;
-    let map = call.gateway.map().await?;
+    let classes = call.gateway.storage_classes().await?;
 
     let (next_key, next_id) = match page.items.last() {
         Some(ListedName::Entry(upload)) => (upload.object.as_str(), Some(upload.id)),
@@ -40,7 +40,7 @@ pub async fn list(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
             ListedName::Entry(upload) => {
                 xml.element("Upload", |xml| {
                     xml.text("Key", params.encode(upload.object.as_str()));
-                    upload_fields::write_upload(xml, upload, bucket, &map);
+                    upload_fields::write_upload(xml, upload, bucket, &classes);
                     xml.text("Initiated", time::iso(time::seconds(upload.created)));
                 });
             }

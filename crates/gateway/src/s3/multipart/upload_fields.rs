@@ -2,18 +2,26 @@
 
 use crate::{
     http::headers,
-    s3::{bucket_lookup::S3Bucket, object::fields, response},
+    s3::{bucket_lookup::S3Bucket, object::fields},
 };
-use client::{Checksum, ClusterMap, ObjectName, Part, Upload, UserName};
+use client::{Checksum, ObjectName, Part, Upload, UserName};
 use http::HeaderMap;
-use s3::{checksum, time, xml::XmlWriter};
+use s3::{checksum, storage_class::StorageClasses, time, xml::XmlWriter};
 
 /// Writes the elements that both listings have for an upload.
-pub fn write_upload(xml: &mut XmlWriter, upload: &Upload, bucket: &S3Bucket, map: &ClusterMap) {
+pub fn write_upload(
+    xml: &mut XmlWriter,
+    upload: &Upload,
+    bucket: &S3Bucket,
+    classes: &StorageClasses,
+) {
     let owner = bucket.settings.owner(bucket.account(), upload.protection.owner.as_ref());
     let initiator = upload.initiator.as_ref().and_then(UserName::account).unwrap_or(owner);
     xml.text("UploadId", upload.id).account("Initiator", initiator).account("Owner", owner);
-    xml.text("StorageClass", response::storage_class(&upload.policy, &bucket.container, map));
+    xml.text(
+        "StorageClass",
+        classes.class_of(&upload.policy, upload.created, bucket.storage_policy()),
+    );
     if let Some(kind) = &upload.description.checksum {
         xml.text("ChecksumAlgorithm", checksum::name(kind.algorithm));
         xml.text("ChecksumType", checksum::kind(kind));

@@ -45,8 +45,8 @@ pub async fn attributes(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     if requested.contains(&"ObjectParts") {
         write_parts(&mut xml, call, &access, &resolved).await?;
     }
-    let map = call.gateway.map().await?;
-    let class = response::storage_class(&resolved.object.entry.policy, &bucket.container, &map);
+    let (entry, classes) = (&resolved.object.entry, call.gateway.storage_classes().await?);
+    let class = classes.class_of(&entry.policy, entry.created, bucket.storage_policy());
     xml.optional("StorageClass", requested.contains(&"StorageClass").then_some(class));
     if requested.contains(&"ObjectSize") && !resolved.data.is_open_ended {
         xml.text("ObjectSize", resolved.data.size);

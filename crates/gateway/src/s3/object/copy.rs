@@ -122,16 +122,13 @@ async fn as_link(
     source: &CopySource,
     draft: &VersionDraft,
 ) -> Result<Option<VersionDraft>> {
-    let (entry, map) = (&source.resolved.object.entry, call.gateway.map().await?);
-    let policy = map.choose_policy(
-        draft.policy.as_ref(),
-        bucket.container.policy.as_ref(),
-        Some(entry.size),
-    );
+    let (entry, classes) = (&source.resolved.object.entry, call.gateway.storage_classes().await?);
+    let policy =
+        classes.choose(draft.policy.as_ref().or(bucket.storage_policy()), Some(entry.size));
     let holder = |sealed: &Option<Encryption>| sealed.as_ref().map(|sealed| sealed.by);
     let same_bytes = source.resolved.is_plain()
         && entry.md5.is_some()
-        && policy.is_ok_and(|policy| policy.name == entry.policy)
+        && policy.is_some_and(|policy| policy.name == *classes.goals.resolve(&entry.policy))
         && holder(&source.resolved.object.encryption) == holder(&draft.protection.encryption);
     let mut link = same_bytes.then(|| draft.clone());
     if let (Some(link), Some(key)) = (&mut link, &source.key) {

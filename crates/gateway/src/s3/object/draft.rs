@@ -7,24 +7,10 @@ use crate::{
         call::S3Call,
         error::Result,
         object::{data_keys, metadata, write_context},
-        response::STANDARD,
     },
 };
 use client::{ChecksumAlgorithm, PolicyName, Protection};
-use s3::{
-    Code,
-    object::{condition, lock},
-};
-
-/// AWS storage classes that need no restore before a read. They differ from `STANDARD` in price alone.
-const INSTANT_CLASSES: [&str; 6] = [
-    "EXPRESS_ONEZONE",
-    "GLACIER_IR",
-    "INTELLIGENT_TIERING",
-    "ONEZONE_IA",
-    "REDUCED_REDUNDANCY",
-    "STANDARD_IA",
-];
+use s3::object::{condition, lock};
 
 /// Parses a request's headers into a new version's attributes.
 pub async fn from_request(call: &S3Call, bucket: &S3Bucket) -> Result<VersionDraft> {
@@ -47,20 +33,8 @@ pub fn checksum_algorithm(call: &S3Call) -> Result<Option<ChecksumAlgorithm>> {
 
 /// The policy for the requested storage class. `None` stands for the bucket's policy.
 async fn policy(call: &S3Call) -> Result<Option<PolicyName>> {
-    let class = call.header("x-amz-storage-class")?;
-    let Some(class) = class.filter(|class| ![STANDARD, ""].contains(class)) else {
-        return Ok(None);
-    };
-    let map = call.gateway.map().await?;
-    let names = || map.policies.iter().map(|policy| &policy.name);
-    let name = names().find(|name| name.as_str() == class);
-    if name.is_some() || INSTANT_CLASSES.contains(&class) {
-        return Ok(name.cloned());
+    match call.header("x-amz-storage-class")? {
+        None | Some("") => Ok(None),
+        Some(class) => Ok(call.gateway.storage_classes().await?.for_write(class)?.cloned()),
     }
-    let names = names().map(PolicyName::as_str).collect::<Vec<_>>().join(", ");
-    let message = format!(
-        "The storage classes are {STANDARD}, {names}. An operator adds one with \
-         `cairn policy set NAME METHOD`."
-    );
-    Err(Code::InvalidStorageClass.because(message).into())
 }

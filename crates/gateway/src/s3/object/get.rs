@@ -16,7 +16,7 @@ use crate::{
         object::{
             conditions, data_keys,
             fields::{self, LifecycleSubject},
-            metadata,
+            metadata, restore,
         },
         response,
     },
@@ -27,7 +27,7 @@ use s3::{
     Code,
     access::ObjectFacts,
     object::{completion, encryption, lock},
-    time,
+    storage_class, time,
 };
 use std::ops::Range;
 
@@ -137,10 +137,14 @@ async fn object_headers(
     headers::set(&mut headers, "last-modified", &modified);
     headers.insert(header::ACCEPT_RANGES, HeaderValue::from_static("bytes"));
     fields::set_version_id(&mut headers, fields::version_id(resolved));
-    let map = call.gateway.map().await?;
-    match response::storage_class(&object.entry.policy, &bucket.container, &map) {
-        response::STANDARD => {}
-        class => headers::set(&mut headers, "x-amz-storage-class", class),
+    let classes = call.gateway.storage_classes().await?;
+    let class =
+        classes.class_of(&object.entry.policy, object.entry.created, bucket.storage_policy());
+    if class != storage_class::STANDARD {
+        headers::set(&mut headers, "x-amz-storage-class", class);
+    }
+    if storage_class::is_archive(class) {
+        restore::set_restored(&mut headers, call.now());
     }
     if !resolved.via_symlink {
         set_management_headers(&mut headers, call, bucket, resolved)?;
