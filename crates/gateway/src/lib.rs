@@ -35,7 +35,9 @@ pub use config::{CdnConfig, Config, ConsoleConfig, RateLimits, S3Config, Webhook
 pub use env::GatewayEnv;
 pub use model::{Clock, Random};
 pub use objects::{
-    bucket::check_no_archive, gateway::Gateway, internal_metadata, resolve,
-    shared::level::NotReadyError,
+    bucket::check_no_archive,
+    gateway::Gateway,
+    internal_metadata, resolve,
+    shared::level::{NotReadyError, query_level},
 };
 pub use serve::{ListenerKind, serve, serve_tcp};

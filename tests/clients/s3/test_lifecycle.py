@@ -131,24 +131,17 @@ def test_responses_report_expiry_dates_in_real_days(s3, bucket, ruled):
     assert (upload["AbortDate"], upload["AbortRuleId"]) == (end(listed["Initiated"]), "r0")
 
 
-def test_only_the_default_minimum_transition_size_is_accepted(s3, bucket, ruled):
+def test_the_minimum_transition_size_is_reported_even_without_transitions(s3, bucket, ruled):
     def put(size):
         rules = {"Rules": [{"Status": "Disabled", "Filter": {}} | EXPIRE]}
         return s3.put_bucket_lifecycle_configuration(
             Bucket=bucket, LifecycleConfiguration=rules, TransitionDefaultMinimumObjectSize=size)
 
-    for response in put("all_storage_classes_128K"), s3.get_bucket_lifecycle_configuration(Bucket=bucket):
-        assert response["TransitionDefaultMinimumObjectSize"] == "all_storage_classes_128K"
-    with raises_s3_error(501, "NotImplemented"):
-        put("varies_by_storage_class")
-
-
-def test_a_transition_rejects_the_whole_configuration(s3, bucket, ruled):
-    with raises_s3_error(501, "NotImplemented") as response:
-        ruled.rules(EXPIRE, {"Transitions": [{"Days": 1, "StorageClass": "GLACIER"}]})
-    assert "transitions" in response["Error"]["Message"]
-    with raises_s3_error(404, "NoSuchLifecycleConfiguration"):
-        s3.get_bucket_lifecycle_configuration(Bucket=bucket)
+    for size in "varies_by_storage_class", "all_storage_classes_128K":
+        for response in put(size), s3.get_bucket_lifecycle_configuration(Bucket=bucket):
+            assert response["TransitionDefaultMinimumObjectSize"] == size
+    with raises_s3_error(400, "InvalidArgument"):
+        put("64K")
 
 
 def test_nothing_expires_in_a_container_with_a_swift_archive(store, main, ruled):

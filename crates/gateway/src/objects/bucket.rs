@@ -1,6 +1,9 @@
 //! A container as an S3 bucket: reserving its global name, and changing its configuration.
 
-use crate::objects::{archive::VersionArchive, cluster_access::ClusterAccess, error::Error};
+use crate::objects::{
+    archive::VersionArchive, cluster_access::ClusterAccess, error::Error,
+    shared::level::query_level,
+};
 use client::{AccountName, Container, ContainerName, DocumentKind, SYSTEM_ACCOUNT};
 use s3::{
     Code,
@@ -77,8 +80,17 @@ impl ClusterAccess {
                     return Err(principal.not_found_error().into());
                 }
             }
-            S3BucketConfig::Lifecycle(rules) if rules.prefix_of_versions().is_some() => {
-                check_no_archive(container)?
+            S3BucketConfig::Lifecycle(rules) => {
+                if rules.expires_versions() {
+                    check_no_archive(container)?;
+                }
+                if rules.has_transitions() {
+                    let level = query_level(self.client()).await.map_err(Error::from)?;
+                    let classes =
+                        self.gateway.storage_classes_uncached().await.map_err(Error::from)?;
+                    let policies = classes.map.policies.iter().map(|policy| policy.name.clone());
+                    rules.check_transitions(&Vec::from_iter(policies), level)?;
+                }
             }
             S3BucketConfig::Ownership(ownership) => {
                 ownership.check_acl(settings.acl.as_deref(), owner)?

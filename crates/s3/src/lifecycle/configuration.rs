@@ -1,14 +1,17 @@
-//! A bucket's lifecycle rules. Where several apply, the earliest time wins. Times are microseconds since 1970.
+//! A bucket's lifecycle rules. Of several expiry times, the earliest wins. Times are microseconds since 1970.
 
 use super::{
     day::LifecycleDay,
     rule::{Expiration, LifecycleRule},
+    transition::{MinimumSize, Transition},
 };
 use crate::{
-    Result, rule_id, time,
+    Code, Result, rule_id,
+    storage_class::{self, STANDARD},
+    time,
     xml::{XmlElement, XmlWriter, malformed},
 };
-use model::Tags;
+use model::{PolicyName, Tags, level};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
 
@@ -21,6 +24,8 @@ const ESCAPED: &AsciiSet = &CONTROLS.add(b'"').add(b'%').add(b'\\');
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LifecycleConfig {
     rules: Vec<LifecycleRule>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    minimum_size: Option<MinimumSize>,
 }
 
 impl LifecycleConfig {
@@ -35,7 +40,49 @@ impl LifecycleConfig {
         }
         let mut rules = rules.iter().map(LifecycleRule::read).collect::<Result<Vec<_>>>()?;
         rule_id::validate_and_fill(rules.iter_mut().map(|rule| &mut rule.id))?;
-        Ok(Self { rules })
+        Ok(Self { rules, minimum_size: None })
+    }
+
+    /// Applies the value of `x-amz-transition-default-minimum-object-size`. Without it, objects of any size move.
+    pub fn set_minimum_size(&mut self, text: &str) -> Result<()> {
+        if self.minimum_size() != Some(text) {
+            self.minimum_size = Some(MinimumSize::parse(text)?);
+        }
+        Ok(())
+    }
+
+    /// The value of `x-amz-transition-default-minimum-object-size` in responses. Rules without transitions report
+    /// AWS's default: Terraform's provider sends it with every configuration, and compares it with the response.
+    pub fn minimum_size(&self) -> Option<&'static str> {
+        let default = (!self.has_transitions()).then_some(MinimumSize::AllClasses);
+        self.minimum_size.or(default).map(MinimumSize::name)
+    }
+
+    /// Whether a rule has transitions, even a disabled one.
+    pub fn has_transitions(&self) -> bool {
+        self.rules.iter().any(|rule| !rule.transitions.is_empty())
+    }
+
+    /// Rejects transitions that a cluster with these policies and this feature level cannot apply.
+    pub fn check_transitions(&self, policies: &[PolicyName], feature_level: u32) -> Result<()> {
+        if self.has_transitions() && feature_level < level::REENCODING {
+            return Err(Code::NotImplemented.because(format!(
+                "Lifecycle transitions need feature level {}. An operator runs `cairn cluster \
+                 upgrade` once all metadata nodes and gateways have this release.",
+                level::REENCODING
+            )));
+        }
+        for Transition { class, .. } in self.rules.iter().flat_map(|rule| &rule.transitions) {
+            if class.as_str() != STANDARD && !policies.contains(class) {
+                return Err(storage_class::undefined(class.as_str(), policies.iter()));
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether an enabled rule deletes versions or delete markers.
+    pub fn expires_versions(&self) -> bool {
+        self.enabled().any(LifecycleRule::expires_versions)
     }
 
     /// Whether these rules certainly delete no object or version earlier than `current` does.
@@ -51,8 +98,8 @@ impl LifecycleConfig {
             });
             !old.disabled && new.filter == old.filter && expires_later && keeps_versions
         };
-        let mut enabled = self.rules.iter().filter(|rule| !rule.disabled);
-        enabled.all(|new| current.rules.iter().any(|old| is_relaxed(new, old)))
+        let mut expiring = self.enabled().filter(|rule| rule.expires_versions());
+        expiring.all(|new| current.rules.iter().any(|old| is_relaxed(new, old)))
     }
 
     /// The response to GetBucketLifecycleConfiguration.
@@ -114,9 +161,27 @@ impl LifecycleConfig {
         matching.filter_map(|rule| Some((expiry(rule)?, rule.id.as_str()))).min()
     }
 
-    /// The common prefix of all keys whose versions can expire; `None` if there are no such keys.
+    /// The transitions of the rules that match a version, whether due or not.
+    pub(super) fn transitions(
+        &self,
+        key: &str,
+        size: Option<u64>,
+        tags: &Tags,
+    ) -> impl Iterator<Item = &Transition> {
+        let matching = self.enabled().filter(move |rule| {
+            !rule.transitions.is_empty() && rule.filter.matches(key, Some((size, tags)))
+        });
+        matching.flat_map(move |rule| {
+            let minimum = self.minimum_size.filter(|_| !rule.filter.has_sizes());
+            rule.transitions.iter().filter(move |transition| {
+                minimum.is_none_or(|minimum| minimum.allows(size, &transition.class))
+            })
+        })
+    }
+
+    /// The common prefix of all keys whose versions can expire or move; `None` if there are no such keys.
     pub fn prefix_of_versions(&self) -> Option<&str> {
-        common_prefix(self.enabled().filter(|rule| rule.expires_versions()))
+        common_prefix(self.enabled().filter(|rule| rule.acts_on_versions()))
     }
 
     /// The common prefix of all keys whose open uploads can be aborted; `None` if there are no such keys.

@@ -1,8 +1,13 @@
 //! One rule, and its XML.
 
-use super::{day::LifecycleDay, filter::LifecycleFilter, is_default};
+use super::{
+    filter::LifecycleFilter,
+    is_default,
+    schedule::{MAX_DAYS, NEWER, count, date, newer_versions},
+    transition::{NONCURRENT_TRANSITION, TRANSITION, Transition},
+};
 use crate::{
-    Code, Error, Result, time,
+    Code, Result, time,
     xml::{XmlElement, XmlWriter, malformed},
 };
 use serde::{Deserialize, Serialize};
@@ -10,11 +15,6 @@ use serde::{Deserialize, Serialize};
 const ABORT: &str = "AbortIncompleteMultipartUpload";
 const MARKERS: &str = "ExpiredObjectDeleteMarker";
 const NONCURRENT: &str = "NoncurrentVersionExpiration";
-const NEWER: &str = "NewerNoncurrentVersions";
-
-/// AWS's limits.
-const MAX_DAYS: u32 = i32::MAX as u32;
-const MAX_NEWER: u32 = 100;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -29,6 +29,8 @@ pub(super) struct LifecycleRule {
     pub noncurrent: Option<NoncurrentExpiration>,
     #[serde(skip_serializing_if = "is_default")]
     pub abort_days: Option<u32>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub transitions: Vec<Transition>,
 }
 
 /// When a current version expires, or a delete marker that has no version below it.
@@ -52,8 +54,17 @@ pub(super) struct NoncurrentExpiration {
 
 impl LifecycleRule {
     pub fn read(element: &XmlElement) -> Result<Self> {
-        reject_transitions(element)?;
-        element.only(&["ID", "Status", "Prefix", "Filter", "Expiration", NONCURRENT, ABORT])?;
+        element.only(&[
+            "ID",
+            "Status",
+            "Prefix",
+            "Filter",
+            "Expiration",
+            NONCURRENT,
+            ABORT,
+            TRANSITION,
+            NONCURRENT_TRANSITION,
+        ])?;
         let rule = Self {
             id: element.text_of("ID")?.unwrap_or_default().to_owned(),
             disabled: match element.required_text("Status")?.trim() {
@@ -65,13 +76,14 @@ impl LifecycleRule {
             expiration: element.child("Expiration")?.map(Expiration::read).transpose()?,
             noncurrent: element.child(NONCURRENT)?.map(NoncurrentExpiration::read).transpose()?,
             abort_days: element.child(ABORT)?.map(abort_days).transpose()?,
+            transitions: Transition::read_all(element)?,
         };
         rule.check().map(|()| rule)
     }
 
     fn check(&self) -> Result<()> {
         let aborts = self.abort_days.is_some();
-        if !aborts && !self.expires_versions() {
+        if !aborts && !self.acts_on_versions() {
             return Err(Code::InvalidRequest.because("A rule needs at least one action."));
         }
         let removes_markers = self.expiration == Some(Expiration::Markers(true));
@@ -86,9 +98,14 @@ impl LifecycleRule {
         self.expiration.is_some() || self.noncurrent.is_some()
     }
 
+    pub fn acts_on_versions(&self) -> bool {
+        self.expires_versions() || !self.transitions.is_empty()
+    }
+
     pub fn write(&self, xml: &mut XmlWriter) {
         self.filter.write(xml.text("ID", &self.id));
         xml.text("Status", if self.disabled { "Disabled" } else { "Enabled" });
+        self.transitions.iter().for_each(|transition| transition.write(xml));
         if let Some(expiration) = self.expiration {
             xml.element("Expiration", |xml| expiration.write(xml));
         }
@@ -108,7 +125,7 @@ impl LifecycleRule {
 impl Expiration {
     fn read(element: &XmlElement) -> Result<Self> {
         element.only(&["Days", "Date", MARKERS])?;
-        match (count(element, "Days", MAX_DAYS)?, date(element)?, element.value_of(MARKERS)?) {
+        match (count(element, "Days", 1..=MAX_DAYS)?, date(element)?, element.value_of(MARKERS)?) {
             (Some(days), None, None | Some(false)) => Ok(Self::Days(days)),
             (None, Some(date), None | Some(false)) => Ok(Self::Date(date)),
             (None, None, Some(markers)) => Ok(Self::Markers(markers)),
@@ -130,41 +147,14 @@ impl Expiration {
 impl NoncurrentExpiration {
     fn read(element: &XmlElement) -> Result<Self> {
         element.only(&["NoncurrentDays", NEWER])?;
-        match (count(element, "NoncurrentDays", MAX_DAYS)?, count(element, NEWER, MAX_NEWER)?) {
+        match (count(element, "NoncurrentDays", 1..=MAX_DAYS)?, newer_versions(element)?) {
             (None, None) => Err(malformed(format_args!("<{NONCURRENT}> lacks <NoncurrentDays>"))),
             (days, newer) => Ok(Self { days, newer }),
         }
     }
 }
 
-fn reject_transitions(rule: &XmlElement) -> Result<()> {
-    let mut transitions = rule.all("Transition").chain(rule.all("NoncurrentVersionTransition"));
-    let Some(transition) = transitions.next() else { return Ok(()) };
-    date(transition)?;
-    Err(Error::not_implemented(
-        "lifecycle transitions: copy an object with x-amz-storage-class to change its class",
-    ))
-}
-
 fn abort_days(element: &XmlElement) -> Result<u32> {
-    let days = count(element.only(&["DaysAfterInitiation"])?, "DaysAfterInitiation", MAX_DAYS)?;
+    let days = count(element.only(&["DaysAfterInitiation"])?, "DaysAfterInitiation", 1..=MAX_DAYS)?;
     days.ok_or_else(|| malformed(format_args!("<{ABORT}> lacks <DaysAfterInitiation>")))
-}
-
-fn count(parent: &XmlElement, name: &str, max: u32) -> Result<Option<u32>> {
-    match parent.value_of::<i64>(name)?.map(u32::try_from) {
-        None => Ok(None),
-        Some(Ok(count @ 1..)) if count <= max => Ok(Some(count)),
-        Some(_) => Err(Code::InvalidArgument.because(format!("{name} must be from 1 to {max}."))),
-    }
-}
-
-fn date(parent: &XmlElement) -> Result<Option<u64>> {
-    let Some(text) = parent.text_of("Date")? else { return Ok(None) };
-    match time::parse_iso(text).map(|seconds| seconds * 1_000_000) {
-        // Reject 0: programs send the year 1 or 1970 for an unset date, which would expire every object.
-        Some(date @ 1..) if LifecycleDay::REAL.is_midnight(date) => Ok(Some(date)),
-        _ => Err(Code::InvalidArgument
-            .because("Date must be midnight in UTC, such as 2030-01-01T00:00:00Z.")),
-    }
 }

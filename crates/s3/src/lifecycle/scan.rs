@@ -1,8 +1,12 @@
-//! Finds the expired versions and delete markers in a listing, in constant memory.
+//! Finds the deletes and transitions that are due in a version listing, in constant memory.
 
-use super::{configuration::LifecycleConfig, day::LifecycleDay};
+use super::{
+    configuration::LifecycleConfig,
+    day::LifecycleDay,
+    transition::{TransitionTime, final_class},
+};
 use crate::time;
-use model::{Condition, Lock, ObjectEntry, ObjectName, Tags, Version, Which};
+use model::{Condition, Lock, ObjectEntry, ObjectName, PolicyName, Tags, Version, Which};
 
 /// A listed version or delete marker, as lifecycle rules see it. Times are microseconds since 1970.
 #[derive(Debug, Clone)]
@@ -15,11 +19,14 @@ pub struct ListedVersion {
     pub(super) created: u64,
     pub(super) modified: u64,
     pub(super) lock: Lock,
+    /// The policy and the size of a [`DueTransition`], unless the entry has no data.
+    pub(super) data: Option<(PolicyName, Option<u64>)>,
 }
 
 impl From<ObjectEntry> for ListedVersion {
     fn from(entry: ObjectEntry) -> Self {
         let size = entry.notes.bytes.unwrap_or(entry.size);
+        let stored_size = entry.parts.is_none().then_some(entry.size);
         Self {
             key: entry.name,
             version: entry.version,
@@ -28,6 +35,7 @@ impl From<ObjectEntry> for ListedVersion {
             created: entry.created,
             modified: entry.modified,
             lock: entry.lock,
+            data: (!entry.marker && !entry.drained).then_some((entry.policy, stored_size)),
         }
     }
 }
@@ -40,6 +48,10 @@ impl ListedVersion {
 
     fn size_and_tags(&self) -> Option<(Option<u64>, &Tags)> {
         self.size_and_tags.as_ref().map(|(size, tags)| (*size, tags))
+    }
+
+    fn unchanged(&self) -> Condition {
+        Condition::Modified(time::seconds(self.modified))
     }
 
     fn conditional_delete(&self, which: Which, condition: Option<Condition>) -> ExpiredVersion {
@@ -59,9 +71,38 @@ pub struct ExpiredVersion {
     pub conditions: Vec<Condition>,
 }
 
+/// A version that belongs in a storage class. It may be there already.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DueTransition {
+    /// The object.
+    pub key: ObjectName,
+    /// The version.
+    pub version: Version,
+    /// A precondition that fails if the version was modified, or became current, since it was listed.
+    pub condition: Condition,
+    /// The version's present policy.
+    pub policy: PolicyName,
+    /// The size of the version's own data. `None` for a multipart object, which never gets a small-object policy.
+    pub size: Option<u64>,
+    /// The class to move to.
+    pub class: PolicyName,
+}
+
+/// The actions that a scan has found.
+///
+/// An expired current version can be in both lists, and its delete must be applied first. Then a permanent deletion
+/// voids the transition, and a version that stays below a delete marker still moves.
+#[derive(Debug, Default)]
+pub struct DueActions {
+    /// The deletes.
+    pub expired: Vec<ExpiredVersion>,
+    /// The transitions.
+    pub transitions: Vec<DueTransition>,
+}
+
 /// A scan of a version listing, which must begin with the newest entry of an object.
 #[derive(Debug)]
-pub struct ExpiryScan<'a> {
+pub struct LifecycleScan<'a> {
     rules: &'a LifecycleConfig,
     day: LifecycleDay,
     /// The previous entry.
@@ -73,7 +114,7 @@ pub struct ExpiryScan<'a> {
     finished: Option<ObjectName>,
 }
 
-impl<'a> ExpiryScan<'a> {
+impl<'a> LifecycleScan<'a> {
     /// Starts a scan.
     pub fn new(rules: &'a LifecycleConfig, day: LifecycleDay) -> Self {
         Self {
@@ -86,25 +127,32 @@ impl<'a> ExpiryScan<'a> {
         }
     }
 
-    /// Processes the next entry, and adds the deletes that are due at `now`.
-    pub fn step(&mut self, version: ListedVersion, now: u64, due: &mut Vec<ExpiredVersion>) {
+    /// Processes the next entry, and adds the actions that are due at `now`.
+    pub fn step(&mut self, version: ListedVersion, now: u64, due: &mut DueActions) {
         if self.previous.as_ref().is_some_and(|previous| previous.key != version.key) {
             self.finish(due);
         }
         self.expired_marker = None;
         let by_number = Which::Number(version.version);
         match (version.current, version.size_and_tags.is_some()) {
-            (true, true) if self.current_expired(&version, now) => {
-                let unchanged = Condition::Modified(time::seconds(version.modified));
-                due.push(version.conditional_delete(Which::Current, Some(unchanged)));
+            (true, true) => {
+                if self.current_expired(&version, now) {
+                    due.expired.push(
+                        version.conditional_delete(Which::Current, Some(version.unchanged())),
+                    );
+                }
+                due.transitions.extend(self.transition(&version, now));
             }
             (true, false) if self.previous.is_none() && self.current_expired(&version, now) => {
                 self.expired_marker = Some(version.conditional_delete(by_number, None));
             }
-            (true, _) => {}
+            (true, false) => {}
             (false, is_version) => {
                 if self.noncurrent_expired(&version, now) {
-                    due.push(version.conditional_delete(by_number, Some(Condition::Covered)));
+                    due.expired
+                        .push(version.conditional_delete(by_number, Some(Condition::Covered)));
+                } else {
+                    due.transitions.extend(self.transition(&version, now));
                 }
                 self.noncurrent_count = self.noncurrent_count.saturating_add(is_version.into());
             }
@@ -113,8 +161,8 @@ impl<'a> ExpiryScan<'a> {
     }
 
     /// Finishes the last object, at the end of the listing.
-    pub fn finish(&mut self, due: &mut Vec<ExpiredVersion>) {
-        due.extend(self.expired_marker.take());
+    pub fn finish(&mut self, due: &mut DueActions) {
+        due.expired.extend(self.expired_marker.take());
         self.finished = self.previous.take().map(|previous| previous.key);
         self.noncurrent_count = 0;
     }
@@ -131,12 +179,43 @@ impl<'a> ExpiryScan<'a> {
         expiry.is_some_and(|(expiry, _)| expiry <= now)
     }
 
+    fn transition(&self, version: &ListedVersion, now: u64) -> Option<DueTransition> {
+        let ((policy, stored_size), (size, tags)) =
+            (version.data.as_ref()?, version.size_and_tags()?);
+        let matching = self.rules.transitions(version.key.as_str(), size, tags);
+        let due = matching.filter_map(|transition| {
+            let time = match (transition.when, version.current) {
+                (TransitionTime::Days(days), true) => {
+                    self.day.midnight_after(version.modified, days)
+                }
+                (TransitionTime::Date(date), true) => date,
+                (TransitionTime::NoncurrentDays(days), false) => {
+                    self.day.midnight_after(self.noncurrent_since(version)?, days)
+                }
+                _ => return None,
+            };
+            let is_due = time <= now && self.noncurrent_count >= transition.newer.unwrap_or(0);
+            is_due.then_some((time, &transition.class))
+        });
+        let class = final_class(policy.as_str(), due.collect())?.clone();
+        Some(DueTransition {
+            key: version.key.clone(),
+            version: version.version,
+            condition: if version.current { version.unchanged() } else { Condition::Covered },
+            policy: policy.clone(),
+            size: *stored_size,
+            class,
+        })
+    }
+
+    /// When a version became noncurrent: when its successor was created. The metadata does not record periods in which
+    /// an older version was current again, nor when Swift left the newest version noncurrent.
+    fn noncurrent_since(&self, version: &ListedVersion) -> Option<u64> {
+        Some(self.previous.as_ref()?.created.max(version.modified))
+    }
+
     fn noncurrent_expired(&self, version: &ListedVersion, now: u64) -> bool {
-        // Swift can leave the newest version noncurrent. When that happened is unknown, so it is kept.
-        let Some(previous) = &self.previous else { return false };
-        // The version became noncurrent when its successor was created. The metadata does not record periods in which
-        // an older version was current again.
-        let since = previous.created.max(version.modified);
+        let Some(since) = self.noncurrent_since(version) else { return false };
         let expiry = self.rules.earliest(version.key.as_str(), version.size_and_tags(), |rule| {
             let rule =
                 rule.noncurrent.filter(|rule| self.noncurrent_count >= rule.newer.unwrap_or(0))?;

@@ -7,6 +7,9 @@ const TWO_DAYS: &str = "<Expiration><Days>2</Days></Expiration>";
 const MARKERS: &str =
     "<Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration>";
 const TAG: &str = "<Tag><Key>k</Key><Value>v</Value></Tag>";
+const ON_DAY_TEN: &str =
+    "<Transition><Date>1970-01-11T00:00:00Z</Date><StorageClass>D</StorageClass></Transition>";
+const ONE_NEWER: &str = "<NewerNoncurrentVersions>1</NewerNoncurrentVersions>";
 
 fn read(rules: &[&str]) -> Result<LifecycleConfig> {
     let rules = rules.iter().map(|rule| format!("<Rule><Status>Enabled</Status>{rule}</Rule>"));
@@ -21,9 +24,22 @@ fn noncurrent(element: &str, count: u32) -> String {
     )
 }
 
+fn after(days: i32, class: &str) -> String {
+    format!("<Transition><Days>{days}</Days><StorageClass>{class}</StorageClass></Transition>")
+}
+
+fn after_noncurrent(days: u32, more: &str) -> String {
+    format!(
+        "<NoncurrentVersionTransition><NoncurrentDays>{days}</NoncurrentDays>{more}\
+         <StorageClass>N</StorageClass></NoncurrentVersionTransition>"
+    )
+}
+
 /// Parses a test notation like `a7`: the object `a`, in a version that was created at noon of day 7 and has the number
 /// 7. `a7*` is current, `a7-` is a delete marker, `a7h` has a legal hold, and `a7r` is retained until day 50.
+/// `a7:COLD` has the policy `COLD`.
 fn listed_version(text: &str) -> ListedVersion {
+    let (text, policy) = text.split_once(':').unwrap_or((text, "EC42"));
     let day: u64 = text.trim_matches(|c: char| !c.is_ascii_digit()).parse().unwrap();
     let retention = Retention { mode: LockMode::Governance, until: 50 * DAY / 1_000_000 };
     ListedVersion {
@@ -34,12 +50,17 @@ fn listed_version(text: &str) -> ListedVersion {
         created: day * DAY + DAY / 2,
         modified: day * DAY + DAY / 2,
         lock: Lock { retention: text.contains('r').then_some(retention), hold: text.contains('h') },
+        data: (!text.contains('-')).then(|| (policy.parse().unwrap(), Some(1))),
     }
 }
 
 fn due(rule: &str, listing: &str, day: u64) -> Vec<ExpiredVersion> {
-    let rules = read(&[rule]).unwrap();
-    let (mut scan, mut due) = (ExpiryScan::new(&rules, LifecycleDay::REAL), Vec::new());
+    scan(&read(&[rule]).unwrap(), listing, day).expired
+}
+
+fn scan(rules: &LifecycleConfig, listing: &str, day: u64) -> DueActions {
+    let (mut scan, mut due) =
+        (LifecycleScan::new(rules, LifecycleDay::REAL), DueActions::default());
     for text in listing.split(' ') {
         scan.step(listed_version(text), day * DAY, &mut due);
     }
@@ -85,9 +106,9 @@ fn deletes_are_conditional_on_the_listed_state() {
 #[test]
 fn an_object_is_finished_when_the_next_begins() {
     let rules = read(&[TWO_DAYS]).unwrap();
-    let mut scan = ExpiryScan::new(&rules, LifecycleDay::REAL);
+    let mut scan = LifecycleScan::new(&rules, LifecycleDay::REAL);
     for (text, finished) in [("a2*", None), ("a1", None), ("b2*", Some("a")), ("b1", Some("a"))] {
-        scan.step(listed_version(text), 0, &mut Vec::new());
+        scan.step(listed_version(text), 0, &mut DueActions::default());
         assert_eq!(scan.finished().map(|key| key.as_str()), finished);
     }
 }
@@ -131,8 +152,18 @@ fn bad_rules_are_rejected() {
         ("<Expiration><Days>0</Days></Expiration>", Code::InvalidArgument),
         ("<Expiration><Date>2030-01-01T01:00:00Z</Date></Expiration>", Code::InvalidArgument),
         ("<Expiration><Date>0001-01-01T00:00:00Z</Date></Expiration>", Code::InvalidArgument),
-        ("<Transition><Days>1</Days></Transition>", Code::NotImplemented),
-        ("<NoncurrentVersionTransition/>", Code::NotImplemented),
+        ("<Transition><Days>1</Days></Transition>", Code::MalformedXML),
+        ("<Transition><StorageClass>A</StorageClass></Transition>", Code::MalformedXML),
+        ("<NoncurrentVersionTransition/>", Code::MalformedXML),
+        (&ON_DAY_TEN.replace("<Date>", "<Days>1</Days><Date>"), Code::MalformedXML),
+        (&ON_DAY_TEN.replace("<Date>", &format!("{ONE_NEWER}<Date>")), Code::MalformedXML),
+        (&ON_DAY_TEN.replace("T00", "T01"), Code::InvalidArgument),
+        (&after(-1, "A"), Code::InvalidArgument),
+        (&after(1, "no class"), Code::InvalidStorageClass),
+        (&(after(1, "A") + &after(1, "B")), Code::InvalidRequest),
+        (&(after(1, "A") + &after(2, "A")), Code::InvalidRequest),
+        (&(after_noncurrent(1, "") + &after_noncurrent(2, "")), Code::InvalidRequest),
+        (&String::from_iter((0..33).map(|n| after(n, &format!("C{n}")))), Code::InvalidRequest),
         ("<Expiration><ExpiredObjectAllVersions/></Expiration>", Code::NotImplemented),
         (&noncurrent("NewerNoncurrentVersions", 101), Code::InvalidArgument),
         (&format!("<Filter>logs/</Filter>{TWO_DAYS}"), Code::MalformedXML),
@@ -144,4 +175,90 @@ fn bad_rules_are_rejected() {
     ] {
         assert_eq!(read(&[rule]).unwrap_err().code, code, "{rule}");
     }
+}
+
+#[test]
+fn scan_finds_due_transitions() {
+    let (old, expiry) = (after_noncurrent(2, ""), noncurrent("NoncurrentDays", 5));
+    let (glacier, infrequent) = (after(1, "GLACIER"), after(2, "STANDARD_IA"));
+    let cases: [(&str, &[&str], &str, u64, &str); 14] = [
+        ("day 0 ends at midnight", &[&after(0, "A")], "a1* b2*", 2, "a1:A"),
+        ("only current versions", &[&after(0, "A")], "a2* a1 b2*- b1", 9, "a2:A"),
+        ("before the date", &[ON_DAY_TEN], "a1*", 9, ""),
+        ("at the date", &[ON_DAY_TEN], "a1*", 10, "a1:D"),
+        ("filters apply", &[&format!("<Prefix>b</Prefix>{ON_DAY_TEN}")], "a1* b1*", 10, "b1:D"),
+        ("the latest wins", &[&after(5, "B"), &after(1, "A")], "a1* b4*", 7, "a1:B b4:A"),
+        ("never warmer", &[&infrequent], "a1*:GLACIER b1*:COLD", 9, "b1:STANDARD_IA"),
+        ("nor after a missed step", &[&glacier, &infrequent], "a1*", 9, "a1:GLACIER"),
+        ("but back to STANDARD", &[&after(1, "STANDARD")], "a1*:GLACIER", 9, "a1:STANDARD"),
+        ("age counts from the successor", &[&old], "a9* a3 a2- a1", 11, "a1:N"),
+        ("newer versions stay", &[&after_noncurrent(0, ONE_NEWER)], "a3* a2 a1", 9, "a1:N"),
+        ("deletion wins", &[&old, &expiry], "a6* a2 a1", 9, "a2:N"),
+        ("unless a lock prevents it", &[&old, &expiry], "a2* a1h", 9, "a1:N"),
+        ("a version below a new marker moves", &[TWO_DAYS, ON_DAY_TEN], "a1*", 10, "a1:D"),
+    ];
+    for (case, rules, listing, day, expected) in cases {
+        let due = scan(&read(rules).unwrap(), listing, day).transitions;
+        let names = due.iter().map(|due| format!("{}{}:{}", due.key, due.version.0, due.class));
+        assert_eq!(Vec::from_iter(names).join(" "), expected, "{case}");
+    }
+    let due = scan(&read(&[ON_DAY_TEN, &old]).unwrap(), "a2* a1", 99).transitions;
+    assert_eq!(due[0].condition, Condition::Modified(216_000));
+    assert_eq!(due[1].condition, Condition::Covered);
+}
+
+#[test]
+fn the_minimum_size_applies_unless_the_rule_filters_by_size() {
+    let sized = "<Filter><ObjectSizeGreaterThan>0</ObjectSizeGreaterThan></Filter>";
+    for (minimum, filter, class, size, expected) in [
+        ("all_storage_classes_128K", "", "GLACIER", 131_071, 0),
+        ("all_storage_classes_128K", "", "GLACIER", 131_072, 1),
+        ("all_storage_classes_128K", sized, "GLACIER", 1, 1),
+        ("varies_by_storage_class", "", "GLACIER", 1, 1),
+        ("varies_by_storage_class", "", "GLACIER_IR", 1, 0),
+    ] {
+        let mut rules = read(&[&(after(0, class) + filter)]).unwrap();
+        assert_eq!(rules.minimum_size(), None);
+        rules.set_minimum_size(minimum).unwrap();
+        assert_eq!(rules.minimum_size(), Some(minimum));
+        assert_eq!(rules.transitions("a", Some(size), &Tags::new()).count(), expected);
+    }
+}
+
+#[test]
+fn only_transitions_add_fields_to_the_stored_form() {
+    let transitions = after(0, "N") + ON_DAY_TEN + &after_noncurrent(0, ONE_NEWER);
+    let with_transitions = concat!(
+        r#"{"rules":[{"id":"r","filter":{},"transitions":[{"when":{"Days":0},"class":"N"},"#,
+        r#"{"when":{"Date":864000000000},"class":"D"},"#,
+        r#"{"when":{"NoncurrentDays":0},"newer":1,"class":"N"}]}],"minimum_size":"AllClasses"}"#
+    );
+    let without = r#"{"rules":[{"id":"r","filter":{},"expiration":{"Days":2}}]}"#;
+    for (actions, stored) in [(TWO_DAYS, without), (&transitions, with_transitions)] {
+        let mut rules = read(&[&format!("<ID>r</ID><Filter/>{actions}")]).unwrap();
+        let xml = XmlElement::parse(rules.to_xml().as_bytes()).unwrap();
+        assert_eq!(LifecycleConfig::from_xml(&xml).unwrap(), rules);
+        rules.set_minimum_size("all_storage_classes_128K").unwrap();
+        assert_eq!(serde_json::to_string(&rules).unwrap(), stored);
+        assert_eq!(serde_json::from_str::<LifecycleConfig>(stored).unwrap(), rules);
+    }
+}
+
+#[test]
+fn transitions_need_their_classes_and_feature_level() {
+    let check = |rule: &str, level| {
+        let rules = read(&[rule]).unwrap();
+        rules.check_transitions(&["A".parse().unwrap()], level).map_err(|error| error.code)
+    };
+    assert_eq!(check(&(after(1, "A") + &after(2, "STANDARD")), 12), Ok(()));
+    assert_eq!(check(&after(1, "STANDARD_IA"), 12), Err(Code::InvalidStorageClass));
+    assert_eq!(check(&after(1, "A"), 11), Err(Code::NotImplemented));
+    assert_eq!(check(TWO_DAYS, 11), Ok(()));
+}
+
+#[test]
+fn a_transition_does_not_count_as_a_deletion() {
+    let rule = format!("<Prefix>b</Prefix>{ON_DAY_TEN}");
+    assert!(!read(&[&rule]).unwrap().expires_versions());
+    assert!(read(&[TWO_DAYS, &rule]).unwrap().only_relaxes(&read(&[TWO_DAYS]).unwrap()));
 }

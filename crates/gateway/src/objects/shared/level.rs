@@ -1,6 +1,7 @@
 //! A gateway serves requests only once the cluster's feature level supports the commands that it sends.
 
-use client::{Client, PartitionId};
+use boxed::boxed;
+use client::{Client, Error, PartitionId};
 use parking_lot::Mutex;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
@@ -67,10 +68,10 @@ impl FeatureLevelCheck {
         if previous.is_ok() || last_query.is_some_and(|at| at.elapsed() < QUERY_INTERVAL) {
             return previous;
         }
-        let result = match timeout(QUERY_TIMEOUT, Box::pin(query_level(client))).await {
-            Ok(Some(level)) if level >= self.needed => Ok(()),
-            Ok(Some(_)) => Err(NotReadyError::NotUpgraded(self.needed)),
-            Ok(None) | Err(_) => Err(NotReadyError::Unreachable),
+        let result = match timeout(QUERY_TIMEOUT, query_level(client)).await {
+            Ok(Ok(level)) if level >= self.needed => Ok(()),
+            Ok(Ok(_)) => Err(NotReadyError::NotUpgraded(self.needed)),
+            Ok(Err(_)) | Err(_) => Err(NotReadyError::Unreachable),
         };
         match (previous, result) {
             (Err(NotReadyError::Unreachable), Err(error @ NotReadyError::NotUpgraded(_))) => {
@@ -95,12 +96,14 @@ impl FeatureLevelCheck {
 
 /// Queries the cluster's feature level. The cluster partition is upgraded last, so any of its replicas proves the
 /// feature level of all partitions.
-async fn query_level(client: &Client) -> Option<u32> {
-    let reports = client.cluster().status().await.ok()?;
+#[boxed]
+pub async fn query_level(client: &Client) -> Result<u32, Error> {
+    let reports = client.cluster().status().await?;
     let nodes = reports.into_iter().filter_map(|report| report.status.ok());
     let replicas = nodes.flat_map(|node| node.replicas);
     replicas
         .filter(|replica| replica.partition == PartitionId::DIRECTORY)
         .map(|replica| replica.level)
         .max()
+        .ok_or_else(|| model::Error::unavailable(NotReadyError::Unreachable.to_string()).into())
 }

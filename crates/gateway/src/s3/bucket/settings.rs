@@ -13,14 +13,16 @@ use crate::{
     },
 };
 use client::DocumentKind;
-use http::{Response, StatusCode};
+use http::{HeaderMap, StatusCode};
 use s3::{
     Code,
+    lifecycle::LifecycleConfig,
     operation::BucketSetting,
     settings::{S3BucketConfig, kind_of, lock, unsupported, versioning},
     xml::XmlWriter,
 };
-use transport::Body;
+
+const MINIMUM_SIZE: &str = "x-amz-transition-default-minimum-object-size";
 
 async fn authorize(call: &S3Call, bucket: &S3Bucket) -> Result<(ClusterAccess, S3Bucket)> {
     let bucket = bucket_lookup::uncached(&call.gateway, bucket.account(), bucket.name()).await?;
@@ -49,24 +51,24 @@ pub async fn get(call: &mut S3Call, bucket: &S3Bucket, setting: BucketSetting) -
     if setting == BucketSetting::Policy {
         headers::set(response.headers_mut(), "content-type", "application/json");
     }
-    Ok(with_transition_default(response, setting))
+    if let (BucketSetting::Lifecycle, Some(rules)) = (setting, &settings.lifecycle) {
+        set_minimum_size(response.headers_mut(), rules);
+    }
+    Ok(response)
 }
 
-/// AWS returns this default even for rules without transitions. Terraform's provider sends it with every lifecycle
-/// configuration, and compares it with the response.
-fn with_transition_default(mut response: Response<Body>, setting: BucketSetting) -> Response<Body> {
-    if setting == BucketSetting::Lifecycle {
-        let name = "x-amz-transition-default-minimum-object-size";
-        headers::set(response.headers_mut(), name, "all_storage_classes_128K");
+fn set_minimum_size(headers: &mut HeaderMap, rules: &LifecycleConfig) {
+    if let Some(value) = rules.minimum_size() {
+        headers::set(headers, MINIMUM_SIZE, value);
     }
-    response
 }
 
 /// Handles the PUT of a setting.
 pub async fn put(call: &mut S3Call, bucket: &S3Bucket, setting: BucketSetting) -> S3Result {
     let (access, bucket) = &authorize(call, bucket).await?;
+    let mut headers = HeaderMap::new();
     let outcome = match (setting, kind_of(setting)) {
-        (_, Some(kind)) => put_config(call, access, bucket, kind).await,
+        (_, Some(kind)) => put_config(call, access, bucket, kind, &mut headers).await,
         (BucketSetting::Versioning, _) => put_versioning(call, access, bucket).await,
         (BucketSetting::ObjectLock, _) => put_lock(call, access, bucket).await,
         (BucketSetting::RequestPayment, _) => {
@@ -78,7 +80,7 @@ pub async fn put(call: &mut S3Call, bucket: &S3Bucket, setting: BucketSetting) -
     outcome?;
     let status =
         if setting == BucketSetting::Policy { StatusCode::NO_CONTENT } else { StatusCode::OK };
-    Ok(with_transition_default(response::empty(status), setting))
+    Ok(response::with_headers(response::empty(status), headers))
 }
 
 /// Handles the DELETE of a setting.
@@ -100,9 +102,10 @@ async fn put_config(
     access: &ClusterAccess,
     bucket: &S3Bucket,
     kind: DocumentKind,
+    response_headers: &mut HeaderMap,
 ) -> Result<()> {
     let owner = bucket.account();
-    let config = match kind {
+    let mut config = match kind {
         DocumentKind::Acl => S3BucketConfig::Acl(call.new_acl(bucket, owner).await?),
         _ => S3BucketConfig::parse(
             kind,
@@ -110,6 +113,12 @@ async fn put_config(
             owner,
         )?,
     };
+    if let S3BucketConfig::Lifecycle(rules) = &mut config {
+        if let Some(value) = call.header(MINIMUM_SIZE)?.filter(|value| !value.is_empty()) {
+            rules.set_minimum_size(value)?;
+        }
+        set_minimum_size(response_headers, rules);
+    }
     check_config(call, bucket, &config).await?;
     access.put_bucket_config(&bucket.container, &bucket.settings, &config).await
 }

@@ -2,18 +2,27 @@
 //! starts each midnight, and when the rules change.
 //!
 //! Every delete is conditional and none bypasses a lock, so a gateway that has lost its lease does no harm.
-//! The lease is renewed before each page of deletes, so changed rules cancel the pass.
+//! The lease is renewed before each page of actions, so changed rules cancel the pass.
+//!
+//! A transition only queues a request. The metadata nodes move the data, and ignore a request that is queued already.
 
 use crate::{
     objects::{archive::VersionArchive, gateway::Gateway, resolve::IndirectKind},
     s3::jobs::lease::{JobLease, TurnError},
 };
 use client::{
-    Cause, Error, ErrorKind, Job, ListedName, ObjectEntry, Upload, UploadId, UploadsQuery, Via,
+    Cause, Error, ErrorKind, Job, ListedName, ObjectEntry, PolicyName, Upload, UploadId,
+    UploadsQuery, Via, Which,
 };
-use s3::lifecycle::{ExpiredVersion, ExpiryScan, LifecycleConfig, LifecycleDay, ListedVersion};
+use s3::{
+    lifecycle::{
+        DueActions, DueTransition, ExpiredVersion, LifecycleConfig, LifecycleDay, LifecycleScan,
+        ListedVersion,
+    },
+    storage_class::{STANDARD, StorageClasses},
+};
 use serde::{Deserialize, Serialize};
-use std::{fmt::Display, time::Duration};
+use std::{collections::BTreeMap, fmt::Display, time::Duration};
 
 /// The page is small because each abort is a command of its own, and a page must end well within the lease.
 const UPLOADS_PER_PAGE: u32 = 100;
@@ -48,6 +57,9 @@ impl LifecycleCursor {
 struct LifecyclePass<'a> {
     lease: JobLease,
     rules: &'a LifecycleConfig,
+    /// `None` if the rules have no transitions.
+    classes: Option<&'a StorageClasses>,
+    bucket_policy: Option<&'a PolicyName>,
     day: LifecycleDay,
     cursor: LifecycleCursor,
 }
@@ -59,8 +71,14 @@ pub async fn run_turn(gateway: &Gateway, lease: JobLease) -> Result<(), TurnErro
     let start = LifecycleCursor { began: lease.safe_now(), ..LifecycleCursor::default() };
     let cursor = LifecycleCursor::decode(&lease.job.cursor).unwrap_or(start);
     let day = gateway.config.s3.lifecycle_day;
-    let mut pass = LifecyclePass { lease, rules, day: LifecycleDay::of(day), cursor };
-    if !(pass.expire_versions().await? && pass.expire_uploads().await?) {
+    let classes = match rules.has_transitions() {
+        true => Some(gateway.storage_classes_uncached().await?),
+        false => None,
+    };
+    let (classes, bucket_policy) = (classes.as_deref(), bucket.storage_policy());
+    let mut pass =
+        LifecyclePass { lease, rules, classes, bucket_policy, day: LifecycleDay::of(day), cursor };
+    if !(pass.scan_versions().await? && pass.expire_uploads().await?) {
         return pass.lease.release(pass.cursor.encode()).await;
     }
     let midnight = pass.day.midnight_after(pass.cursor.began, 0);
@@ -80,11 +98,11 @@ fn listed_version(entry: ObjectEntry) -> ListedVersion {
 }
 
 impl LifecyclePass<'_> {
-    /// Deletes expired versions and delete markers. Returns whether the scan is complete.
-    async fn expire_versions(&mut self) -> Result<bool, TurnError> {
+    /// Deletes expired versions and delete markers, and queues transitions. Returns whether the scan is complete.
+    async fn scan_versions(&mut self) -> Result<bool, TurnError> {
         let prefix = self.rules.prefix_of_versions().filter(|_| !self.cursor.revisions_done);
         let Some(prefix) = prefix else { return Ok(true) };
-        let mut scan = ExpiryScan::new(self.rules, self.day);
+        let mut scan = LifecycleScan::new(self.rules, self.day);
         let mut next = Some((self.cursor.key.clone(), None));
         while let Some(marker) = next {
             // The cursor only moves from object to object, so each turn must finish one.
@@ -95,18 +113,19 @@ impl LifecyclePass<'_> {
             let list = self.lease.client.list_objects(account, container).versions(true);
             let list = list.tags(self.rules.needs_tags()).properties(self.rules.needs_sizes());
             let page = list.prefix(prefix).resume(marker).await?;
-            let (mut expired_versions, now) = (Vec::new(), self.lease.safe_now());
+            let (mut due, now) = (DueActions::default(), self.lease.safe_now());
             for entry in page.items.into_iter().filter_map(ListedName::entry) {
                 self.lease.counts.seen += 1;
-                scan.step(listed_version(entry), now, &mut expired_versions);
+                scan.step(listed_version(entry), now, &mut due);
             }
             next = page.next;
             if next.is_none() {
-                scan.finish(&mut expired_versions);
+                scan.finish(&mut due);
             }
-            if !expired_versions.is_empty() || self.lease.turn_is_over() {
-                self.remove(expired_versions).await?;
+            if !due.expired.is_empty() || self.lease.turn_is_over() {
+                self.remove(due.expired).await?;
             }
+            self.queue_transitions(due.transitions).await?;
             if let Some(key) = scan.finished() {
                 self.cursor.key = key.to_string();
             }
@@ -121,6 +140,9 @@ impl LifecyclePass<'_> {
 
     async fn remove(&mut self, expired_versions: Vec<ExpiredVersion>) -> Result<(), TurnError> {
         self.lease.renew(self.cursor.encode()).await?;
+        if expired_versions.is_empty() {
+            return Ok(());
+        }
         let (objects, conditions): (Vec<_>, Vec<_>) = expired_versions
             .into_iter()
             .map(|expired| ((expired.key, expired.which), expired.conditions))
@@ -139,6 +161,37 @@ impl LifecyclePass<'_> {
         let remove = self.lease.client.remove_objects(account, container, objects);
         for outcome in remove.conditions(conditions).cause(cause).await? {
             self.record_outcome(outcome.map(drop));
+        }
+        Ok(())
+    }
+
+    /// Queues a request for each version that lacks the policy of its class.
+    async fn queue_transitions(&mut self, due: Vec<DueTransition>) -> Result<(), TurnError> {
+        let Some(classes) = self.classes else { return Ok(()) };
+        let mut by_target = BTreeMap::<_, Vec<_>>::new();
+        for DueTransition { key, version, condition, policy, size, class } in due {
+            let target = match class.as_str() {
+                STANDARD => classes.standard(self.bucket_policy).clone(),
+                _ => class,
+            };
+            // A version of a replaced policy is left to the goal, which converts the weakest data first.
+            let present = classes.goals.resolve(&policy);
+            if classes.choose(Some(&target), size).is_none_or(|new| new.name != *present) {
+                let request = (key, Which::Number(version), vec![condition]);
+                by_target.entry(target).or_default().push(request);
+            }
+        }
+        for (target, requests) in by_target {
+            self.lease.renew(self.cursor.encode()).await?;
+            let (Job { account, container, .. }, count) = (&self.lease.job, requests.len() as u64);
+            match self.lease.client.change_policies(account, container, target, requests).await {
+                Ok(outcomes) => outcomes
+                    .into_iter()
+                    .filter(|outcome| !matches!(outcome, Ok(change) if !change.queued))
+                    .for_each(|outcome| self.record_outcome(outcome.map(drop))),
+                // The pass continues, so that an unusable class does not keep later objects from expiring.
+                Err(error) => self.record_failure(count, error),
+            }
         }
         Ok(())
     }
