@@ -27,7 +27,12 @@ pub fn label(kind: DocumentKind) -> &'static str {
 
 /// Whether a configuration has lifecycle rules that delete objects or versions.
 pub fn deletes_objects(config: &S3BucketConfig) -> bool {
-    matches!(config, S3BucketConfig::Lifecycle(rules) if rules.prefix_of_versions().is_some())
+    matches!(config, S3BucketConfig::Lifecycle(rules) if rules.expires_versions())
+}
+
+/// Whether a configuration has lifecycle rules with transitions.
+pub fn has_transitions(config: &S3BucketConfig) -> bool {
+    matches!(config, S3BucketConfig::Lifecycle(rules) if rules.has_transitions())
 }
 
 /// Whether lifecycle rules delete nothing earlier than the stored ones. Skipping such a change would lose data.
@@ -46,12 +51,13 @@ pub fn parse(bucket: &DeclaredBucket, kind: DocumentKind, text: &str) -> Result<
         DocumentKind::Encryption => Some("ServerSideEncryptionConfiguration"),
         _ => None,
     };
+    let mut minimum_size = None;
     let body = match root.filter(|_| !text.trim_start().starts_with('<')) {
         Some(root) => {
             let mut json: Value = serde_json::from_str(text).context("invalid JSON")?;
             // `aws s3api` prints this response header with the lifecycle rules.
             let members = json.as_object_mut().context("the JSON must be an object")?;
-            members.remove("TransitionDefaultMinimumObjectSize");
+            minimum_size = members.remove("TransitionDefaultMinimumObjectSize");
             let mut xml = XmlWriter::new(root);
             write_content(&mut xml, &json)?;
             xml.finish()
@@ -59,7 +65,12 @@ pub fn parse(bucket: &DeclaredBucket, kind: DocumentKind, text: &str) -> Result<
         None => text.to_owned(),
     };
     let parsed = S3BucketConfig::parse(kind, body.as_bytes(), &bucket.account);
-    declare(bucket, parsed.map_err(|error| anyhow!(error.message))?)
+    let mut parsed = parsed.map_err(|error| anyhow!(error.message))?;
+    if let (S3BucketConfig::Lifecycle(rules), Some(value)) = (&mut parsed, minimum_size) {
+        let text = value.as_str().unwrap_or_default();
+        rules.set_minimum_size(text).map_err(|error| anyhow!(error.message))?;
+    }
+    declare(bucket, parsed)
 }
 
 fn declare(bucket: &DeclaredBucket, parsed: S3BucketConfig) -> Result<DeclaredConfig> {
@@ -69,6 +80,9 @@ fn declare(bucket: &DeclaredBucket, parsed: S3BucketConfig) -> Result<DeclaredCo
         if policy.is_public() {
             summary.push_str(" with PUBLIC access");
         }
+    }
+    if has_transitions(&parsed) {
+        summary.push_str(" (with transitions)");
     }
     if deletes_objects(&parsed) {
         summary.push_str(" that DELETE objects");

@@ -1,6 +1,9 @@
 //! Reads the part of the store's state that declarations concern.
 
-use super::declarations::{Declarations, DeclaredBucket};
+use super::{
+    bucket_config,
+    declarations::{Declarations, DeclaredBucket},
+};
 use client::{Client, Error};
 use model::{
     AccessKey, AccessKeyId, AccountName, Claim, Container, ContainerName, DocumentKind, ErrorKind,
@@ -13,6 +16,8 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Default)]
 pub struct ObservedState {
     pub storage_policies: Vec<PolicyName>,
+    /// Read only if lifecycle transitions are declared.
+    pub feature_level: u32,
     /// The existing accounts among those that are declared, or are principals of a declared policy.
     pub accounts: BTreeMap<AccountName, Properties>,
     pub buckets: BTreeMap<ContainerName, ObservedBucket>,
@@ -45,6 +50,16 @@ impl ObservedState {
             keys: keys.into_iter().map(|key| (key.id.clone(), key)).collect(),
             ..Self::default()
         };
+        let has_transitions = |bucket: &DeclaredBucket| {
+            bucket
+                .configs
+                .values()
+                .flatten()
+                .any(|config| bucket_config::has_transitions(&config.parsed))
+        };
+        if declarations.buckets.iter().any(has_transitions) {
+            state.feature_level = gateway::query_level(client).await?;
+        }
         state.compare_secrets(client, declarations).await?;
         let mut accounts: BTreeSet<_> =
             declarations.accounts.iter().map(|account| &account.name).collect();

@@ -295,6 +295,27 @@ fn a_later_expiry_needs_no_confirmation() {
 }
 
 #[test]
+fn transitions_need_their_class_and_feature_level_but_no_confirmation() {
+    let json = r#"{"TransitionDefaultMinimumObjectSize": "all_storage_classes_128K",
+        "Rules": [{"Status": "Enabled", "Transitions": [{"Days": 3, "StorageClass": "COLD"}]}]}"#;
+    let declared = || {
+        let mut declarations = bucket("")?;
+        let logs = &mut declarations.buckets[0];
+        let config = bucket_config::parse(logs, DocumentKind::Lifecycle, json)?;
+        assert!(config.stored.as_ref().unwrap().ends_with(br#""minimum_size":"AllClasses"}"#));
+        logs.configs.insert(DocumentKind::Lifecycle, Some(config));
+        anyhow::Ok(declarations)
+    };
+    let mut state = store(|logs| logs.objects = 1);
+    assert_rejected(plan(declared(), &state), "cairn cluster upgrade");
+    state.feature_level = model::level::REENCODING;
+    assert_rejected(plan(declared(), &state), "no storage class COLD");
+    state.storage_policies.push("COLD".parse().unwrap());
+    let steps = plan(declared(), &state).unwrap();
+    assert_eq!(steps, ["~ bucket default/logs: lifecycle rules (with transitions)"]);
+}
+
+#[test]
 fn dropping_public_removes_only_the_policy_that_it_set() {
     let (mut state, declared) = (store(|_| ()), bucket("public = true").unwrap().buckets.remove(0));
     let private = || variables(&[("CAIRN_S3_BUCKETS", "logs")]);

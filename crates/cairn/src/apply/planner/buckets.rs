@@ -7,14 +7,14 @@ use crate::apply::{
     observed::ObservedBucket,
     step::{BucketChange, Operation, Step},
 };
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, anyhow, bail, ensure};
 use diagnosis::words;
 use model::{
     Container, ContainerLock, DefaultRetention, DocumentKind, Frozen, Period, Quota, Versioning,
 };
 use s3::{
     access::{Policy, Principal},
-    settings::{BucketSettings, PublicAccess},
+    settings::{BucketSettings, PublicAccess, S3BucketConfig},
 };
 
 impl<'a> Planner<'a, '_> {
@@ -205,6 +205,11 @@ impl<'a> Planner<'a, '_> {
         observed: &ObservedBucket,
         config: &DeclaredConfig,
     ) -> Result<()> {
+        if let S3BucketConfig::Lifecycle(rules) = &config.parsed {
+            rules
+                .check_transitions(&self.state.storage_policies, self.state.feature_level)
+                .map_err(|error| anyhow!(error.message))?;
+        }
         let (kind, container) = (config.parsed.kind(), observed.container.as_ref());
         let change = BucketChange::Config(kind, config.stored.clone());
         let note = if observed.configs.contains_key(&kind) {
