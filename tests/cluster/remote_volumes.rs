@@ -3,7 +3,7 @@
 
 use crate::harness::{Daemon, Scene, TestShell, eventually, seeded_bytes};
 use rustix::process::Signal;
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::{os::unix::fs::PermissionsExt, time::Duration};
 
 const TIMEOUT: Duration = Duration::from_secs(90);
@@ -133,6 +133,46 @@ fn objects_on_remote_volumes_are_changed_linked_moved_and_deleted() {
         + &shell.text("volume list --json")
         + &shell.text(&format!("volume show {one}"));
     assert!(printed.contains("s3://cloud/one") && !printed.contains(&provider.secret));
+}
+
+#[test]
+fn lifecycle_rules_move_objects_to_a_provider_and_back() {
+    let scene = Scene::new();
+    let mut provider = TestProvider::start(&scene);
+    let volume = provider.volume_config("one", "key").replace("beat = '1500ms'", "beat = '4s'");
+    let config = format!("{METADATA}[s3]\nlifecycle_day = '2s'\n{volume}");
+    let (_server, shell) = TestShell::start_named(&scene, "store", &config);
+    shell.store.wait_until_healthy();
+    let cold = "policy set GLACIER_IR plain/nb_copy=1 --class cold";
+    shell.run(&format!("{cold} --small-bytes 10 --small-policy EC42")).ok();
+    let objects = [("large", 1_500_000), ("small", 3000), ("tiny", 4)].map(|(name, size)| {
+        let bytes = seeded_bytes(1, size);
+        shell.run(&format!("object put logs {name} {}", scene.file(name, &bytes).display())).ok();
+        (name, bytes, shell.json(&format!("object show logs {name}")))
+    });
+    let declarations =
+        scene.file("apply.toml", b"[account.default.bucket.logs]\nlifecycle_file = 'rules.json'");
+
+    for (class, policy, remote_chunks) in [("GLACIER_IR", "GLACIER_IR", 2), ("STANDARD", "EC42", 0)]
+    {
+        let rule =
+            json!({"Status": "Enabled", "Transitions": [{"Days": 0, "StorageClass": class}]});
+        scene.file("rules.json", json!({"Rules": [rule]}).to_string().as_bytes());
+        shell.run(&format!("apply {}", declarations.display())).ok();
+        eventually("the objects have moved", TIMEOUT, || {
+            let entries = shell.run("object list logs --json").lines();
+            let have_moved =
+                entries.iter().map(|entry| &entry["policy"]).eq([policy, policy, "EC42"]);
+            (have_moved && provider.chunks("one").len() == remote_chunks).then_some(())
+        });
+        for (name, bytes, before) in &objects {
+            assert!(shell.run(&format!("object get logs {name} -")).ok().stdout == *bytes);
+            let after = shell.json(&format!("object show logs {name}"));
+            for field in ["version", "modified", "etag"] {
+                assert_eq!(after.get(field), Some(&before[field]), "{field} of {name}");
+            }
+        }
+    }
 }
 
 #[test]
