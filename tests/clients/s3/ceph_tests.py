@@ -4,6 +4,7 @@
   tests/clients/s3-tests -k multipart     some of it
   tests/clients/s3-tests encryption       the tests of SSE-C and SSE-S3, over TLS
   tests/clients/s3-tests lifecycle        those of lifecycle passes, with days of some seconds
+  tests/clients/s3-tests transition       those of lifecycle transitions, with three storage classes, over TLS
 
 Every test must pass, except those in s3/known-SELECTION.txt, and those must not. CAIRN_BIN names the binary, or cargo
 builds it. S3_TESTS names a clone of ceph/s3-tests, or the commit is fetched. Concurrent runs are safe.
@@ -27,15 +28,19 @@ from wire import REGION
 ORIGIN, COMMIT = "https://github.com/ceph/s3-tests", "8f0ae7b404a3a2fcf7038bf1e6bf29544fe9b6a3"
 
 # Marks of tests that never run: other services of AWS, extensions of Ceph's gateway and tests that it fails itself,
-# signatures of version 2 in headers, access logs and transitions.
+# signatures of version 2 in headers, and access logs.
 LEFT_OUT = " or ".join("""
     auth_aws2 cloud_transition cloud_restore target_by_bucket iam_account iam_cross_account iam_role iam_tenant iam_user
     group group_policy role_policy session_policy user_policy abac_test webidentity_test test_of_sts sns s3select
     storage_class appendobject bucket_logging bucket_logging_cleanup fails_without_logging_rollover fails_on_rgw
-    lifecycle_transition s3website_routing_rules s3website_redirect_location""".split())
+    s3website_routing_rules s3website_redirect_location""".split())
 ENCRYPTION = "encryption or sse_s3 or bucket_encryption"
-SELECTIONS = {"main": f"not ({ENCRYPTION} or lifecycle_expiration)", "encryption": ENCRYPTION,
-              "lifecycle": "lifecycle_expiration"}
+SELECTIONS = {"main": f"not ({ENCRYPTION} or lifecycle_expiration or lifecycle_transition)",
+              "encryption": f"({ENCRYPTION}) and not lifecycle_transition",
+              "lifecycle": "lifecycle_expiration and not lifecycle_transition", "transition": "lifecycle_transition"}
+
+# The storage classes besides STANDARD. The tests move objects in every direction, which AWS's names would not allow.
+CLASSES = "EC22, TWOCOPIES"
 
 DAY_SECONDS = 10
 
@@ -65,7 +70,7 @@ def source():
     return directory
 
 
-def configure(store):
+def configure(store, selection):
     """Creates the users, and returns the path of the tests' configuration."""
     settings = configparser.RawConfigParser({"host": "127.0.0.1", "port": store.port, "ssl_verify": False,
                                              "is_secure": bool(store.certificate)})
@@ -75,6 +80,8 @@ def configure(store):
         settings[section] = {"display_name": account, "user_id": account, "email": f"{account}@example.com",
                              "access_key": user.access_key, "secret_key": user.secret_key, "tenant": "",
                              "api_name": REGION, "lc_debug_interval": DAY_SECONDS}
+    if selection == "transition":
+        settings["s3 main"]["storage_classes"] = CLASSES
     # Two tests name this account in a policy, and a principal must exist.
     store.user("s3tenant1:admin")
     path = os.path.join(store.directory, "s3-tests.conf")
@@ -85,7 +92,8 @@ def configure(store):
 
 def run(store, selection, only):
     """Runs the tests, and returns their outcomes."""
-    environment = dict(os.environ, S3TEST_CONF=configure(store), S3_USE_SIGV4="1", CAIRN_FUNCTIONAL=store.directory)
+    environment = dict(os.environ, S3TEST_CONF=configure(store, selection), S3_USE_SIGV4="1",
+                       CAIRN_FUNCTIONAL=store.directory)
     # Some tests of forms verify the server's certificate in spite of `ssl_verify`.
     environment["CAIRN_TEST_AUTHORITY"] = store.certificate or ""
     command = [sys.executable, "-m", "pytest", "-p", "loopback", "-p", "functional_plugin", "-p", "no:cacheprovider",
@@ -110,8 +118,8 @@ def main():
 
     began, selection = time.monotonic(), arguments.selection
     # Some tests wait two days for a rule of one. Rounding up to midnight can take all of that, so days are shorter.
-    options = ["--lifecycle-day", f"{DAY_SECONDS - 1}s"] if selection == "lifecycle" else []
-    with Store(*options, tls=selection == "encryption") as store:
+    options = ["--lifecycle-day", f"{DAY_SECONDS - 1}s"] if selection in ("lifecycle", "transition") else []
+    with Store(*options, tls=selection in ("encryption", "transition")) as store:
         outcomes = run(store, selection, arguments.only)
     if arguments.outcomes:
         known.write_outcomes(outcomes, arguments.outcomes)
