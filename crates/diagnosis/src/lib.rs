@@ -14,18 +14,20 @@
 //! - `tally`: the census of one partition; `survey`: the reports of all partitions.
 //! - `health`, `finding`, `warning`, `workers`: the verdict, and the conditions that need attention.
 //! - `plan`, `stop`: the effect of a drain, rebuild, rebalance or host stop.
+//! - `goal`: the plan for a redundancy goal, and whether a goal is met.
 //! - `explain`: the loss tolerance of one object.
 //! - `advice`: renders these values as text. [`SafetyReport`] is the answer to "is my data safe?" that the command line
 //!   and the console show.
 //! - [`words`]: formats sizes, counts and durations.
 //!
 //! A [`Problem`] is a fault of a daemon or volume that makes the cluster unhealthy. A [`Finding`] is any condition that
-//! needs attention, including the problems. A [`Warning`] is a weakness of the hardware layout.
+//! needs attention, including the problems. A [`Warning`] concerns the hardware layout or a redundancy goal.
 #![forbid(unsafe_code)]
 
 mod advice;
 mod explain;
 mod finding;
+mod goal;
 mod health;
 mod packing;
 mod plan;
@@ -48,6 +50,7 @@ pub use advice::{
 };
 pub use explain::{Explanation, UsableChunks};
 pub use finding::{Finding, VolumeName};
+pub use goal::{GoalPlan, GoalRequest, GoalStatus};
 pub use health::{DomainHealth, Health, PolicyHealth, Room, Verdict};
 pub use plan::{DrainPlan, Obstacle, RebalancePlan, RebuildPlan};
 pub use problem::{Kind, Problem};

@@ -51,6 +51,11 @@ pub enum Obstacle {
         /// The shortfall in bytes.
         lacking: u64,
     },
+    /// The remaining volumes cannot hold a goal's code so that it survives the goal's failures.
+    Goal {
+        /// The goal's policy.
+        policy: PolicyName,
+    },
 }
 
 /// The effect of declaring a volume lost.
@@ -158,7 +163,10 @@ impl Survey {
         let obstacle = match selected().find(is_lost) {
             _ if self.uncounted() > 0 => Some(Obstacle::Uncounted),
             Some(volume) => Some(Obstacle::Lost { volume: volume.id }),
-            None => self.shortage(class, others(), bytes),
+            None => self
+                .goal_that_needs(ids)
+                .map(|goal| Obstacle::Goal { policy: goal.policy })
+                .or_else(|| self.shortage(class, others(), bytes)),
         };
         let counts = self.censuses().flat_map(|census| &census.policies);
         let mut counts = counts.filter(|count| self.map.classes.get(&count.policy) == class);

@@ -101,8 +101,9 @@ impl Survey {
         let configured =
             leaders(&self.nodes).into_values().flat_map(|(_, replica)| &replica.policies);
         let counted = health.policies.iter().map(|row| &row.policy);
-        let in_use: BTreeSet<_> =
-            configured.chain(counted).chain([&self.map.default_policy]).collect();
+        let (goals, names) =
+            (self.goals(), configured.chain(counted).chain([&self.map.default_policy]));
+        let in_use: BTreeSet<_> = names.map(|name| goals.resolve(name)).collect();
         for policy in in_use.into_iter().filter_map(|name| self.map.policy(name).ok()) {
             let writable = || {
                 self.pool(self.map.classes.get(&policy.name)).filter(|volume| volume.takes_chunks())
@@ -181,6 +182,6 @@ impl Survey {
 }
 
 /// An address without its port.
-fn strip_port(address: &str) -> &str {
+pub(crate) fn strip_port(address: &str) -> &str {
     address.rsplit_once(':').map_or(address, |(machine, _)| machine)
 }

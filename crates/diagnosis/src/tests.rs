@@ -1,5 +1,6 @@
 //! Tests of the problem rules, on synthetic cluster maps and reports.
 
+mod goals;
 mod health;
 
 use super::*;

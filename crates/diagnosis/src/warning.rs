@@ -1,11 +1,11 @@
-//! Weaknesses in a cluster's layout that only a hardware change can fix.
+//! Weaknesses in a cluster's layout, and conditions of its redundancy goals.
 
 use crate::{Health, PolicyHealth, Survey};
-use model::{Administrative, PolicyName, Volume, VolumeId};
+use model::{Administrative, Failures, Method, PolicyName, Volume, VolumeId};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
-/// A layout weakness, reported beside the [findings](crate::Finding). New kinds are added here.
+/// A condition that is reported beside the [findings](crate::Finding). New kinds are added here.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 #[non_exhaustive]
@@ -32,30 +32,99 @@ pub enum Warning {
         /// The disks that each new host needs.
         disks_per_host: usize,
     },
+    /// Some objects do not survive the failures of their goal.
+    #[non_exhaustive]
+    BelowGoal {
+        /// The goal's policy.
+        policy: PolicyName,
+        /// The goal's failures.
+        failures: Failures,
+        /// The size of these objects.
+        bytes: u64,
+        /// The part that has the goal's code already, and needs chunks moved or repaired.
+        bytes_to_move: u64,
+    },
+    /// The cluster no longer has the hardware for a goal, or for the goal's code.
+    #[non_exhaustive]
+    GoalUnreachable {
+        /// The goal's policy.
+        policy: PolicyName,
+        /// The goal's failures.
+        failures: Failures,
+        /// What the goal needs.
+        missing: String,
+        /// The nearest possible goal. It equals `failures` if another code suffices.
+        possible: Option<Failures>,
+    },
+    /// Re-encoding is paused, waits, fails or skips data.
+    #[non_exhaustive]
+    ReencodeStuck {
+        /// The cause.
+        reason: String,
+        /// The operator's next step.
+        remedy: String,
+    },
+    /// Another code meets a goal with at least 10 % more usable space.
+    #[non_exhaustive]
+    CheaperCode {
+        /// The goal's policy.
+        policy: PolicyName,
+        /// The goal's failures.
+        failures: Failures,
+        /// The other code.
+        method: Method,
+        /// The bytes of objects that the disks hold in that code.
+        usable: u64,
+        /// The bytes that they hold in the present code.
+        usable_now: u64,
+    },
+    /// The hardware allows objects to survive more failures.
+    #[non_exhaustive]
+    StrongerGoal {
+        /// The goal's policy.
+        policy: PolicyName,
+        /// The recommended goal.
+        failures: Failures,
+    },
 }
 
 impl Warning {
     /// The names of all kinds.
-    pub const KINDS: &'static [&'static str] = &["shared_disk", "host_needed"];
+    pub const KINDS: &'static [&'static str] = &[
+        "shared_disk",
+        "host_needed",
+        "below_goal",
+        "goal_unreachable",
+        "reencode_stuck",
+        "cheaper_code",
+        "stronger_goal",
+    ];
 
     /// The name of its kind in JSON and in metrics.
     pub fn kind(&self) -> &'static str {
         match self {
             Self::SharedDisk { .. } => "shared_disk",
             Self::HostNeeded { .. } => "host_needed",
+            Self::BelowGoal { .. } => "below_goal",
+            Self::GoalUnreachable { .. } => "goal_unreachable",
+            Self::ReencodeStuck { .. } => "reencode_stuck",
+            Self::CheaperCode { .. } => "cheaper_code",
+            Self::StrongerGoal { .. } => "stronger_goal",
         }
     }
 }
 
 impl Survey {
-    /// The layout warnings that accompany the [health](Self::health) of this survey.
+    /// The warnings that accompany the [health](Self::health) of this survey.
     pub fn warnings(&self, health: &Health) -> Vec<Warning> {
-        let rows = health.policies.iter().enumerate();
+        let (goals, rows) = (self.goals(), health.policies.iter().enumerate());
+        // A goal states whether its objects must survive the loss of a host.
+        let rows = rows.filter(|(_, row)| goals.covering(&row.policy).is_none());
         let hosts = rows.filter_map(|(index, row)| self.host_needed(health, index, row));
-        self.shared_disks().into_iter().chain(hosts).collect()
+        self.shared_disks().into_iter().chain(hosts).chain(self.goal_warnings()).collect()
     }
 
-    fn shared_disks(&self) -> Vec<Warning> {
+    pub(crate) fn shared_disks(&self) -> Vec<Warning> {
         let serving = self.volumes().filter(|volume| volume.administrative != Administrative::Out);
         let mut disks = BTreeMap::<_, Vec<_>>::new();
         // The device number of a disk that is down may belong to another disk by now.

@@ -1,5 +1,7 @@
 //! Human-readable sizes, counts and durations.
 
+use model::Method;
+
 /// Formats bytes with a binary unit: exact below 1000 bytes, and with up to three significant digits from there on.
 pub fn format_bytes(bytes: u64) -> String {
     const UNITS: [&str; 7] = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
@@ -35,6 +37,15 @@ pub fn format_count(number: u64, noun: &str) -> String {
 pub(crate) fn format_metachunks(number: u64) -> String {
     let meaning = if number == 1 { "a piece of an object" } else { "pieces of objects" };
     format!("{} ({meaning})", format_count(number, "metachunk"))
+}
+
+/// Formats a code: `3 copies`, `4 data + 2 parity`.
+pub fn format_method(method: Method) -> String {
+    match method {
+        Method::Copies { copies: 1 } => "1 copy".to_owned(),
+        Method::Copies { copies } => format!("{copies} copies"),
+        Method::Erasure { data, parity } => format!("{data} data + {parity} parity"),
+    }
 }
 
 /// Formats a share as a percentage; `-` if `total` is 0.

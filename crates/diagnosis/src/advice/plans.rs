@@ -58,6 +58,14 @@ pub(super) fn drain(plan: &DrainPlan) -> Advice {
                 format_bytes(*lacking)
             )
         }
+        Some(Obstacle::Goal { policy }) => {
+            let flags = plan.volumes.iter().map(|volume| format!("--without {}", volume.id));
+            format!(
+                "the redundancy goal of {policy} needs these volumes: add disks first, or re-encode the \
+                 objects with `cairn redundancy set --policy {policy} {}`",
+                Vec::from_iter(flags).join(" ")
+            )
+        }
         None => {
             let time = plan.seconds.map(|seconds| {
                 format!(

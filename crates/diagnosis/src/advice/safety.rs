@@ -4,9 +4,8 @@
 use super::{Advice, Note, health_advice, tolerance_text, warnings::hardware_to_add};
 use crate::{
     Finding, Health, Kind, PolicyHealth, Survey, Verdict, Warning,
-    words::{format_count, format_metachunks, format_number},
+    words::{format_count, format_metachunks, format_method, format_number},
 };
-use model::Method;
 use std::collections::BTreeSet;
 
 /// Everything that a front end shows about the safety of a cluster's data.
@@ -74,8 +73,15 @@ impl SafetyReport {
 
     /// Whether a note only describes how the cluster is set up, and reports no failure.
     pub fn is_setup_note(&self, note: &Note) -> bool {
-        let is_shared_disk = |warning: &&Warning| matches!(warning, Warning::SharedDisk { .. });
-        self.warnings.iter().filter(is_shared_disk).any(|warning| warning.note() == *note)
+        let is_setup = |warning: &&Warning| {
+            matches!(
+                warning,
+                Warning::SharedDisk { .. }
+                    | Warning::CheaperCode { .. }
+                    | Warning::StrongerGoal { .. }
+            )
+        };
+        self.warnings.iter().filter(is_setup).any(|warning| warning.note() == *note)
     }
 }
 
@@ -94,11 +100,6 @@ pub fn note_heading(label: &str) -> &str {
 
 impl PolicyRow {
     fn new(row: &PolicyHealth, exact: bool) -> Self {
-        let encoding = match row.method {
-            Method::Copies { copies: 1 } => "1 copy".to_owned(),
-            Method::Copies { copies } => format!("{copies} copies"),
-            Method::Erasure { data, parity } => format!("{data} data + {parity} parity"),
-        };
         let (tolerance, is_degraded) = (row.now.losses, row.now.losses < row.at_best);
         let redundancy = match (tolerance, exact) {
             (..0, true) => format!(
@@ -116,7 +117,7 @@ impl PolicyRow {
         let zero_tolerance_text = || if exact { "survives none" } else { "unknown" }.to_owned();
         Self {
             policy: row.policy.to_string(),
-            encoding,
+            encoding: format_method(row.method),
             redundancy,
             volume_failures: if tolerance > 0 {
                 format!("survives {tolerance}")
@@ -224,7 +225,7 @@ fn state(health: &Health, warnings: &[Warning], hosts: HostLoss) -> String {
 fn layout_limit(warnings: &[Warning], hosts: HostLoss) -> &'static str {
     let shared_disk = warnings.iter().find_map(|warning| match warning {
         Warning::SharedDisk { all, .. } => Some(*all),
-        Warning::HostNeeded { .. } => None,
+        _ => None,
     });
     match (shared_disk, hosts) {
         (Some(true), _) => ", but all volumes share one disk",
@@ -246,10 +247,14 @@ fn next_step(health: &Health, warnings: &[Warning]) -> Option<String> {
     let findings = || health.findings.iter();
     let down = findings().filter(|finding| matches!(finding, Finding::VolumeDown { .. }));
     let repairing = has_problem(health, Kind::RepairsWaiting);
+    let misses_goal = warnings.iter().any(|warning| {
+        matches!(warning, Warning::BelowGoal { .. } | Warning::GoalUnreachable { .. })
+    });
     down.chain(findings())
         .find_map(short_step)
         .or_else(|| warnings.iter().find_map(hardware_to_add))
         .or_else(|| repairing.then(|| "wait for the repairs".to_owned()))
+        .or_else(|| misses_goal.then(|| "check the goal with `cairn redundancy show`".to_owned()))
 }
 
 /// The next step for a finding. `None` if the finding needs no action, or an operator caused it on purpose.

@@ -1,7 +1,12 @@
 //! Renders warnings as text.
 
-use super::{Note, note, volume_list};
-use crate::{Warning, words::format_count};
+use super::{Note, goals::goal_text, note, volume_list};
+use crate::{
+    Warning,
+    goal::goal_flags,
+    words::{format_bytes, format_count, format_method},
+};
+use model::{Failures, PolicyName};
 
 impl Warning {
     /// The warning and its next step as text.
@@ -23,8 +28,42 @@ impl Warning {
                 format!("{policy} objects do not survive the loss of host {}", hosts.join(" or ")),
                 hardware_to_add(self).map(|step| format!("{step}; Cairn then spreads the chunks automatically")),
             ),
+            Self::BelowGoal { policy, failures, bytes, bytes_to_move } => {
+                let step = match bytes_to_move {
+                    0 => "wait while Cairn re-encodes them; `cairn redundancy show` has the progress",
+                    _ => "bring back or replace any volume that is down; Cairn repairs and moves the chunks",
+                };
+                let (size, goal) = (format_bytes(*bytes), goal_text(*failures));
+                note("goal", format!("{size} of {policy} objects do not {goal}"), step.to_owned())
+            }
+            Self::GoalUnreachable { policy, missing, possible, .. } => {
+                let other = possible.map(|goal| format!(", or run {}", set_command(policy, goal)));
+                let step = format!("add the hardware{}", other.unwrap_or_default());
+                note("goal", format!("the goal of {policy} needs {missing}"), step)
+            }
+            Self::ReencodeStuck { reason, remedy } => {
+                note("reencode", format!("re-encoding is held up: {reason}"), remedy.clone())
+            }
+            Self::CheaperCode { policy, failures, usable, usable_now, method } => {
+                let [then, now] = [*usable, *usable_now].map(format_bytes);
+                let code = format_method(*method);
+                note(
+                    "goal",
+                    format!("as {code}, the disks would hold {then} of {policy} objects instead of {now}"),
+                    format!("if the hardware stays, run {}", set_command(policy, *failures)),
+                )
+            }
+            Self::StrongerGoal { policy, failures } => note(
+                "goal",
+                format!("on this hardware, {policy} objects could {}", goal_text(*failures)),
+                format!("run {}", set_command(policy, *failures)),
+            ),
         }
     }
+}
+
+fn set_command(policy: &PolicyName, failures: Failures) -> String {
+    format!("`cairn redundancy set {}`", goal_flags(policy, failures))
 }
 
 /// The disks and hosts that resolve a `HostNeeded` warning, as in `add 1 disk to node2 and 1 host with 2 disks`.

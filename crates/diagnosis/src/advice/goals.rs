@@ -1,0 +1,208 @@
+//! Renders the plan and the state of a redundancy goal as text.
+
+use super::{Advice, Note, note, volume_list};
+use crate::{
+    GoalPlan, GoalStatus, Warning,
+    goal::{goal_flags, implies},
+    words::{format_bytes, format_count, format_duration, format_method},
+};
+use model::{Class, Failures, Method, PolicyName};
+use std::collections::{BTreeMap, BTreeSet};
+
+impl GoalPlan {
+    /// The plan as text.
+    pub fn advice(&self) -> Advice {
+        let Self { policy, failures, .. } = self;
+        let writes = match self.keeps_quorum {
+            _ if *failures == Failures::default() => "",
+            true => "; writes continue after that loss",
+            false => "; after that loss, reads continue but writes stop",
+        };
+        let code = code_text(*failures, self.method, self.class.as_ref());
+        let mut notes = vec![
+            note("now", self.present_text(), None),
+            note("then", code + writes, None),
+            note("space", self.space_text(), None),
+            note("work", self.work_text(), None),
+        ];
+        notes.extend(replaces_note(policy, &self.replaces));
+        notes.extend(omits_note(&self.omits, "add"));
+        notes.extend(metadata_note(self.voters));
+        if let Some(previous) = self.previous.filter(|previous| !implies(*failures, *previous)) {
+            let text = format!("this gives up the present goal, to {}", goal_text(previous));
+            notes.push(note("warning", text, None));
+        }
+        if self.weakened_bytes > 0 {
+            let size = format_bytes(self.weakened_bytes);
+            let text = format!("{size} will survive the loss of fewer hosts or disks than now");
+            notes.push(note("warning", text, None));
+        }
+        if !self.unavailable.is_empty() {
+            let volumes = volume_list(&self.unavailable);
+            let text = format!("the plan counts on {volumes}, now down or locked");
+            let step = "leave out each volume that will not return with --without ID";
+            notes.push(note("warning", text, step.to_owned()));
+        }
+        Advice { verdict: format!("Goal: {policy} objects {}.", goal_text(*failures)), notes }
+    }
+
+    fn present_text(&self) -> String {
+        let size = format_bytes(self.bytes);
+        let Some(margins) = self.margins else { return "no data is on the volumes yet".to_owned() };
+        let weakest = match margins.map(|margin| u8::try_from(margin).ok()) {
+            [None, ..] => "cannot be read".to_owned(),
+            [Some(0), ..] => "survive no failure".to_owned(),
+            [Some(disks), None, _] => {
+                format!(
+                    "survive the loss of {}, but of no host",
+                    format_count(disks.into(), "disk")
+                )
+            }
+            [_, Some(disks), None] => goal_text(Failures { hosts: 1, disks }),
+            [_, _, Some(disks)] => goal_text(Failures { hosts: 2, disks }),
+        };
+        format!("{size}; the weakest objects {weakest}")
+    }
+
+    fn space_text(&self) -> String {
+        let [before, after, capacity, usable] =
+            [self.stored_before, self.stored_after, self.capacity, self.usable].map(format_bytes);
+        let text = format!("{before} -> {after} of {capacity}, which hold {usable} of objects");
+        let extras = sizes(&[
+            (self.linked_bytes, "of hard links and snapshots get their own copies"),
+            (self.old_pack_bytes, "of old packs stay for `pack_grace`"),
+        ]);
+        [vec![text], extras].concat().join("; ")
+    }
+
+    fn work_text(&self) -> String {
+        let mut steps = Vec::new();
+        if self.bytes_to_rewrite > 0 {
+            let (size, rate) = (format_bytes(self.bytes_to_rewrite), format_bytes(self.rate));
+            let time = self.seconds.map(|seconds| {
+                format!(
+                    ": at least {} at {rate}/s per metadata node",
+                    format_duration(seconds.max(1))
+                )
+            });
+            steps.push(format!("rewrites {size}, weakest first{}", time.unwrap_or_default()));
+        }
+        if self.bytes_to_move > 0 {
+            steps.push(format!("moves some chunks of {}", format_bytes(self.bytes_to_move)));
+        }
+        if steps.is_empty() { "none".to_owned() } else { steps.join("; ") }
+    }
+}
+
+impl GoalStatus {
+    /// The state as text.
+    pub fn advice(&self) -> Advice {
+        let code = code_text(self.failures, self.method, self.class.as_ref());
+        let mut notes = vec![note("code", code, None)];
+        notes.extend(self.work_text().map(|text| note("work", text, None)));
+        // The verdict has the numbers of `BelowGoal`, and its remedy matters only if re-encoding does not suffice.
+        let adds_news =
+            |warning: &&Warning| !matches!(warning, Warning::BelowGoal { bytes_to_move: 0, .. });
+        notes.extend(self.warnings.iter().filter(adds_news).map(Warning::note));
+        notes.extend(replaces_note(&self.policy, &self.replaces));
+        let command =
+            format!("run cairn redundancy set {}", goal_flags(&self.policy, self.failures));
+        notes.extend(omits_note(&self.omits, &command));
+        let uncounted = sizes(&[
+            (self.inline_bytes, "of small objects that are in the metadata until they are packed"),
+            (self.upload_bytes, "of open multipart uploads"),
+        ]);
+        notes.extend((!uncounted.is_empty()).then(|| note("except", uncounted.join("; "), None)));
+        notes.extend(metadata_note(self.voters));
+        Advice { verdict: self.verdict(), notes }
+    }
+
+    /// One line about the work that remains; `None` once the goal is [done](Self::done).
+    pub fn progress(&self) -> Option<String> {
+        let obstacle = self.warnings.iter().find(|warning| {
+            matches!(warning, Warning::ReencodeStuck { .. } | Warning::GoalUnreachable { .. })
+        });
+        let text = obstacle.map(|warning| warning.note().text).or_else(|| self.work_text());
+        (!self.done).then(|| text.unwrap_or_else(|| self.verdict()))
+    }
+
+    /// The share of the data that has the goal's code, in thousandths; `None` if all of it has.
+    pub fn permille(&self) -> Option<u32> {
+        let rewritten = u128::from(self.bytes.saturating_sub(self.bytes_to_rewrite));
+        (self.bytes_to_rewrite > 0)
+            .then(|| (rewritten * 1000 / u128::from(self.bytes.max(1))) as u32)
+    }
+
+    fn verdict(&self) -> String {
+        let (policy, goal) = (&self.policy, goal_text(self.failures));
+        let [all, below] = [self.bytes, self.bytes_below].map(format_bytes);
+        if self.met {
+            let caveat = match self.shared_disks {
+                true => ", if each volume counts as a disk. But some volumes share a disk",
+                false => "",
+            };
+            format!("Goal met: all {policy} objects ({all}) {goal}{caveat}.")
+        } else if self.bytes_below > 0 {
+            format!("Goal not met: {below} of the {all} of {policy} objects do not {goal}.")
+        } else if !self.keeps_majority {
+            let hosts = format_count(self.failures.hosts.into(), "host");
+            format!(
+                "Goal not met: too few metadata nodes would remain after the loss of {hosts}. See \
+                 `cairn member list`."
+            )
+        } else {
+            format!(
+                "Goal not confirmed: it is not known yet whether all {policy} objects {goal}. See \
+                 `cairn cluster health`."
+            )
+        }
+    }
+
+    fn work_text(&self) -> Option<String> {
+        let (percent, left) = (self.permille()? / 10, format_bytes(self.bytes_to_rewrite));
+        let time =
+            self.seconds.map(|seconds| format!(", at least {}", format_duration(seconds.max(1))));
+        Some(format!("{percent} % done; {left} left to rewrite{}", time.unwrap_or_default()))
+    }
+}
+
+/// Completes a sentence that begins with "objects".
+pub(super) fn goal_text(failures: Failures) -> String {
+    match failures == Failures::default() {
+        true => "stay readable while nothing fails".to_owned(),
+        false => format!("survive the loss of {failures}"),
+    }
+}
+
+fn code_text(failures: Failures, method: Method, class: Option<&Class>) -> String {
+    let mut text = format_method(method);
+    text.extend(class.map(|class| format!(" on volumes of class {class}")));
+    let limit = failures.chunks_per_host(method).filter(|_| failures.hosts > 0);
+    text.extend(limit.map(|limit| format!(", at most {limit} on a host")));
+    text
+}
+
+/// Each nonzero size, followed by its description.
+fn sizes(entries: &[(u64, &str)]) -> Vec<String> {
+    let nonzero = entries.iter().filter(|(bytes, _)| *bytes > 0);
+    nonzero.map(|(bytes, text)| format!("{} {text}", format_bytes(*bytes))).collect()
+}
+
+fn replaces_note(policy: &PolicyName, replaces: &BTreeSet<PolicyName>) -> Option<Note> {
+    let names = Vec::from_iter(replaces.iter().map(PolicyName::as_str)).join(", ");
+    let text = format!("{names}, permanently: stored and new objects follow the goal of {policy}");
+    (!replaces.is_empty()).then(|| note("replaces", text, None))
+}
+
+/// `action` precedes the options that would cover the omitted policies.
+fn omits_note(omits: &BTreeMap<PolicyName, u64>, action: &str) -> Option<Note> {
+    let describe = |(name, bytes): (_, &u64)| format!("{} under {name}", format_bytes(*bytes));
+    let text = Vec::from_iter(omits.iter().map(describe)).join(", ");
+    let flags = Vec::from_iter(omits.keys().map(|name| format!("--include {name}"))).join(" ");
+    (!omits.is_empty()).then(|| note("omits", text, format!("to cover them, {action} {flags}")))
+}
+
+fn metadata_note(voters: usize) -> Option<Note> {
+    let text = "one node holds it, so only a backup protects it against the loss of that disk";
+    (voters < 2).then(|| note("metadata", text.to_owned(), None))
+}

@@ -1,0 +1,81 @@
+//! Redundancy goals: which ones the hardware allows, the plan for setting one, and whether one is met.
+
+mod hardware;
+mod plan;
+mod status;
+
+pub use plan::{GoalPlan, GoalRequest};
+pub use status::GoalStatus;
+
+use crate::{Survey, leaders};
+use model::{
+    Class, DataKind, Failures, Goal, GoalCount, Goals, Method, PolicyName, StoredData, WorkerId,
+};
+use std::collections::BTreeMap;
+
+/// The policy of a goal for which the operator names none.
+pub(crate) const STANDARD: &str = "STANDARD";
+
+/// The options of `cairn redundancy set` that select a goal.
+pub(crate) fn goal_flags(policy: &PolicyName, Failures { hosts, disks }: Failures) -> String {
+    let flags = format!("--host-failures {hosts} --disk-failures {disks}");
+    if policy.as_str() == STANDARD { flags } else { format!("{flags} --policy {policy}") }
+}
+
+/// Whether data that survives `first` also survives `second`. A lost disk does no more harm than the loss of its host.
+pub(crate) fn implies(first: Failures, second: Failures) -> bool {
+    let total = |failures: Failures| failures.hosts.saturating_add(failures.disks);
+    first.hosts >= second.hosts && total(first) >= total(second)
+}
+
+impl Survey {
+    /// The newest goals that any partition's leader knows.
+    pub(crate) fn goals(&self) -> Goals {
+        let known = self.partitions.values().map(|report| &report.goals);
+        let newest = known.max_by_key(|goals| goals.goals.iter().map(|goal| goal.epoch).max());
+        newest.cloned().unwrap_or_default()
+    }
+
+    fn stored(&self) -> impl Iterator<Item = &StoredData> + Clone {
+        self.censuses().flat_map(|census| &census.stored)
+    }
+
+    /// The data of objects, without open uploads.
+    fn object_data(&self) -> impl Iterator<Item = &StoredData> + Clone {
+        self.stored().filter(|data| data.kind != DataKind::Upload)
+    }
+
+    /// The bytes of each policy in a volume class that neither `goal` nor another goal covers.
+    fn omitted_by(&self, goal: &Goal, class: Option<&Class>) -> BTreeMap<PolicyName, u64> {
+        let (goals, mut omitted) = (self.goals(), BTreeMap::new());
+        for data in self.object_data().filter(|data| self.map.classes.get(&data.policy) == class) {
+            if !goal.covers(&data.policy) && goals.covering(&data.policy).is_none() {
+                *omitted.entry(data.policy.clone()).or_default() += data.bytes;
+            }
+        }
+        omitted
+    }
+
+    /// The time that re-encoding needs at its rate limit. Each node converts the partitions that it leads.
+    fn rewrite_seconds(&self, goal: &Goal, method: Method, class: Option<&Class>) -> Option<u64> {
+        let (leaders, mut bytes_by_node) = (leaders(&self.nodes), BTreeMap::<_, u64>::new());
+        for (id, report) in &self.partitions {
+            let data = report.census.iter().flat_map(|census| &census.stored);
+            *bytes_by_node.entry(leaders.get(id).map(|leader| leader.0)).or_default() +=
+                GoalCount::of(data, goal, method, class).rewrite_bytes;
+        }
+        bytes_by_node.into_values().max()?.checked_div(self.settings.rate(WorkerId::Reencode))
+    }
+
+    /// A goal whose code fits the cluster now, but not without these volumes.
+    pub(crate) fn goal_that_needs(&self, ids: &[model::VolumeId]) -> Option<Goal> {
+        self.goals().goals.into_iter().find(|goal| {
+            let Ok(policy) = self.map.policy(&goal.policy) else { return false };
+            let fits_without = |ids| {
+                let hardware = self.hardware(self.map.classes.get(&goal.policy), ids);
+                hardware.assess(goal.failures, policy.method).is_some()
+            };
+            fits_without(&[]) && !fits_without(ids)
+        })
+    }
+}

@@ -1,0 +1,263 @@
+//! The effect of a goal, before it is set.
+
+use super::{STANDARD, goal_flags, hardware::Hardware, implies};
+use crate::{Survey, domain, health::is_target, volumes_in};
+use model::{
+    Class, Error, ErrorKind, Failures, Goal, GoalCount, Goals, Method, Policy, PolicyName, Subject,
+    Volume, VolumeId, WorkerId,
+};
+use serde::Serialize;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The goal that an operator asks for. The default asks for a recommendation for the default policy.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct GoalRequest {
+    /// The failures to survive; `None` for a recommendation.
+    pub failures: Option<Failures>,
+    /// The policy, which is created if necessary. `None` is `STANDARD`, whose first goal replaces the default policy.
+    pub policy: Option<PolicyName>,
+    /// The volume class. `None` keeps the policy's class, and `Some(None)` selects the volumes without a class.
+    pub class: Option<Option<Class>>,
+    /// The hosts, racks, sites and volume IDs that will leave the cluster.
+    pub without: Vec<String>,
+    /// Further policies that the goal replaces.
+    pub include: Vec<PolicyName>,
+    /// Whether volumes on one device count as separate disks.
+    pub force: bool,
+}
+
+/// The effect of setting a goal. Sizes are bytes of object data, unless they are said to be disk space.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct GoalPlan {
+    /// The goal's policy.
+    pub policy: PolicyName,
+    /// The failures to survive.
+    pub failures: Failures,
+    /// The failures of the policy's present goal.
+    pub previous: Option<Failures>,
+    /// The chosen code.
+    pub method: Method,
+    /// The policy's chunk size, in blocks.
+    pub chunk_blocks: u32,
+    /// The most chunks of a metachunk that one host may hold.
+    pub chunks_per_host: usize,
+    /// Whether writes continue after the failures.
+    pub keeps_quorum: bool,
+    /// The volume class.
+    pub class: Option<Class>,
+    /// Whether the policy becomes the default.
+    pub make_default: bool,
+    /// The policies that are aliases of `policy` afterwards.
+    pub replaces: BTreeSet<PolicyName>,
+    /// The size of the other policies in the volume class that have no goal.
+    pub omits: BTreeMap<PolicyName, u64>,
+    /// The size of the objects that the goal covers.
+    pub bytes: u64,
+    /// The disk losses that their weakest survives now, after the loss of 0, 1 and 2 hosts; negative if it is lost.
+    pub margins: Option<[i32; 3]>,
+    /// The data that gets another code or volume class.
+    pub bytes_to_rewrite: u64,
+    /// The data that only needs some chunks moved or repaired.
+    pub bytes_to_move: u64,
+    /// The data that survives the loss of more disks or more hosts now than afterwards.
+    pub weakened_bytes: u64,
+    /// The hard links and snapshots that get their own copy.
+    pub linked_bytes: u64,
+    /// The disk space of rewritten packs, which is freed only after `pack_grace`.
+    pub old_pack_bytes: u64,
+    /// The disk space that the objects use now.
+    pub stored_before: u64,
+    /// The disk space that they use afterwards.
+    pub stored_after: u64,
+    /// The disk space of the volumes.
+    pub capacity: u64,
+    /// The data that the volumes can hold in this code.
+    pub usable: u64,
+    /// The rate limit of re-encoding, per second and metadata node; 0 is unlimited.
+    pub rate: u64,
+    /// The duration at that rate.
+    pub seconds: Option<u64>,
+    /// The volumes that the plan counts on, but that are down or locked.
+    pub unavailable: Vec<VolumeId>,
+    /// The number of voting metadata nodes.
+    pub voters: usize,
+    /// The epoch of the cluster map for which the plan is valid.
+    pub epoch: u64,
+}
+
+impl GoalPlan {
+    /// Whether the plan lowers the present goal, or the redundancy of stored data.
+    pub fn weakens(&self) -> bool {
+        self.weakened_bytes > 0
+            || self.previous.is_some_and(|previous| !implies(self.failures, previous))
+    }
+}
+
+impl Survey {
+    /// The effect of setting a goal. The survey must have the status of the nodes.
+    ///
+    /// # Errors
+    /// A conflict if the goal is impossible. The message names what is missing, and the nearest possible goal.
+    pub fn goal_plan(&self, request: &GoalRequest) -> Result<GoalPlan, Error> {
+        self.check_ready_for_goals()?;
+        let goals = self.goals();
+        let (mut goal, base) = self.draft_goal(request, &goals)?;
+        let previous = goals.covering(&goal.policy).map(|goal| goal.failures);
+        let class = request.class.as_ref().map_or(self.map.classes.get(&base.name), Option::as_ref);
+        self.check_class(class)?;
+        let hardware = self.hardware(class, &self.volumes_named(&request.without)?);
+        goal.failures = request
+            .failures
+            .or_else(|| recommendation(&hardware, &goal, previous, base.method))
+            .unwrap_or_default();
+        let failures = goal.failures;
+        let code = hardware.code_for(&goal, base.method).map_err(|missing| {
+            let possible = match hardware.nearest(&goal, base.method) {
+                Some(nearest) => format!("Possible now: {}", goal_flags(&goal.policy, nearest)),
+                None => "Add disks first".to_owned(),
+            };
+            conflict(format!("this goal needs {missing}. {possible}"))
+        })?;
+        if failures.disks > 0 && !request.force && hardware.shares_disks() {
+            return Err(conflict(format!(
+                "some volumes share a disk, so objects may not survive the loss of {failures}. Give each \
+                 volume its own disk, or pass --force to count volumes as disks"
+            )));
+        }
+
+        let method = code.method;
+        let count = GoalCount::of(self.stored(), &goal, method, class);
+        let encoded =
+            self.object_data().filter(|data| data.method.is_some() && goal.covers(&data.policy));
+        let fatal_hosts = (1..=Failures::MAX_HOSTS)
+            .find(|&hosts| hardware.assess(Failures { hosts, disks: 0 }, method).is_none());
+        let weakened = encoded.clone().filter(|data| {
+            data.method.is_some_and(|old| old.parity() > method.parity())
+                || fatal_hosts.is_some_and(|hosts| data.margins[usize::from(hosts)] >= 0)
+        });
+        let lowest = |a: [i32; 3], b: [i32; 3]| [0, 1, 2].map(|hosts| a[hosts].min(b[hosts]));
+        let unavailable = hardware.volumes.iter().filter(|volume| !is_target(volume));
+        Ok(GoalPlan {
+            failures,
+            previous,
+            method,
+            chunk_blocks: base.chunk_blocks,
+            chunks_per_host: failures.chunks_per_host(method).unwrap_or(method.width()),
+            keeps_quorum: code.keeps_quorum,
+            class: class.cloned(),
+            make_default: goal.covers(&self.map.default_policy),
+            omits: self.omitted_by(&goal, class),
+            bytes: count.bytes,
+            margins: encoded.map(|data| data.margins).reduce(lowest),
+            bytes_to_rewrite: count.rewrite_bytes,
+            bytes_to_move: count.move_bytes,
+            weakened_bytes: weakened.map(|data| data.bytes).sum(),
+            linked_bytes: count.linked_bytes,
+            old_pack_bytes: count.old_pack_bytes,
+            stored_before: count.stored_bytes,
+            stored_after: count.stored_bytes_after,
+            capacity: hardware.capacity(),
+            usable: code.usable,
+            rate: self.settings.rate(WorkerId::Reencode),
+            seconds: self.rewrite_seconds(&goal, method, class),
+            unavailable: unavailable.map(|volume| volume.id).collect(),
+            voters: hardware.voters.len(),
+            epoch: self.map.epoch,
+            policy: goal.policy.clone(),
+            replaces: goal.replaces.clone(),
+        })
+    }
+
+    fn check_ready_for_goals(&self) -> Result<(), Error> {
+        let level = model::level::REENCODING;
+        if crate::leaders(&self.nodes).values().any(|(_, replica)| replica.level < level) {
+            return Err(Error::unavailable(format!(
+                "a redundancy goal needs feature level {level}: install this release on every metadata \
+                 node, then run `cairn cluster upgrade`"
+            )));
+        }
+        let message =
+            "the redundancy scan has not finished yet: try again, or see `cairn cluster health`";
+        if self.uncounted() > 0 { Err(Error::unavailable(message)) } else { Ok(()) }
+    }
+
+    /// The requested goal without its failures, and the policy whose code, class and chunk size it starts from.
+    pub(super) fn draft_goal(
+        &self,
+        request: &GoalRequest,
+        goals: &Goals,
+    ) -> Result<(Goal, &Policy), Error> {
+        let policy = request.policy.clone().map_or_else(|| STANDARD.parse(), Ok)?;
+        for name in request.include.iter().chain([&policy]) {
+            let owner = goals.resolve(name);
+            if owner != name && *owner != policy {
+                return Err(Error::invalid(format!(
+                    "the goal of policy {owner} has replaced {name}: name {owner} instead"
+                )));
+            }
+        }
+        let default = self.map.policy(goals.resolve(&self.map.default_policy))?;
+        let mut base = self.map.policy(&policy).unwrap_or(default);
+        let mut covered = BTreeSet::from([&policy]);
+        if policy.as_str() == STANDARD && goals.covering(&policy).is_none() {
+            base = default;
+            covered.insert(&default.name);
+            let small = default.small.iter().map(|small| &small.policy);
+            covered.extend(small.filter(|name| goals.covering(name).is_none()));
+        }
+        for name in &request.include {
+            covered.insert(&self.map.policy(name)?.name);
+        }
+        let aliases =
+            covered.iter().filter_map(|name| goals.covering(name)).flat_map(|goal| &goal.replaces);
+        let names = aliases.chain(covered.iter().copied());
+        let replaces = names.filter(|name| **name != policy).cloned().collect();
+        let (failures, epoch) = (Failures::default(), self.map.epoch);
+        Ok((Goal { policy: policy.clone(), failures, replaces, epoch }, base))
+    }
+
+    pub(super) fn check_class(&self, class: Option<&Class>) -> Result<(), Error> {
+        let name = class.map_or("none".to_owned(), ToString::to_string);
+        let problem = match self.pool(class).next().map(Volume::is_remote) {
+            Some(false) => return Ok(()),
+            Some(true) => "is at a provider, whose redundancy Cairn does not control",
+            None => "has no volumes",
+        };
+        Err(Error::invalid(format!(
+            "the volume class {name} {problem}: choose a class of disks with --volume-class; \
+             `cairn volume list` shows them"
+        )))
+    }
+
+    /// The volumes that have these IDs, or are in these hosts, racks and sites.
+    fn volumes_named(&self, names: &[String]) -> Result<Vec<VolumeId>, Error> {
+        let mut ids = Vec::new();
+        for name in names {
+            let numbered = self.volumes().find(|volume| volume.id.to_string() == *name);
+            match domain(&self.map, name) {
+                Ok(domain) => ids.extend(volumes_in(&self.map, &domain).map(|volume| volume.id)),
+                Err(error) => ids.push(numbered.ok_or(error)?.id),
+            }
+        }
+        Ok(ids)
+    }
+}
+
+/// The recommended goal. It gives up no more of the `previous` goal than the hardware requires.
+fn recommendation(
+    hardware: &Hardware<'_>,
+    goal: &Goal,
+    previous: Option<Failures>,
+    current: Method,
+) -> Option<Failures> {
+    let recommended = hardware.recommend(goal, current)?;
+    let kept =
+        previous.and_then(|failures| hardware.nearest(&Goal { failures, ..goal.clone() }, current));
+    Some(kept.filter(|kept| !implies(recommended, *kept)).unwrap_or(recommended))
+}
+
+fn conflict(message: String) -> Error {
+    Error::new(ErrorKind::Conflict, Subject::Policy, message)
+}

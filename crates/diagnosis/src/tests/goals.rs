@@ -1,0 +1,226 @@
+//! Tests of the plans, states and warnings of redundancy goals.
+
+use super::{map, nodes, volume};
+use crate::{GoalPlan, GoalRequest, Kind, Obstacle, Problem, Survey, Warning};
+use model::{
+    Administrative, Census, ClusterMap, DataKind, Drive, Error, Failures, Goal, Liveness, Method,
+    PartitionReport, Policy, StoredData, Upkeep, Volume, VolumeId,
+};
+use std::sync::Arc;
+
+const GIB: u64 = 1 << 30;
+
+/// Hosts with equal disks. The first three run the metadata nodes. Each of the two partitions has 100 GiB as three
+/// copies on one host.
+fn cluster(hosts: u32, disks: u32) -> Survey {
+    let on_host = |id: u32| Volume {
+        address: format!("10.0.1.{}:7000", id.div_ceil(disks)),
+        location: format!("host{}.v{id}", id.div_ceil(disks)).parse().unwrap(),
+        ..volume(id)
+    };
+    let map = ClusterMap {
+        volumes: (1..=hosts * disks).map(on_host).collect(),
+        policies: Policy::built_in(),
+        default_policy: "THREECOPIES".parse().unwrap(),
+        ..map()
+    };
+    let data = StoredData {
+        policy: map.default_policy.clone(),
+        method: Some(Method::Copies { copies: 3 }),
+        class: None,
+        kind: DataKind::Plain,
+        margins: [2, -1, -1],
+        objects: 10,
+        bytes: 100 * GIB,
+        stored_bytes: 300 * GIB,
+    };
+    let census = Census { epoch: map.epoch, stored: vec![data], ..Default::default() };
+    let report = |partition: &model::Partition| PartitionReport {
+        partition: partition.id,
+        census: Some(census.clone()),
+        current: true,
+        ..Default::default()
+    };
+    let partitions = map.partitions.iter().map(report).collect();
+    let mut survey = Survey::new(Arc::new(map), vec![Upkeep { partitions, ..Default::default() }]);
+    survey.nodes = nodes();
+    for replica in survey.nodes.iter_mut().flat_map(|node| &mut node.replicas) {
+        replica.level = model::level::REENCODING;
+    }
+    survey
+}
+
+fn map_of(survey: &mut Survey) -> &mut ClusterMap {
+    Arc::make_mut(&mut survey.map)
+}
+
+fn report_of(survey: &mut Survey) -> &mut PartitionReport {
+    survey.partitions.values_mut().next_back().unwrap()
+}
+
+fn data_of(report: &mut PartitionReport) -> &mut StoredData {
+    &mut report.census.as_mut().unwrap().stored[0]
+}
+
+fn plan(survey: &Survey, hosts: u8, disks: u8) -> Result<GoalPlan, Error> {
+    survey
+        .goal_plan(&GoalRequest { failures: Some(Failures { hosts, disks }), ..Default::default() })
+}
+
+/// The cluster after a goal was set and reached.
+fn with_goal(mut survey: Survey, hosts: u8, disks: u8) -> Survey {
+    let GoalPlan { policy, failures, replaces, epoch, method, .. } =
+        plan(&survey, hosts, disks).unwrap();
+    map_of(&mut survey).policies.push(Policy::new(policy.as_str(), method).unwrap());
+    map_of(&mut survey).default_policy = policy.clone();
+    let goal = Goal { policy, failures, replaces, epoch };
+    for report in survey.partitions.values_mut() {
+        report.goals.goals = vec![goal.clone()];
+        data_of(report).method = Some(method);
+        data_of(report).margins[usize::from(hosts)] = disks.into();
+    }
+    survey
+}
+
+fn warnings(survey: &Survey) -> Vec<&'static str> {
+    survey.warnings(&survey.health()).iter().map(Warning::kind).collect()
+}
+
+#[test]
+fn plan_has_the_code_the_space_and_the_work() {
+    let mut survey = cluster(3, 4);
+    data_of(report_of(&mut survey)).policy = "SINGLE".parse().unwrap();
+    let notes = plan(&survey, 1, 1).unwrap().advice().notes;
+    assert_eq!(
+        Vec::from_iter(notes.iter().map(|note| &*note.text)),
+        [
+            "100 GiB; the weakest objects survive the loss of 2 disks, but of no host",
+            "5 data + 4 parity, at most 3 on a host; writes continue after that loss",
+            "300 GiB -> 180 GiB of 12.0 TiB, which hold 6.67 TiB of objects",
+            "rewrites 100 GiB, weakest first: at least 35m 47s at 47.7 MiB/s per metadata node",
+            "THREECOPIES, permanently: stored and new objects follow the goal of STANDARD",
+            "100 GiB under SINGLE",
+        ]
+    );
+    let request = GoalRequest { include: vec!["SINGLE".parse().unwrap()], ..Default::default() };
+    let both = survey.goal_plan(&request).unwrap();
+    assert!(both.make_default && both.omits.is_empty() && both.bytes_to_rewrite == 200 * GIB);
+    assert_eq!(plan(&survey, 0, 0).unwrap().weakened_bytes, 100 * GIB);
+}
+
+#[test]
+fn equal_parity_that_no_longer_survives_a_host_is_weaker() {
+    let mut survey = cluster(3, 4);
+    assert!(!plan(&survey, 0, 2).unwrap().weakens());
+    data_of(report_of(&mut survey)).margins[1] = 1;
+    assert!(plan(&survey, 0, 2).unwrap().weakens() && !plan(&survey, 1, 1).unwrap().weakens());
+}
+
+#[test]
+fn refusal_names_what_is_missing_and_a_goal_that_is_accepted() {
+    let (mut one_machine, mut learners, mut full) = (cluster(3, 4), cluster(3, 4), cluster(3, 4));
+    map_of(&mut one_machine).nodes[1].address = "10.0.1.1:6001".into();
+    learners.nodes[1..].iter_mut().for_each(|node| node.replicas[0].state = "learner".into());
+    map_of(&mut full).volumes.iter_mut().for_each(|volume| volume.free = GIB);
+    for (survey, asked, missing, (hosts, disks)) in [
+        (cluster(3, 4), (2, 0), "5 metadata nodes on 5 hosts (the cluster has 3 on 3", (1, 1)),
+        (cluster(3, 1), (255, 255), "Cairn supports 5", (1, 1)),
+        (cluster(3, 1), (1, 2), "3 disks outside the largest host (the cluster has 2)", (1, 1)),
+        (cluster(1, 2), (0, 2), "3 disks (the cluster has 2)", (0, 1)),
+        (one_machine, (1, 1), "the cluster has 3 on 2 hosts", (0, 2)),
+        (learners, (1, 0), "the cluster has 1 on 1 host", (0, 1)),
+        (full, (0, 8), "more disk space", (0, 7)),
+    ] {
+        let message = plan(&survey, asked.0, asked.1).unwrap_err().message;
+        let possible = format!("Possible now: --host-failures {hosts} --disk-failures {disks}");
+        assert!(message.contains(missing) && message.ends_with(&possible), "{message}");
+        plan(&survey, hosts, disks).unwrap();
+    }
+}
+
+#[test]
+fn shared_devices_providers_and_old_levels_are_refused() {
+    let mut survey = cluster(3, 2);
+    for volume in &mut map_of(&mut survey).volumes {
+        volume.standing.drive = Some(Drive { device: "8:0".into(), ..Default::default() });
+    }
+    assert!(plan(&survey, 1, 1).unwrap_err().message.contains("--force"));
+    plan(&survey, 1, 0).unwrap();
+    map_of(&mut survey).volumes.iter_mut().for_each(|volume| volume.standing.kind.remote = true);
+    assert!(plan(&survey, 1, 0).unwrap_err().message.contains("provider"));
+    survey.nodes[0].replicas[1].level = 11;
+    assert!(plan(&survey, 1, 0).unwrap_err().message.contains("cairn cluster upgrade"));
+}
+
+#[test]
+fn recommendation_follows_the_hardware_and_keeps_a_stronger_goal() {
+    for (survey, hosts, disks) in [
+        (cluster(1, 1), 0, 0),
+        (cluster(1, 2), 0, 1),
+        (cluster(1, 6), 0, 2),
+        (cluster(3, 1), 1, 1),
+        (with_goal(cluster(3, 4), 0, 1), 1, 1),
+        (with_goal(cluster(3, 4), 1, 2), 1, 2),
+    ] {
+        let plan = survey.goal_plan(&GoalRequest::default()).unwrap();
+        assert_eq!(plan.failures, Failures { hosts, disks });
+    }
+}
+
+#[test]
+fn any_doubt_withdraws_goal_met() {
+    let met = with_goal(cluster(3, 4), 1, 1);
+    assert!(met.goal_statuses()[0].done && warnings(&met).is_empty());
+    let doubts: [fn(&mut Survey); 10] = [
+        |survey| data_of(report_of(survey)).margins[1] = 0,
+        |survey| report_of(survey).current = false,
+        |survey| report_of(survey).counting = true,
+        |survey| report_of(survey).weakened = true,
+        |survey| report_of(survey).goals.goals[0].epoch += 1,
+        |survey| drop(survey.partitions.pop_first()),
+        |survey| drop(survey.nodes.pop()),
+        |survey| map_of(survey).epoch += 1,
+        |survey| map_of(survey).volumes[0].liveness = Liveness::Down,
+        |survey| survey.problems.push(Problem { kind: Kind::Recovering, text: String::new() }),
+    ];
+    for (index, doubt) in doubts.iter().enumerate() {
+        let mut survey = met.clone();
+        doubt(&mut survey);
+        let status = &survey.goal_statuses()[0];
+        assert!(!status.met && status.advice().verdict.starts_with("Goal not"), "{index}");
+    }
+}
+
+#[test]
+fn warnings_follow_growth_and_shrinking() {
+    let mut survey = cluster(3, 4);
+    assert!(warnings(&survey).is_empty());
+    map_of(&mut survey).default_policy = "SINGLE".parse().unwrap();
+    assert_eq!(warnings(&survey), ["stronger_goal"]);
+
+    let mut survey = with_goal(cluster(1, 3), 0, 2);
+    map_of(&mut survey).volumes = cluster(3, 4).map.volumes.clone();
+    assert_eq!(warnings(&survey), ["stronger_goal", "cheaper_code"]);
+
+    let mut survey = with_goal(cluster(3, 4), 1, 1);
+    assert_eq!(survey.drain_plan(&[VolumeId(1)]).obstacle, None);
+    let obstacle = survey.drain_plan(&[VolumeId(1), VolumeId(2)]).obstacle;
+    assert!(matches!(obstacle, Some(Obstacle::Goal { .. })));
+    for volume in &mut map_of(&mut survey).volumes[..2] {
+        volume.administrative = Administrative::Out;
+    }
+    *data_of(report_of(&mut survey)) = data_of(report_of(&mut cluster(3, 4))).clone();
+    assert_eq!(warnings(&survey), ["below_goal", "goal_unreachable"]);
+    report_of(&mut survey).goals.restored_epoch = 100;
+    assert_eq!(warnings(&survey), ["below_goal", "reencode_stuck", "goal_unreachable"]);
+}
+
+#[test]
+fn slightly_better_code_is_not_worth_a_rewrite() {
+    let mut survey = with_goal(cluster(1, 9), 0, 2);
+    let larger = cluster(1, 20);
+    map_of(&mut survey).volumes = larger.map.volumes.clone();
+    let kept = plan(&survey, 0, 2).unwrap();
+    assert_ne!(kept.method, plan(&larger, 0, 2).unwrap().method);
+    assert_eq!(kept.bytes_to_rewrite, 0);
+}
