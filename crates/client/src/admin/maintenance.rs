@@ -13,7 +13,7 @@ use futures::{
 };
 use model::{
     Administrative, ErrorKind, Garbage, PartitionId, Subject, VolumeId, Worker, WorkerChange,
-    WorkerSetting, level,
+    WorkerId, WorkerSetting, level,
 };
 use proto::v1::{
     self, mark_volume_request::Mark, set_worker_request::Value, upkeep_client::UpkeepClient,
@@ -29,7 +29,21 @@ impl Cluster {
         worker: Worker,
         change: WorkerChange,
     ) -> Result<WorkerSetting, Error> {
-        change.of_settings(worker).check(worker)?;
+        self.configure_worker(worker.into(), change).await
+    }
+
+    /// Like [`Self::set_worker`], also for the workers that [`Worker`] cannot name.
+    #[boxed]
+    pub async fn configure_worker(
+        &self,
+        worker: WorkerId,
+        change: WorkerChange,
+    ) -> Result<WorkerSetting, Error> {
+        let (settings, level) = match worker.released() {
+            Some(worker) => (change.of_settings(worker), level::MAINTENANCE),
+            None => (change, level::REENCODING),
+        };
+        settings.check_for(worker)?;
         let request = v1::SetWorkerRequest {
             request_id: self.metadata.request_id(),
             worker: worker.to_string(),
@@ -38,15 +52,9 @@ impl Cluster {
             period_seconds: change.period_seconds.map(|value| Value { value }),
             run: change.run,
         };
-        let response = call!(
-            self.metadata,
-            DIRECTORY,
-            Write,
-            UpkeepClient::set_worker,
-            request,
-            level::MAINTENANCE
-        )
-        .await?;
+        let response =
+            call!(self.metadata, DIRECTORY, Write, UpkeepClient::set_worker, request, level)
+                .await?;
         Ok(response.setting.as_ref().map(proto::convert::setting_from).unwrap_or_default())
     }
 

@@ -112,6 +112,12 @@ impl Cluster {
             return Err(error);
         }
         let (statuses, mut survey) = (statuses?, Survey::new(map, reports));
+        // A partition's leader may not know a goal yet that was just set.
+        if let Some((_, goals)) =
+            self.metadata.known_map_and_goals().filter(|(map, _)| map.epoch == survey.map.epoch)
+        {
+            survey.partitions.values_mut().for_each(|report| report.goals = (*goals).clone());
+        }
         survey.problems = problems(&survey.map, &statuses);
         survey.nodes = statuses.into_iter().filter_map(|report| report.status.ok()).collect();
         Ok(survey)
