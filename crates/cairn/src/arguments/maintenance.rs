@@ -3,7 +3,7 @@
 use super::ConnectionArgs;
 use crate::config::{RateSetting, TimeSpan};
 use clap::{Args, Subcommand};
-use model::Worker;
+use model::WorkerId;
 use std::str::FromStr;
 
 /// `cairn cluster health`.
@@ -48,7 +48,8 @@ pub enum WorkerAction {
     #[command(after_help = "\
 For repair, moves and scrub, the rate is in bytes per second per volume. For census (the
 redundancy scan) and comparison (garbage collection), it is in chunks per second per metadata
-node. For removal, the period is how long a volume must have been down.
+node, and for reencode in bytes of objects per second per metadata node. For removal, the period
+is how long a volume must have been down.
 
 Examples:
   cairn worker set scrub --period 60d
@@ -59,7 +60,7 @@ Examples:
     #[command(after_help = "Example: cairn worker run comparison --wait 1h")]
     Run {
         /// Worker: backup, census (redundancy scan), comparison (garbage collection) or scrub
-        worker: Worker,
+        worker: WorkerId,
         /// Wait up to this long for the pass to finish; fail on timeout
         #[arg(long, value_name = "TIME")]
         wait: Option<TimeSpan>,
@@ -70,7 +71,7 @@ Examples:
 #[derive(Debug, Args)]
 pub struct WorkerSettings {
     /// Worker name, as shown by `cairn worker list`
-    pub worker: Worker,
+    pub worker: WorkerId,
     /// Pause the worker for this long, at most 7d
     #[arg(long, value_name = "TIME", required_unless_present_any = ["resume", "rate", "period"])]
     pub pause: Option<TimeSpan>,

@@ -7,29 +7,36 @@ use crate::{
     failure::{Exit, usage},
     output::{Output, Table, printable, time},
 };
-use client::{Cluster, Survey, Worker, WorkerChange, WorkerHealth};
+use client::{Cluster, Survey, Worker, WorkerChange, WorkerHealth, WorkerId};
 
 pub async fn run(command: WorkerCommand, output: Output) -> anyhow::Result<Exit> {
     let cluster = session::open(&command.access, output).await?.cluster();
     let (survey, selected_worker) = match command.action {
         WorkerAction::List => (cluster.survey().await?, None),
         WorkerAction::Set(settings) => (set(&cluster, &settings).await?, Some(settings.worker)),
-        WorkerAction::Run { worker: Worker::Moves, .. } => {
+        WorkerAction::Run { worker: WorkerId::Moves, .. } => {
             return Err(usage!("to start the moves worker, run `cairn rebalance`"));
         }
         WorkerAction::Run { worker, wait } => {
+            let worker = worker
+                .released()
+                .ok_or_else(|| usage!("the {worker} worker starts by itself when it has work"))?;
             let survey = request_pass(&cluster, worker, wait, output).await?;
             if wait.is_some() && worker == Worker::Comparison {
                 check_no_volume_skipped(&survey)?;
             }
-            (survey, Some(worker))
+            (survey, Some(worker.into()))
         }
     };
-    let mut workers = survey.worker_health();
-    workers.retain(|health| {
-        selected_worker.is_none_or(|selected_worker| health.worker == selected_worker)
-    });
-    output.list(&workers, |workers| table(workers, survey.time))?;
+    let mut workers = survey.all_workers();
+    workers.retain(|(id, _)| selected_worker.is_none_or(|selected| *id == selected));
+    let mut views = Vec::new();
+    for (id, health) in &workers {
+        let mut view = serde_json::to_value(health)?;
+        view["worker"] = id.name().into();
+        views.push(view);
+    }
+    output.list(&views, |_| table(&workers, survey.time))?;
     Ok(Exit::Ok)
 }
 
@@ -53,10 +60,10 @@ async fn set(cluster: &Cluster, settings: &WorkerSettings) -> anyhow::Result<Sur
         period_seconds: settings.period.map(|period| period.0.map(|span| span.0.as_secs())),
         run: false,
     };
-    let setting = cluster.set_worker(settings.worker, change).await?;
+    let setting = cluster.configure_worker(settings.worker, change).await?;
     // The responding node may not have applied the change yet.
     let mut survey = cluster.survey().await?;
-    survey.settings.0.insert(settings.worker, setting);
+    survey.settings.set(settings.worker, setting);
     Ok(survey)
 }
 
@@ -76,7 +83,7 @@ pub async fn request_pass(
     let setting =
         cluster.set_worker(worker, WorkerChange { run: true, ..Default::default() }).await?;
     let with_request = |mut survey: Survey| {
-        survey.settings.0.entry(worker).or_default().requested = setting.requested;
+        survey.settings.set(worker, setting);
         survey
     };
     let pending_reason = |survey: &Survey| {
@@ -92,13 +99,13 @@ pub async fn request_pass(
     }))
 }
 
-fn table(workers: &[WorkerHealth], now: u64) -> String {
+fn table(workers: &[(WorkerId, WorkerHealth)], now: u64) -> String {
     let mut table =
         Table::new(&["WORKER", "STATE", ">PASS", ">RATE", ">LIMIT", ">PERIOD", "LAST PASS"]);
-    for health in workers {
+    for (id, health) in workers {
         let period =
             health.period_seconds.map(time::format_duration).unwrap_or_default().replace(" 0h", "");
-        let (name, last) = (health.worker.to_string(), health.last_pass(now).unwrap_or_default());
+        let (name, last) = (id.to_string(), health.last_pass(now).unwrap_or_default());
         table.row([
             name,
             health.state(now),
@@ -109,8 +116,8 @@ fn table(workers: &[WorkerHealth], now: u64) -> String {
             last,
         ]);
     }
-    let error_line = |health: &WorkerHealth| {
-        Some(format!("\n{}: {}", health.worker, printable(health.trouble.as_ref()?)))
+    let error_line = |(id, health): &(WorkerId, WorkerHealth)| {
+        Some(format!("\n{id}: {}", printable(health.trouble.as_ref()?)))
     };
     table.render() + &workers.iter().filter_map(error_line).collect::<String>()
 }
