@@ -103,6 +103,22 @@ Example: cairn object make-current photos 2026/cat.jpg --version 176722560000000
         #[arg(long, value_name = "TIME")]
         until: Option<String>,
     },
+    /// Re-encode a version with another storage policy
+    #[command(after_help = "\
+The servers rewrite the data in the background. The version stays readable, and keeps its number,
+time, ETag, lock and encryption. To convert all objects, use `cairn redundancy set`.
+
+Example: cairn object change-policy photos 2026/cat.jpg THREECOPIES --wait 10m")]
+    ChangePolicy {
+        #[command(flatten)]
+        object: ObjectArgs,
+        /// New policy, as shown by `cairn policy list`
+        policy: model::PolicyName,
+        /// Wait up to this long for the change; on timeout the command fails and the change stays
+        /// queued
+        #[arg(long, value_name = "TIME")]
+        wait: Option<TimeSpan>,
+    },
     /// Protect a version from deletion and change, with a retention period or a legal hold
     Lock(LockArgs),
     /// Remove the retention period or the legal hold of a version
@@ -211,6 +227,7 @@ impl ObjectAction {
             | Self::Explain(object)
             | Self::Repair { object, .. }
             | Self::MakeCurrent { object, .. }
+            | Self::ChangePolicy { object, .. }
             | Self::Lock(LockArgs { object, .. })
             | Self::Unlock(UnlockArgs { object, .. })
             | Self::Set { object, .. }
@@ -236,6 +253,7 @@ impl ObjectAction {
             | Self::Explain(object)
             | Self::Repair { object, .. }
             | Self::MakeCurrent { object, .. }
+            | Self::ChangePolicy { object, .. }
             | Self::Lock(LockArgs { object, .. })
             | Self::Unlock(UnlockArgs { object, .. })
             | Self::Set { object, .. }

@@ -1,5 +1,6 @@
 //! `cairn object`.
 
+mod change_policy;
 mod delete;
 mod explain;
 mod get;
@@ -77,6 +78,9 @@ pub async fn run(command: ObjectCommand, output: Output) -> anyhow::Result<Exit>
         ObjectAction::List(args) => list::run(&context, &args).await,
         ObjectAction::MakeCurrent { object, until } => {
             make_current::run(&context, &object, until.as_deref()).await
+        }
+        ObjectAction::ChangePolicy { object, policy, wait } => {
+            change_policy::run(&context, &object, policy, wait).await
         }
         ObjectAction::Lock(args) => lock::lock(&context, args).await,
         ObjectAction::Unlock(args) => lock::unlock(&context, args).await,
