@@ -4,4 +4,5 @@ mod commands;
 mod directories;
 mod errors;
 mod json_output;
+mod redundancy;
 mod user_input;

@@ -13,6 +13,7 @@ mod members;
 mod object;
 mod ready;
 mod recovery;
+mod redundancy;
 mod transfer;
 mod user;
 
@@ -45,6 +46,7 @@ pub use recovery::{
     BackupAction, BackupCommand, NewNode, RecoveryAction, RecoveryCommand, RescueCommand,
     RestoreCommand,
 };
+pub use redundancy::{GoalArgs, RedundancyAction, RedundancyCommand};
 pub use transfer::{GetArgs, PutArgs, RangeArg};
 pub use user::{ConsoleCommand, UserAccess, UserAction, UserCommand, UserKeyArgs, UserSelector};
 
@@ -127,6 +129,8 @@ pub enum Command {
     Object(ObjectCommand),
     /// Show cluster status and data health; finish an upgrade
     Cluster(ClusterCommand),
+    /// Set the failures that objects must survive
+    Redundancy(RedundancyCommand),
     /// List, drain, rebuild and remove volumes (disks)
     Volume(VolumeCommand),
     /// Drain, pause, rebuild or remove all volumes of a host

@@ -17,7 +17,7 @@ use crate::{
     failure::{Exit, usage},
     output::{self, Output},
 };
-use admin::{cluster, garbage, host, join, member, moves, policy, volume, worker};
+use admin::{cluster, garbage, host, join, member, moves, policy, redundancy, volume, worker};
 use auth::{console, key, secret, user};
 use clap::CommandFactory;
 use data::{account, container, object};
@@ -30,6 +30,7 @@ pub async fn run(command: Command, output: Output) -> anyhow::Result<Exit> {
         Command::Container(command) => return container::run(command, output).await,
         Command::Object(command) => return object::run(command, output).await,
         Command::Cluster(command) => return cluster::run(command, output).await,
+        Command::Redundancy(command) => return redundancy::run(command, output).await,
         Command::Volume(command) => return volume::run(command, output).await,
         Command::Host(command) => return host::run(command, output).await,
         Command::Rebalance(command) => return moves::rebalance(command, output).await,

@@ -115,9 +115,15 @@ pub async fn join(command: JoinCommand, output: Output) -> anyhow::Result<()> {
         transport::write_private(&config, &format!("{role_settings}\n{}", welcome.settings))
     });
     write_result.context("the token has been used: empty the directory, and create a new token")?;
-    Ok(output.show(&JoinView { role, config, secret }, |joined| {
+    output.show(&JoinView { role, config, secret }, |joined| {
         format!("This machine has the cluster's secret and settings. Start it with:\n  cairn {} --config {}", role.name(), shell_quote(&joined.config))
-    })?)
+    })?;
+    if role != MachineRole::Gateway {
+        output.note(
+            "Once all new machines run, let the stored objects use them. As an operator, run:\n  cairn redundancy set",
+        );
+    }
+    Ok(())
 }
 
 /// Builds the section of `cairn.toml` for the joining daemon's role, such as `[chunk]`.

@@ -9,6 +9,7 @@ pub mod member;
 pub mod moves;
 pub mod policy;
 mod rebuild;
+pub mod redundancy;
 pub mod volume;
 mod wipe;
 pub mod worker;

@@ -6,7 +6,7 @@ use crate::{
     failure::usage,
     output::{Output, Table, words},
 };
-use model::{ClusterMap, Policy, SmallObjects};
+use model::{ClusterMap, Goals, Policy, PolicyName, SmallObjects};
 use serde::Serialize;
 
 /// A policy, for `--json`.
@@ -16,13 +16,17 @@ struct PolicyView<'a> {
     policy: &'a Policy,
     default: bool,
     class: Option<&'a model::Class>,
+    /// The policy whose goal has replaced this one. The other fields then describe only objects that are not
+    /// re-encoded yet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    replaced_by: Option<&'a PolicyName>,
 }
 
 pub async fn run(command: PolicyCommand, output: Output) -> anyhow::Result<()> {
     let client = session::open(&command.access, output).await?;
     match command.action {
         PolicyAction::List => {
-            let map = client.cluster().map().await?;
+            let (map, goals) = client.map_and_goals().await?;
             let default = |policy: &Policy| policy.name == map.default_policy;
             let views: Vec<_> = map
                 .policies
@@ -31,9 +35,10 @@ pub async fn run(command: PolicyCommand, output: Output) -> anyhow::Result<()> {
                     policy: p,
                     default: default(p),
                     class: map.classes.get(&p.name),
+                    replaced_by: Some(goals.resolve(&p.name)).filter(|name| **name != p.name),
                 })
                 .collect();
-            output.list(&views, |views| table(views, &map))?;
+            output.list(&views, |views| table(views, &map, &goals))?;
         }
         PolicyAction::Set {
             policy,
@@ -71,20 +76,29 @@ pub async fn run(command: PolicyCommand, output: Output) -> anyhow::Result<()> {
             let map = cluster.map().await?;
             let (default, class) =
                 (map.default_policy == policy.name, map.classes.get(&policy.name));
-            output.show(&PolicyView { policy: &policy, default, class }, |_| {
-                let policy_label = if default { "the default policy" } else { "policy" };
-                let class_suffix =
-                    class.map(|class| format!(" on volumes of class {class}")).unwrap_or_default();
-                format!("{policy_label} {} is now {}{class_suffix}", policy.name, policy.method)
-            })?;
+            output.show(
+                &PolicyView { policy: &policy, default, class, replaced_by: None },
+                |_| {
+                    let policy_label = if default { "the default policy" } else { "policy" };
+                    let class_suffix = class
+                        .map(|class| format!(" on volumes of class {class}"))
+                        .unwrap_or_default();
+                    format!("{policy_label} {} is now {}{class_suffix}", policy.name, policy.method)
+                },
+            )?;
         }
     }
     Ok(())
 }
 
-fn table(views: &[PolicyView<'_>], map: &ClusterMap) -> String {
+fn table(views: &[PolicyView<'_>], map: &ClusterMap, goals: &Goals) -> String {
     let mut table = Table::new(&["POLICY", "METHOD", ">CHUNK", "SMALL OBJECTS", "NOTE"]);
-    for PolicyView { policy, default, class } in views {
+    for PolicyView { policy, default, class, replaced_by } in views {
+        if let Some(name) = replaced_by {
+            let note = format!("{}replaced by {name}", if *default { "default; " } else { "" });
+            table.row([policy.name.as_str(), "", "", "", &note].map(str::to_owned));
+            continue;
+        }
         let volume_count = map.pool(*class).iter().filter(|v| v.exists()).count();
         let chunk = u64::from(policy.chunk_blocks) * model::BLOCK_BYTES;
         let small = policy.small.as_ref();
@@ -94,6 +108,7 @@ fn table(views: &[PolicyView<'_>], map: &ClusterMap) -> String {
             notes.push("default".to_owned());
         }
         notes.extend(class.map(|class| format!("class {class}")));
+        notes.extend(goals.covering(&policy.name).map(|goal| format!("goal: {}", goal.failures)));
         let width = policy.method.width();
         if width > volume_count {
             notes.push(format!("needs {width} volumes, has {volume_count}"));

@@ -6,14 +6,20 @@ use std::io::{self, IsTerminal, Write};
 
 /// Shows `warning` and fails unless the user agrees. Does nothing unless run interactively.
 pub async fn require(warning: String, yes: bool, output: Output) -> anyhow::Result<()> {
+    let answer = ask(format!("{warning}\nContinue?"), yes, output).await?;
+    anyhow::ensure!(answer != Some(false), "cancelled: nothing was deleted");
+    Ok(())
+}
+
+/// Whether the user agrees to `question`. `None` unless run interactively.
+pub async fn ask(question: String, yes: bool, output: Output) -> anyhow::Result<Option<bool>> {
     let terminals = [io::stdin().is_terminal(), output::stderr_is_terminal()];
     if !should_prompt(terminals, yes, output) {
-        return Ok(());
+        return Ok(None);
     }
     // A blocking read in this task would keep Ctrl-C from being handled.
-    let answer = tokio::task::spawn_blocking(move || prompt(&warning)).await??;
-    anyhow::ensure!(is_yes(&answer), "cancelled: nothing was deleted");
-    Ok(())
+    let answer = tokio::task::spawn_blocking(move || prompt(&question)).await??;
+    Ok(Some(is_yes(&answer)))
 }
 
 /// Formats a bucket's name for a warning.
@@ -25,8 +31,8 @@ fn should_prompt([stdin, stderr]: [bool; 2], yes: bool, output: Output) -> bool 
     stdin && stderr && !yes && !output.json
 }
 
-fn prompt(warning: &str) -> io::Result<String> {
-    write!(io::stderr(), "{warning}\nContinue? [y/N] ")?;
+fn prompt(question: &str) -> io::Result<String> {
+    write!(io::stderr(), "{question} [y/N] ")?;
     let mut answer = String::new();
     io::stdin().read_line(&mut answer)?;
     Ok(answer)
