@@ -5,7 +5,10 @@ import os
 import shutil
 import signal
 import time
+from collections.abc import Callable
+from pathlib import Path
 
+from browser import Tab
 from conftest import BINARY, Console
 from playwright.sync_api import expect
 from processes import ANY_PORT, Daemon, Http, Store, eventually, free_addresses
@@ -142,6 +145,36 @@ def test_hosts_workers_and_policies(new_tab, tmp_path):
         server.daemon.stop()
         expect(tab.page.locator("#stale")).to_contain_text("The server is not responding")
         tab.forgive("net::ERR_")
+
+
+def test_a_goal_is_refused_planned_and_reached(new_tab: Callable[[str], Tab], tmp_path: Path) -> None:
+    with Console(tmp_path / "data", "--default-policy", "SINGLE") as server:
+        server.put("c", "o", content := os.urandom(200_000))
+        server.cli("worker", "set", "reencode", "--pause", "1h")
+        tab = new_tab(server.url)
+        tab.enter(server.link())
+        tab.open("redundancy?hosts=1&disks=2")
+        tab.says("needs 3 metadata nodes on 3 hosts")
+        tab.page.get_by_label("Lost hosts").fill("0")
+        tab.page.get_by_label("Count volumes as disks").check()
+        tab.press("Show the plan")
+        tab.says("rewrites 195 KiB")
+        tab.check("redundancy-plan")
+
+        server.cli("policy", "set", "OTHER", "plain/nb_copy=2")
+        tab.press("Apply the plan")
+        tab.says("has changed since this plan was made")
+        tab.forgive("409")
+        tab.open("redundancy?hosts=0&disks=2&force=on")
+        tab.press("Apply the plan")
+        tab.says("Goal not met")
+        tab.check("redundancy")
+
+        tab.press("Work")
+        tab.page.get_by_text("Change reencode").click()
+        tab.press("Resume", "Redundancy")
+        tab.says("Goal met")
+        assert server.get("c", "o") == content
 
 
 def test_without_a_majority_health_names_the_silent_nodes(new_tab, tmp_path):

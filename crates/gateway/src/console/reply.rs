@@ -30,6 +30,7 @@ pub enum Section {
     Health,
     Files,
     Volumes,
+    Redundancy,
     Work,
     Access,
     Cluster,
@@ -65,7 +66,9 @@ impl PageContent {
     ) -> Response<Body> {
         use Section::*;
         let sections: &[Section] = match user {
-            Some((_, Role::Operator)) => &[Health, Files, Volumes, Work, Access, Cluster],
+            Some((_, Role::Operator)) => {
+                &[Health, Files, Volumes, Redundancy, Work, Access, Cluster]
+            }
             Some(_) => &[Files, Access],
             _ => &[],
         };

@@ -2,8 +2,8 @@
 
 use crate::console::{
     pages::{
-        access, cluster, delete, files, folder, health, host, login, object, settings, share, user,
-        volume, volumes, work,
+        access, cluster, delete, files, folder, health, host, login, object, redundancy, settings,
+        share, user, volume, volumes, work,
     },
     reply::HandlerResult,
     request::{ConsoleRequest, UserRequest},
@@ -74,6 +74,8 @@ routes! {
     GET "rebuild" User volume::plan_rebuild,
     GET "host" User host::show,
     POST "host" User host::change,
+    GET "redundancy" User redundancy::show,
+    POST "redundancy" User redundancy::change,
     GET "work" User work::show,
     POST "work" User work::change,
     GET "cluster" User cluster::show,

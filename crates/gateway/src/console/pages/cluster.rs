@@ -12,7 +12,8 @@ use crate::console::{
 };
 use askama::Template;
 use client::{
-    ClusterMap, Error, ListedName, MemberReport, Method, Policy, PolicyName, SYSTEM_ACCOUNT,
+    ClusterMap, Error, GoalStatus, ListedName, MemberReport, Method, Policy, PolicyName,
+    SYSTEM_ACCOUNT,
 };
 use model::BACKUPS_CONTAINER;
 
@@ -37,7 +38,7 @@ struct NodeRow {
 /// Renders the page.
 pub async fn show(request: &UserRequest) -> HandlerResult {
     let (snapshot, cluster) = (request.cluster_snapshot().await?, request.cluster());
-    let map = &snapshot.survey.map;
+    let (map, goals) = (&snapshot.survey.map, snapshot.survey.goal_statuses());
     let (members, levels) =
         tokio::join!(Box::pin(cluster.members()), Box::pin(cluster.levels(&[])));
     let mut facts = FactList::default();
@@ -77,7 +78,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     let page = ClusterPage {
         nodes: members?.nodes.into_iter().map(node).collect(),
         backups: Box::pin(backups(request)).await?,
-        policies: map.policies.iter().map(|policy| policy_row(map, policy)).collect(),
+        policies: map.policies.iter().map(|policy| policy_row(map, &goals, policy)).collect(),
         facts: facts.markup(),
     };
     reply::page(Section::Cluster, "Cluster", &page)
@@ -107,12 +108,15 @@ async fn backups(request: &UserRequest) -> Result<Vec<(String, String)>> {
         .collect())
 }
 
-fn policy_row(map: &ClusterMap, policy: &Policy) -> (PolicyName, String, String) {
-    let method = match policy.method {
-        Method::Copies { copies: 1 } => "1 copy".to_owned(),
-        Method::Copies { copies } => format!("{copies} copies"),
-        Method::Erasure { data, parity } => format!("{data} data + {parity} parity"),
-    };
+fn policy_row(
+    map: &ClusterMap,
+    goals: &[GoalStatus],
+    policy: &Policy,
+) -> (PolicyName, String, String) {
+    if let Some(goal) = goals.iter().find(|goal| goal.replaces.contains(&policy.name)) {
+        return (policy.name.clone(), String::new(), format!("replaced by {}", goal.policy));
+    }
+    let method = diagnosis::words::format_method(policy.method);
     let (class, width) = (map.classes.get(&policy.name), policy.method.width());
     let volume_count = map.pool(class).iter().filter(|volume| volume.exists()).count();
     let notes = [

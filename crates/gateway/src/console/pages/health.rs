@@ -115,7 +115,8 @@ fn note_item(survey: &Survey, note: &Note) -> NoteItem {
         }
     }
     buttons.extend(match note.label {
-        "worker" | "garbage" | "trash" => Some(page("Work", "work")),
+        "worker" | "reencode" | "garbage" | "trash" => Some(page("Work", "work")),
+        "goal" => Some(page("Redundancy", "redundancy")),
         "places" => Some(page("Plan the rebalance…", "volumes#rebalance")),
         "disks" | "room" => Some(page("Add a disk…", "volumes#add")),
         _ => None,

@@ -11,6 +11,7 @@ pub mod health;
 pub mod host;
 pub mod login;
 pub mod object;
+pub mod redundancy;
 pub mod settings;
 pub mod share;
 pub mod user;

@@ -8,7 +8,7 @@ use crate::console::{
     request::UserRequest,
 };
 use askama::Template;
-use client::{VolumeId, Worker, WorkerChange, WorkerHealth};
+use client::{VolumeId, WorkerChange, WorkerHealth, WorkerId};
 use model::Unit;
 
 /// The unit of the field for a rate in bytes.
@@ -22,7 +22,7 @@ struct WorkPage {
 }
 
 struct WorkerRow {
-    worker: Worker,
+    worker: WorkerId,
     state: String,
     is_paused: bool,
     has_passes: bool,
@@ -39,8 +39,8 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     let garbage_notes = notes.filter(|note| ["garbage", "trash"].contains(&note.label));
     let garbage =
         garbage_notes.filter_map(|note| Some((note.volume?, prose(&sentence(&note.text)))));
-    let rows =
-        snapshot.safety.health.workers.iter().map(|worker| row(worker, snapshot.survey.time));
+    let workers = snapshot.survey.all_workers();
+    let rows = workers.iter().map(|(id, health)| row(*id, health, snapshot.survey.time));
     reply::page(
         Section::Work,
         "Work",
@@ -48,7 +48,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     )
 }
 
-fn row(health: &WorkerHealth, now: u64) -> WorkerRow {
+fn row(worker: WorkerId, health: &WorkerHealth, now: u64) -> WorkerRow {
     let details = [
         (health.per_second > 0).then(|| health.speed(health.per_second)),
         (health.rate > 0).then(|| format!("at most {}", health.speed(health.rate))),
@@ -58,11 +58,11 @@ fn row(health: &WorkerHealth, now: u64) -> WorkerRow {
         health.last_pass(now).map(|last| format!("last pass {last}")),
     ];
     WorkerRow {
-        worker: health.worker,
+        worker,
         state: health.state(now),
         is_paused: health.paused_until.is_some(),
         // A pass of the `Moves` worker is a rebalance, which is started from its plan instead.
-        has_passes: health.worker.can_run() && health.worker != Worker::Moves,
+        has_passes: worker.can_run() && worker != WorkerId::Moves,
         permille: health.permille,
         detail: details.into_iter().flatten().collect::<Vec<_>>().join("; "),
         error: health.trouble.as_deref().map(prose),
@@ -85,13 +85,13 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
         }
         _ => return Err(ConsoleError::invalid("the form has no valid action")),
     }
-    cluster.set_worker(worker, change).await?;
+    cluster.configure_worker(worker, change).await?;
     request.state.health_cache.invalidate().await;
     reply::redirect("work")
 }
 
 /// The form's rate; `None` selects the default.
-fn rate(request: &UserRequest, worker: Worker) -> Result<Option<u64>> {
+fn rate(request: &UserRequest, worker: WorkerId) -> Result<Option<u64>> {
     let unit = if worker.unit() == Some(Unit::Bytes) { MIB } else { 1 };
     Ok(request.query.non_empty("rate").map(|text| model::units::rate(text, unit)).transpose()?)
 }
