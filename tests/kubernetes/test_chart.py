@@ -152,7 +152,7 @@ def test_the_cluster_secret_never_changes(plane: ControlPlane) -> None:
 def test_unsafe_scaling_is_refused(plane: ControlPlane) -> None:
     release = Release(plane, "scaling", volumes={"count": 2})
     release.apply()
-    with pytest.raises(Refused, match="keep their storage policy"):
+    with pytest.raises(Refused, match="until you set a redundancy goal"):
         release.apply(replicas=5)
     release.apply(replicas=5, confirmScaling="1-to-5")
     wait_until("the pods exist", lambda: len(release.all("pods")) == 5)

@@ -60,6 +60,6 @@
   {{- if lt $replicas $before -}}
     {{- fail (printf "replicas would fall from %d to %d, which can make objects unreadable. Follow \"Scale down\" %s, then set confirmScaling=%s" $before $replicas $manual $change) -}}
   {{- else if and (eq $before 1) (gt $replicas 1) -}}
-    {{- fail (printf "the objects of a single server keep their storage policy, and may not survive the loss of a pod. Follow \"Grow a single server\" %s, then set confirmScaling=%s" $manual $change) -}}
+    {{- fail (printf "the objects of a single server may not survive the loss of a pod until you set a redundancy goal. Follow \"Grow a single server\" %s, then set confirmScaling=%s" $manual $change) -}}
   {{- end -}}
 {{- end -}}

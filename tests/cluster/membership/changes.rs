@@ -184,15 +184,18 @@ fn one_server_grows_to_three_and_can_then_fail() {
             operator.create_token("cairn token --role server");
             // All servers run on one machine, so the location is given explicitly to simulate separate hosts.
             operator.substitute("/disks/a", format!("{}={name}.a", scene.path(name).display()));
-            operator
-                .run("cairn join TOKEN --data /var/lib/cairn --listen node2:7800 --volume /disks/a")
-                .ok();
+            let joined = operator.run(
+                "cairn join TOKEN --data /var/lib/cairn --listen node2:7800 --volume /disks/a",
+            );
+            assert!(joined.ok().stderr.contains("cairn redundancy set"));
             start(&operator, name, "cairn server --config /var/lib/cairn/cairn.toml")
         });
     let volumes: Vec<_> =
         others.iter_mut().flat_map(|server| volumes_of(&server.ready())).collect();
     operator.run(THREE_VOTERS).ok();
     store.wait_until_packed();
+    operator.run("cairn redundancy set --yes --force").ok();
+    assert!(operator.text("cairn redundancy show --wait 1d").contains("1 host and 1 more disk"));
     operator.run("cairn rebalance --wait 1h").ok();
     // Each machine has a third of the capacity, so each should get one copy of everything. A small chunk may stay on a
     // volume of the first machine that has less than its share.
@@ -273,4 +276,25 @@ fn one_server_grows_to_three_and_can_then_fail() {
     operator.wait_for_nodes(1, "waiting");
     let log = rejoined.log();
     assert!(log.contains("as a new node") && !log.contains("member replace"), "{log}");
+}
+
+#[test]
+fn goal_lets_a_cluster_shrink_below_the_width_of_its_code() {
+    let scene = Scene::new();
+    let (cluster, mut operator) = start_cluster(&scene, 3, &[2; 4]);
+    let client = cluster.store.client(TIMEOUT);
+    operator.run("cairn redundancy set --yes --force").ok();
+    let objects = NumberedObject::store(&scene, &client, 0..12);
+    operator.run("cairn worker run backup --wait 10m").ok();
+    cluster.store.wait_until_packed();
+    let volumes = scene.run(client.cluster().volumes()).unwrap();
+    operator.substitute("node4", volumes[0].location.host());
+
+    operator.run("cairn host drain node4").assert_error(6, &["cairn redundancy set"]);
+    operator.run("cairn redundancy set --without node4 --yes --force").ok();
+    operator.run("cairn redundancy show --wait 1d").ok();
+    operator.run("cairn host drain node4 --wait 1d").ok();
+    operator.run("cairn host remove node4").ok();
+    assert!(operator.text("cairn redundancy show --wait 1d").contains("1 host and 1 more disk"));
+    NumberedObject::check(&scene, &client, &objects);
 }
