@@ -107,6 +107,11 @@ pub fn plan_move(
                     && domains.chunk_limit(class, *wider, spread).is_none()
             };
             (0..level).filter(is_hopeless).for_each(|wider| limits[wider] = usize::MAX);
+        } else {
+            // If one domain is crowded, a rebalance must not crowd a second one: the chunk would move back.
+            for (level, limit) in limits.iter_mut().enumerate() {
+                *limit = domains.chunk_limit(class, level, spread).unwrap_or(*limit).min(*limit);
+            }
         }
         let fits = |to: &&Volume| {
             accepts(to)
