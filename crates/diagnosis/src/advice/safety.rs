@@ -260,6 +260,8 @@ fn next_step(health: &Health, warnings: &[Warning]) -> Option<String> {
 /// The next step for a finding. `None` if the finding needs no action, or an operator caused it on purpose.
 fn short_step(finding: &Finding) -> Option<String> {
     Some(match finding {
+        // The volume was probably drained and pulled, which the next census confirms.
+        Finding::VolumeDown { out: true, chunks: 0, .. } => return None,
         Finding::VolumeDown { volume, out: true, .. } => {
             format!("replace the disk of volume {}", volume.id)
         }
