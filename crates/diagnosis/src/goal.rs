@@ -67,9 +67,9 @@ impl Survey {
         bytes_by_node.into_values().max()?.checked_div(self.settings.rate(WorkerId::Reencode))
     }
 
-    /// A goal whose code fits the cluster now, but not without these volumes.
-    pub(crate) fn goal_that_needs(&self, ids: &[model::VolumeId]) -> Option<Goal> {
-        self.goals().goals.into_iter().find(|goal| {
+    /// The goals whose codes fit the cluster now, but not without these volumes.
+    pub(crate) fn goals_that_need(&self, ids: &[model::VolumeId]) -> impl Iterator<Item = Goal> {
+        self.goals().goals.into_iter().filter(move |goal| {
             let Ok(policy) = self.map.policy(&goal.policy) else { return false };
             let fits_without = |ids| {
                 let hardware = self.hardware(self.map.classes.get(&goal.policy), ids);

@@ -164,7 +164,8 @@ impl Survey {
             _ if self.uncounted() > 0 => Some(Obstacle::Uncounted),
             Some(volume) => Some(Obstacle::Lost { volume: volume.id }),
             None => self
-                .goal_that_needs(ids)
+                .goals_that_need(ids)
+                .next()
                 .map(|goal| Obstacle::Goal { policy: goal.policy })
                 .or_else(|| self.shortage(class, others(), bytes)),
         };

@@ -16,7 +16,7 @@ fn goal_is_planned_set_and_reached_across_a_restart() {
     let version = shell.put("films old", &data);
 
     for (flags, code, words) in [
-        ("--host-failures 1", 6, "Possible now: --host-failures 0 --disk-failures 1"),
+        ("--host-failures 1", 6, "Possible now: --host-failures 0 --disk-failures 2"),
         ("--disk-failures 2", 6, "--force"),
         ("--include NOTHING", 2, "no policy NOTHING"),
         ("--volume-class slow", 2, "has no volumes"),

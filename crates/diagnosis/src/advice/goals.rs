@@ -37,6 +37,11 @@ impl GoalPlan {
             let text = format!("{size} will survive the loss of fewer hosts or disks than now");
             notes.push(note("warning", text, None));
         }
+        for name in &self.blocking {
+            let text = format!("{name} needs the volumes that leave, and will block their drain");
+            let step = format!("add --include {name}, or repeat this command with --policy {name}");
+            notes.push(note("warning", text, step));
+        }
         if !self.unavailable.is_empty() {
             let volumes = volume_list(&self.unavailable);
             let text = format!("the plan counts on {volumes}, now down or locked");

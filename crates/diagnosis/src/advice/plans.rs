@@ -37,6 +37,8 @@ pub(super) fn stop(StopVerdict { host, objections }: &StopVerdict) -> Advice {
 }
 
 pub(super) fn drain(plan: &DrainPlan) -> Advice {
+    let flags = plan.volumes.iter().map(|volume| format!("--without {}", volume.id));
+    let without = Vec::from_iter(flags).join(" ");
     let verdict = match &plan.obstacle {
         Some(Obstacle::Uncounted) => {
             "the redundancy scan has not finished yet: try again, or see `cairn cluster \
@@ -48,7 +50,8 @@ pub(super) fn drain(plan: &DrainPlan) -> Advice {
              rebuilds them"
         ),
         Some(Obstacle::Volumes { policy, needed, left }) => format!(
-            "{policy} needs {needed} volumes, and {left} would be left: add {} first",
+            "{policy} needs {needed} volumes, and {left} would be left: add {} first, or re-encode the \
+             objects with `cairn redundancy set --include {policy} {without}`",
             format_count((needed - left) as u64, "disk")
         ),
         Some(Obstacle::Bytes { lacking }) => {
@@ -58,14 +61,10 @@ pub(super) fn drain(plan: &DrainPlan) -> Advice {
                 format_bytes(*lacking)
             )
         }
-        Some(Obstacle::Goal { policy }) => {
-            let flags = plan.volumes.iter().map(|volume| format!("--without {}", volume.id));
-            format!(
-                "the redundancy goal of {policy} needs these volumes: add disks first, or re-encode the \
-                 objects with `cairn redundancy set --policy {policy} {}`",
-                Vec::from_iter(flags).join(" ")
-            )
-        }
+        Some(Obstacle::Goal { policy }) => format!(
+            "the redundancy goal of {policy} needs these volumes: add disks first, or re-encode the \
+             objects with `cairn redundancy set --policy {policy} {without}`"
+        ),
         None => {
             let time = plan.seconds.map(|seconds| {
                 format!(
@@ -81,7 +80,7 @@ pub(super) fn drain(plan: &DrainPlan) -> Advice {
         }
     };
     let crowds = plan.crowds.iter().map(|policy| {
-        let text = format!("{policy} objects will no longer survive the loss of a host");
+        let text = format!("{policy} objects will no longer survive the loss of a host; the same may apply to other policies");
         note("warning", text, "add disks to other hosts".to_owned())
     });
     Advice { verdict, notes: crowds.collect() }

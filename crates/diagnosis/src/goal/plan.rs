@@ -53,6 +53,8 @@ pub struct GoalPlan {
     pub replaces: BTreeSet<PolicyName>,
     /// The size of the other policies in the volume class that have no goal.
     pub omits: BTreeMap<PolicyName, u64>,
+    /// The other policies that still need the leaving volumes, and so block their drain.
+    pub blocking: BTreeSet<PolicyName>,
     /// The size of the objects that the goal covers.
     pub bytes: u64,
     /// The disk losses that their weakest survives now, after the loss of 0, 1 and 2 hosts; negative if it is lost.
@@ -107,14 +109,15 @@ impl Survey {
         let previous = goals.covering(&goal.policy).map(|goal| goal.failures);
         let class = request.class.as_ref().map_or(self.map.classes.get(&base.name), Option::as_ref);
         self.check_class(class)?;
-        let hardware = self.hardware(class, &self.volumes_named(&request.without)?);
+        let leaving = self.volumes_named(&request.without)?;
+        let hardware = self.hardware(class, &leaving);
         goal.failures = request
             .failures
             .or_else(|| recommendation(&hardware, &goal, previous, base.method))
             .unwrap_or_default();
         let failures = goal.failures;
         let code = hardware.code_for(&goal, base.method).map_err(|missing| {
-            let possible = match hardware.nearest(&goal, base.method) {
+            let possible = match recommendation(&hardware, &goal, Some(failures), base.method) {
                 Some(nearest) => format!("Possible now: {}", goal_flags(&goal.policy, nearest)),
                 None => "Add disks first".to_owned(),
             };
@@ -149,6 +152,7 @@ impl Survey {
             class: class.cloned(),
             make_default: goal.covers(&self.map.default_policy),
             omits: self.omitted_by(&goal, class),
+            blocking: self.blocking_policies(&goal, &leaving),
             bytes: count.bytes,
             margins: encoded.map(|data| data.margins).reduce(lowest),
             bytes_to_rewrite: count.rewrite_bytes,
@@ -168,6 +172,16 @@ impl Survey {
             policy: goal.policy.clone(),
             replaces: goal.replaces.clone(),
         })
+    }
+
+    fn blocking_policies(&self, goal: &Goal, leaving: &[VolumeId]) -> BTreeSet<PolicyName> {
+        let too_wide = self.object_data().filter(|data| {
+            let left = || self.hardware(data.class.as_ref(), leaving).volumes.len();
+            !leaving.is_empty() && data.method.is_some_and(|method| method.width() > left())
+        });
+        let of_goals = self.goals_that_need(leaving).map(|other| other.policy);
+        let names = too_wide.map(|data| data.policy.clone()).chain(of_goals);
+        names.filter(|name| !goal.covers(name)).collect()
     }
 
     fn check_ready_for_goals(&self) -> Result<(), Error> {

@@ -117,6 +117,18 @@ fn equal_parity_that_no_longer_survives_a_host_is_weaker() {
 }
 
 #[test]
+fn plan_for_shrinking_names_the_policies_that_block_the_drain() {
+    let mut survey = cluster(3, 3);
+    let data = data_of(report_of(&mut survey));
+    (data.policy, data.method) =
+        ("EC63".parse().unwrap(), Some(Method::Erasure { data: 6, parity: 3 }));
+    let mut request = GoalRequest { without: vec!["9".into()], ..Default::default() };
+    request.include = Vec::from_iter(survey.goal_plan(&request).unwrap().blocking);
+    assert_eq!(request.include[0].as_str(), "EC63");
+    assert!(survey.goal_plan(&request).unwrap().blocking.is_empty());
+}
+
+#[test]
 fn refusal_names_what_is_missing_and_a_goal_that_is_accepted() {
     let (mut one_machine, mut learners, mut full) = (cluster(3, 4), cluster(3, 4), cluster(3, 4));
     map_of(&mut one_machine).nodes[1].address = "10.0.1.1:6001".into();
@@ -128,7 +140,7 @@ fn refusal_names_what_is_missing_and_a_goal_that_is_accepted() {
         (cluster(3, 1), (1, 2), "3 disks outside the largest host (the cluster has 2)", (1, 1)),
         (cluster(1, 2), (0, 2), "3 disks (the cluster has 2)", (0, 1)),
         (one_machine, (1, 1), "the cluster has 3 on 2 hosts", (0, 2)),
-        (learners, (1, 0), "the cluster has 1 on 1 host", (0, 1)),
+        (learners, (1, 0), "the cluster has 1 on 1 host", (0, 2)),
         (full, (0, 8), "more disk space", (0, 7)),
     ] {
         let message = plan(&survey, asked.0, asked.1).unwrap_err().message;
