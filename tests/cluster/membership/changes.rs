@@ -290,6 +290,8 @@ fn goal_lets_a_cluster_shrink_below_the_width_of_its_code() {
     let volumes = scene.run(client.cluster().volumes()).unwrap();
     operator.substitute("node4", volumes[0].location.host());
 
+    let members = [1, 2].map(|index| cluster.address(DaemonId::Meta(index))).join(" ");
+    operator.run(&format!("cairn member remove {members}")).assert_error(6, &["needs 3 members"]);
     operator.run("cairn host drain node4").assert_error(6, &["cairn redundancy set"]);
     operator.run("cairn redundancy set --without node4 --yes --force").ok();
     operator.run("cairn redundancy show --wait 1d").ok();

@@ -7,7 +7,7 @@ use crate::{
     output::{Output, Table, printable, words},
 };
 use client::{Cluster, Error, MemberReport, MembersReport, NodeId};
-use model::{Administrative, Liveness, Volume, VolumeId};
+use model::{Administrative, ErrorKind, Goals, Liveness, Subject, Volume, VolumeId};
 use serde::Serialize;
 use std::time::Duration;
 
@@ -61,6 +61,8 @@ pub async fn run(command: MemberCommand, output: Output) -> anyhow::Result<()> {
             (cluster.replace_member(&node).await, wait_args)
         }
         MemberAction::Remove { nodes, wait_args } => {
+            let (_, goals) = client.map_and_goals().await.map_err(with_majority_hint)?;
+            check_goals(&goals, &initial_report, &nodes)?;
             (cluster.remove_members(&nodes).await, wait_args)
         }
     };
@@ -94,6 +96,29 @@ pub async fn run(command: MemberCommand, output: Output) -> anyhow::Result<()> {
         format!("The old node at {address} is no longer a member. {advice}\n")
     };
     Ok(output.show(&removal, |removal| removal.addresses.iter().map(line).collect())?)
+}
+
+/// Rejects the removal of voters that a redundancy goal needs.
+fn check_goals(
+    goals: &Goals,
+    report: &MembersReport,
+    names: &[String],
+) -> Result<(), model::Error> {
+    let voters = report.nodes.iter().filter(|node| node.votes).map(|node| &node.member);
+    let (leaving, staying): (Vec<_>, Vec<_>) = voters.partition(|member| {
+        names.contains(&member.address) || names.contains(&member.id.to_string())
+    });
+    let strongest = goals.goals.iter().max_by_key(|goal| goal.failures.hosts);
+    let Some(goal) = strongest.filter(|goal| goal.failures.hosts > 0) else { return Ok(()) };
+    let (policy, needed) = (&goal.policy, goal.failures.voters());
+    if leaving.is_empty() || staying.len() >= needed {
+        return Ok(());
+    }
+    let message = format!(
+        "the redundancy goal of {policy} needs {needed} members: use `cairn member replace`, or first \
+         lower --host-failures with `cairn redundancy set --policy {policy}`"
+    );
+    Err(model::Error::new(ErrorKind::Conflict, Subject::Node, message))
 }
 
 /// The next steps for a former member that has these volumes.
