@@ -9,6 +9,7 @@ import tempfile
 from pathlib import Path
 
 import cluster
+import reencoding
 import second
 import single
 import small
@@ -23,7 +24,13 @@ RELEASES = {
         "kills": single.kills,
         "small": small.old_clients,
     },
-    "ba7f173": {"cluster": second.upgrade, "back": second.back, "s3": second.s3},
+    "ba7f173": {
+        "cluster": second.upgrade,
+        "back": second.back,
+        "s3": second.s3,
+        "restore": reencoding.restore,
+        "reencoding": reencoding.old_clients,
+    },
 }
 
 # A release's own profile optimises every crate and macro, which takes longer than it saves these tests.

@@ -1,15 +1,29 @@
-"""A store that the previous release filled through S3."""
+"""The scripts of tests/released that need boto3."""
 
 import pathlib
 import subprocess
 import sys
 
+import pytest
 from daemon import binary
 
 RELEASED = pathlib.Path(__file__).parents[2] / "released"
 
 
-def test_a_store_of_release_0_2_responds_as_before():
-    command = [sys.executable, "-B", RELEASED / "s3_store.py", "check", binary(), RELEASED / "ba7f173-s3.tar.xz"]
-    done = subprocess.run(command, capture_output=True, text=True)
+def run_script(name, *arguments):
+    done = subprocess.run([sys.executable, "-B", RELEASED / name, *arguments], capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
+
+
+def test_a_store_of_release_0_2_responds_as_before():
+    run_script("s3_store.py", "check", binary(), RELEASED / "ba7f173-s3.tar.xz")
+
+
+@pytest.mark.timeout(900)
+def test_a_server_grows_to_three_meets_its_goal_and_survives_a_host_and_a_disk():
+    run_script("reencoding.py", "growth", binary())
+
+
+@pytest.mark.timeout(900)
+def test_metadata_of_release_0_2_is_restored_after_two_conversions():
+    run_script("reencoding.py", "restore", binary())
