@@ -20,6 +20,9 @@ pub const LONG_TICK: Duration = Duration::from_millis(10);
 /// The tick of the health scenario, which mostly waits.
 const HEALTH_TICK: Duration = Duration::from_millis(20);
 
+/// The tick of the re-encoding scenario, whose seeds must be cheap.
+const REENCODE_TICK: Duration = Duration::from_millis(25);
+
 /// The maximum latency of a message.
 const MAX_LATENCY: Duration = Duration::from_millis(30);
 
@@ -60,12 +63,17 @@ impl Cluster<'_> {
     pub fn new(size: &ClusterSize, options: &Options, rng: &Rng, observer: &Observer) -> Self {
         let (small_scenario, fast_maintenance) =
             (options.small_scenario, options.fast_maintenance());
-        let tick = if small_scenario || fast_maintenance { LONG_TICK } else { TICK };
+        let tick = match options {
+            Options { health: true, .. } => HEALTH_TICK,
+            Options { reencode: true, .. } => REENCODE_TICK,
+            _ if small_scenario || fast_maintenance => LONG_TICK,
+            _ => TICK,
+        };
         let mut sim = turmoil::Builder::new()
             .rng_seed(rng.fork("network").next())
             .epoch(std::time::UNIX_EPOCH + Duration::from_secs(EPOCH_SECONDS))
             .simulation_duration(FOREVER)
-            .tick_duration(if options.health { HEALTH_TICK } else { tick })
+            .tick_duration(tick)
             .min_message_latency(Duration::from_millis(1))
             .max_message_latency(MAX_LATENCY)
             .tcp_capacity(1024)
@@ -82,12 +90,20 @@ impl Cluster<'_> {
         if options.health {
             small.small_bytes = 0;
         }
+        if options.reencode {
+            small.small_bytes = 1000;
+            small.packer.segment_bytes += rng.fork("segments").below(3) / 2 * (64 << 10);
+        }
         let context = ClusterContext {
             observer: observer.clone(),
             connector: Arc::new(SimConnect::default()),
             flakiness: Flakiness::default(),
             request_dropper: RequestDropper::default(),
             small_scenario,
+            reencode: options.reencode,
+            short_capabilities: options.reencode
+                && !options.has_faults()
+                && rng.fork("capabilities").one_in(3),
             fast_maintenance,
             small,
             delayed_puts: DelayedPuts::default(),
@@ -211,6 +227,7 @@ impl Cluster<'_> {
             return false;
         }
         self.context.observer.note(format_args!("crash {name}, power lost: {loses_power}"));
+        self.context.observer.count(if loses_power { "power cuts" } else { "process crashes" });
         // Crash the disk first, so that destructors of the dying process cannot write to it.
         self.machine(name).crash(loses_power);
         if !loses_power && self.machine(name).stores().is_some() {

@@ -7,7 +7,7 @@
 mod inode;
 mod namespace;
 
-use crate::{observer::Observer, random::Rng, small::Stage};
+use crate::{observer::Observer, random::Rng, stage::Stage};
 use disk::{DirEntry, Disk, DiskSpace, File, OpenMode};
 use inode::{FileChange, Inode};
 use namespace::{NameTarget, Namespace};
@@ -49,7 +49,7 @@ struct DiskState {
     locks: BTreeSet<PathBuf>,
     faults: DiskFaults,
     /// If set, the disk stops just before a write-ahead log would sync a write that contains these bytes.
-    stop_marker: Option<&'static [u8]>,
+    stop_marker: Option<(Vec<u8>, Stage)>,
     stopped: bool,
     observer: Observer,
 }
@@ -119,8 +119,8 @@ impl DiskDevice {
     }
 
     /// Stops the disk when a write-ahead log is about to sync these bytes. This is needed because machines crash only
-    /// between ticks, while a write and its sync happen within one tick.
-    pub fn stop_before_sync_of(&self, marker: Option<&'static [u8]>) {
+    /// between ticks, while a write and its sync happen within one tick. The stop counts as the given stage.
+    pub fn stop_before_sync_of(&self, marker: Option<(Vec<u8>, Stage)>) {
         self.0.lock().stop_marker = marker;
     }
 
@@ -301,12 +301,12 @@ impl File for Handle {
 
     fn sync_data(&self) -> io::Result<()> {
         let mut state = self.disk.begin_write("sync", &self.path)?;
-        if let Some(marker) = state.stop_marker
+        if let Some((marker, stage)) = state.stop_marker.clone()
             && self.path.extension().is_some_and(|extension| extension == "wal")
-            && state.inodes.get(&self.inode).is_some_and(|inode| inode.has_unsynced(marker))
+            && state.inodes.get(&self.inode).is_some_and(|inode| inode.has_unsynced(&marker))
         {
             state.stopped = true;
-            state.observer.reach(Stage::Unsynced);
+            state.observer.reach(stage);
             return Err(io::Error::from_raw_os_error(EIO));
         }
         if !state.faults.ignores_sync {

@@ -106,17 +106,23 @@ impl FaultSchedule {
         let (from, speedup) =
             (cluster.elapsed(), if cluster.context.small_scenario { 2 } else { 1 });
         let every = Duration::from_millis(rng.within(400..4000)) / speedup;
+        // Most faults of the re-encoding scenario are targeted.
+        let every = if cluster.context.reencode { every * 3 } else { every };
         // A single metadata node cannot tolerate losing its data.
-        let loss_kind =
-            match rng.below(if cluster.metas().len() > 1 && !cluster.context.fast_maintenance {
+        let loss_kind = match rng.below(
+            if cluster.metas().len() > 1
+                && !cluster.context.fast_maintenance
+                && !cluster.context.reencode
+            {
                 5
             } else {
                 4
-            }) {
-                0 | 1 => LossKind::Bits,
-                2 | 3 => LossKind::Volume,
-                _ => LossKind::Replica,
-            };
+            },
+        ) {
+            0 | 1 => LossKind::Bits,
+            2 | 3 => LossKind::Volume,
+            _ => LossKind::Replica,
+        };
         let replica = match loss_kind {
             LossKind::Replica if enabled_faults.losses => {
                 ReplicaDamage::CopyAt(from + Duration::from_millis(rng.below(2500)) / speedup)
@@ -132,13 +138,18 @@ impl FaultSchedule {
         let picks_targets = targets.is_empty()
             && enabled_faults == FaultSet::ALL
             && (cluster.context.small_scenario || rng.one_in(2));
-        let remaining =
-            if picks_targets { TargetedFault::draw(&mut rng, loss_kind) } else { targets.to_vec() };
+        let remaining = match picks_targets {
+            true if cluster.context.reencode => {
+                TargetedFault::draw_for_reencoding(&mut rng, loss_kind)
+            }
+            true => TargetedFault::draw(&mut rng, loss_kind),
+            false => targets.to_vec(),
+        };
         let targets = PendingTargets { remaining, since: from, armed: None };
         // A short run needs time to create packs before its first fault.
         let next = from
             + Duration::from_millis(if cluster.context.small_scenario {
-                rng.below(1500)
+                rng.below(if cluster.context.reencode { 6000 } else { 1500 })
             } else {
                 0
             });

@@ -15,6 +15,8 @@ use std::{collections::BTreeMap, ops::Range, sync::Arc};
 pub enum Action {
     /// Stores data, by upload or as a link.
     Put(ContentId),
+    /// Stores data by a multipart upload, which leaves the version without a hash.
+    PutInParts(ContentId),
     /// Stores data that expires at a given second of log time.
     PutUntil(ContentId, u64),
     /// The expiry of a `PutUntil`. No client requests it: in the history it starts with the put, and never returns.
@@ -43,10 +45,15 @@ impl Action {
         matches!(self, Self::Read | Self::ReadVersion(_))
     }
 
+    fn is_resize(self) -> bool {
+        matches!(self, Self::Append(_) | Self::Truncate(_))
+    }
+
     /// The action's name in summaries.
     pub fn name(self) -> &'static str {
         match self {
             Self::Put(_) => "put",
+            Self::PutInParts(_) => "put in parts",
             Self::PutUntil(..) => "put until",
             Self::Expire(..) => "expire",
             Self::Append(_) => "append",
@@ -175,6 +182,9 @@ impl History {
     /// Records the start of an operation.
     pub fn invoke(&self, client: &str, object: &str, action: Action) -> Ticket {
         self.observer.note(format_args!("{client} {action:?} {object} ..."));
+        if action.is_resize() {
+            self.begin_resize(object);
+        }
         let state = &mut *self.state();
         state.clock += 1;
         state.operations.push(Operation {
@@ -212,8 +222,21 @@ impl History {
         operation.at.1 = now;
         if outcome != Outcome::Unknown {
             operation.returned = state.clock;
+            if operation.action.is_resize() {
+                self.end_resize(&operation.object);
+            }
         }
         self.observer.note(format_args!("{operation} {reason}"));
+    }
+
+    /// Records that an append or a truncation may change an object from now on.
+    pub fn begin_resize(&self, object: &str) {
+        *self.observer.layouts().resizes.entry(object.to_owned()).or_default() += 1;
+    }
+
+    /// Records that an append or a truncation has a definite result.
+    pub fn end_resize(&self, object: &str) {
+        self.observer.layouts().resizes.entry(object.to_owned()).and_modify(|count| *count -= 1);
     }
 
     /// Registers data that is about to be stored.

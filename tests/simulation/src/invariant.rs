@@ -1,8 +1,9 @@
 //! The invariants of the design, with one checker per file.
 //!
-//! Eleven are checked during the run, from the disks and state stores. The others are checked at the end, from the
+//! Fifteen are checked during the run, from the disks and state stores. The others are checked at the end, from the
 //! clients' history and a final read. A checker returns a description of the violation, or `None`.
 
+pub mod addresses;
 pub mod bucket_owner;
 pub mod convergence;
 pub mod counters;
@@ -10,7 +11,9 @@ pub mod durable_commit;
 pub mod event_delivery;
 pub mod expiry_index;
 pub mod gc_safety;
+pub mod goal_met;
 pub mod health_tolerance;
+pub mod layout_only;
 pub mod linearizable;
 pub mod no_resurrection;
 pub mod null_version;
@@ -25,6 +28,7 @@ pub mod replicas;
 pub mod responses;
 pub mod self_healing;
 pub mod small_data;
+pub mod uninterrupted_reads;
 
 use std::fmt;
 
@@ -57,7 +61,7 @@ pub enum Invariant {
     NumberedVersions = 12,
     /// 13: the expiry index and the containers' counters match the version records.
     ExpiryIndex = 13,
-    /// 14: each stored part or pack is referenced or deleted.
+    /// 14: each stored part, pack or re-encoded blob is referenced or deleted.
     OrphanParts = 14,
     /// 15: a bucket name belongs to one account.
     BucketOwner = 15,
@@ -69,6 +73,14 @@ pub enum Invariant {
     PackUsage = 18,
     /// 19: once a loss has been observed, the reported fault tolerance never exceeds the actual one.
     HealthTolerance = 19,
+    /// 20: a step of re-encoding changes only a version's layout and policy.
+    LayoutOnly = 20,
+    /// 21: equal addresses hold equal bytes.
+    Addresses = 21,
+    /// 22: re-encoding fails no read.
+    UninterruptedReads = 22,
+    /// 23: a redundancy goal that is reported as met is met, and each goal is reached when faults stop.
+    GoalMet = 23,
 }
 
 impl fmt::Display for Invariant {

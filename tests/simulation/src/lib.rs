@@ -17,7 +17,9 @@
 //! | `buckets`, `gateway_http` | S3 signatures, bucket names and the webhook; HTTP to a gateway |
 //! | `linearizability` | the search for a valid order of operations |
 //! | `version_records` | the version records after each log entry |
-//! | `small` | the stages of small objects and packs; delayed PUTs |
+//! | `small` | small objects and packs after each log entry; delayed PUTs |
+//! | `layouts` | the blobs of each version after each log entry, and the steps of re-encoding |
+//! | `stage` | the stages of packing and re-encoding, at which faults are aimed |
 //! | `replacement` | the steps of replacing a metadata node, as seen in the state stores |
 //! | `invariant` | the checkers, one file per invariant |
 
@@ -32,6 +34,7 @@ pub mod faults;
 pub mod gateway_http;
 pub mod history;
 pub mod invariant;
+pub mod layouts;
 pub mod linearizability;
 pub mod machine;
 pub mod network;
@@ -41,6 +44,7 @@ pub mod random;
 pub mod replacement;
 pub mod run;
 pub mod small;
+pub mod stage;
 pub mod state_stores;
 pub mod version_records;
 pub mod versions;

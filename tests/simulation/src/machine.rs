@@ -51,10 +51,14 @@ pub struct ClusterContext {
     pub connector: Arc<dyn Connect>,
     /// How soon client connections break.
     pub flakiness: Flakiness,
-    /// Drops requests for the metadata nodes' maintenance reports.
+    /// Drops requests to the metadata nodes.
     pub request_dropper: RequestDropper,
     /// Whether this is the [small-object scenario](crate::run::Options::small_scenario).
     pub small_scenario: bool,
+    /// Whether this is the [re-encoding scenario](crate::run::Options::reencode).
+    pub reencode: bool,
+    /// Whether capabilities expire within seconds, so that slow readers must locate their versions again.
+    pub short_capabilities: bool,
     /// Whether [maintenance is accelerated](crate::run::Options::fast_maintenance).
     pub fast_maintenance: bool,
     /// The settings for small objects.

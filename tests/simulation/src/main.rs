@@ -25,10 +25,12 @@ const USAGE: &str = "usage: tests/simulate COUNT [--from SEED] [--threads N]   r
        --health with either: short runs in which chunks are lost, and health must not overstate the tolerance
        --years with either: three years with a dead disk each month
        --members with either: metadata nodes join and leave, and all are restored from a backup
-       --steps with either: a metadata node crashes at each step of a replacement";
+       --steps with either: a metadata node crashes at each step of a replacement
+       --reencode with either: short runs in which versions change their policy and follow redundancy goals";
 
 /// The flags that select a scenario other than the default.
-const SCENARIOS: [&str; 5] = ["--small", "--health", "--years", "--members", "--steps"];
+const SCENARIOS: [&str; 6] =
+    ["--small", "--health", "--years", "--members", "--steps", "--reencode"];
 
 /// The flag of a scenario.
 type Scenario = Option<&'static str>;
@@ -42,6 +44,7 @@ fn main() -> ExitCode {
         Some("--health") => Options::health(),
         Some("--members") => Options::members(),
         Some("--steps") => Options::steps(),
+        Some("--reencode") => Options::reencode(),
         Some(_) => Options::years(),
     };
     match Request::parse(&arguments) {

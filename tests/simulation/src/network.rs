@@ -61,23 +61,33 @@ pub fn with_fixed_date(routes: Routes) -> Routes {
     routes.into_axum_router().layer(map_response(date)).into()
 }
 
-/// Drops requests for the metadata nodes' maintenance reports. (A flaky connection loses only responses.) Cheap to
-/// clone; clones share their state.
+/// Drops requests to the metadata nodes. (A flaky connection loses only responses.) Cheap to clone; clones share their
+/// state.
 #[derive(Clone, Default)]
-pub struct RequestDropper(Arc<Mutex<Option<Rng>>>);
+pub struct RequestDropper {
+    reports: Arc<Mutex<Option<Rng>>>,
+    blocked: Arc<Mutex<Vec<&'static str>>>,
+}
 
 impl RequestDropper {
-    /// Drops half of the requests at random, or none with `None`.
+    /// Drops half of the requests for maintenance reports at random, or none with `None`.
     pub fn set(&self, rng: Option<Rng>) {
-        *self.0.lock() = rng;
+        *self.reports.lock() = rng;
+    }
+
+    /// Drops all further requests whose path contains `method`.
+    pub fn block(&self, method: &'static str) {
+        self.blocked.lock().push(method);
     }
 
     /// Wraps the routes of a metadata node in the layer that drops requests.
     pub fn intercept(&self, routes: Routes) -> Routes {
         let drops = self.clone();
         let pass = move |request: Request, next: Next| {
-            let is_dropped = request.uri().path().ends_with("/GetUpkeep")
-                && drops.0.lock().as_mut().is_some_and(|rng| rng.one_in(2));
+            let path = request.uri().path();
+            let is_dropped = drops.blocked.lock().iter().any(|method| path.contains(method))
+                || path.ends_with("/GetUpkeep")
+                    && drops.reports.lock().as_mut().is_some_and(|rng| rng.one_in(2));
             async move {
                 if is_dropped {
                     return tonic::Status::unavailable("the request was dropped").into_http();

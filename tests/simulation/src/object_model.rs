@@ -95,7 +95,7 @@ impl ObjectModel {
             (A::Put(_) | A::PutUntil(..) | A::Append(_), O::Exists) => {
                 unchanged_if(latest.is_some())
             }
-            (A::Put(content), O::Done | O::Unknown) => {
+            (A::Put(content) | A::PutInParts(content), O::Done | O::Unknown) => {
                 self.with_new_version(operation, Some(content))
             }
             (A::PutUntil(content, second), O::Done | O::Unknown) => {
@@ -144,7 +144,10 @@ impl ObjectModel {
             }
             (A::Remove(version), O::Missing) => unchanged_if(self.position(version).is_none()),
             (A::Purge(keep), O::Done | O::Unknown) => Some(self.after_purge(keep)),
-            (A::Put(_) | A::PutUntil(..) | A::Append(_) | A::Purge(_), O::Missing)
+            (
+                A::Put(_) | A::PutInParts(_) | A::PutUntil(..) | A::Append(_) | A::Purge(_),
+                O::Missing,
+            )
             | (_, O::Rejected | O::Exists | O::TooShort | O::Found(_) | O::Observed(_)) => None,
         }
     }

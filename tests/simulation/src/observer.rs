@@ -2,6 +2,7 @@
 //! seed must agree. The checkers that do not need the clients' history run here too.
 
 mod health;
+mod layouts;
 mod small;
 
 use crate::{
@@ -11,6 +12,7 @@ use crate::{
         Invariant, Violation, convergence::DIRECTORY, durable_commit::DurableCommit,
         gc_safety::GcSafety, health_tolerance::LossTracker, replicas::Replicas,
     },
+    layouts::{LayoutTracker, Layouts},
     machine::EPOCH_SECONDS,
     small::tracker::SmallObjectTracker,
     version_records::RecordWatcher,
@@ -51,13 +53,15 @@ struct State {
     volumes: Vec<VolumeLocation>,
     replicas: Replicas,
     partitions: BTreeMap<String, BTreeSet<(VolumeId, ChunkName)>>,
-    /// Chunks that have belonged to a part or a pack, and have not been removed.
+    /// Chunks that have belonged to a part, a pack or a re-encoded blob, and have not been removed.
     part_chunks: BTreeSet<(VolumeId, ChunkName)>,
     /// The part chunks that restored metadata neither referenced nor had queued for deletion when its recovery ended.
     forgotten_chunks: BTreeSet<(VolumeId, ChunkName)>,
     ledger: Ledger,
     records: RecordWatcher,
     tracker: SmallObjectTracker,
+    layouts: LayoutTracker,
+    tracks_layouts: bool,
     losses: LossTracker,
     leader: String,
     totals: BTreeMap<String, u64>,
@@ -104,12 +108,13 @@ impl Observer {
         self.0.lock().only = Some(invariant);
     }
 
-    /// Records a restore from backup. This disables the checkers that track records across log entries.
-    pub fn record_restore(&self) {
+    /// Records a restore from backup. This disables most checkers that track records across log entries.
+    pub fn record_restore(&self, backed_up: Layouts) {
         self.note(format_args!("the metadata is restored"));
         let state = &mut *self.0.lock();
         state.restored = true;
         state.partitions.clear();
+        state.layouts.versions = backed_up;
     }
 
     /// The record of all requests about versions and locks. The observer is locked while the guard is held.
@@ -169,6 +174,11 @@ impl Observer {
         self.0.lock().violate(invariant, message);
     }
 
+    /// Records the result of a checker.
+    pub fn report(&self, invariant: Invariant, fault: Option<String>) {
+        fault.into_iter().for_each(|message| self.report_violation(invariant, message));
+    }
+
     /// The violations so far.
     pub fn violations(&self) -> Vec<Violation> {
         self.0.lock().violations.clone()
@@ -224,6 +234,8 @@ impl Observer {
         let location = state.volumes.iter_mut().find(|v| v.disk == disk && v.root == root);
         let Some(volume) = location.and_then(VolumeLocation::id) else { return };
         state.tracker.mark_changed(Some(chunk.blob));
+        state.layouts.chunk_removed(&chunk);
+        state.count_layout_stages();
         state.part_chunks.remove(&(volume, chunk));
         let referenced =
             state.partitions.values().any(|referenced| referenced.contains(&(volume, chunk)));
@@ -252,6 +264,9 @@ impl Observer {
             Ok(is_first) => is_first,
             Err(message) => return state.violate(Invariant::Replicas, message),
         };
+        if state.tracks_layouts && is_first && partition != DIRECTORY {
+            state.follow_layouts(view, !keys.is_empty());
+        }
         if state.restored && is_first {
             let referenced = state::read::referenced_chunks(view).unwrap_or_default();
             state.partitions.insert(partition.to_owned(), referenced.into_iter().collect());
@@ -317,7 +332,7 @@ impl Observer {
         self.0.lock().partitions.values().flatten().copied().collect()
     }
 
-    /// The chunks that have belonged to a part or a pack, and have not been removed.
+    /// The chunks that have belonged to a part, a pack or a re-encoded blob, and have not been removed.
     pub fn chunks_of_parts(&self) -> BTreeSet<(VolumeId, ChunkName)> {
         self.0.lock().part_chunks.clone()
     }

@@ -22,7 +22,7 @@ pub type TestHook = Arc<dyn Fn(RunPhase, &mut Cluster<'_>) + Send + Sync>;
 pub struct Options {
     /// The faults that may be injected.
     pub enabled_faults: FaultSet,
-    /// Faults targeted at stages of small objects, injected in order.
+    /// Faults targeted at stages, injected in order.
     pub targets: Vec<TargetedFault>,
     /// Whether this is the short small-object scenario: few objects, none large, short pauses and faults, and often a
     /// single metadata node, whose clock runs fast while the cluster settles.
@@ -36,6 +36,8 @@ pub struct Options {
     pub steps: bool,
     /// Whether this is the health scenario: a few objects lose chunks while clients read them and query health.
     pub health: bool,
+    /// Whether this is the re-encoding scenario. With all faults enabled, a quarter of its seeds still get none.
+    pub reencode: bool,
     /// The number of clients.
     pub clients: u32,
     /// The number of operations per client. In the health scenario, the maximum number of fault rounds.
@@ -63,6 +65,10 @@ pub struct Options {
 pub enum RunPhase {
     /// The cluster is up and clients are about to begin.
     Up,
+    /// In the re-encoding scenario: the samples are stored.
+    Stored,
+    /// In the re-encoding scenario: slow readers are about to continue.
+    Converted,
     /// Clients are done and faults have stopped.
     Done,
     /// The final read of all objects has finished.
@@ -81,6 +87,7 @@ impl Default for Options {
             members: false,
             steps: false,
             health: false,
+            reencode: false,
             clients: 3,
             operations: 25,
             owners: 2,
@@ -111,6 +118,16 @@ impl Options {
     /// The [health](Self::health) scenario.
     pub fn health() -> Self {
         Self { health: true, operations: 4, owners: 0, ..Self::small() }
+    }
+
+    /// The [re-encoding](Self::reencode) scenario.
+    pub fn reencode() -> Self {
+        Self { reencode: true, clients: 1, operations: 3, owners: 0, ..Self::small() }
+    }
+
+    /// Whether any fault may be injected.
+    pub fn has_faults(&self) -> bool {
+        self.enabled_faults != FaultSet::NONE || !self.targets.is_empty()
     }
 
     /// The [membership](Self::members) scenario.
@@ -164,7 +181,7 @@ pub struct RunResult {
     pub completed: BTreeMap<&'static str, u64>,
     /// The number of requests about versions and locks, by kind and status.
     pub requests: BTreeMap<String, BTreeMap<String, u64>>,
-    /// The counts of small-object stages, faults and other events.
+    /// The counts of stages, faults and other events.
     pub totals: BTreeMap<String, u64>,
     /// Whether clients started at feature level 0, and the cluster was upgraded while they worked.
     pub upgraded_under_load: bool,
@@ -249,6 +266,6 @@ fn run_here(seed: u64, options: &Options) -> RunResult {
 fn upgrade_delay(seed: u64, options: &Options) -> Option<Duration> {
     let mut rng = Rng::new(seed).fork("raise");
     let (seeds, millis) = if options.small_scenario { (10, 0..500) } else { (3, 500..5000) };
-    (!options.fast_maintenance() && !options.health && rng.one_in(seeds))
+    (!options.fast_maintenance() && !options.health && !options.reencode && rng.one_in(seeds))
         .then(|| Duration::from_millis(rng.within(millis)))
 }

@@ -4,6 +4,8 @@ mod health;
 mod members;
 mod operator;
 mod reads;
+mod reencode;
+pub mod samples;
 mod writes;
 
 use crate::{
@@ -39,6 +41,8 @@ pub enum ClientRole {
     User,
     /// A user who reads everything after faults have stopped.
     FinalRead,
+    /// A user with so little memory that a download reads only two batches ahead.
+    SlowReader,
     /// The account's admin.
     Owner,
 }
@@ -110,6 +114,7 @@ pub struct WorkloadClient {
     account: AccountName,
     bugs: ClientBugs,
     small_scenario: bool,
+    reencode: bool,
 }
 
 impl WorkloadClient {
@@ -136,7 +141,13 @@ impl WorkloadClient {
             account,
             bugs,
             small_scenario: context.small_scenario,
+            reencode: context.reencode,
         })
+    }
+
+    /// The same client under another name in the history.
+    pub fn named(&self, name: String) -> Self {
+        Self { name, ..self.clone() }
     }
 
     fn below(&self, bound: u64) -> u64 {
@@ -175,6 +186,9 @@ impl WorkloadClient {
 
     /// The objects to work on. A short run uses fewer, so that its operations still conflict.
     fn objects(&self) -> Vec<String> {
+        if self.reencode {
+            return self.history.by_object().into_keys().collect();
+        }
         objects()
             .into_iter()
             .step_by(if self.small_scenario { OBJECTS as usize } else { 1 })
@@ -201,7 +215,7 @@ impl WorkloadClient {
         self.rng.lock().pick(&versions).cloned()
     }
 
-    /// Reads every object and version, and lists every container.
+    /// Reads every object and version, and lists every container outside the re-encoding scenario.
     pub async fn read_all(&self) {
         for object in self.objects() {
             self.read(&object, None).await;
@@ -209,7 +223,7 @@ impl WorkloadClient {
         for (object, version, _) in self.history.versions(VERSIONED) {
             self.read_at_version(&object, version).await;
         }
-        for (container, ..) in CONTAINERS {
+        for (container, ..) in CONTAINERS.into_iter().filter(|_| !self.reencode) {
             self.list(container, 1000).await;
         }
     }
@@ -227,13 +241,24 @@ impl WorkloadClient {
         let mut rng = self.rng.lock();
         let bytes = match rng.below(if self.small_scenario { 17 } else { 20 }) {
             0 => 0,
+            1 | 2 if self.reencode => writes::METACHUNK + rng.within(1..20_000),
+            3..8 if self.reencode => rng.within(1000..4000),
             1..12 => rng.within(8..400),
             12..17 => rng.within(400..20_000),
             17..19 => rng.within(20_000..150_000),
             _ => rng.within(150_000..400_000),
         };
-        // Only the two ends are random: generating all of it would cost more than storing it.
+        drop(rng);
+        self.data_of_size(bytes)
+    }
+
+    fn data_of_size(&self, bytes: u64) -> Bytes {
+        let mut rng = self.rng.lock();
+        // Only the two ends are random, to save time. Offsets in between show if bytes are shifted.
         let mut data = vec![rng.next() as u8; bytes as usize];
+        for (offset, block) in (0u32..).step_by(256).zip(data.chunks_exact_mut(256)) {
+            block[..4].copy_from_slice(&offset.to_le_bytes());
+        }
         let ends = data.len().min(24);
         rng.fill(&mut data[..ends]);
         let end = data.len() - ends;
@@ -257,10 +282,12 @@ pub fn connect(context: &ClusterContext, rng: &Rng, role: ClientRole) -> Result<
         .random(Arc::new(move |buffer| random.lock().fill(buffer)))
         .deadline(if role == ClientRole::FinalRead { FINAL_READ_DEADLINE } else { DEADLINE })
         .hashers(Hashers::inline())
-        .memory_bytes(64 << 20);
+        .memory_bytes(if role == ClientRole::SlowReader { 64 << 10 } else { 64 << 20 });
     let client = match role {
         ClientRole::Operator => client.access_key(ClusterContext::key()),
-        ClientRole::User | ClientRole::FinalRead => client.user(USER.parse()?, user_key()),
+        ClientRole::User | ClientRole::FinalRead | ClientRole::SlowReader => {
+            client.user(USER.parse()?, user_key())
+        }
         ClientRole::Owner => client.user(OWNER.parse()?, user_key()),
     };
     let client = client.build()?;

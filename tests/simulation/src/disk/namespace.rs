@@ -3,6 +3,7 @@
 use crate::random::Rng;
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ffi::OsString,
     io::{self, ErrorKind},
     path::{Path, PathBuf},
 };
@@ -18,14 +19,17 @@ pub enum NameTarget {
 
 type Directory = BTreeMap<String, NameTarget>;
 
+/// Directories by path. Strings compare much faster than paths.
+type Directories = BTreeMap<OsString, Directory>;
+
 /// An atomic change to some paths: a file system's journal keeps all of it or nothing.
 struct NamespaceChange(Vec<(PathBuf, Option<NameTarget>)>);
 
 /// The directory tree of a disk.
 #[derive(Default)]
 pub struct Namespace {
-    current: BTreeMap<PathBuf, Directory>,
-    synced: BTreeMap<PathBuf, Directory>,
+    current: Directories,
+    synced: Directories,
     /// Oldest first.
     unsynced: Vec<NamespaceChange>,
 }
@@ -34,17 +38,17 @@ fn split(path: &Path) -> Option<(&Path, &str)> {
     Some((path.parent()?, path.file_name()?.to_str()?))
 }
 
-fn look_up(names: &BTreeMap<PathBuf, Directory>, path: &Path) -> Option<NameTarget> {
-    if names.contains_key(path) {
+fn look_up(names: &Directories, path: &Path) -> Option<NameTarget> {
+    if names.contains_key(path.as_os_str()) {
         return Some(NameTarget::Directory);
     }
     let (dir, name) = split(path)?;
-    names.get(dir)?.get(name).copied()
+    names.get(dir.as_os_str())?.get(name).copied()
 }
 
-fn set(names: &mut BTreeMap<PathBuf, Directory>, path: &Path, node: Option<NameTarget>) {
+fn set(names: &mut Directories, path: &Path, node: Option<NameTarget>) {
     let Some((dir, name)) = split(path) else { return };
-    let Some(dir) = names.get_mut(dir) else { return };
+    let Some(dir) = names.get_mut(dir.as_os_str()) else { return };
     match node {
         Some(node) => dir.insert(name.to_owned(), node),
         None => dir.remove(name),
@@ -52,12 +56,14 @@ fn set(names: &mut BTreeMap<PathBuf, Directory>, path: &Path, node: Option<NameT
 }
 
 /// Moves everything below a directory.
-fn move_below(names: &mut BTreeMap<PathBuf, Directory>, from: &Path, to: &Path) {
-    let moved: Vec<_> = names.keys().filter(|dir| dir.starts_with(from)).cloned().collect();
+fn move_below(names: &mut Directories, from: &Path, to: &Path) {
+    let moved: Vec<_> =
+        names.keys().filter(|dir| Path::new(dir).starts_with(from)).cloned().collect();
     for dir in moved {
-        if let (Some(entries), Ok(rest)) = (names.remove(&dir), dir.strip_prefix(from)) {
+        if let (Some(entries), Ok(rest)) = (names.remove(&dir), Path::new(&dir).strip_prefix(from))
+        {
             let to = if rest.as_os_str().is_empty() { to.to_owned() } else { to.join(rest) };
-            names.insert(to, entries);
+            names.insert(to.into(), entries);
         }
     }
 }
@@ -75,7 +81,7 @@ impl Namespace {
 
     /// The entries of a directory.
     pub fn entries(&self, dir: &Path) -> Option<impl Iterator<Item = (&String, &NameTarget)>> {
-        self.current.get(dir).map(Directory::iter)
+        self.current.get(dir.as_os_str()).map(Directory::iter)
     }
 
     /// The inode numbers of all linked files.
@@ -88,10 +94,13 @@ impl Namespace {
 
     /// The files below a directory.
     pub fn files(&self, below: &Path) -> Vec<PathBuf> {
-        let dirs = self.current.iter().filter(|(dir, _)| dir.starts_with(below));
+        let dirs = self
+            .current
+            .iter()
+            .filter(|(dir, entries)| !entries.is_empty() && Path::new(dir).starts_with(below));
         let files = dirs.flat_map(|(dir, entries)| {
             let files = entries.iter().filter(|(_, node)| matches!(node, NameTarget::File(_)));
-            files.map(|(name, _)| dir.join(name))
+            files.map(|(name, _)| Path::new(dir).join(name))
         });
         files.collect()
     }
@@ -109,7 +118,7 @@ impl Namespace {
             return Err(ErrorKind::AlreadyExists.into());
         }
         let (dir, _) = split(path).ok_or(ErrorKind::InvalidInput)?;
-        if !self.current.contains_key(dir) {
+        if !self.current.contains_key(dir.as_os_str()) {
             return Err(ErrorKind::NotFound.into());
         }
         self.change(NamespaceChange(vec![(path.to_owned(), Some(node))]));
@@ -147,11 +156,11 @@ impl Namespace {
     /// Creates directories, durably.
     pub fn create_dir_all(&mut self, path: &Path) -> io::Result<()> {
         for dir in path.ancestors() {
-            if self.current.contains_key(dir) {
+            if self.current.contains_key(dir.as_os_str()) {
                 break;
             }
             for names in [&mut self.current, &mut self.synced] {
-                names.insert(dir.to_owned(), Directory::new());
+                names.insert(dir.into(), Directory::new());
             }
         }
         for dir in path.ancestors().filter(|dir| dir.parent().is_some()) {
@@ -190,7 +199,7 @@ impl Namespace {
         self.unsynced.retain(|change| !change.0.iter().any(|(path, _)| path.starts_with(dir)));
         for names in [&mut self.current, &mut self.synced] {
             set(names, dir, None);
-            names.retain(|path, _| !path.starts_with(dir));
+            names.retain(|path, _| !Path::new(path).starts_with(dir));
         }
     }
 

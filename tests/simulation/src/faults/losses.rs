@@ -33,7 +33,10 @@ impl FaultSchedule {
             };
             !self.losses.damaged.contains(blob) && referenced.iter().filter(exists).count() >= 3
         };
-        if !linked_blobs.iter().all(can_lose) {
+        // Conversions also produce codes that need more.
+        let links = referenced.iter().filter(|other| file(other) == file(&(volume, chunk)));
+        if !linked_blobs.iter().all(can_lose) || !observer.can_lose(&Vec::from_iter(links.copied()))
+        {
             return;
         }
         let Some((device, path)) = observer.locate_chunk(volume, &chunk) else { return };
@@ -97,7 +100,13 @@ impl FaultSchedule {
             });
             *remaining.entry((chunk.blob, chunk.metachunk)).or_default() += u32::from(survives);
         }
-        if self.losses.has_lost_volume || remaining.values().any(|remaining| *remaining < 2) {
+        let id = observer.volume_at(machine.name(), &root);
+        let on_volume: Vec<_> =
+            referenced.into_iter().filter(|chunk| Some(chunk.0) == id).collect();
+        if self.losses.has_lost_volume
+            || remaining.values().any(|remaining| *remaining < 2)
+            || !observer.can_lose(&on_volume)
+        {
             return;
         }
         self.losses.has_lost_volume = true;

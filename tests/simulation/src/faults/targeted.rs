@@ -1,12 +1,9 @@
-//! Targeted faults: each waits for a small object to reach a given stage, and is injected in the same tick.
+//! Targeted faults: each waits for a small object or a conversion to reach a given stage, and is injected in the same tick.
 
 use super::{FaultSchedule, LossKind, UndoAction};
 use crate::{
-    cluster::Cluster,
-    disk::DiskFaults,
-    machine::Machine,
-    random::Rng,
-    small::{DATA_MARKER, Stage},
+    cluster::Cluster, disk::DiskFaults, machine::Machine, random::Rng, small::DATA_MARKER,
+    stage::Stage,
 };
 use std::time::Duration;
 
@@ -17,6 +14,10 @@ pub enum FaultKind {
     Blackout,
     /// The leader loses power.
     LeaderOff,
+    /// The leader's process crashes.
+    LeaderKilled,
+    /// A chunk server loses power.
+    ChunkServerOff,
     /// The leader is partitioned from its peers. Its packer keeps running concurrently with the next leader's.
     LeaderDeposed,
     /// Packers cannot reach any volume, but clients can.
@@ -27,6 +28,8 @@ pub enum FaultKind {
     MetadataFull,
     /// A volume is lost, if every metachunk tolerates that.
     VolumeLost,
+    /// A bit flips in a chunk, if its metachunk tolerates that.
+    BitFlipped,
 }
 
 /// A fault, and when to inject it.
@@ -68,6 +71,37 @@ impl TargetedFault {
         let drawn = rng.pick(&stages).zip(rng.pick(fault_kinds));
         drawn.map(|(stage, fault_kind)| Self::at(*stage, *fault_kind, delay)).unwrap_or_default()
     }
+
+    /// Picks a fault at a stage of re-encoding, and sometimes a second one.
+    pub(super) fn draw_for_reencoding(rng: &mut Rng, loss: LossKind) -> Vec<Self> {
+        use FaultKind::*;
+        let loss = if loss == LossKind::Volume { VolumeLost } else { BitFlipped };
+        let kinds = [
+            Blackout,
+            Blackout,
+            LeaderOff,
+            LeaderKilled,
+            LeaderKilled,
+            LeaderDeposed,
+            ChunkServerOff,
+            PackerCutOff,
+            VolumesFull,
+            MetadataFull,
+            loss,
+            loss,
+            loss,
+        ];
+        let count = 1 + rng.below(2);
+        let draw = |_| {
+            // Half of the faults wait for a stage that every step reaches.
+            let common =
+                [Stage::SegmentStarted, Stage::SegmentWritten, Stage::SwapUnsynced, Stage::Swapped];
+            let stages: &[_] = if rng.one_in(2) { &common } else { &Stage::REENCODING };
+            let (fault_kind, stage) = (*rng.pick(&kinds)?, *rng.pick(stages)?);
+            Some(Self { fault_kind, stage, delay: Duration::from_millis(rng.below(700)) })
+        };
+        (0..count).filter_map(draw).collect()
+    }
 }
 
 /// The remaining targeted faults, in order.
@@ -94,8 +128,6 @@ impl FaultSchedule {
         match self.targets.armed {
             None if now >= self.targets.since + delay => {
                 self.targets.armed = Some(reached);
-                let mark = (stage == Stage::Unsynced).then_some(DATA_MARKER);
-                cluster.metas().iter().for_each(|meta| meta.device().stop_before_sync_of(mark));
             }
             Some(before) if reached > before => {
                 self.targets.remaining.remove(0);
@@ -105,6 +137,17 @@ impl FaultSchedule {
                 self.inject_now(cluster, now, fault_kind);
             }
             _ => {}
+        }
+        let marker = match stage {
+            _ if self.targets.armed.is_none() => return,
+            Stage::Unsynced => Some(DATA_MARKER.to_vec()),
+            Stage::SwapUnsynced => {
+                cluster.context.observer.layouts().last_written.map(|blob| blob.0.to_vec())
+            }
+            _ => return,
+        };
+        for meta in cluster.metas() {
+            meta.device().stop_before_sync_of(marker.clone().map(|marker| (marker, stage)));
         }
     }
 
@@ -137,6 +180,13 @@ impl FaultSchedule {
             FaultKind::LeaderOff | FaultKind::LeaderDeposed => {
                 self.crash(cluster, now, leader.name(), true)
             }
+            FaultKind::LeaderKilled => self.crash(cluster, now, leader.name(), false),
+            FaultKind::ChunkServerOff => {
+                if let Some(server) = self.rng.pick(&servers) {
+                    self.crash(cluster, now, server.name(), true);
+                }
+            }
+            FaultKind::BitFlipped => self.flip_chunk_bit(cluster),
             FaultKind::PackerCutOff => self.isolate(cluster, &metas, &servers, long_fault_end),
             FaultKind::VolumesFull => self.fill(&servers, short_fault_end),
             FaultKind::MetadataFull => self.fill(&metas, short_fault_end),

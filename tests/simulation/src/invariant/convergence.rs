@@ -1,9 +1,9 @@
 //! 8. Once faults stop, the cluster regains full redundancy and becomes idle.
 //!
 //! Within a bounded time after the last fault, all replicas of a partition have the same applied index and state hash.
-//! The queues of chunk and part deletions, repairs, events and account updates are empty. Every partition has been
-//! scanned for the chunks of lost volumes. All small objects are packed, and no pack contains data of a removed object.
-//! Then the [counters](super::counters) must be correct, and [lost chunks rebuilt](super::redundancy).
+//! The queues of chunk and part deletions, repairs, transitions, events and account updates are empty. Every partition
+//! has been scanned for the chunks of lost volumes. All small objects are packed, and no pack contains data of a removed
+//! object. Then the [counters](super::counters) must be correct, and [lost chunks rebuilt](super::redundancy).
 
 use crate::machine::{HORIZON_SECONDS, Machine};
 use kvstore::{MemoryStore, Store};
@@ -75,6 +75,9 @@ fn find_pending_work(store: &MemoryStore, lost: &[VolumeId]) -> Option<String> {
         }
         if status.deletions + status.outbox + status.repairs + rebuilds > 0 {
             return Ok(Some(format!("the queues are not empty: {status:?}")));
+        }
+        if let Some(request) = read::transitions(&*view, None, 1)?.pop() {
+            return Ok(Some(format!("a transition is still queued: {request:?}")));
         }
         let packs = read::packs(&*view, None, usize::MAX)?;
         if let Some(pack) = packs.iter().find(|pack| pack.usage.bytes < pack.usage.content_bytes) {

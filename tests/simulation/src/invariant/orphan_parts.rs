@@ -1,8 +1,8 @@
-//! 14. Each stored part or pack is referenced or deleted.
+//! 14. Each stored part, pack or re-encoded blob is referenced or deleted.
 //!
 //! When the cluster is idle, each chunk that ever belonged to a part or a pack still belongs to a version, an open
 //! multipart upload or a pack, or has been removed from its disk. Invariants 3 and 4 ensure that none is removed too
-//! early.
+//! early. The same holds for the old and the new chunks of each step of re-encoding.
 //!
 //! A restore loses the records of chunks that were written after the backup. Only garbage collection finds those, and it
 //! skips a deleted blob until its tombstone expires. The membership scenario lets that time pass, and checks them then.
@@ -21,7 +21,9 @@ use std::collections::BTreeSet;
 pub fn check(machines: &[Machine], observer: &Observer) -> Option<String> {
     let (volume, chunk) =
         find(machines, observer).into_iter().find(|orphan| !observer.is_forgotten(orphan))?;
-    Some(format!("volume {volume} keeps chunk {chunk} of a deleted part or pack"))
+    Some(format!(
+        "volume {volume} keeps chunk {chunk} of a deleted part or pack, or of a replaced blob"
+    ))
 }
 
 /// All orphan chunks.
@@ -47,9 +49,10 @@ fn is_in_use(view: &dyn Read, chunk: &ChunkName) -> Result<bool, Failure> {
     let Some(read::BlobOwner { container, object, part: Some(part), .. }) =
         read::blob_owner(view, &chunk.blob)?
     else {
-        return Ok(false);
+        return Ok(read::find_chunk(view, chunk)?.is_some());
     };
     let listed = read::list_parts(view, &container, &object, &part.upload, 0, MAX_PARTS)?.parts;
-    Ok(listed.iter().any(|entry| entry.blob == chunk.blob)
+    // A re-encoded part is still listed with its first blob.
+    Ok(listed.iter().any(|entry| entry.blob.address(0) == chunk.blob.address(0))
         && read::find_chunk(view, chunk)?.is_some())
 }

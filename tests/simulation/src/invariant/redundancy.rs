@@ -5,15 +5,11 @@
 //! volumes.
 
 use crate::{
-    invariant::convergence::partitions,
-    machine::Machine,
-    observer::Observer,
-    version_records::ContainerRecords,
-    workload::{ACCOUNT, containers},
+    invariant::convergence::partitions, layouts::read_layouts, machine::Machine, observer::Observer,
 };
 use bytes::Bytes;
-use kvstore::{Read, Store};
-use model::{AccountName, ChunkName, ContainerId, Extent};
+use kvstore::Store;
+use model::{ChunkName, Extent};
 use state::{Failure, read};
 use std::collections::BTreeSet;
 use stripe::ChunkVerifier;
@@ -28,35 +24,16 @@ pub fn check(machines: &[Machine], observer: &Observer) -> Option<String> {
                     return Ok(Some(format!("pack {}: {fault}", pack.extent.blob)));
                 }
             }
-            for container in containers() {
-                if let Some(message) = check_container(&*view, container, observer)? {
-                    return Ok(Some(format!("container {container}: {message}")));
+            for ((name, version), layout) in read_layouts(&*view)? {
+                let mut extents = layout.object.extents().iter();
+                if let Some(fault) = extents.find_map(|extent| check_extent(extent, observer)) {
+                    return Ok(Some(format!("version {version} of {name}: {fault}")));
                 }
             }
         }
         Ok(None)
     };
     check_all().unwrap_or_else(|error: Failure| Some(format!("cannot read the metadata: {error}")))
-}
-
-fn check_container(
-    view: &dyn Read,
-    container: &str,
-    observer: &Observer,
-) -> Result<Option<String>, Failure> {
-    let account: AccountName = ACCOUNT.parse()?;
-    let id = ContainerId::of(&account, &container.parse()?);
-    let Some(records) = ContainerRecords::read(view, &id)? else { return Ok(None) };
-    for entry in records.revisions.iter().filter(|entry| !entry.marker && !entry.drained) {
-        let (object, _) = read::locate_any(view, &id, &entry.name, Some(entry.version))?;
-        for extent in object.extents() {
-            if let Some(message) = check_extent(extent, observer) {
-                let (name, version) = (&entry.name, entry.version);
-                return Ok(Some(format!("version {version} of {name}: {message}")));
-            }
-        }
-    }
-    Ok(None)
 }
 
 fn check_extent(extent: &Extent, observer: &Observer) -> Option<String> {

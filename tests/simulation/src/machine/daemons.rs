@@ -62,7 +62,10 @@ impl Machine {
         config.log_segment_bytes = 64 * 1024;
         config.reserve_bytes = 1024 * 1024;
         config.small_bytes = context.small.small_bytes;
-        if context.fast_maintenance {
+        if context.short_capabilities {
+            config.capability_lifetime = Duration::from_secs(8);
+        }
+        if context.fast_maintenance || context.reencode {
             config.upload_limit = Duration::from_secs(8);
         }
         let client =

@@ -1,7 +1,7 @@
 //! The part of the observer that tracks small objects and packs, and counts events to show coverage.
 
 use super::{MAX_CHUNK_BYTES, Observer, State, VolumeLocation, chunk_at};
-use crate::{disk::DiskDevice, invariant::Invariant, small::Stage};
+use crate::{disk::DiskDevice, invariant::Invariant, stage::Stage};
 use bytes::Bytes;
 use chunk::files::VolumePaths;
 use kvstore::Read;
@@ -15,7 +15,7 @@ impl Observer {
         *self.0.lock().totals.entry(event.to_owned()).or_default() += 1;
     }
 
-    /// The counts of events and of small-object stages.
+    /// The counts of events and of stages.
     pub fn totals(&self) -> BTreeMap<String, u64> {
         let state = self.0.lock();
         let stages =
@@ -48,6 +48,8 @@ impl Observer {
         let state = &mut *self.0.lock();
         state.tracker.mark_changed(chunk_at(from).or(chunk_at(to)).map(|(_, chunk)| chunk.blob));
         if let Some(file) = chunk_at(to).and_then(|_| read(device, to)) {
+            state.layouts.chunk_written(&file);
+            state.count_layout_stages();
             state.tracker.chunk_written(file, state.now_micros);
         }
     }
@@ -78,7 +80,7 @@ impl State {
     }
 }
 
-fn read_if_durable(
+pub(super) fn read_if_durable(
     volumes: &mut [VolumeLocation],
     id: VolumeId,
     chunk: &ChunkName,

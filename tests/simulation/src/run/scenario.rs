@@ -3,13 +3,14 @@
 
 mod health;
 mod members;
+mod reencode;
 mod steps;
 mod years;
 
 use super::{Options, RunPhase, upgrade_delay};
 use crate::{
     cluster::{Cluster, ClusterSize},
-    faults::FaultSchedule,
+    faults::{FaultSchedule, FaultSet},
     history::History,
     invariant::{Invariant, bucket_owner, convergence, counters, orphan_parts, redundancy},
     observer::Observer,
@@ -86,6 +87,17 @@ pub(super) fn run_scenario(
     simulated: &mut Duration,
 ) -> Result<(), String> {
     let mut rng = Rng::new(seed);
+    let mut options = options.clone();
+    if options.reencode {
+        options.size.get_or_insert_with(|| reencode::cluster_size(&mut rng));
+        if options.enabled_faults == FaultSet::ALL && seed.is_multiple_of(4) {
+            options.enabled_faults = FaultSet::NONE;
+        }
+    }
+    if options.reencode || options.members {
+        observer.track_layouts();
+    }
+    let options = &options;
     let size = options.size.clone().unwrap_or_else(|| ClusterSize {
         // Three nodes take more than twice as long to simulate as one.
         metas: if options.small_scenario && !rng.one_in(if options.health { 6 } else { 3 }) {
@@ -109,6 +121,9 @@ pub(super) fn run_scenario(
     runner.start(upgrade_delay(seed, options).is_none())?;
     if options.members {
         return runner.change_and_restore();
+    }
+    if options.reencode {
+        return runner.reencode();
     }
     if options.steps {
         return runner.crash_at_each_step(seed);
@@ -192,16 +207,19 @@ impl ScenarioRunner<'_, '_> {
             _ if name.starts_with(OPERATOR) => ClientRole::Operator,
             _ => ClientRole::User,
         };
-        let context = self.cluster.context.clone();
+        self.cluster.clients.push(name.to_owned());
+        self.client_with_role(name, role)
+    }
+
+    fn client_with_role(&self, name: &str, role: ClientRole) -> Result<WorkloadClient, String> {
         let worker = WorkloadClient::new(
             name,
-            &context,
+            &self.cluster.context,
             self.history.clone(),
             self.rng.fork(name),
             self.options.bugs,
             role,
         );
-        self.cluster.clients.push(name.to_owned());
         worker.map_err(|error| error.to_string())
     }
 
@@ -230,15 +248,32 @@ impl ScenarioRunner<'_, '_> {
         Ok(())
     }
 
+    /// Runs an operator task, and returns its result.
+    fn ask_operator<T: Default + 'static>(
+        &mut self,
+        task: &str,
+        work: impl AsyncFnOnce(WorkloadClient) -> Result<T, client::Error> + 'static,
+    ) -> Result<T, String> {
+        let result = Arc::<Mutex<T>>::default();
+        let slot = result.clone();
+        self.run_operator_task(task, |worker| async move {
+            work(worker).await.map(|reply| *slot.lock() = reply)
+        })?;
+        Ok(std::mem::take(&mut *result.lock()))
+    }
+
     /// Starts the cluster, without faults. With `upgrades_first`, also upgrades it to the highest feature level.
     fn start(&mut self, upgrades_first: bool) -> Result<(), String> {
         let done = DoneCounter::default();
         let volumes = self.cluster.volumes();
         let observer = self.cluster.context.observer.clone();
         observer.ledger().upgrade_started = upgrades_first;
+        let needs_keys = upgrades_first && !self.options.reencode;
         self.spawn_client(SETUP_CLIENT, &done, |worker| async move {
             if upgrades_first {
                 worker.upgrade().await;
+            }
+            if needs_keys {
                 worker.create_keys(&observer).await?;
             }
             worker.prepare(volumes).await
@@ -260,8 +295,7 @@ impl ScenarioRunner<'_, '_> {
     /// Runs the workload under faults.
     fn work(&mut self, upgrade_after: Option<Duration>, notifies: bool) -> Result<(), String> {
         let done = DoneCounter::default();
-        let Options { mut clients, operations, requests, script, enabled_faults, .. } =
-            *self.options;
+        let Options { mut clients, operations, requests, script, .. } = *self.options;
         for n in 0..clients {
             let name = format!("client-{}", self.month * self.options.clients + n);
             let owner = OptionFuture::from(
@@ -283,15 +317,25 @@ impl ScenarioRunner<'_, '_> {
                 worker.create_keys(&observer).await
             })?;
         }
+        // Faults last about as long as most of the workload would take without them.
+        self.inject_faults(Duration::from_millis(u64::from(operations) * 600), &done, clients)
+    }
+
+    /// Injects faults while clients work, but for no longer than `period`. Then waits for the clients.
+    fn inject_faults(
+        &mut self,
+        period: Duration,
+        done: &DoneCounter,
+        clients: u32,
+    ) -> Result<(), String> {
         let now = self.cluster.elapsed();
         let mut schedule = FaultSchedule::new(
-            enabled_faults,
+            self.options.enabled_faults,
             &self.options.targets,
             self.rng.fork("faults"),
             self.cluster,
         );
-        // Faults last about as long as most of the workload would take without them.
-        let faults_end = now + Duration::from_millis(u64::from(operations) * 600);
+        let faults_end = now + period;
         let mut last_busy_at = now;
         while self.cluster.elapsed() < faults_end {
             if *done.lock() < clients {
@@ -314,9 +358,13 @@ impl ScenarioRunner<'_, '_> {
     /// Reads and repairs everything, waits for convergence, and runs the final checks.
     fn finish(&mut self) -> Result<(), String> {
         self.hook(RunPhase::Done);
-        // The health scenario has no slow disks.
+        // These runs have no slow disks.
         let recovered_at = self.cluster.elapsed()
-            + if self.options.health { FAULT_LINGER / 8 } else { FAULT_LINGER };
+            + if self.options.health || self.options.reencode && !self.options.has_faults() {
+                FAULT_LINGER / 8
+            } else {
+                FAULT_LINGER
+            };
         self.run_until("the faults to wear off", START_TIMEOUT, &mut None, |cluster| {
             cluster.elapsed() >= recovered_at
         })?;
@@ -340,6 +388,9 @@ impl ScenarioRunner<'_, '_> {
         self.run_until("the verification of all chunks", FINISH_TIMEOUT, &mut None, |_| {
             *done.lock() == 1
         })?;
+        if self.options.reencode {
+            self.await_goal()?;
+        }
         let pending_work =
             |cluster: &Cluster<'_>| convergence::check(&cluster.active_machines(), &lost);
         let fast_clock = self.options.small_scenario && self.cluster.metas().len() == 1;

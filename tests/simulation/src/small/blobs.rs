@@ -12,17 +12,26 @@ pub type DurableChunkReader<'a> = &'a mut dyn FnMut(VolumeId, &ChunkName) -> Opt
 pub fn read(extent: &Extent, durable: DurableChunkReader<'_>) -> Option<Vec<u8>> {
     let mut bytes = Vec::new();
     for (number, metachunk) in (0u32..).zip(&extent.metachunks) {
-        let valid_file = |(position, volume): (u8, &Option<VolumeId>)| {
-            let name = extent.chunk_name(number, position)?;
-            let file = durable((*volume)?, &name)?;
-            let mut verifier = ChunkVerifier::new(&name, extent.origin);
-            verifier.push(file.clone()).ok()?;
-            verifier.finish().ok().map(|_| file)
-        };
-        let files: Vec<_> = (0u8..).zip(&metachunk.volumes).map(valid_file).collect();
+        let files = valid_files(extent, number, durable);
         bytes.extend(decode(extent.method, metachunk.length, &files)?);
     }
     Some(bytes)
+}
+
+/// The file at each position of a metachunk, if it is durable and valid.
+pub fn valid_files(
+    extent: &Extent,
+    number: u32,
+    durable: DurableChunkReader<'_>,
+) -> Vec<Option<Bytes>> {
+    let valid_file = |(position, volume): (u8, &Option<VolumeId>)| {
+        let name = extent.chunk_name(number, position)?;
+        let file = durable((*volume)?, &name)?;
+        let mut verifier = ChunkVerifier::new(&name, extent.origin);
+        verifier.push(file.clone()).ok()?;
+        verifier.finish().ok().map(|_| file)
+    };
+    (0u8..).zip(&extent.metachunks[number as usize].volumes).map(valid_file).collect()
 }
 
 /// Decodes a metachunk from the files at its positions.

@@ -32,6 +32,8 @@ impl Settings {
             sparse_wait: millis(100..1000),
             removed_wait: millis(300..2000),
             moves_per_command,
+            // One metachunk of the simulated policies.
+            segment_bytes: 128 << 10,
         };
         Self { small_bytes, packer }
     }

@@ -1,11 +1,11 @@
 //! Tracks a partition's small objects across log entries, and packs from their first chunk on. Counts the stages that
 //! they reach, and verifies each new location.
 
-use super::{
-    Stage,
-    blobs::{self, DurableChunkReader},
+use super::blobs::{self, DurableChunkReader};
+use crate::{
+    invariant::{Invariant, pack_usage, small_data},
+    stage::Stage,
 };
-use crate::invariant::{Invariant, pack_usage, small_data};
 use bytes::Bytes;
 use kvstore::Read;
 use model::{BlobId, ContainerId, Extent, Lock, PACKS_ACCOUNT, Properties, SmallPlace, Version};

@@ -60,9 +60,12 @@ impl WorkloadClient {
             retry_until_ok(|| create().policy(policy.clone()).versioning(versioning)).await;
             Ok::<_, Error>(())
         };
-        try_join_all(CONTAINERS.into_iter().chain(versions::CONTAINERS).map(container))
-            .await
-            .map(drop)
+        let all = CONTAINERS.into_iter().chain(versions::CONTAINERS);
+        try_join_all(all.filter(|(name, ..)| self.uses(name)).map(container)).await.map(drop)
+    }
+
+    fn uses(&self, container: &str) -> bool {
+        !self.reencode || ["coded", "copied", VERSIONED, versions::LOCKED].contains(&container)
     }
 
     /// Sends commands that change nothing. Each makes the partition drop some old cached responses.
@@ -121,6 +124,16 @@ impl WorkloadClient {
         Ok(())
     }
 
+    /// Drains a volume for two seconds, so that some chunks move.
+    pub async fn drain_briefly(&self, volume: VolumeId) {
+        let cluster = self.client.cluster();
+        if cluster.drain_volumes(&[volume]).await.is_ok() {
+            self.history.observer().count("volumes drained");
+        }
+        sleep(10 * PAUSE).await;
+        retry_until_ok(|| cluster.unlock_volume(volume)).await;
+    }
+
     /// Repeats the census until `is_healed` accepts a report. `is_healed` also gets the time of the first report. Then
     /// returns the drained volume to service.
     pub async fn await_healing(
@@ -160,7 +173,17 @@ impl WorkloadClient {
         for volume in lost {
             retry_until_ok(|| cluster.rebuild_volume(*volume, false)).await;
         }
-        try_join_all(containers().map(|container| self.repair(container, lost))).await.map(drop)
+        // To save time, the re-encoding scenario verifies only after a loss that the cluster cannot notice.
+        if self.reencode && !self.history.observer().totals().contains_key("bits flipped") {
+            return Ok(());
+        }
+        try_join_all(
+            containers()
+                .filter(|name| self.uses(name))
+                .map(|container| self.repair(container, lost)),
+        )
+        .await
+        .map(drop)
     }
 
     async fn repair(&self, container: &str, lost: &[VolumeId]) -> Result<(), Error> {

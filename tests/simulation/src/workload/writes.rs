@@ -8,10 +8,12 @@ use crate::{
     contents::Observation,
     history::{Action, Outcome, Ticket},
 };
-use client::{Error, ErrorKind, Stored};
+use bytes::Bytes;
+use client::{Error, ErrorKind, PolicyName, Stored, Version};
+use futures::future::try_join_all;
 
 /// The metachunk size of the simulated policies.
-const METACHUNK: u64 = 2 * 64 * 1024;
+pub(super) const METACHUNK: u64 = 2 * 64 * 1024;
 
 impl WorkloadClient {
     /// Stores an object.
@@ -37,10 +39,42 @@ impl WorkloadClient {
         self.record_write(object, ticket, stored);
     }
 
+    /// Stores an object in two parts.
+    pub(super) async fn put_in_parts(&self, object: &str) {
+        let bytes = self.data_of_size(100 + self.below(4000));
+        let action = Action::PutInParts(self.history.register(bytes.clone()));
+        let ticket = self.history.invoke(&self.name, object, action);
+        let upload = async { self.upload_parts(object, &bytes, 2, "EC22".parse()?).await };
+        match with_timeout(upload).await {
+            Ok(version) => self.history.complete_at(ticket, Outcome::Done, Some(version), &""),
+            Err(error) => self.history.complete(ticket, outcome_of_error(&error), &error),
+        }
+    }
+
+    pub(super) async fn upload_parts(
+        &self,
+        object: &str,
+        bytes: &Bytes,
+        count: usize,
+        policy: PolicyName,
+    ) -> Result<Version, Error> {
+        let (client, account, (container, name)) = (&self.client, &self.account, &parse(object));
+        let id = client.create_upload(account, container, name).policy(policy).await?;
+        let upload = client.list_parts(account, container, name, id, 0, 1).await?.upload;
+        let pieces = (1..).zip(bytes.chunks(bytes.len().div_ceil(count)));
+        let parts = pieces.map(|(number, piece)| {
+            client
+                .put_part(account, container, &upload, number, bytes.slice_ref(piece))
+                .into_future()
+        });
+        let parts = try_join_all(parts).await?;
+        Ok(client.complete_upload(account, container, name, id, &parts).await?.version)
+    }
+
     /// Occasionally picks an expiry time in the near future, for objects in the versioned container.
     fn maybe_expiry(&self, object: &str) -> Option<u64> {
         let now = self.history.versions(VERSIONED).iter().map(|(_, version, _)| version.0).max()?;
-        let expires = keeps_versions(object) && self.below(4) == 0;
+        let expires = keeps_versions(object) && !self.reencode && self.below(4) == 0;
         expires.then(|| now / 1_000_000 + 1 + self.below(8))
     }
 

@@ -42,7 +42,9 @@ pub fn assert_fires_with(words: &str, invariant: Invariant, options: Options) {
     let options = Options { only: Some(invariant), ..options };
     let is_reported =
         |seed| run(seed, &options).violations.iter().any(|v| v.message.contains(words));
-    let fired = (0..SEEDS).any(is_reported);
+    // A seed of the re-encoding scenario is short, and has only some of the shapes.
+    let seeds = if options.reencode { 10 * SEEDS } else { SEEDS };
+    let fired = (0..seeds).any(is_reported);
     assert!(fired, "no seed violated {invariant}");
 }
 
@@ -115,7 +117,7 @@ fn detects_acknowledged_data_lost_in_a_power_cut() {
                     cluster.start(machine);
                 }
             }
-            RunPhase::FinalReadDone | RunPhase::Idle => {}
+            _ => {}
         }),
     );
 }

@@ -5,6 +5,7 @@ mod buckets;
 mod checkers;
 mod disk;
 mod linearizability;
+mod reencode;
 mod regressions;
 mod responses;
 mod seeds;

@@ -11,7 +11,7 @@ use simulation::{
     faults::{FaultKind, FaultSet, TargetedFault},
     invariant::Invariant,
     run::{Options, RunPhase, run},
-    small::Stage,
+    stage::Stage,
     versions::request::{Protocol, Put, Request},
     workload::ClientBugs,
 };

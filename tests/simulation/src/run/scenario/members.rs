@@ -1,15 +1,19 @@
 //! The membership scenario: metadata nodes join and leave while clients work under faults. One node grows to three and
 //! then five, a dead and a live node are replaced, and two leave. Then all are lost, and the cluster is restored from a
-//! backup whose chunks have since moved. The clients' history has no operation between backup and restore, so every
-//! acknowledged result must still hold.
+//! backup whose chunks have since been moved or re-encoded. The clients' history has no operation between backup and
+//! restore, so every acknowledged result must still hold.
 
 use super::{DoneCounter, OPERATOR, SETTLE_TIMEOUT, START_TIMEOUT, ScenarioRunner, after_one_step};
 use crate::{
     faults::FaultSchedule,
     invariant::{Invariant, convergence::removed_volumes, orphan_parts},
     machine::ClusterContext,
-    workload::WorkloadClient,
+    workload::{
+        WorkloadClient,
+        samples::{Sample, Shape},
+    },
 };
+use futures::future::{join_all, try_join_all};
 use parking_lot::Mutex;
 use std::{sync::Arc, time::Duration};
 
@@ -24,6 +28,9 @@ impl ScenarioRunner<'_, '_> {
         self.run_operator_task("shorter worker periods", |worker| async move {
             worker.shorten_periods().await
         })?;
+        let mut samples = self.ask_operator("the samples", async |worker| {
+            try_join_all(Shape::SHORT.map(|shape| worker.store_sample(shape))).await
+        })?;
         self.add_a_learner()?;
         self.grow(1, 3)?;
         self.replace_a_node(true)?;
@@ -34,10 +41,16 @@ impl ScenarioRunner<'_, '_> {
         self.run_during_workload("the removal of two", |worker, context| async move {
             worker.remove_nodes(&context, leavers.into()).await
         })?;
-        self.lose_and_restore()?;
+        self.lose_and_restore(&samples)?;
         self.grow(2, 3)?;
         self.settle(None)?;
         self.finish()?;
+        // The restore has lost the requests for other policies.
+        samples.iter_mut().for_each(|sample| sample.policy = None);
+        self.run_operator_task("the restored samples", |worker| async move {
+            join_all(samples.iter().map(|sample| worker.verify_sample(sample))).await;
+            Ok(())
+        })?;
         self.collect_forgotten_chunks()
     }
 
@@ -179,13 +192,36 @@ impl ScenarioRunner<'_, '_> {
         Ok(())
     }
 
-    fn lose_and_restore(&mut self) -> Result<(), String> {
+    /// Converts the samples and half of the other versions twice, the first time under faults. The backup lacks one of
+    /// the target policies.
+    fn convert_twice(&mut self, samples: &[Sample]) -> Result<(), String> {
+        let layouts = self.cluster.context.observer.layouts().versions.clone();
+        let mut versions = Vec::from_iter(layouts.into_keys());
+        versions.retain(|(object, _)| {
+            samples.iter().any(|sample| sample.object == *object) || self.rng.one_in(2)
+        });
+        let convert = move |worker: WorkloadClient| async move {
+            worker.define_wide_policy().await?;
+            let conversions =
+                versions.iter().map(|(object, version)| worker.convert(object, *version));
+            try_join_all(conversions).await.map(drop)
+        };
+        let first = convert.clone();
+        let error = self
+            .run_under_faults("a conversion", |worker| async move { first(worker).await.err() })?;
+        error.map_or(Ok(()), |error| Err(error.to_string()))?;
+        self.run_operator_task("another conversion", convert)
+    }
+
+    fn lose_and_restore(&mut self, samples: &[Sample]) -> Result<(), String> {
         let backup =
             self.run_under_faults("a backup", |worker| async move { worker.back_up().await })?;
+        let backed_up = self.cluster.context.observer.layouts().versions.clone();
         self.run_operator_task("the objects after the backup", |worker| async move {
             worker.archive("later").await
         })?;
-        // Move chunks off volumes and onto them. The last drain is left unfinished.
+        self.convert_twice(samples)?;
+        // Move chunks off volumes and onto them, while the replaced ones are deleted. The last drain is left unfinished.
         for _ in 0..3 {
             let drained = self.drain()?;
             self.settle(drained)?;
@@ -198,7 +234,7 @@ impl ScenarioRunner<'_, '_> {
         self.run_for(Duration::from_secs(1), None)?;
 
         let observer = self.cluster.context.observer.clone();
-        observer.record_restore();
+        observer.record_restore(backed_up);
         let node = self.cluster.add_meta(&self.rng, Some(&backup));
         self.run_for(Duration::from_secs(1), None)?;
         self.cluster.crash(&node, true);
