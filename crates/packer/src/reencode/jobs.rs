@@ -200,10 +200,10 @@ impl ReencodeJobs {
         let Converter { blobs, config, .. } = &*self.converter;
         let (name, bytes) = blobs.partition.describe(&item.data).unwrap_or_default();
         // An attempt that fails late is expensive, so its duration counts too from the second failure on.
-        let pause = config.retry_pause + job.began.elapsed() * u32::from(earlier > 0);
+        let wasted = job.began.elapsed() * u32::from(earlier > 0);
         let backoff = match error.kind {
             ErrorKind::Corrupt => CORRUPT_BACKOFF,
-            _ => pause * (1 << earlier.min(MAX_DOUBLINGS)),
+            _ => config.retry_pause * (1 << earlier.min(MAX_DOUBLINGS)) + wasted,
         };
         tracing::debug!(data = name, %error, ?backoff, "a step of re-encoding failed");
         let (owner, failures, due) =
