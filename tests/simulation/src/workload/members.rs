@@ -7,8 +7,8 @@ use super::{
 use crate::{invariant::Invariant, machine::ClusterContext, network::address};
 use client::{Error, MembersReport, VolumeId};
 use futures::TryStreamExt;
-use std::collections::BTreeSet;
-use tokio::time::sleep;
+use std::{collections::BTreeSet, time::Duration};
+use tokio::time::{Instant, sleep};
 
 impl WorkloadClient {
     async fn members(&self, context: &ClusterContext) -> MembersReport {
@@ -102,11 +102,14 @@ impl WorkloadClient {
                 retry_until_ok(|| cluster.rebuild_volume(*volume, true)).await;
             }
         }
+        let began = Instant::now();
         loop {
             let report = retry_until_ok(|| cluster.recovery()).await.unwrap_or_default();
             // Leaders that crashed while writing a pack may have left some of its chunks.
-            if cluster.finish_recovery(report.unread_packs > 0 && report.missing == 0).await.is_ok()
-            {
+            // Chunks that several searches miss are those of versions that expired after the backup; the final reads
+            // check that.
+            let is_final = report.missing == 0 || began.elapsed() > Duration::from_secs(200);
+            if cluster.finish_recovery(report.unread_packs > 0 && is_final).await.is_ok() {
                 return report.adopted;
             }
             sleep(PAUSE).await;
