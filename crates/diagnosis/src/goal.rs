@@ -7,9 +7,10 @@ mod status;
 pub use plan::{GoalPlan, GoalRequest};
 pub use status::GoalStatus;
 
-use crate::{Survey, leaders};
+use crate::{Survey, WorkerHealth, leaders};
 use model::{
-    Class, DataKind, Failures, Goal, GoalCount, Goals, Method, PolicyName, StoredData, WorkerId,
+    Class, DataKind, Failures, Goal, GoalCount, Goals, Method, PolicyName, StoredData, Worker,
+    WorkerId,
 };
 use std::collections::BTreeMap;
 
@@ -29,6 +30,26 @@ pub(crate) fn implies(first: Failures, second: Failures) -> bool {
 }
 
 impl Survey {
+    /// The health of every worker, including those that [`Worker`] cannot name. Only the ID identifies the worker.
+    #[doc(hidden)]
+    pub fn all_workers(&self) -> Vec<(WorkerId, WorkerHealth)> {
+        let (id, reports) =
+            (WorkerId::Reencode, self.partitions.values().map(|report| &report.reencode));
+        let reencode = WorkerHealth {
+            busy: reports.clone().any(|report| report.busy),
+            paused_until: self.settings.pause(id, self.time),
+            trouble: reports.clone().find_map(|report| report.trouble.clone()),
+            unit: id.unit(),
+            per_second: reports.map(|report| report.per_second).sum(),
+            rate: self.settings.rate(id),
+            permille: self.goal_statuses().iter().filter_map(GoalStatus::permille).min(),
+            // Like the packer, this worker has no passes.
+            ..self.worker(Worker::Packs)
+        };
+        let others = self.worker_health().into_iter().map(|health| (health.worker.into(), health));
+        others.chain([(id, reencode)]).collect()
+    }
+
     /// The newest goals that any partition's leader knows.
     pub(crate) fn goals(&self) -> Goals {
         let known = self.partitions.values().map(|report| &report.goals);

@@ -1,9 +1,8 @@
 //! The state of each worker over all nodes, partitions and volumes.
 
-use crate::{GoalStatus, Survey};
+use crate::Survey;
 use model::{
     Liveness, PartitionReport, PassCounts, Passes, ScrubStatus, Stage, Unit, VolumeId, Worker,
-    WorkerId,
 };
 use serde::Serialize;
 
@@ -45,26 +44,6 @@ impl Survey {
     /// The health of every worker.
     pub fn worker_health(&self) -> Vec<WorkerHealth> {
         Worker::ALL.into_iter().map(|worker| self.worker(worker)).collect()
-    }
-
-    /// The health of every worker, including those that [`Worker`] cannot name. Only the ID identifies the worker.
-    #[doc(hidden)]
-    pub fn all_workers(&self) -> Vec<(WorkerId, WorkerHealth)> {
-        let (id, reports) =
-            (WorkerId::Reencode, self.partitions.values().map(|report| &report.reencode));
-        let reencode = WorkerHealth {
-            busy: reports.clone().any(|report| report.busy),
-            paused_until: self.settings.pause(id, self.time),
-            trouble: reports.clone().find_map(|report| report.trouble.clone()),
-            unit: id.unit(),
-            per_second: reports.map(|report| report.per_second).sum(),
-            rate: self.settings.rate(id),
-            permille: self.goal_statuses().iter().filter_map(GoalStatus::permille).min(),
-            // Like the packer, this worker has no passes.
-            ..self.worker(Worker::Packs)
-        };
-        let others = self.worker_health().into_iter().map(|health| (health.worker.into(), health));
-        others.chain([(id, reencode)]).collect()
     }
 
     /// The health of one worker.
