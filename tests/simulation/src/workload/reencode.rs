@@ -178,8 +178,16 @@ impl WorkloadClient {
     pub async fn verify_conversions(&self, samples: &[Sample]) {
         let observer = self.history.observer();
         let (map, goals) = retry_until_ok(|| self.client.map_and_goals()).await;
-        let fault = goal_met::check_codes(&map, &goals, &observer.layouts().versions);
-        observer.report(Invariant::GoalMet, fault);
+        let fault = || goal_met::check_codes(&map, &goals, &observer.layouts().versions);
+        // A pack that was begun under the old code may be stored after the goal was reached. The goal must then have
+        // work again, until that pack is converted.
+        for _ in 0..60 {
+            if fault().is_none() || matches!(self.check_goals(false).await, Ok(None)) {
+                break;
+            }
+            self.pause_up_to(1000).await;
+        }
+        observer.report(Invariant::GoalMet, fault());
         join_all(samples.iter().map(|sample| self.verify_sample(sample))).await;
     }
 
