@@ -37,11 +37,11 @@ impl Survey {
             (WorkerId::Reencode, self.partitions.values().map(|report| &report.reencode));
         let reencode = WorkerHealth {
             busy: reports.clone().any(|report| report.busy),
-            paused_until: self.settings.pause(id, self.time),
+            paused_until: self.settings.pause_by_id(id, self.time),
             trouble: reports.clone().find_map(|report| report.trouble.clone()),
             unit: id.unit(),
             per_second: reports.map(|report| report.per_second).sum(),
-            rate: self.settings.rate(id),
+            rate: self.settings.rate_by_id(id),
             permille: self.goal_statuses().iter().filter_map(GoalStatus::permille).min(),
             // Like the packer, this worker has no passes.
             ..self.worker(Worker::Packs)
@@ -85,7 +85,7 @@ impl Survey {
             *bytes_by_node.entry(leaders.get(id).map(|leader| leader.0)).or_default() +=
                 GoalCount::of(data, goal, method, class).rewrite_bytes;
         }
-        bytes_by_node.into_values().max()?.checked_div(self.settings.rate(WorkerId::Reencode))
+        bytes_by_node.into_values().max()?.checked_div(self.settings.rate_by_id(WorkerId::Reencode))
     }
 
     /// The goals whose codes fit the cluster now, but not without these volumes.

@@ -136,9 +136,30 @@ impl CapabilityKey {
             && now < expires
     }
 
+    /// Returns a proof without terms.
+    pub fn vouch(
+        &self,
+        blob: &BlobId,
+        container: &ContainerId,
+        incarnation: u64,
+    ) -> [u8; MAC_BYTES] {
+        truncated_mac(&self.0[0], &upload_message(blob, container, incarnation, &[]))
+    }
+
+    /// Verifies a proof, with or without terms.
+    pub fn vouches(
+        &self,
+        presented: &[u8],
+        blob: &BlobId,
+        container: &ContainerId,
+        incarnation: u64,
+    ) -> bool {
+        self.vouched_terms(presented, blob, container, incarnation).is_some()
+    }
+
     /// Returns a proof that a blob was issued for uploads into this incarnation of a container: a MAC, followed by
     /// `terms`, which the MAC covers too.
-    pub fn vouch(
+    pub fn vouch_with_terms(
         &self,
         blob: &BlobId,
         container: &ContainerId,
@@ -149,7 +170,7 @@ impl CapabilityKey {
         [&mac[..], terms].concat()
     }
 
-    /// Returns the terms of a proof from `vouch`, if the proof is valid.
+    /// Returns the terms of a proof from `vouch_with_terms`, if the proof is valid.
     pub fn vouched_terms<'a>(
         &self,
         proof: &'a [u8],
@@ -254,7 +275,8 @@ mod tests {
     #[test]
     fn an_upload_mac_is_bound_to_blob_container_incarnation_and_terms() {
         let (c, d) = (ContainerId([1; 32]), ContainerId([2; 32]));
-        let presented = key(1).vouch(&BLOB, &c, 5, b"terms");
+        assert!(key(1).vouches(&key(1).vouch(&BLOB, &c, 5), &BLOB, &c, 5));
+        let presented = key(1).vouch_with_terms(&BLOB, &c, 5, b"terms");
         assert_eq!(key(1).vouched_terms(&presented, &BLOB, &c, 5).unwrap(), b"terms");
         assert!(key(1).vouched_terms(&presented, &BLOB, &d, 5).is_none(), "another container");
         assert!(key(1).vouched_terms(&presented, &BLOB, &c, 6).is_none(), "re-created");

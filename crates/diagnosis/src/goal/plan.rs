@@ -164,7 +164,7 @@ impl Survey {
             stored_after: count.stored_bytes_after,
             capacity: hardware.capacity(),
             usable: code.usable,
-            rate: self.settings.rate(WorkerId::Reencode),
+            rate: self.settings.rate_by_id(WorkerId::Reencode),
             seconds: self.rewrite_seconds(&goal, method, class),
             unavailable: unavailable.map(|volume| volume.id).collect(),
             voters: hardware.voters.len(),

@@ -109,7 +109,7 @@ impl PartitionHandle {
 
     /// The node's limit in bytes of object data per second; 0 means none.
     pub fn reencode_rate(&self) -> u64 {
-        self.node.registry.settings().rate(WorkerId::Reencode)
+        self.node.registry.settings().rate_by_id(WorkerId::Reencode)
     }
 
     /// The epoch of the cluster map, and the goals that were set since the last restore.

@@ -148,7 +148,7 @@ impl Node {
     ) {
         let worker: WorkerId = worker.into();
         let meter = self.workers.register(worker);
-        let is_paused = || self.registry.settings().pause(worker, self.time()).is_some();
+        let is_paused = || self.registry.settings().pause_by_id(worker, self.time()).is_some();
         work::run(worker, meter, || is_active() && !is_paused(), new).await;
     }
 }

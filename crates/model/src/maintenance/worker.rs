@@ -268,8 +268,12 @@ pub struct WorkerSettings(pub BTreeMap<Worker, WorkerSetting>, BTreeMap<WorkerId
 
 impl WorkerSettings {
     /// The settings of one worker.
-    pub fn of(&self, worker: impl Into<WorkerId>) -> WorkerSetting {
-        let worker = worker.into();
+    pub fn of(&self, worker: Worker) -> WorkerSetting {
+        self.by_id(worker.into())
+    }
+
+    /// As [`Self::of`], for any worker.
+    pub fn by_id(&self, worker: WorkerId) -> WorkerSetting {
         self.iter().find(|(id, _)| *id == worker).map(|(_, setting)| setting).unwrap_or_default()
     }
 
@@ -289,19 +293,27 @@ impl WorkerSettings {
     }
 
     /// The end of a worker's pause, if it is paused at `now`.
-    pub fn pause(&self, worker: impl Into<WorkerId>, now: u64) -> Option<u64> {
-        self.of(worker).paused_until.filter(|until| now < *until)
+    pub fn pause(&self, worker: Worker, now: u64) -> Option<u64> {
+        self.pause_by_id(worker.into(), now)
+    }
+
+    /// As [`Self::pause`], for any worker.
+    pub fn pause_by_id(&self, worker: WorkerId, now: u64) -> Option<u64> {
+        self.by_id(worker).paused_until.filter(|until| now < *until)
     }
 
     /// A worker's rate limit in units per second; 0 means no limit.
-    pub fn rate(&self, worker: impl Into<WorkerId>) -> u64 {
-        let worker = worker.into();
-        self.of(worker).rate.unwrap_or(worker.rate())
+    pub fn rate(&self, worker: Worker) -> u64 {
+        self.rate_by_id(worker.into())
+    }
+
+    /// As [`Self::rate`], for any worker.
+    pub fn rate_by_id(&self, worker: WorkerId) -> u64 {
+        self.by_id(worker).rate.unwrap_or(worker.rate())
     }
 
     /// A worker's period in microseconds; 0 if it has none.
-    pub fn period_micros(&self, worker: impl Into<WorkerId>) -> u64 {
-        let worker = worker.into();
+    pub fn period_micros(&self, worker: Worker) -> u64 {
         let default = worker.period().unwrap_or_default().as_secs();
         self.of(worker).period_seconds.unwrap_or(default).saturating_mul(1_000_000)
     }
@@ -373,7 +385,10 @@ mod tests {
             assert_eq!(worker.name().parse::<WorkerId>().unwrap(), worker);
             settings.set(worker, WorkerSetting { rate: Some(worker as u64), ..Default::default() });
         }
-        assert_eq!((settings.rate(Worker::Recovery), settings.rate(WorkerId::Reencode)), (15, 16));
+        assert_eq!(
+            (settings.rate(Worker::Recovery), settings.rate_by_id(WorkerId::Reencode)),
+            (15, 16)
+        );
     }
 
     #[test]

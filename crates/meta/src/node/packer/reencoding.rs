@@ -39,7 +39,7 @@ impl Node {
         if partition.recovery().is_some() {
             return Some(AWAITS_RECOVERY.to_owned());
         }
-        if self.registry.settings().pause(WorkerId::Reencode, self.time()).is_some() {
+        if self.registry.settings().pause_by_id(WorkerId::Reencode, self.time()).is_some() {
             return Some("re-encoding is paused until `cairn worker resume reencode`".to_owned());
         }
         let (view, at) = (

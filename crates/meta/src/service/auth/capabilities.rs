@@ -94,7 +94,7 @@ impl Services {
         terms: Option<&UploadTerms>,
     ) -> Vec<u8> {
         let terms = terms.map(UploadTerms::encode).unwrap_or_default();
-        self.node.keys.capabilities.vouch(blob, container, incarnation, terms.as_bytes())
+        self.node.keys.capabilities.vouch_with_terms(blob, container, incarnation, terms.as_bytes())
     }
 
     /// Rejects a blob that was not prepared for this container, or is already committed: after the commit, the writer

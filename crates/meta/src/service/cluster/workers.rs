@@ -38,7 +38,7 @@ impl Services {
         }
         let view = self.node.directory().local_view();
         let settings = state::read::worker_settings(&*view).map_err(read_failed)?;
-        Ok(v1::SetWorkerResponse { setting: Some(setting_to(worker, settings.of(worker))) })
+        Ok(v1::SetWorkerResponse { setting: Some(setting_to(worker, settings.by_id(worker))) })
     }
 
     async fn set_volume_mark(

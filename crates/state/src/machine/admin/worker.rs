@@ -34,7 +34,7 @@ pub(crate) fn set(
     let SetWorker { worker, change } = *command;
     change.check_for(worker).map_err(|_| Reason::InvalidWorkerChange { worker, change })?;
     let cluster = cluster::existing(cx)?;
-    let mut setting = read::worker_settings(&cx.txn)?.of(worker);
+    let mut setting = read::worker_settings(&cx.txn)?.by_id(worker);
     if let Some(seconds) = change.pause_seconds {
         setting.paused_until = cx.end_of_pause(seconds);
     }
