@@ -1,15 +1,10 @@
 //! Cached look-ups of bucket name reservations and bucket configurations, which authorization needs.
 
-use crate::objects::{
-    error::Error,
-    gateway::Gateway,
-    shared::caches::{CachedLookup, ParsedConfigs},
-};
+use crate::objects::{error::Error, gateway::Gateway, shared::caches::ParsedConfigs};
 use client::{AccountName, Container, ContainerName, DocumentKind};
 use futures::future::try_join_all;
 use s3::settings::BucketSettings;
 use std::sync::{Arc, LazyLock};
-use tokio::time::Instant;
 
 static DEFAULT_SETTINGS: LazyLock<Arc<BucketSettings>> = LazyLock::new(Arc::default);
 
@@ -19,17 +14,16 @@ impl Gateway {
         &self,
         name: &ContainerName,
     ) -> Result<Option<Arc<Container>>, Error> {
-        if let Some(account) =
-            self.caches.bucket_owners.get(name).and_then(CachedLookup::fresh).flatten()
+        if let Some(account) = self.caches.bucket_owners.get(name)
             && let Some(container) = self.container(&account, name).await?
         {
             return Ok(Some(container));
         }
+        let start = self.caches.bucket_owners.begin();
         let Some(reservation) = Box::pin(self.client.buckets().show(name)).await? else {
             return Ok(None);
         };
-        let cached = CachedLookup(Instant::now(), Some(Arc::new(reservation.account.clone())));
-        self.caches.bucket_owners.insert(name.clone(), cached);
+        self.caches.bucket_owners.insert(start, name.clone(), reservation.account.clone());
         self.container(&reservation.account, name).await
     }
 
@@ -56,6 +50,20 @@ impl Gateway {
         let parsed = Arc::new(Box::pin(self.fetch_configs(container, &cached)).await?);
         self.caches.bucket_configs.insert(key, parsed.clone());
         Ok(parsed.settings.clone())
+    }
+
+    /// The configurations of the container with this name; the defaults if it does not exist.
+    pub(crate) async fn settings_by_name(
+        &self,
+        account: &AccountName,
+        name: Option<&ContainerName>,
+    ) -> Result<Arc<BucketSettings>, Error> {
+        if let Some(name) = name
+            && let Some(container) = self.container(account, name).await?
+        {
+            return self.settings(&container).await;
+        }
+        Ok(DEFAULT_SETTINGS.clone())
     }
 
     async fn fetch_configs(

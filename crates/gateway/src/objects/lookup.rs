@@ -6,15 +6,13 @@
 use crate::objects::{
     error::Error,
     gateway::Gateway,
-    shared::{
-        access_key::CachedAccessKey,
-        caches::{CACHE_TTL, CachedLookup},
-    },
+    shared::{access_key::CachedAccessKey, caches::CACHE_TTL},
 };
 use client::{
     AccessKeyId, Account, AccountName, ClusterMap, Container, ContainerName, Error as ClientError,
     User, UserKey, UserName,
 };
+use model::{PoliciesBind, Protocol};
 use s3::storage_class::StorageClasses;
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
@@ -42,15 +40,15 @@ impl Gateway {
         &self,
         account: &AccountName,
     ) -> Result<Option<Arc<Account>>, Error> {
+        let start = self.caches.accounts.begin();
         let value = absent_is_none(self.client.show_account(account).await)?.map(Arc::new);
-        let cached = CachedLookup(Instant::now(), value.clone());
-        self.caches.accounts.insert(account.clone(), cached);
+        self.caches.accounts.insert(start, account.clone(), value.clone());
         Ok(value)
     }
 
     /// Looks up an account through the cache.
     pub async fn account(&self, account: &AccountName) -> Result<Option<Arc<Account>>, Error> {
-        match self.caches.accounts.get(account).and_then(CachedLookup::fresh) {
+        match self.caches.accounts.get(account) {
             Some(value) => Ok(value),
             None => Box::pin(self.account_uncached(account)).await,
         }
@@ -62,20 +60,12 @@ impl Gateway {
         account: &AccountName,
         container: &ContainerName,
     ) -> Result<Option<Arc<Container>>, Error> {
-        let changes_before = *self.caches.container_changes.lock();
+        let start = self.caches.containers.begin();
         let value =
             absent_is_none(self.client.show_container(account, container).await)?.map(Arc::new);
         let key = (account.clone(), container.clone());
-        let changes = self.caches.container_changes.lock();
-        match &value {
-            Some(_) if *changes == changes_before => {
-                self.caches.containers.insert(key, CachedLookup(Instant::now(), value.clone()))
-            }
-            // Absence is not cached: another client may be about to create the container.
-            _ => {
-                self.caches.containers.remove(&key);
-            }
-        }
+        // Absence is not cached: another client may be about to create the container.
+        self.caches.containers.update(start, key, value.clone());
         Ok(value)
     }
 
@@ -86,8 +76,8 @@ impl Gateway {
         container: &ContainerName,
     ) -> Result<Option<Arc<Container>>, Error> {
         let key = (account.clone(), container.clone());
-        match self.caches.containers.get(&key).and_then(CachedLookup::fresh) {
-            Some(value) => Ok(value),
+        match self.caches.containers.get(&key) {
+            Some(value) => Ok(Some(value)),
             None => Box::pin(self.container_uncached(account, container)).await,
         }
     }
@@ -125,33 +115,44 @@ impl Gateway {
         Ok(classes)
     }
 
+    /// Looks up the APIs that bucket policies bind, through the cache.
+    pub(crate) async fn policies_bind(&self) -> Result<PoliciesBind, Error> {
+        let cached = *self.caches.policies_bind.lock();
+        if let Some((_, bind)) = cached.filter(|(at, _)| at.elapsed() < CACHE_TTL) {
+            return Ok(bind);
+        }
+        let start = Instant::now();
+        let bind = Box::pin(self.client.cluster().features()).await?.policies_bind;
+        *self.caches.policies_bind.lock() = Some((start, bind));
+        Ok(bind)
+    }
+
     /// A recent map from the leader of the cluster partition, or `None` if the leader does not respond.
     /// Unauthenticated clients can trigger this call, so callers share one request.
     pub(crate) async fn probe(&self) -> Option<Arc<ClusterMap>> {
         let mut last = self.caches.probe.lock().await;
-        if let Some(CachedLookup(_, map)) =
-            last.as_ref().filter(|cached| cached.0.elapsed() < PROBE_INTERVAL)
-        {
+        if let Some((_, map)) = last.as_ref().filter(|cached| cached.0.elapsed() < PROBE_INTERVAL) {
             return map.clone();
         }
         let result = tokio::time::timeout(PROBE_TIMEOUT, self.client.cluster().map()).await;
         let map = result.ok().and_then(Result::ok);
-        *last = Some(CachedLookup(Instant::now(), map.clone()));
+        *last = Some((Instant::now(), map.clone()));
         map
     }
 
     /// Looks up a user through the cache.
     pub async fn user(&self, user: &UserName) -> Result<Option<Arc<User>>, Error> {
-        if let Some(value) = self.caches.users.get(user).and_then(CachedLookup::fresh) {
-            return Ok(value);
+        if let Some(value) = self.caches.users.get(user) {
+            return Ok(Some(value));
         }
         Box::pin(self.user_uncached(user)).await
     }
 
     /// Looks up a user, bypassing the cache.
     pub async fn user_uncached(&self, user: &UserName) -> Result<Option<Arc<User>>, Error> {
+        let start = self.caches.users.begin();
         let value = absent_is_none(Box::pin(self.client.users().show(user)).await)?.map(Arc::new);
-        self.caches.users.insert(user.clone(), CachedLookup(Instant::now(), value.clone()));
+        self.caches.users.update(start, user.clone(), value.clone());
         Ok(value)
     }
 
@@ -171,24 +172,25 @@ impl Gateway {
         &self,
         id: &AccessKeyId,
     ) -> Result<Option<Arc<CachedAccessKey>>, Error> {
-        if let Some(value) = self.caches.access_keys.get(id).and_then(CachedLookup::fresh) {
-            return Ok(value);
+        if let Some(value) = self.caches.access_keys.get(id) {
+            return Ok(Some(value));
         }
         let master = self.master_key().await?;
+        let start = self.caches.access_keys.begin();
         let value = Box::pin(self.client.access_keys().open(id, master)).await?;
         let value = value.map(|(info, secret)| Arc::new(CachedAccessKey::new(info, secret)));
-        if value.is_some() {
-            self.caches.access_keys.insert(id.clone(), CachedLookup(Instant::now(), value.clone()));
-        }
+        self.caches.access_keys.update(start, id.clone(), value.clone());
         Ok(value)
     }
 
     /// Checks a user's key.
     ///
     /// # Errors
-    /// [`client::Error::Denied`] if the user or the key is wrong.
+    /// [`client::Error::Denied`] if the user or the key is wrong, and [`client::Error::Exhausted`] after too many failures.
     pub async fn authenticate(&self, user: &UserName, key: &UserKey) -> Result<User, ClientError> {
-        self.client.users().authenticate(user, key).await
+        let source = self.scope.as_ref().map(|scope| scope.source);
+        let protocol = self.scope.as_ref().map_or(Protocol::Swift, |scope| scope.protocol);
+        self.client.users().authenticate_from(user, key, source, protocol).await
     }
 
     /// Evicts a changed account from the cache.
@@ -198,7 +200,6 @@ impl Gateway {
 
     /// Evicts a changed container from the cache.
     pub fn invalidate_container(&self, account: &AccountName, container: &ContainerName) {
-        *self.caches.container_changes.lock() += 1;
         self.caches.containers.remove(&(account.clone(), container.clone()));
     }
 }
