@@ -5,9 +5,14 @@ use crate::{
     env::GatewayEnv,
     objects::shared::{
         caches::{LookupCaches, Md5Cache},
+        caller_limits::UsageMeters,
         level::{self, FeatureLevelCheck, NotReadyError},
+        oidc::OidcProvider,
         rate_limiter::WriteRateLimiter,
+        request_scope::RequestScope,
         reservation::MemoryReservation,
+        session_tokens::SessionTokenCache,
+        vault::Vaults,
     },
 };
 use client::Client;
@@ -26,6 +31,8 @@ pub struct Gateway {
     /// The memory reservation of the request that this clone serves. Weak, so that tasks which outlive the request do
     /// not hold it.
     pub(super) reservation: Weak<MemoryReservation>,
+    /// The request that this clone serves.
+    pub(super) scope: Option<Arc<RequestScope>>,
 }
 
 /// The shared state.
@@ -42,6 +49,15 @@ pub struct GatewayState {
     pub(crate) md5s: Md5Cache,
     /// The write rate limiter.
     pub(crate) rate_limiter: WriteRateLimiter,
+    /// What callers have used of their limits.
+    pub(super) meters: UsageMeters,
+    /// The Vaults that wrap KMS keys.
+    pub(super) vaults: Vaults,
+    /// The OIDC providers.
+    pub(crate) providers: Vec<OidcProvider>,
+    /// The session tokens that were opened.
+    pub(crate) session_tokens: SessionTokenCache,
+    iam_level: FeatureLevelCheck,
     swift_level: FeatureLevelCheck,
     s3_level: FeatureLevelCheck,
     quota_level: FeatureLevelCheck,
@@ -50,18 +66,24 @@ pub struct GatewayState {
 impl Gateway {
     /// Creates a gateway. `client` must have a daemon's rights.
     pub fn new(config: Config, client: Client, tokens: TokenKey, env: GatewayEnv) -> Self {
+        let provider = |oidc| OidcProvider::new(oidc, &config.s3.outbound);
         let shared = GatewayState {
+            providers: config.oidc.iter().map(provider).collect(),
+            session_tokens: SessionTokenCache::default(),
+            vaults: Vaults::new(&config),
             config,
             env,
             tokens,
             caches: LookupCaches::default(),
             md5s: Md5Cache::default(),
             rate_limiter: WriteRateLimiter::default(),
+            meters: UsageMeters::default(),
+            iam_level: FeatureLevelCheck::new(model::level::IAM),
             swift_level: FeatureLevelCheck::new(level::SWIFT),
             s3_level: FeatureLevelCheck::new(level::S3),
             quota_level: FeatureLevelCheck::new(level::QUOTAS),
         };
-        Self { shared: Arc::new(shared), client, reservation: Weak::new() }
+        Self { shared: Arc::new(shared), client, reservation: Weak::new(), scope: None }
     }
 
     /// Whether the cluster is known to be at the feature level that the gateway needs. Until then, every request
@@ -88,6 +110,11 @@ impl Gateway {
         self.s3_level.check(&self.client).await
     }
 
+    /// Checks that the cluster's feature level suffices for identities, sessions and authenticated encryption.
+    pub(crate) async fn check_iam_level(&self) -> Result<(), NotReadyError> {
+        self.iam_level.check(&self.client).await
+    }
+
     /// Whether the cluster is at the feature level at which it enforces all quotas itself.
     pub(crate) async fn cluster_enforces_quotas(&self) -> bool {
         self.quota_level.check(&self.client).await.is_ok()
@@ -96,14 +123,19 @@ impl Gateway {
     /// A clone for one request. The metadata nodes and chunk servers log its transaction ID too.
     pub(crate) fn for_request(
         &self,
-        transaction_id: &str,
+        scope: &Arc<RequestScope>,
         reservation: &Arc<MemoryReservation>,
     ) -> Self {
-        let client = match transaction_id.parse() {
+        let client = match scope.id.parse() {
             Ok(trace) => self.client.traced(trace),
             Err(_) => self.client.clone(),
         };
-        Self { shared: self.shared.clone(), client, reservation: Arc::downgrade(reservation) }
+        Self {
+            shared: self.shared.clone(),
+            client,
+            reservation: Arc::downgrade(reservation),
+            scope: Some(scope.clone()),
+        }
     }
 }
 

@@ -1,16 +1,16 @@
 //! Protocol-independent operations on objects and versions.
 //!
 //! A handler first authorizes the caller and receives an [`ClusterAccess`], the only way to read, list or change objects:
-//! the gateway's client is private to this module. Only `lookup` and `bucket_lookup`, which authorization needs, work
+//! the gateway's client is private to this module. Only the look-ups, which authorization needs, work
 //! without one.
 //!
 //! The metadata nodes implement versioning. Each change is one command, unless the container has an archive.
 //!
 //! - State: `gateway`, `shared`, and `reserve` for the memory budget.
-//! - Authorization: `cluster_access` and `rights`.
+//! - Authorization: `principals`, `cluster_access`, `rights` and `audit_trail`.
 //! - Reading: `reader`, `readable_data`, `large`, `md5` and `listing`.
 //! - Changing: `write`, `write_context`, `delete`, `archive` and `bucket`.
-//! - Common to both: `address`, `attributes`, `encryption` and `error`.
+//! - Common to both: `address`, `attributes`, `encryption`, `kms` and `error`.
 //! - For the command line: `resolve` and `internal_metadata`.
 //!
 //! [`ClusterAccess`]: cluster_access::ClusterAccess
@@ -18,6 +18,7 @@
 pub mod address;
 pub mod archive;
 pub mod attributes;
+pub mod audit_trail;
 pub mod bucket;
 pub mod bucket_lookup;
 pub mod cluster_access;
@@ -26,10 +27,12 @@ pub mod encryption;
 pub mod error;
 pub mod gateway;
 pub mod internal_metadata;
+pub mod kms;
 pub mod large;
 pub mod listing;
 pub mod lookup;
 pub mod md5;
+pub mod principals;
 pub mod readable_data;
 pub mod reader;
 mod reserve;

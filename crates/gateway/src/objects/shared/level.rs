@@ -74,6 +74,8 @@ impl FeatureLevelCheck {
             Ok(Err(_)) | Err(_) => Err(NotReadyError::Unreachable),
         };
         match (previous, result) {
+            // Without a higher level, the gateway only lacks some features.
+            _ if self.needed > S3 => {}
             (Err(NotReadyError::Unreachable), Err(error @ NotReadyError::NotUpgraded(_))) => {
                 tracing::warn!("{error}")
             }
