@@ -1,8 +1,15 @@
 //! Settings of a gateway.
 
+mod oidc;
+
+pub use oidc::{OidcConfig, SingleSignOnConfig};
+
 use crate::http::{outbound::OutboundNetwork, tls::TlsCertificate};
+use audit::AuditLog;
 use client::AccountName;
-use std::{fmt, num::NonZeroU32, time::Duration};
+use model::Limits;
+use s3::access::CidrRange;
+use std::{fmt, num::NonZeroU32, path::PathBuf, time::Duration};
 use transport::{Budget, Keys};
 
 /// The gateway's configuration.
@@ -26,12 +33,22 @@ pub struct Config {
     pub regions: Vec<String>,
     /// Rate limits for writes.
     pub rates: RateLimits,
+    /// The limits of anonymous callers, for each address.
+    pub anonymous_limits: Limits,
+    /// The proxies whose `X-Forwarded-For` names the client.
+    pub trusted_proxies: Vec<CidrRange>,
+    /// The audit log.
+    pub audit: AuditLog,
     /// The TLS certificate and key, if TLS is enabled.
     pub tls: Option<TlsCertificate>,
     /// The listener for Swift's public containers (CDN), if enabled.
     pub cdn: Option<CdnConfig>,
     /// The settings of the S3 API.
     pub s3: S3Config,
+    /// The Vaults that KMS keys can name.
+    pub vaults: Vec<VaultConfig>,
+    /// The OIDC providers whose tokens can assume IAM roles.
+    pub oidc: Vec<OidcConfig>,
     /// The settings of the console, if enabled.
     pub console: Option<ConsoleConfig>,
 }
@@ -111,6 +128,62 @@ impl Default for S3Config {
     }
 }
 
+/// A transit engine of Vault or OpenBao.
+#[derive(Debug, Clone)]
+pub struct VaultConfig {
+    /// The name by which KMS keys refer to this Vault.
+    pub name: String,
+    /// The server's URL, without `/v1`.
+    pub url: http::Uri,
+    /// The file with the token. It is read for each call, so that an agent can replace the token.
+    pub token_file: PathBuf,
+    /// The accounts whose KMS keys may use this Vault.
+    pub accounts: Vec<AccountName>,
+    /// The engine's path, with its namespace if it has one.
+    pub mount: String,
+    /// The certificates to trust in place of the system's.
+    pub ca_file: Option<PathBuf>,
+    /// How long an unwrapped key is used before Vault is asked again.
+    pub key_lifetime: Duration,
+}
+
+impl VaultConfig {
+    /// Settings with the defaults for the other fields. Fails if the URL is invalid.
+    pub fn new(
+        name: String,
+        url: &str,
+        token_file: PathBuf,
+        accounts: Vec<AccountName>,
+    ) -> Result<Self, String> {
+        let parsed = url.parse::<http::Uri>().ok().filter(|parsed| {
+            matches!(parsed.scheme_str(), Some("http" | "https")) && !url.contains(['@', '?', '#'])
+        });
+        let url = parsed.ok_or("url must look like https://vault.example:8200")?;
+        let (mount, key_lifetime) = ("transit".to_owned(), Duration::from_secs(300));
+        Ok(Self { name, url, token_file, accounts, mount, ca_file: None, key_lifetime })
+    }
+
+    /// Rejects settings that could never work.
+    pub fn check(&self) -> Result<(), String> {
+        let is_word = |text: &str| {
+            text.starts_with(|first: char| first != '.')
+                && text.chars().all(|c| c.is_ascii_alphanumeric() || "_.-".contains(c))
+        };
+        let problem = if !is_word(&self.name) {
+            "name must consist of letters, digits, '_', '.' and '-'"
+        } else if !self.mount.split('/').all(is_word) {
+            "mount must be a path such as transit or team/transit"
+        } else if self.accounts.is_empty() {
+            "accounts must list the accounts that may use this Vault"
+        } else if self.ca_file.is_some() && self.url.scheme_str() == Some("http") {
+            "ca_file needs a url with https"
+        } else {
+            return Ok(());
+        };
+        Err(problem.to_owned())
+    }
+}
+
 /// Write rate limits, per second. `None` means unlimited.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct RateLimits {
@@ -143,9 +216,14 @@ impl Default for Config {
             // The default region name of OpenStack's installers.
             regions: vec!["RegionOne".to_owned()],
             rates: RateLimits::default(),
+            anonymous_limits: Limits::default(),
+            trusted_proxies: Vec::new(),
+            audit: AuditLog::default(),
             tls: None,
             cdn: None,
             s3: S3Config::default(),
+            vaults: Vec::new(),
+            oidc: Vec::new(),
             console: None,
         }
     }

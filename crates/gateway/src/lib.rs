@@ -11,7 +11,9 @@
 //! - `http`: HTTP building blocks, independent of the cluster and of the protocols.
 //! - `objects`: protocol-independent reading, writing and deleting of objects and versions.
 //! - `console`: the web console.
+//! - `iam`: the IAM API, and the query protocol that STS shares.
 //! - `s3`: the S3 handlers. The crate `s3` has the protocol's pure functions.
+//! - `sts`: temporary keys.
 //! - `swift`: the Swift handlers.
 #![forbid(unsafe_code)]
 
@@ -19,9 +21,11 @@ mod config;
 mod console;
 mod env;
 mod http;
+mod iam;
 mod objects;
 mod s3;
 mod serve;
+mod sts;
 pub mod swift;
 
 pub use crate::http::{
@@ -31,7 +35,11 @@ pub use crate::http::{
     tls::{TlsCertificate, TlsError},
 };
 pub use crate::s3::jobs::run as run_jobs;
-pub use config::{CdnConfig, Config, ConsoleConfig, RateLimits, S3Config, WebhookConfig};
+pub use ::s3::access::CidrRange;
+pub use config::{
+    CdnConfig, Config, ConsoleConfig, OidcConfig, RateLimits, S3Config, SingleSignOnConfig,
+    VaultConfig, WebhookConfig,
+};
 pub use env::GatewayEnv;
 pub use model::{Clock, Random};
 pub use objects::{

@@ -9,7 +9,7 @@ use std::{fmt::Write, net::IpAddr};
 pub struct RequestInfo {
     /// The transaction (request) ID.
     pub transaction_id: String,
-    /// The client's address.
+    /// The client's address, behind any trusted proxies.
     pub remote: IpAddr,
     /// Scheme and host under which the client reaches this gateway.
     pub base_url: String,
@@ -42,6 +42,11 @@ impl RequestInfo {
             remote,
             base_url: base,
         }
+    }
+
+    /// Whether the client used TLS, to this gateway or to the proxy at the public URL.
+    pub fn is_secure(&self) -> bool {
+        self.base_url.starts_with("https:")
     }
 }
 

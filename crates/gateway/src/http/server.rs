@@ -3,7 +3,7 @@
 use crate::{
     env::GatewayEnv,
     http::{
-        access_log,
+        access_log, forwarded,
         linger::{self, RequestBody, UnreadFlag},
         request_info::RequestInfo,
         request_metrics::RequestMetrics,
@@ -17,6 +17,7 @@ use hyper_util::{
     rt::{TokioIo, TokioTimer},
     server::graceful::Watcher,
 };
+use s3::access::CidrRange;
 use std::{future::Future, io, net::IpAddr, sync::Arc, time::Duration};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
@@ -59,6 +60,8 @@ impl ClientConnection for TcpStream {
 pub struct ListenerSettings {
     /// The URL advertised to clients. Defaults to the one that they used.
     pub public_url: Option<String>,
+    /// The proxies whose `X-Forwarded-For` names the client.
+    pub trusted_proxies: Vec<CidrRange>,
     /// Whether header names are sent as `Content-Type` instead of in lowercase.
     pub title_case: bool,
     /// The TLS certificate and key, if TLS is enabled.
@@ -162,6 +165,8 @@ where
     let unread = UnreadFlag::default();
     let service = service_fn(|request: Request<Incoming>| {
         let url = (settings.public_url.as_deref(), settings.tls.is_some());
+        let remote =
+            forwarded::client_address(remote, request.headers(), &settings.trusted_proxies);
         let info = RequestInfo::new(request.headers(), remote, url, &settings.env);
         let (handler, metrics) = (handler.clone(), metrics.clone());
         let serve = move |request| access_log::with_access_log(metrics, info, request, handler);
