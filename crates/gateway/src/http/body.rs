@@ -4,7 +4,7 @@ use crate::http::linger::RequestBody;
 use bytes::{Bytes, BytesMut};
 use client::Source;
 use futures::{Stream, StreamExt};
-use http_body_util::BodyStream;
+use http_body_util::BodyExt;
 use parking_lot::Mutex;
 use std::{pin::Pin, time::Duration};
 
@@ -56,10 +56,9 @@ impl RequestPayload {
         }
         let Some(body) = self.body.take() else { return Box::pin(futures::stream::empty()) };
         let idle_timeout = self.idle_timeout;
-        let frames = BodyStream::new(body);
-        let next = move |mut frames: BodyStream<RequestBody>| async move {
+        let next = move |mut body: RequestBody| async move {
             loop {
-                let item = match tokio::time::timeout(idle_timeout, frames.next()).await {
+                let item = match tokio::time::timeout(idle_timeout, body.frame()).await {
                     Err(_) => Err(BodyError::Timeout),
                     Ok(None) => return None,
                     Ok(Some(Err(error))) => Err(BodyError::Broken(error)),
@@ -69,11 +68,16 @@ impl RequestPayload {
                         Err(_) => continue,
                     },
                 };
-                return Some((item, frames));
+                // The delay is not the client's, so it does not count against the idle timeout.
+                let length = item.as_ref().map_or(0, Bytes::len);
+                if let Some(due) = body.pace.as_ref().and_then(|pace| pace.due(length)) {
+                    tokio::time::sleep_until(due).await;
+                }
+                return Some((item, body));
             }
         };
         // Fused, so that polling after the end is safe.
-        Box::pin(futures::stream::unfold(frames, next).fuse())
+        Box::pin(futures::stream::unfold(body, next).fuse())
     }
 
     /// The body as the source of an upload.

@@ -6,6 +6,7 @@
 //! the write side, then discards input until the client closes too. Requests that the HTTP parser rejects are
 //! handled the same way, since their remaining length is unknown.
 
+use crate::http::pace::Pace;
 use bytes::Bytes;
 use http::{HeaderValue, Request, Response, header};
 use http_body::{Body as HttpBody, Frame, SizeHint};
@@ -64,6 +65,8 @@ impl UnreadFlag {
 
 /// The body of a request. If it is dropped before its end, the remainder is passed back to [`handle`].
 pub struct RequestBody {
+    /// The limit that the reader of this body keeps.
+    pub pace: Option<Arc<dyn Pace>>,
     /// `None` once the body has ended.
     incoming: Option<Incoming>,
     /// Whether the client is still waiting for `100 Continue`.
@@ -84,6 +87,7 @@ where
     let (return_to, mut rest) = oneshot::channel();
     let awaits_continue = request.headers().contains_key(header::EXPECT);
     let body = |incoming| RequestBody {
+        pace: None,
         incoming: Some(incoming),
         awaits_continue,
         return_to: Some(return_to),

@@ -28,6 +28,9 @@ pub enum Error {
     /// The sender's share of the memory for transfers is used up.
     #[error("too many transfers are under way: run fewer at a time")]
     SlowDown,
+    /// The sender exceeds its limit of requests or of concurrent transfers.
+    #[error("your limit of requests per second or of concurrent transfers is reached")]
+    RateLimited,
     /// The object changed after it was referenced.
     #[error("the object has changed since it was referenced")]
     Changed,
@@ -78,6 +81,9 @@ pub enum Error {
     /// The object's data key is not sealed under this cluster's master key.
     #[error("the cluster's master key cannot decrypt the object's data key")]
     WrongMasterKey,
+    /// A wrapping key cannot be obtained at present. The text is fit for the client.
+    #[error("{0}")]
+    KeyUnavailable(String),
 }
 
 impl Error {
@@ -89,7 +95,7 @@ impl Error {
             Self::Unauthenticated(_) => ErrorKind::Unauthenticated,
             Self::Denied | Self::NeedsKey => ErrorKind::Denied,
             Self::Busy => ErrorKind::Conflict,
-            Self::SlowDown => ErrorKind::Unavailable,
+            Self::SlowDown | Self::RateLimited => ErrorKind::Unavailable,
             Self::Target(_, error) | Self::Segment(_, error) | Self::SegmentListing(_, error) => {
                 match error.kind() {
                     ErrorKind::NotFound => ErrorKind::Corrupt,
@@ -102,6 +108,7 @@ impl Error {
             | Self::TooDeep
             | Self::TooManyLinks(_)
             | Self::TargetMismatch { .. } => ErrorKind::Corrupt,
+            Self::KeyUnavailable(_) => ErrorKind::Unavailable,
             Self::Interrupted => ErrorKind::Internal,
             Self::QuotaExceeded => ErrorKind::Exhausted,
             Self::NoArchive | Self::ExpiryMismatch => ErrorKind::Precondition,

@@ -6,7 +6,7 @@ use crate::objects::{
     readable_data::{DataSource, DataStream},
     shared::reservation::{LISTING_BYTES, UNRESERVED_BYTES},
 };
-use client::{AccountName, ObjectEntry, PolicyName, UserName};
+use client::{AccountName, ObjectEntry, PolicyName};
 use futures::{StreamExt, TryStreamExt, stream};
 use std::{ops::Range, sync::Arc, time::Duration};
 
@@ -22,11 +22,20 @@ const BYTES_PER_CHUNK: u64 = 512 * 1024;
 const DEFAULT_WIDTH: u64 = 6;
 
 impl Gateway {
-    /// Counts this request against the account of an authenticated user, not against its address.
-    pub(crate) fn set_user(&self, user: &UserName) {
-        if let Some(reservation) = self.reservation.upgrade() {
-            reservation.user.get_or_init(|| user.clone());
+    /// Counts this request as one of its sender's concurrent transfers, until the response is sent.
+    async fn begin_transfer(&self) -> Result<(), Error> {
+        let meters = self.scope.as_ref().map(|scope| scope.meters()).unwrap_or_default();
+        if meters.iter().any(Option::is_some)
+            && let Some(reservation) = self.reservation.upgrade()
+            && reservation.transfer.get().is_none()
+        {
+            let mut permits = Vec::new();
+            for meter in meters.iter().flatten() {
+                permits.push(Box::pin(meter.begin_transfer()).await.ok_or(Error::RateLimited)?);
+            }
+            reservation.transfer.get_or_init(|| permits);
         }
+        Ok(())
     }
 
     /// Grows this request's reservation to `bytes`. `owner` is the account being accessed.
@@ -49,6 +58,7 @@ impl Gateway {
         depth: u8,
         bytes: u64,
     ) -> Result<(), Error> {
+        self.begin_transfer().await?;
         // One segment is opened while the previous one streams.
         let transfers = match depth {
             0 => 2,
@@ -73,8 +83,8 @@ impl Gateway {
         }
         // Release the smaller permit first: requests that held theirs while waiting would block each other.
         reservation.permits.lock().remove(&depth);
-        let permit =
-            self.config.memory.acquire(reservation.tenant(owner), bytes, RESERVE_TIMEOUT).await;
+        let tenant = reservation.tenant(self.sender().user(), owner);
+        let permit = self.config.memory.acquire(tenant, bytes, RESERVE_TIMEOUT).await;
         let permit = permit.ok_or_else(|| {
             metrics::counter!("cairn_transfers_refused_total").increment(1);
             Error::SlowDown
@@ -90,6 +100,7 @@ impl Gateway {
         policy: Option<&PolicyName>,
         length: Option<u64>,
     ) -> Result<(), Error> {
+        self.begin_transfer().await?;
         let mut bytes =
             length.unwrap_or(u64::MAX).saturating_add(UNRESERVED_BYTES).saturating_mul(4);
         if bytes > STRIPES_BYTES + BYTES_PER_CHUNK {

@@ -2,8 +2,9 @@
 
 use crate::{
     http::body::BodyError,
-    objects::{error, shared::level::NotReadyError},
+    objects::{audit_trail::outcome_of, error, shared::level::NotReadyError},
 };
+use audit::Outcome;
 use client::{Error, ErrorKind, Subject};
 use http::{HeaderMap, Response};
 use s3::{
@@ -70,6 +71,15 @@ impl S3Error {
         }
     }
 
+    /// The outcome for the audit log.
+    pub fn outcome(&self) -> Outcome {
+        if self.0.code == Code::SlowDown {
+            Outcome::Denied
+        } else {
+            outcome_of(self.0.code.status())
+        }
+    }
+
     /// The XML body of the error response.
     pub fn to_xml(&self, request_id: &str) -> String {
         // Messages quote the request and clients print them, so control characters are replaced.
@@ -125,6 +135,9 @@ impl From<error::Error> for S3Error {
                 .because("The object is being changed concurrently. Try again."),
             SlowDown => Code::SlowDown
                 .because("Please reduce your request rate: too many transfers are under way."),
+            RateLimited => {
+                Code::SlowDown.because(format!("Please reduce your request rate: {error}."))
+            }
             // The segment is not disclosed: the client may have no right to know that it exists.
             Segment(_, error) | SegmentListing(_, error) => match Self::from(*error).0 {
                 inner if inner.code.status().is_server_error() => inner,
@@ -141,6 +154,7 @@ impl From<error::Error> for S3Error {
                 "The object is encrypted with a customer-provided key (SSE-C). Send that \
                  key.",
             ),
+            KeyUnavailable(text) => Code::ServiceUnavailable.because(text),
             Interrupted | WrongMasterKey => Code::InternalError.because(error.to_string()),
             QuotaExceeded => Code::QuotaExceeded.because("The upload exceeds a quota."),
             NoArchive => Code::InvalidBucketState

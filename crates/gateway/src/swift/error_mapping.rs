@@ -86,6 +86,10 @@ impl From<error::Error> for SwiftError {
                 Self::with_message(StatusCode::SERVICE_UNAVAILABLE, format!("Slow down: {error}"))
                     .header(header::RETRY_AFTER, 1)
             }
+            RateLimited => {
+                Self::with_message(StatusCode::TOO_MANY_REQUESTS, format!("Slow down: {error}"))
+                    .header(header::RETRY_AFTER, 1)
+            }
             Changed | Unreadable(_) => conflict(error.to_string()),
             TooManyLinks(max) => {
                 conflict(format!("Too many levels of symbolic links, maximum allowed is {max}"))
@@ -103,6 +107,7 @@ impl From<error::Error> for SwiftError {
             },
             SegmentListing(_, error) => Self::from(*error),
             NeedsKey => Self::with_message(StatusCode::FORBIDDEN, error.to_string()),
+            KeyUnavailable(text) => Self::with_message(StatusCode::SERVICE_UNAVAILABLE, text),
             Interrupted | WrongMasterKey => {
                 Self::with_message(StatusCode::INTERNAL_SERVER_ERROR, error.to_string())
             }

@@ -11,6 +11,7 @@ use std::{
     net::IpAddr,
     sync::{Arc, OnceLock},
 };
+use tokio::sync::OwnedSemaphorePermit;
 use transport::{AccountTag, Permit, Tenant};
 
 /// A download or a buffered body up to this size reserves nothing: its connection's buffers are larger.
@@ -22,18 +23,19 @@ pub const LISTING_BYTES: u64 = 1 << 20;
 /// The memory of a parsed document, as a multiple of its length.
 pub const PARSE_FACTOR: u64 = 4;
 
-/// The sender of a request, and the memory that it has reserved.
+/// The memory that a request has reserved.
 pub struct MemoryReservation {
     remote: IpAddr,
-    pub(in crate::objects) user: OnceLock<UserName>,
+    /// The request's place within its sender's limits of transfers.
+    pub(in crate::objects) transfer: OnceLock<Vec<OwnedSemaphorePermit>>,
     /// One permit for each nesting depth of manifests. Most requests have only depth 0.
     pub(in crate::objects) permits: Mutex<BTreeMap<u8, Permit>>,
 }
 
 impl MemoryReservation {
-    /// An empty reservation for an anonymous request from this address.
+    /// An empty reservation for a request from this address.
     pub fn new(remote: IpAddr) -> Arc<Self> {
-        Arc::new(Self { remote, user: OnceLock::new(), permits: Mutex::default() })
+        Arc::new(Self { remote, transfer: OnceLock::new(), permits: Mutex::default() })
     }
 
     /// Whether the request has reserved memory.
@@ -41,9 +43,13 @@ impl MemoryReservation {
         !self.permits.lock().is_empty()
     }
 
-    pub(in crate::objects) fn tenant(&self, owner: Option<&AccountName>) -> Tenant {
+    pub(in crate::objects) fn tenant(
+        &self,
+        user: Option<&UserName>,
+        owner: Option<&AccountName>,
+    ) -> Tenant {
         let tag = |account: &AccountName| AccountTag::of(account.as_str());
-        match self.user.get() {
+        match user {
             Some(user) => {
                 Tenant::account(user.account().map_or_else(|| AccountTag::of(user.user()), tag))
             }
