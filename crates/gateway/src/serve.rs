@@ -4,15 +4,24 @@ use crate::{
     console,
     http::{
         headers,
+        linger::RequestBody,
+        pace::paced,
         request_info::RequestInfo,
         server::{self, ClientConnection, ListenerSettings},
         time,
     },
-    objects::{gateway::Gateway, shared::reservation::MemoryReservation},
-    s3, swift,
+    iam,
+    objects::{
+        gateway::Gateway,
+        shared::{request_scope::RequestScope, reservation::MemoryReservation},
+    },
+    s3, sts, swift,
 };
+use ::s3::route::OtherApi;
 use boxed::boxed;
+use http::{Request, StatusCode};
 use http_body::Body;
+use model::Protocol;
 use std::{future::Future, time::Duration};
 use transport::Listener;
 
@@ -64,15 +73,23 @@ pub async fn serve(
         },
         // Only Swift uses title case. With S3, boto3 would show the metadata `color` as `Color`.
         title_case: matches!(kind, ListenerKind::Swift | ListenerKind::Cdn),
+        trusted_proxies: config.trusted_proxies.clone(),
         tls: config.tls.clone(),
         idle_timeout: config.idle_timeout,
         send_timeout: config.send_timeout,
         env: gateway.env.clone(),
     };
     let console_state = console::ConsoleState::default();
-    let handler = move |info: RequestInfo, request| {
+    let protocol = match kind {
+        ListenerKind::Swift | ListenerKind::Cdn => Protocol::Swift,
+        ListenerKind::S3 | ListenerKind::Website => Protocol::S3,
+        ListenerKind::Console => Protocol::Console,
+    };
+    let handler = move |info: RequestInfo, mut request: Request<RequestBody>| {
+        let scope = RequestScope::new(&info, protocol, &gateway.config.audit);
+        request.body_mut().pace = Some(scope.clone());
         let reservation = MemoryReservation::new(info.remote);
-        let gateway = gateway.for_request(&info.transaction_id, &reservation);
+        let gateway = gateway.for_request(&scope, &reservation);
         let console_state = console_state.clone();
         async move {
             let mut response = match kind {
@@ -82,7 +99,19 @@ pub async fn serve(
                 ListenerKind::Cdn => {
                     Box::pin(swift::web::cdn::handle(&gateway, &info, request)).await
                 }
-                ListenerKind::S3 => Box::pin(s3::serve::handle(&gateway, &info, request)).await,
+                ListenerKind::S3 => {
+                    let domains = &gateway.config.s3.domains;
+                    match OtherApi::of(request.method(), request.uri(), request.headers(), domains)
+                    {
+                        Some(OtherApi::Sts) => {
+                            Box::pin(iam::handle(&gateway, &info, request, |call| {
+                                Box::pin(sts::run(call))
+                            }))
+                            .await
+                        }
+                        other => Box::pin(s3::serve::handle(&gateway, &info, other, request)).await,
+                    }
+                }
                 ListenerKind::Website => {
                     Box::pin(s3::website::handle(&gateway, &info, request)).await
                 }
@@ -90,6 +119,13 @@ pub async fn serve(
                     Box::pin(console::handle(&gateway, console_state, &info, request)).await
                 }
             };
+            if response.status() == StatusCode::FORBIDDEN {
+                gateway.audit_denial();
+            }
+            gateway.audit_written().await;
+            if scope.limits_bytes() && response.status().is_success() {
+                response = response.map(|body| paced(body, scope));
+            }
             // Set the date here, because hyper would use the system clock instead of the injected one.
             let date = time::format_http_seconds(gateway.env.now_seconds());
             headers::set(response.headers_mut(), "date", &date);

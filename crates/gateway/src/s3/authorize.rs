@@ -6,9 +6,10 @@ use crate::{
 };
 use client::{Condition, ObjectName, Tags, Which};
 use http::header::{IF_MATCH, IF_NONE_MATCH};
+use model::{PoliciesBind, Protocol};
 use s3::{
     Code,
-    access::{AccessRequest, ConditionContext, ObjectFacts, acl, decide},
+    access::{AccessRequest, ConditionContext, ObjectFacts, acl, arn, decide},
 };
 
 /// Headers of a PUT, each with the action that it needs besides `s3:PutObject`.
@@ -30,6 +31,8 @@ impl S3Call {
             source: Some(self.info.remote),
             secure: self.is_secure(),
             now: self.now(),
+            protocol: Protocol::S3,
+            bind: PoliciesBind::All,
         }
     }
 
@@ -77,7 +80,9 @@ impl S3Call {
         key: Option<&ObjectName>,
         facts: Option<ObjectFacts<'_>>,
     ) -> Result<()> {
-        Ok(decide(&self.access_request(bucket, action, key, facts), &bucket.settings)?)
+        Ok(self
+            .gateway
+            .decide(&self.access_request(bucket, action, key, facts), &bucket.settings)?)
     }
 
     /// Whether the caller may do an action.
@@ -88,7 +93,7 @@ impl S3Call {
         key: Option<&ObjectName>,
         facts: Option<ObjectFacts<'_>>,
     ) -> bool {
-        self.require(bucket, action, key, facts).is_ok()
+        decide(&self.access_request(bucket, action, key, facts), &bucket.settings).is_ok()
     }
 
     /// Authorizes a PUT and everything that its headers set, and returns access to the cluster.
@@ -134,7 +139,8 @@ impl S3Call {
             .iter()
             .all(|condition| matches!(condition, Condition::Present | Condition::Absent))
         {
-            decide(&AccessRequest { action: "s3:GetObject", ..request }, &bucket.settings)?;
+            self.gateway
+                .decide(&AccessRequest { action: "s3:GetObject", ..request }, &bucket.settings)?;
         }
         Ok(access)
     }
@@ -148,7 +154,8 @@ impl S3Call {
                 Some(self.key()?),
                 Some(self.new_object(bucket)),
             );
-            decide(&AccessRequest { tags: Some(tags), ..request }, &bucket.settings)?;
+            self.gateway
+                .decide(&AccessRequest { tags: Some(tags), ..request }, &bucket.settings)?;
         }
         Ok(())
     }
@@ -159,7 +166,10 @@ impl S3Call {
 
     /// Rejects the request if `header` expects another bucket owner.
     pub fn expect_owner(&self, bucket: &S3Bucket, header: &str) -> Result<()> {
-        if self.header(header)?.is_some_and(|expected| expected != bucket.account().as_str()) {
+        if self
+            .header(header)?
+            .is_some_and(|expected| !arn::is_account(expected, Some(bucket.account())))
+        {
             let message = format!("Access Denied: the bucket's owner does not match {header}.");
             return Err(Code::AccessDenied.because(message).into());
         }

@@ -9,7 +9,7 @@
 //! - `health` serves health checks.
 //! - `jobs` applies lifecycle rules and delivers notifications.
 
-mod authenticate;
+pub mod authenticate;
 mod authorize;
 mod body;
 mod bucket;
@@ -17,7 +17,7 @@ mod bucket_lookup;
 mod call;
 mod cors;
 mod dispatch;
-mod error;
+pub mod error;
 mod form;
 mod grants;
 mod health;
@@ -28,7 +28,7 @@ mod object;
 mod object_acl;
 mod object_lookup;
 mod rate_limit;
-mod response;
+pub mod response;
 pub mod serve;
 mod target_rights;
 pub mod website;

@@ -3,7 +3,6 @@
 use crate::{http::headers, objects::attributes::entry, s3::error::S3Error};
 use client::{ObjectEntry, VersionId};
 use http::{HeaderMap, HeaderValue, Response, StatusCode, header};
-use s3::xml::XmlWriter;
 use transport::{Body, full_body};
 
 /// Maximum length of an error message in a header. Proxies limit response headers to a few KiB.
@@ -41,21 +40,6 @@ pub fn from_error(error: &S3Error, request_id: &str) -> Response<Body> {
     response
 }
 
-/// The error response to an STS or IAM call, in the format that their clients parse.
-pub fn sts_not_implemented(request_id: &str) -> Response<Body> {
-    let error = s3::Error::not_implemented(
-        "the STS and IAM APIs: create access keys with `cairn key create`",
-    );
-    let mut document = XmlWriter::bare("ErrorResponse");
-    document.element("Error", |xml| {
-        xml.text("Type", "Sender").text("Code", error.code.name()).text("Message", &error.message);
-    });
-    document.text("RequestId", request_id);
-    let mut response = xml(document.finish());
-    *response.status_mut() = error.code.status();
-    response
-}
-
 /// Repeats an error in the headers that MinIO's clients read if a response has no body. Without them, `mc alias set`
 /// takes the 403 that a wrong secret key causes to mean a valid key with few permissions.
 pub fn set_error(headers: &mut HeaderMap, error: &S3Error) {
@@ -70,6 +54,11 @@ pub fn set_version(headers: &mut HeaderMap, name: &str, id: Option<VersionId>) {
     if let Some(id @ VersionId::Number(_)) = id {
         headers::set(headers, name, &s3::version::text(id));
     }
+}
+
+/// The version ID that a response reports.
+pub fn version(headers: &HeaderMap) -> Option<&str> {
+    headers.get("x-amz-version-id")?.to_str().ok()
 }
 
 /// A version's ETag, without quotes. An ETag that is not the data's MD5 has a dash, so that no client

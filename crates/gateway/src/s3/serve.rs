@@ -5,7 +5,11 @@ use crate::{
         access_log::LogDetails, body::RequestPayload, headers, linger::RequestBody,
         request_info::RequestInfo,
     },
-    objects::{gateway::Gateway, shared::reservation::LISTING_BYTES},
+    objects::{
+        audit_trail::{OutcomeInBody, event_on},
+        gateway::Gateway,
+        shared::reservation::LISTING_BYTES,
+    },
     s3::{
         authenticate::authenticate,
         body::S3RequestBody,
@@ -17,6 +21,8 @@ use crate::{
         form, health, rate_limit, response,
     },
 };
+use audit::{Event, Outcome};
+use client::ObjectName;
 use http::{HeaderMap, Method, Request, Response, header};
 use s3::{
     Code,
@@ -33,12 +39,41 @@ struct RequestState {
     details: LogDetails,
     caller: S3Caller,
     bucket: Option<S3Bucket>,
+    /// The policy action, once the request is routed.
+    action: Option<&'static str>,
+    key: Option<ObjectName>,
+    version: Option<String>,
 }
 
-/// Handles an S3 request.
+impl RequestState {
+    fn audit(&self, gateway: &Gateway, outcome: &S3Result) {
+        let Some(action) = self.action else { return };
+        let account = self.bucket.as_ref().map(S3Bucket::account).or(self.caller.account());
+        let event = event_on(action, account, self.details.bucket.as_ref(), self.key.as_ref());
+        let version = self.version.as_deref();
+        gateway.audit_request(match outcome {
+            Ok(_) if !gateway.config.audit.wants(event.kind, Outcome::Ok) => return,
+            // Each name has its own line.
+            Ok(_) if self.details.operation == Some(Operation::DeleteObjects.name()) => return,
+            Ok(response) if response.extensions().get::<OutcomeInBody>().is_some() => return,
+            Ok(response) => {
+                Event { version: response::version(response.headers()).or(version), ..event }
+            }
+            Err(error) => Event {
+                outcome: error.outcome(),
+                version,
+                reason: Some(error.0.code.name()),
+                ..event
+            },
+        });
+    }
+}
+
+/// Handles an S3 request, or one for `other_api` unless that is IAM or STS.
 pub async fn handle(
     gateway: &Gateway,
     info: &RequestInfo,
+    other_api: Option<OtherApi>,
     request: Request<RequestBody>,
 ) -> Response<transport::Body> {
     let from_browser = request.headers().contains_key(header::ORIGIN);
@@ -46,19 +81,16 @@ pub async fn handle(
     let method = request.method().clone();
     let must_close = expects_unsent_continue(&request);
     let mut state = RequestState::default();
-    let domains = &gateway.config.s3.domains;
-    let other_api = OtherApi::of(&method, request.uri(), request.headers(), domains);
     let outcome = match other_api {
         Some(OtherApi::Health(probe)) => {
             state.details.operation = Some("Health");
             Box::pin(health::handle(gateway, probe)).await
         }
-        Some(OtherApi::Sts) => Ok(response::sts_not_implemented(&info.transaction_id)),
         Some(OtherApi::Unsupported(api)) => Err(s3::Error::not_implemented(api).into()),
-        _ => match route_and_authenticate(gateway, info, request, &mut state.details).await {
+        _ => match route_and_authenticate(gateway, info, request, &mut state).await {
             Ok(mut call) => {
                 let outcome = run(&mut call, &mut state.bucket).await;
-                state.caller = call.caller;
+                (state.caller, state.key) = (call.caller, call.route.key);
                 outcome.map_err(|error| error.with_failed_condition(&call.headers))
             }
             Err(error) => Err(error),
@@ -72,7 +104,8 @@ pub async fn handle(
         }
         _ => error,
     });
-    let RequestState { mut details, caller, mut bucket } = state;
+    state.audit(gateway, &outcome);
+    let RequestState { mut details, caller, mut bucket, .. } = state;
     let mut response = outcome.unwrap_or_else(|error| {
         details.error = Some(error.0.code.name());
         let mut response = response::from_error(&error, &info.transaction_id);
@@ -109,7 +142,7 @@ async fn route_and_authenticate(
     gateway: &Gateway,
     info: &RequestInfo,
     request: Request<RequestBody>,
-    details: &mut LogDetails,
+    state: &mut RequestState,
 ) -> Result<S3Call> {
     gateway.check_s3_level().await?;
     let (mut parts, body) = request.into_parts();
@@ -117,11 +150,21 @@ async fn route_and_authenticate(
     let host = headers::text(&parts.headers, "host").ok().flatten().unwrap_or_default();
     let domains = &gateway.config.s3.domains;
     let route = route(&parts.method, host, parts.uri.path(), &query, &parts.headers, domains)?;
-    (details.operation, details.bucket) = (Some(route.operation.name()), route.bucket.clone());
+    (state.details.operation, state.details.bucket) =
+        (Some(route.operation.name()), route.bucket.clone());
+    state.version =
+        query.get("versionId").filter(|id| s3::version::parse(Some(id)).is_ok()).map(str::to_owned);
+    if route.operation != Operation::Preflight {
+        state.action = Some(route.operation.action(state.version.is_some()));
+    }
     let (caller, framing) = match route.operation {
-        // The URL may be presigned for another method.
-        Operation::Preflight => (S3Caller::Anonymous, BodyFraming::default()),
-        _ => authenticate(gateway, &mut parts, &query, &route).await?,
+        // A preflight's URL may be presigned for another method. A form has its signature in the body.
+        Operation::Preflight | Operation::PostObject => {
+            (S3Caller::Anonymous, BodyFraming::default())
+        }
+        _ => authenticate(gateway, &mut parts, &query, &route)
+            .await
+            .inspect_err(|_| state.key.clone_from(&route.key))?,
     };
     s3::route::check_headers(route.operation, &parts.headers)?;
     Ok(S3Call {
@@ -143,6 +186,10 @@ async fn route_and_authenticate(
 
 /// Looks the bucket up, and runs the handler.
 async fn run(call: &mut S3Call, resolved_bucket: &mut Option<S3Bucket>) -> S3Result {
+    if call.route.operation == Operation::PostObject {
+        return Box::pin(form::post(call, resolved_bucket)).await;
+    }
+    call.gateway.admit()?;
     let Some(name) = call.route.bucket.clone() else {
         if call.route.operation == Operation::Preflight {
             return Err(Code::AccessForbidden
@@ -154,9 +201,6 @@ async fn run(call: &mut S3Call, resolved_bucket: &mut Option<S3Bucket>) -> S3Res
     if call.route.operation == Operation::CreateBucket {
         rate_limit::throttle_in_account(call).await?;
         return Box::pin(bucket::create::create(call, &name)).await;
-    }
-    if call.route.operation == Operation::PostObject {
-        return Box::pin(form::post(call)).await;
     }
     let bucket = bucket_lookup::require(&call.gateway, &call.caller, &name).await;
     let bucket = resolved_bucket.insert(bucket.map_err(|error| with_host_advice(call, error))?);

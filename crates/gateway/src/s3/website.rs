@@ -5,7 +5,7 @@ use crate::{
         access_log::LogDetails, body::RequestPayload, headers, linger::RequestBody,
         request_info::RequestInfo,
     },
-    objects::gateway::Gateway,
+    objects::{audit_trail::event_on, gateway::Gateway},
     s3::{
         body::S3RequestBody,
         bucket_lookup::{self, S3Bucket},
@@ -15,6 +15,7 @@ use crate::{
         object, response,
     },
 };
+use audit::{Event, Outcome};
 use http::{Method, Request, Response, StatusCode, header, request::Parts};
 use s3::{
     Code,
@@ -159,7 +160,22 @@ impl WebsiteHandler<'_> {
             caller: S3Caller::Anonymous,
             body: S3RequestBody::new(self.gateway, RequestPayload::none(), BodyFraming::default()),
         };
-        Box::pin(object::get::get(&mut call, self.bucket)).await
+        let page = match self.gateway.admit() {
+            Ok(()) => Box::pin(object::get::get(&mut call, self.bucket)).await,
+            Err(error) => Err(error.into()),
+        };
+        let (bucket, error) = (self.bucket, page.as_ref().err());
+        self.gateway.audit(Event {
+            outcome: error.map_or(Outcome::Ok, S3Error::outcome),
+            reason: error.map(|error| error.0.code.name()),
+            ..event_on(
+                call.action(),
+                Some(bucket.account()),
+                Some(bucket.name()),
+                call.route.key.as_ref(),
+            )
+        });
+        page
     }
 }
 

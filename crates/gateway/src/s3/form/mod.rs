@@ -8,7 +8,7 @@ use crate::{
     s3::{
         authenticate,
         body::IncomingData,
-        bucket_lookup,
+        bucket_lookup::{self, S3Bucket},
         call::S3Call,
         error::{Result, S3Error, S3Result},
         object::put,
@@ -31,23 +31,25 @@ const KEPT_HEADERS: [HeaderName; 4] =
     [header::HOST, header::ORIGIN, header::REFERER, header::USER_AGENT];
 
 /// Stores the file of a form.
-pub async fn post(call: &mut S3Call) -> S3Result {
+pub async fn post(call: &mut S3Call, resolved_bucket: &mut Option<S3Bucket>) -> S3Result {
     let name = call.route.bucket.clone().ok_or_else(S3Error::no_bucket)?;
     let raw = call.body.raw();
     let reader = PostFormReader::new(call.header("content-type")?.unwrap_or_default(), raw)?;
     let (fields, file) = reader.open().await?;
     call.route.key = Some(fields.key()?);
     (call.caller, _) = authenticate::verify(&call.gateway, fields.signature()?).await?;
+    call.gateway.admit()?;
     let allowed_lengths = check_policy(&fields, name.as_str(), call.now())?;
     call.headers = headers_of(&fields, &call.headers)?;
     s3::route::check_headers(call.route.operation, &call.headers)?;
     let bucket = bucket_lookup::require(&call.gateway, &call.caller, &name).await?;
-    call.expect_owner(&bucket, "x-amz-expected-bucket-owner")?;
-    rate_limit::throttle(call, &bucket).await?;
+    let bucket = &*resolved_bucket.insert(bucket);
+    call.expect_owner(bucket, "x-amz-expected-bucket-owner")?;
+    rate_limit::throttle(call, bucket).await?;
     let decoder =
         BodyDecoder::for_object(BodyFraming::Unsigned, &call.headers, allowed_lengths, None)?;
     let incoming = IncomingData::new(file, decoder);
-    let stored = put::store(call, &bucket, incoming).await?;
+    let stored = put::store(call, bucket, incoming).await?;
     Ok(success_response(call, &fields, &name, stored.into_parts().0.headers))
 }
 

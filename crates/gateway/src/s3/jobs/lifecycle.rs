@@ -7,18 +7,25 @@
 //! A transition only queues a request. The metadata nodes move the data, and ignore a request that is queued already.
 
 use crate::{
-    objects::{archive::VersionArchive, gateway::Gateway, resolve::IndirectKind},
+    objects::{
+        archive::VersionArchive,
+        audit_trail::{event_on, removed_version, selected_version},
+        gateway::Gateway,
+        resolve::IndirectKind,
+    },
     s3::jobs::lease::{JobLease, TurnError},
 };
+use audit::{Event, Outcome};
 use client::{
-    Cause, Error, ErrorKind, Job, ListedName, ObjectEntry, PolicyName, Upload, UploadId,
-    UploadsQuery, Via, Which,
+    Cause, Error, ErrorKind, Job, ListedName, ObjectEntry, ObjectName, PolicyName, Upload,
+    UploadId, UploadsQuery, Via, Which,
 };
 use s3::{
     lifecycle::{
         DueActions, DueTransition, ExpiredVersion, LifecycleConfig, LifecycleDay, LifecycleScan,
         ListedVersion,
     },
+    operation::Operation,
     storage_class::{STANDARD, StorageClasses},
 };
 use serde::{Deserialize, Serialize};
@@ -55,6 +62,7 @@ impl LifecycleCursor {
 }
 
 struct LifecyclePass<'a> {
+    gateway: &'a Gateway,
     lease: JobLease,
     rules: &'a LifecycleConfig,
     /// `None` if the rules have no transitions.
@@ -76,8 +84,15 @@ pub async fn run_turn(gateway: &Gateway, lease: JobLease) -> Result<(), TurnErro
         false => None,
     };
     let (classes, bucket_policy) = (classes.as_deref(), bucket.storage_policy());
-    let mut pass =
-        LifecyclePass { lease, rules, classes, bucket_policy, day: LifecycleDay::of(day), cursor };
+    let mut pass = LifecyclePass {
+        gateway,
+        lease,
+        rules,
+        classes,
+        bucket_policy,
+        day: LifecycleDay::of(day),
+        cursor,
+    };
     if !(pass.scan_versions().await? && pass.expire_uploads().await?) {
         return pass.lease.release(pass.cursor.encode()).await;
     }
@@ -158,11 +173,33 @@ impl LifecyclePass<'_> {
             return Ok(());
         }
         let cause = Cause { via: Via::Lifecycle, ..Cause::default() };
-        let remove = self.lease.client.remove_objects(account, container, objects);
-        for outcome in remove.conditions(conditions).cause(cause).await? {
+        let remove = self.lease.client.remove_objects(account, container, objects.clone());
+        let outcomes = remove.conditions(conditions).cause(cause).await;
+        for (index, (key, which)) in objects.iter().enumerate() {
+            let (outcome, version) = match outcomes.as_ref().map(|outcomes| outcomes.get(index)) {
+                Ok(Some(Ok(removal))) if removal.found => (Outcome::Ok, removed_version(removal)),
+                Ok(Some(Err(Error::Indeterminate(_)))) | Err(_) => {
+                    (Outcome::Unknown, selected_version(*which))
+                }
+                Ok(_) => continue,
+            };
+            self.audit(
+                Operation::DeleteObject.action(*which != Which::Current),
+                key,
+                outcome,
+                version.as_deref(),
+            );
+        }
+        for outcome in outcomes? {
             self.record_outcome(outcome.map(drop));
         }
         Ok(())
+    }
+
+    fn audit(&self, action: &str, key: &ObjectName, outcome: Outcome, version: Option<&str>) {
+        let Job { account, container, .. } = &self.lease.job;
+        let event = event_on(action, Some(account), Some(container), Some(key));
+        self.gateway.audit(Event { api: "lifecycle", outcome, version, ..event });
     }
 
     /// Queues a request for each version that lacks the policy of its class.
@@ -229,7 +266,12 @@ impl LifecyclePass<'_> {
         }
         for Upload { object, id, .. } in uploads {
             let Job { account, container, .. } = &self.lease.job;
-            match self.lease.client.abort_upload(account, container, &object, id).await {
+            let aborted = self.lease.client.abort_upload(account, container, &object, id).await;
+            if let Ok(()) | Err(Error::Indeterminate(_)) = aborted {
+                let outcome = if aborted.is_ok() { Outcome::Ok } else { Outcome::Unknown };
+                self.audit("s3:AbortMultipartUpload", &object, outcome, None);
+            }
+            match aborted {
                 Err(error @ (Error::Unavailable(_) | Error::Indeterminate(_))) => Err(error)?,
                 outcome => self.record_outcome(outcome),
             }

@@ -1,7 +1,11 @@
 //! DeleteObjects. Permissions, locks and conditions are checked per key.
 
 use crate::{
-    objects::{archive::VersionArchive, cluster_access::ClusterAccess},
+    objects::{
+        archive::VersionArchive,
+        audit_trail::{event_on, removed_version},
+        cluster_access::ClusterAccess,
+    },
     s3::{
         bucket_lookup::S3Bucket,
         call::S3Call,
@@ -10,6 +14,7 @@ use crate::{
         rate_limit, response,
     },
 };
+use audit::Outcome;
 use client::{Condition, ObjectName, Removal, Which};
 use s3::{
     access::AccessRequest,
@@ -37,7 +42,10 @@ pub async fn delete_many(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     for (index, item) in items.iter().enumerate() {
         match authorize_item(call, bucket, &mut access, index, item) {
             Ok(target) => targets.push(target),
-            Err(error) => outcomes[index] = Err(error),
+            Err(error) => {
+                call.gateway.audit_denial();
+                outcomes[index] = Err(error);
+            }
         }
         // Yield: a thousand evaluations of a long policy must not block other requests.
         tokio::task::coop::consume_budget().await;
@@ -51,8 +59,19 @@ pub async fn delete_many(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
         let (bypassing, others): (Vec<_>, _) =
             targets.into_iter().partition(|target| target.bypasses_governance);
         for batch in [bypassing, others] {
+            for DeleteTarget { key, which, .. } in &batch {
+                let action = Operation::DeleteObject.action(*which != Which::Current);
+                let event =
+                    event_on(action, Some(bucket.account()), Some(bucket.name()), Some(key));
+                call.gateway.open_audit(event, *which);
+            }
             let removals = remove(call, &access, bucket, &batch).await?;
             for (target, removal) in batch.iter().zip(removals) {
+                let (outcome, version, reason) = match &removal {
+                    Ok(removal) => (Outcome::Ok, removed_version(removal), None),
+                    Err(error) => (error.outcome(), None, Some(error.0.code.name())),
+                };
+                call.gateway.close_next_audit(outcome, version.as_deref(), reason);
                 outcomes[target.index] = removal;
             }
         }

@@ -1,10 +1,17 @@
 //! Keep-alive for responses that take longer than an SDK's read timeout.
 
-use crate::s3::{
-    error::{Result, S3Result},
-    response,
+use crate::{
+    objects::audit_trail::{OutcomeInBody, event_on},
+    s3::{
+        bucket_lookup::S3Bucket,
+        call::S3Call,
+        error::{Result, S3Result},
+        response,
+    },
 };
+use audit::Outcome;
 use bytes::Bytes;
+use client::Which;
 use futures::{StreamExt, TryFutureExt, future::BoxFuture, stream};
 use http::HeaderMap;
 use http_body::Frame;
@@ -22,6 +29,31 @@ const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(10);
 /// If `work` is slow, the response starts with 200 and continues with spaces. It then lacks the headers of `work`, and
 /// reports an error in the body, where SDKs check for one.
 pub async fn respond(
+    call: &S3Call,
+    bucket: &S3Bucket,
+    early_headers: HeaderMap,
+    work: BoxFuture<'static, Result<(HeaderMap, String)>>,
+) -> S3Result {
+    let gateway = call.gateway.clone();
+    let event =
+        event_on(call.action(), Some(bucket.account()), Some(bucket.name()), Some(call.key()?));
+    gateway.open_audit(event, Which::Current);
+    let audited = async move {
+        let done = work.await;
+        match &done {
+            Ok((headers, _)) => gateway.close_audit(Outcome::Ok, response::version(headers), None),
+            Err(error) => gateway.close_audit(error.outcome(), None, Some(error.0.code.name())),
+        }
+        gateway.audit_written().await;
+        done
+    };
+    let mut response =
+        keep_alive(&call.info.transaction_id, early_headers, Box::pin(audited)).await?;
+    response.extensions_mut().insert(OutcomeInBody);
+    Ok(response)
+}
+
+async fn keep_alive(
     request_id: &str,
     early_headers: HeaderMap,
     mut work: BoxFuture<'static, Result<(HeaderMap, String)>>,
@@ -58,7 +90,7 @@ mod tests {
             tokio::time::sleep(Duration::from_secs(seconds)).await;
             Ok((HeaderMap::new(), outcome?))
         };
-        let response = respond("id", HeaderMap::new(), Box::pin(work)).await?;
+        let response = keep_alive("id", HeaderMap::new(), Box::pin(work)).await?;
         Ok(response.into_body().collect().await.unwrap().to_bytes())
     }
 

@@ -1,0 +1,159 @@
+//! What all steps of one request share: its sender, its limits, and its unwritten audit lines.
+
+use crate::{
+    http::{pace::Pace, request_info::RequestInfo},
+    objects::shared::{caller_limits::UsageMeter, principal::CachedPrincipal},
+};
+use audit::{AuditLog, Event, Kind, Outcome};
+use client::AccessKeyId;
+use model::Protocol;
+use parking_lot::Mutex;
+use s3::access::S3Caller;
+use std::{
+    collections::VecDeque,
+    net::IpAddr,
+    sync::{Arc, OnceLock},
+};
+use tokio::time::Instant;
+
+/// The state of one request.
+pub struct RequestScope {
+    /// The transaction ID.
+    pub id: String,
+    /// The client's address.
+    pub source: IpAddr,
+    /// Whether the client used TLS.
+    pub is_secure: bool,
+    /// The listener's API.
+    pub protocol: Protocol,
+    /// The authenticated sender.
+    pub sender: OnceLock<(S3Caller, Arc<CachedPrincipal>)>,
+    /// The access key of a rejected signature.
+    pub claimed_key: OnceLock<AccessKeyId>,
+    /// The meters of the sender's key and identity, once the request is admitted.
+    pub meters: OnceLock<[Option<Arc<UsageMeter>>; 2]>,
+    /// The progress of the request's audit lines.
+    pub trail: Mutex<AuditTrail>,
+    log: AuditLog,
+}
+
+/// The progress of a request's audit lines.
+#[derive(Default)]
+pub struct AuditTrail {
+    /// The actions whose outcome is not known yet, oldest first.
+    pub open: VecDeque<PendingLine>,
+    /// The last denial, which a handler may still recover from.
+    pub denial: Option<Box<PendingLine>>,
+    /// Whether the handler reports its actions itself.
+    pub has_actions: bool,
+    /// Whether any action was allowed.
+    pub was_allowed: bool,
+    /// Whether the last thing reported was a rejection.
+    pub ends_with_rejection: bool,
+    /// Whether a line was queued that the response must wait for.
+    pub has_queued: bool,
+}
+
+/// An audit line without its outcome.
+pub struct PendingLine {
+    action: String,
+    fields: [Option<String>; 6],
+}
+
+impl PendingLine {
+    /// Copies the action, the resource and the reason of an event.
+    pub fn of(event: &Event<'_>) -> Self {
+        let Event { action, account, bucket, object, version, target, reason, .. } = *event;
+        let fields = [account, bucket, object, version, target, reason];
+        Self { action: action.to_owned(), fields: fields.map(|text| text.map(str::to_owned)) }
+    }
+
+    /// The line with an outcome.
+    pub fn event(&self, outcome: Outcome) -> Event<'_> {
+        let [account, bucket, object, version, target, reason] =
+            self.fields.each_ref().map(Option::as_deref);
+        let (action, kind) = (self.action.as_str(), Kind::of(&self.action));
+        Event {
+            kind,
+            outcome,
+            action,
+            account,
+            bucket,
+            object,
+            version,
+            target,
+            reason,
+            ..Event::default()
+        }
+    }
+}
+
+impl RequestScope {
+    /// The state of a new, anonymous request.
+    pub fn new(info: &RequestInfo, protocol: Protocol, log: &AuditLog) -> Arc<Self> {
+        Arc::new(Self {
+            id: info.transaction_id.clone(),
+            source: info.remote.to_canonical(),
+            is_secure: info.is_secure(),
+            protocol,
+            sender: OnceLock::new(),
+            claimed_key: OnceLock::new(),
+            meters: OnceLock::new(),
+            trail: Mutex::default(),
+            log: log.clone(),
+        })
+    }
+
+    /// The authenticated sender.
+    pub fn caller(&self) -> Option<&S3Caller> {
+        self.sender.get().map(|(caller, _)| caller)
+    }
+
+    /// The meters that count this request.
+    pub fn meters(&self) -> &[Option<Arc<UsageMeter>>] {
+        self.meters.get().map(|meters| meters.as_slice()).unwrap_or_default()
+    }
+
+    /// Whether the sender has a limit of bytes.
+    pub fn limits_bytes(&self) -> bool {
+        self.meters().iter().flatten().any(|meter| meter.limits.bytes.is_some())
+    }
+
+    /// Queues an audit line, with the request's API, ID and sender where the event has none.
+    pub fn record(&self, trail: &mut AuditTrail, event: Event<'_>) {
+        trail.has_actions = true;
+        trail.ends_with_rejection = event.outcome == Outcome::Denied;
+        if !self.log.wants(event.kind, event.outcome) {
+            return;
+        }
+        trail.has_queued = true;
+        let caller = self.caller();
+        let key = caller.and_then(S3Caller::key).or(self.claimed_key.get());
+        let session = caller.and_then(S3Caller::session);
+        self.log.record(&Event {
+            api: if event.api.is_empty() { self.protocol.as_str() } else { event.api },
+            request: Some(&self.id),
+            source: Some(self.source),
+            user: event.user.or(caller.and_then(S3Caller::user)),
+            key: event.key.or(key.map(AccessKeyId::as_str)),
+            subject: event.subject.or(session.map(|session| session.subject.as_str())),
+            ..event
+        });
+    }
+}
+
+impl Pace for RequestScope {
+    fn due(&self, bytes: usize) -> Option<Instant> {
+        self.meters().iter().flatten().filter_map(|meter| meter.bytes_due(bytes)).max()
+    }
+}
+
+/// A client that disconnects cancels the work behind a streaming response, whose command may still be applied.
+impl Drop for RequestScope {
+    fn drop(&mut self) {
+        let mut trail = std::mem::take(self.trail.get_mut());
+        while let Some(line) = trail.open.pop_front() {
+            self.record(&mut trail, line.event(Outcome::Unknown));
+        }
+    }
+}
