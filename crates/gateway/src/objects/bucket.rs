@@ -5,6 +5,7 @@ use crate::objects::{
     shared::level::query_level,
 };
 use client::{AccountName, Container, ContainerName, DocumentKind, SYSTEM_ACCOUNT};
+use model::{IdentityKind, IdentityName};
 use s3::{
     Code,
     access::{Policy, Principal},
@@ -49,17 +50,46 @@ impl ClusterAccess {
     async fn unknown_principal(&self, policy: &Policy) -> Result<Option<Principal>, Error> {
         let principals: Vec<_> = policy.principals().cloned().collect();
         for (index, principal) in principals.iter().enumerate() {
-            let exists = match principal {
-                _ if principals[..index].contains(principal) => true,
-                Principal::Everybody => true,
-                Principal::Account(account) => self.gateway.account_exists(account).await?,
-                Principal::User(user) => self.gateway.user_uncached(user).await?.is_some(),
-            };
-            if !exists {
+            if !principals[..index].contains(principal) && !self.principal_exists(principal).await?
+            {
                 return Ok(Some(principal.clone()));
             }
         }
         Ok(None)
+    }
+
+    async fn principal_exists(&self, principal: &Principal) -> Result<bool, Error> {
+        let (mut account, identity) = match principal {
+            Principal::Everybody => return Ok(true),
+            Principal::Provider { .. } => return Ok(false),
+            Principal::Account(account) => (Some(account.clone()), None),
+            Principal::User(user) => {
+                (user.account().cloned(), Some((IdentityKind::User, user.user())))
+            }
+            Principal::Role { account, name, .. } => {
+                (account.clone(), Some((IdentityKind::Role, name.as_str())))
+            }
+        };
+        let gateway = &self.gateway;
+        if let Some(number) = account.as_ref().and_then(|account| account.as_str().parse().ok())
+            && gateway.check_iam_level().await.is_ok()
+        {
+            account = gateway.client.iam().account_of(number).await?.or(account);
+        }
+        let Some((kind, name)) = identity else {
+            let Some(account) = account else { return Ok(false) };
+            return gateway.account_exists(&account).await;
+        };
+        let whole = IdentityName::new(account, kind, name);
+        if whole.check().is_ok() && gateway.principal_uncached(&whole).await?.is_some() {
+            return Ok(true);
+        }
+        // A slash is part of the name, or ends a path.
+        let Some((path, name)) = name.rsplit_once('/').filter(|(_, name)| !name.is_empty()) else {
+            return Ok(false);
+        };
+        let found = gateway.principal_uncached(&whole.sibling(kind, name)).await?;
+        Ok(found.is_some_and(|found| found.identity.path == format!("/{path}/")))
     }
 
     /// Stores a bucket configuration, unless it conflicts with the container or its other `settings`.
@@ -76,6 +106,13 @@ impl ClusterAccess {
             S3BucketConfig::Policy(policy) => {
                 policy.check_for_bucket(&container.name)?;
                 settings.check_new_policy(policy)?;
+                if policy.needs_iam_level()
+                    && query_level(self.client()).await.map_err(Error::from)? < model::level::IAM
+                {
+                    let message = "The policy uses principals, actions or condition keys that need feature level 12. \
+                     Run `cairn cluster upgrade` first.";
+                    return Err(Code::MalformedPolicy.because(message).into());
+                }
                 if let Some(principal) = self.unknown_principal(policy).await? {
                     return Err(principal.not_found_error().into());
                 }
@@ -90,6 +127,12 @@ impl ClusterAccess {
                         self.gateway.storage_classes_uncached().await.map_err(Error::from)?;
                     let policies = classes.map.policies.iter().map(|policy| policy.name.clone());
                     rules.check_transitions(&Vec::from_iter(policies), level)?;
+                }
+            }
+            S3BucketConfig::Encryption(encryption) => {
+                if let Some(name) = encryption.kms_key() {
+                    let key = self.gateway.kms_key(owner, name).await?;
+                    s3::object::encryption::check_bucket_key(&key, encryption.bucket_key)?;
                 }
             }
             S3BucketConfig::Ownership(ownership) => {
