@@ -2,7 +2,7 @@
 
 use crate::{
     http::{headers, path::escape},
-    objects::gateway::Gateway,
+    objects::{gateway::Gateway, shared::principal::CachedPrincipal},
     swift::{
         access::caller::AuthenticatedUser,
         error::{SwiftError, SwiftResult},
@@ -12,6 +12,8 @@ use crate::{
 };
 use client::{AccountName, Error, Role, User, UserKey, UserName};
 use http::{HeaderMap, Method, Response, StatusCode};
+use model::IdentityName;
+use std::sync::Arc;
 use transport::{Claims, full_body};
 
 /// The prefix of the tokens that this gateway mints, as in Swift.
@@ -45,7 +47,7 @@ impl Gateway {
     /// Authenticates a user. If that fails for `account:user`, tries the user of that name without an account.
     ///
     /// # Errors
-    /// 401 if the name or the key is wrong.
+    /// 401 if the name or the key is wrong, and 429 after too many failures.
     pub async fn log_in(&self, name: &str, key: &str) -> Result<LoginResult, SwiftError> {
         let unauthorized = || SwiftError::new(StatusCode::UNAUTHORIZED);
         let (account, user) = name.split_once(':').unwrap_or(("", name));
@@ -57,16 +59,31 @@ impl Gateway {
             }
         };
         let user_name = user_name.map_err(|_| unauthorized())?;
-        let authenticated = match self.authenticate(&user_name, &key).await {
-            Err(Error::Denied(error)) => match (user_name.account(), UserName::new(None, user)) {
-                (Some(_), Ok(global)) => self.authenticate(&global, &key).await,
-                _ => Err(Error::Denied(error)),
-            },
-            outcome => outcome,
-        };
+        // A name that cannot succeed is not tried, because each failure is logged and throttled.
+        let (mut first, mut second) = (user_name, None);
+        if let (Some(_), Ok(global)) = (first.account(), UserName::new(None, user))
+            && self.user(&global).await?.is_some()
+        {
+            match self.user(&first).await? {
+                Some(_) => second = Some(global),
+                None => first = global,
+            }
+        }
+        let mut authenticated = self.authenticate(&first, &key).await;
+        if let (Err(Error::Denied(_) | Error::Exhausted(_)), Some(second)) =
+            (&authenticated, &second)
+        {
+            authenticated = self.authenticate(second, &key).await;
+        }
         let user = match authenticated {
             Ok(user) => user,
             Err(Error::Denied(_)) => return Err(unauthorized()),
+            Err(error @ Error::Exhausted(_)) => {
+                return Err(SwiftError::with_message(
+                    StatusCode::TOO_MANY_REQUESTS,
+                    error.to_string(),
+                ));
+            }
             Err(error) => return Err(error.into()),
         };
         // A user without an account works in the requested account, or else in the account with the user's name.
@@ -88,15 +105,27 @@ impl Gateway {
 
     /// A token's claims, if it is valid and its user has not changed since.
     pub async fn verify_token(&self, token: &str) -> Result<Option<Claims>, SwiftError> {
+        Ok(self.resolve_token(token).await?.map(|(claims, _)| claims))
+    }
+
+    async fn resolve_token(
+        &self,
+        token: &str,
+    ) -> SwiftResult<Option<(Claims, Arc<CachedPrincipal>)>> {
         let signed = token.strip_prefix(MINTED_PREFIX).filter(|_| token.len() <= MAX_TOKEN_BYTES);
         let claims = signed.and_then(|signed| self.tokens.verify(signed, self.env.now_seconds()));
         let Some(claims) = claims else { return Ok(None) };
-        let user = self.user(&claims.user).await?;
-        let is_unchanged = user.is_some_and(|user| user.revision == claims.revision);
-        Ok(is_unchanged.then_some(claims))
+        let name = IdentityName::of_user(&claims.user);
+        let mut user = self.principal(&name).await?;
+        if user.as_ref().is_some_and(|user| user.credential_generation < claims.revision) {
+            user = Box::pin(self.principal_uncached(&name)).await?;
+        }
+        Ok(user
+            .filter(|user| user.credential_generation == claims.revision)
+            .map(|user| (claims, user)))
     }
 
-    /// The user that a request's tokens identify; `None` without a token, or with another service's token.
+    /// The user that a request's tokens identify, who becomes its sender; `None` without a token of this gateway.
     ///
     /// # Errors
     /// 401 for an invalid token with this gateway's prefix.
@@ -109,10 +138,11 @@ impl Gateway {
         let Some(token) = token.filter(|token| token.starts_with(PREFIX)) else {
             return Ok(None);
         };
-        let claims = self
-            .verify_token(token)
+        let (claims, principal) = self
+            .resolve_token(token)
             .await?
             .ok_or_else(|| SwiftError::new(StatusCode::UNAUTHORIZED))?;
+        self.set_sender(principal.caller(), principal);
         let with_service = match text("x-service-token") {
             Some(token) => {
                 self.verify_token(token).await?.is_some_and(|service| service.role == Role::Service)
