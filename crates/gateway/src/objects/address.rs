@@ -30,7 +30,7 @@ impl FullObjectName {
 }
 
 /// The address of an object's version.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct VersionAddress<'a> {
     /// The account.
     pub account: &'a AccountName,

@@ -5,17 +5,11 @@ use crate::objects::{
     error::Error,
     gateway::Gateway,
     reader::{ObjectLookup, ResolvingReader},
-    rights::{
-        CallerPrivileges, CallerRights, ClusterEnforcedRights, NoTargetRights, RequestedAction,
-    },
+    rights::{CallerPrivileges, CallerRights, ClusterEnforcedRights, NoTargetRights},
 };
-use client::{Client, Rules, User};
+use client::{Client, Role, Rules};
 use s3::{access::AccessRequest, settings::BucketSettings};
 use std::sync::Arc;
-use transport::{Claims, TokenKey};
-
-/// The lifetime of a per-request token. A transfer may last that long.
-const TOKEN_SECONDS: u64 = 2 * 24 * 3600;
 
 /// A client for the cluster, with the privileges of an authorized caller. A handler gets it after authorization; the
 /// gateway's own jobs and look-ups get it from [`ClusterAccess::of_gateway`].
@@ -28,18 +22,13 @@ pub struct ClusterAccess {
 }
 
 impl ClusterAccess {
-    /// Authorizes an action. The metadata nodes then follow the `rules` of the caller's protocol.
-    ///
-    /// # Errors
-    /// The caller lacks the right.
-    pub async fn authorize(
+    /// Access under Swift's rules, for a caller whose action was authorized.
+    pub fn of_swift_caller(
         gateway: &Gateway,
         rights: Arc<dyn CallerRights>,
-        action: RequestedAction<'_>,
-        rules: Rules,
-    ) -> Result<Self, Error> {
-        let privileges = rights.permit(action).await?;
-        Ok(Self::new(gateway, rights, rules, privileges))
+        privileges: CallerPrivileges,
+    ) -> Self {
+        Self::new(gateway, rights, Rules::Swift, privileges)
     }
 
     fn new(
@@ -61,7 +50,7 @@ impl ClusterAccess {
         request: &AccessRequest<'_>,
         settings: &BucketSettings,
     ) -> s3::Result<Self> {
-        s3::access::decide(request, settings)?;
+        gateway.decide(request, settings)?;
         Ok(Self::of_gateway(gateway).for_caller(request))
     }
 
@@ -71,16 +60,12 @@ impl ClusterAccess {
         Self::new(gateway, Arc::new(NoTargetRights), Rules::S3, privileges)
     }
 
-    /// Access under S3's rules with a user's rights, which the metadata nodes enforce. `tokens` signs the user's token.
-    pub fn of_user(gateway: &Gateway, user: &User, tokens: &TokenKey) -> Self {
-        let User { name, role, revision, .. } = user.clone();
-        let expires = gateway.env.now_seconds() + TOKEN_SECONDS;
+    /// Access under S3's rules with the rights of a user's token, which the metadata nodes enforce.
+    pub fn of_token(gateway: &Gateway, role: Role, token: &str) -> Self {
         let privileges =
             CallerPrivileges { is_owner: false, is_quota_exempt: !role.is_of_account() };
-        let mut access =
-            Self::new(gateway, Arc::new(ClusterEnforcedRights(privileges)), Rules::S3, privileges);
-        let token = tokens.mint(&Claims { user: name, role, expires, revision });
-        access.reader.client = access.reader.client.with_token(&token);
+        let mut access = Self::new(gateway, Arc::new(ClusterEnforcedRights), Rules::S3, privileges);
+        access.reader.client = access.reader.client.with_token(token);
         access
     }
 
@@ -141,7 +126,9 @@ impl PendingAuthorization {
         request: AccessRequest<'_>,
         settings: &BucketSettings,
     ) -> s3::Result<(ClusterAccess, ObjectLookup)> {
-        s3::access::decide(&AccessRequest { facts: (&self.lookup.0).into(), ..request }, settings)?;
+        self.access
+            .gateway
+            .decide(&AccessRequest { facts: (&self.lookup.0).into(), ..request }, settings)?;
         Ok((self.access.for_caller(&request), self.lookup))
     }
 }

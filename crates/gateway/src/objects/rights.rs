@@ -3,20 +3,6 @@
 use crate::objects::{address::VersionAddress, error::Error};
 use client::{AccountName, ContainerName, Object};
 use futures::future::BoxFuture;
-use http::Method;
-
-/// An action that needs a right.
-#[derive(Debug, Clone, Copy)]
-pub struct RequestedAction<'a> {
-    /// The HTTP method that stands for the action.
-    pub method: &'a Method,
-    /// The account.
-    pub account: &'a AccountName,
-    /// The container, unless the action is about the account itself.
-    pub container: Option<&'a ContainerName>,
-    /// Whether the action is on an object of that container, rather than on the container itself.
-    pub targets_object: bool,
-}
 
 /// Rights that come with a permitted action.
 #[derive(Debug, Clone, Copy)]
@@ -27,55 +13,59 @@ pub struct CallerPrivileges {
     pub is_quota_exempt: bool,
 }
 
-/// The rights of a caller.
-pub trait CallerRights: Send + Sync {
-    /// Authorizes an action.
-    fn permit<'a>(
-        &'a self,
-        action: RequestedAction<'a>,
-    ) -> BoxFuture<'a, Result<CallerPrivileges, Error>>;
+/// A pending authorization.
+pub type Permission<'a> = BoxFuture<'a, Result<(), Error>>;
 
-    /// Authorizes reading a symlink target or segment or, if `_object` is `None`, learning that it does not exist. Only
-    /// protocols with per-object rights override this.
+/// The rights of a caller to the objects that a read passes through.
+pub trait CallerRights: Send + Sync {
+    /// Authorizes reading an object or, if `object` is `None`, learning that it does not exist.
     fn permit_object<'a>(
         &'a self,
-        _address: VersionAddress<'a>,
-        _object: Option<&'a Object>,
-    ) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(async { Ok(()) })
-    }
+        address: VersionAddress<'a>,
+        object: Option<&'a Object>,
+    ) -> Permission<'a>;
 
-    /// Authorizes listing the segments with a prefix. Only protocols with per-object rights override this.
+    /// Authorizes listing the segments with a prefix.
     fn permit_prefix<'a>(
         &'a self,
-        _account: &'a AccountName,
-        _container: &'a ContainerName,
-        _prefix: &'a str,
-    ) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(async { Ok(()) })
-    }
+        account: &'a AccountName,
+        container: &'a ContainerName,
+        prefix: &'a str,
+    ) -> Permission<'a>;
 }
 
-/// Rights that deny following any symlink or manifest.
+/// Rights that deny resolving any name, and so following any symlink or manifest.
 pub struct NoTargetRights;
 
 impl CallerRights for NoTargetRights {
-    fn permit<'a>(
+    fn permit_object<'a>(&'a self, _: VersionAddress<'a>, _: Option<&'a Object>) -> Permission<'a> {
+        Box::pin(async { Err(Error::Denied) })
+    }
+
+    fn permit_prefix<'a>(
         &'a self,
-        _: RequestedAction<'a>,
-    ) -> BoxFuture<'a, Result<CallerPrivileges, Error>> {
+        _: &'a AccountName,
+        _: &'a ContainerName,
+        _: &'a str,
+    ) -> Permission<'a> {
         Box::pin(async { Err(Error::Denied) })
     }
 }
 
 /// The rights of a caller whose own token is passed to the metadata nodes, which do the authorization.
-pub struct ClusterEnforcedRights(pub CallerPrivileges);
+pub struct ClusterEnforcedRights;
 
 impl CallerRights for ClusterEnforcedRights {
-    fn permit<'a>(
+    fn permit_object<'a>(&'a self, _: VersionAddress<'a>, _: Option<&'a Object>) -> Permission<'a> {
+        Box::pin(async { Ok(()) })
+    }
+
+    fn permit_prefix<'a>(
         &'a self,
-        _: RequestedAction<'a>,
-    ) -> BoxFuture<'a, Result<CallerPrivileges, Error>> {
-        Box::pin(async { Ok(self.0) })
+        _: &'a AccountName,
+        _: &'a ContainerName,
+        _: &'a str,
+    ) -> Permission<'a> {
+        Box::pin(async { Ok(()) })
     }
 }

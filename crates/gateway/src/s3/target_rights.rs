@@ -2,50 +2,36 @@
 //! directly.
 
 use crate::{
-    objects::{
-        address::VersionAddress,
-        error::Error,
-        gateway::Gateway,
-        rights::{CallerPrivileges, CallerRights, RequestedAction},
-    },
+    objects::{address::VersionAddress, error::Error, gateway::Gateway, rights::CallerRights},
     s3::call::S3Call,
 };
 use client::{AccountName, ContainerName, Object};
 use futures::{FutureExt, future::BoxFuture};
 use http::HeaderMap;
+use model::PoliciesBind;
 use s3::{
-    access::{AccessRequest, ConditionContext, S3Caller, decide},
+    access::{AccessRequest, ConditionContext},
     operation::Operation,
     query::Query,
 };
-use std::net::IpAddr;
 
 /// An owned copy of a request's context: segments are opened while the response streams.
 pub struct TargetRights {
     gateway: Gateway,
-    caller: S3Caller,
     operation: Operation,
     headers: HeaderMap,
     query: Query,
-    source: Option<IpAddr>,
-    secure: bool,
     now: u64,
 }
 
 impl TargetRights {
     pub fn of(call: &S3Call) -> Self {
-        let ConditionContext { caller, operation, headers, query, source, secure, now } =
-            call.context();
-        let (caller, headers, query) = (caller.clone(), headers.clone(), query.clone());
         Self {
             gateway: call.gateway.clone(),
-            caller,
-            operation,
-            headers,
-            query,
-            source,
-            secure,
-            now,
+            operation: call.route.operation,
+            headers: call.headers.clone(),
+            query: call.query.clone(),
+            now: call.now(),
         }
     }
 
@@ -55,8 +41,14 @@ impl TargetRights {
         account: &'a AccountName,
         container: &'a ContainerName,
     ) -> AccessRequest<'a> {
-        let Self { ref caller, operation, ref headers, ref query, source, secure, now, .. } = *self;
-        let context = ConditionContext { caller, operation, headers, query, source, secure, now };
+        let Self { ref gateway, operation, ref headers, ref query, now } = *self;
+        let context = ConditionContext {
+            operation,
+            headers,
+            query,
+            now,
+            ..gateway.condition_context(PoliciesBind::All)
+        };
         AccessRequest::new(context, action, account, Some(container))
     }
 
@@ -65,23 +57,16 @@ impl TargetRights {
         container: &ContainerName,
         request: AccessRequest<'_>,
     ) -> Result<(), Error> {
-        let settings = match self.gateway.container(request.account, container).await? {
-            Some(container) => self.gateway.settings(&container).await?,
-            None => Default::default(),
-        };
-        decide(&request, &settings).map_err(|_| Error::Denied)
+        let settings = self.gateway.settings_by_name(request.account, Some(container)).await?;
+        self.gateway.decide(&request, &settings).map_err(|_| {
+            // The response may have started, so the request's own line cannot report this.
+            self.gateway.audit_denial();
+            Error::Denied
+        })
     }
 }
 
 impl CallerRights for TargetRights {
-    /// S3 has no rights to a container as a whole: the two checks below decide.
-    fn permit<'a>(
-        &'a self,
-        _: RequestedAction<'a>,
-    ) -> BoxFuture<'a, Result<CallerPrivileges, Error>> {
-        async { Ok(CallerPrivileges { is_owner: false, is_quota_exempt: false }) }.boxed()
-    }
-
     fn permit_object<'a>(
         &'a self,
         address: VersionAddress<'a>,

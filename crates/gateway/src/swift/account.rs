@@ -4,7 +4,7 @@ use crate::{
     http::{headers, time},
     objects::{attributes::properties, cluster_access::ClusterAccess},
     swift::{
-        access::acl::AccountAcl,
+        access::{acl::AccountAcl, action::PUT_ACL},
         authorize::ACCOUNT_ACL,
         call::SwiftCall,
         error::{SwiftError, SwiftResult},
@@ -20,13 +20,14 @@ use transport::full_body;
 
 /// Handles a request to an account.
 pub async fn handle(call: SwiftCall) -> SwiftResult {
-    let access = call.authorize().await?;
+    let access = call.authorize(call.action()).await?;
     match call.method {
         Method::HEAD => {
             let record = call.gateway.account_uncached(call.account()).await?;
             let mut response = Response::new(full_body(""));
             *response.status_mut() = StatusCode::NO_CONTENT;
-            write_headers(&call, response.headers_mut(), record.as_deref(), &access);
+            let sees_secrets = call.sees_secrets(&access).await?;
+            write_headers(&call, response.headers_mut(), record.as_deref(), sees_secrets);
             ListingFormat::negotiate(&call.query, &call.headers)?
                 .write_headers(response.headers_mut());
             Ok(response)
@@ -43,7 +44,7 @@ fn write_headers(
     call: &SwiftCall,
     headers: &mut HeaderMap,
     account: Option<&Account>,
-    access: &ClusterAccess,
+    sees_secrets: bool,
 ) {
     let totals = account.map_or((0, 0, 0), |a| (a.containers, a.live_objects, a.bytes));
     headers::set(headers, "x-account-container-count", &totals.0.to_string());
@@ -54,7 +55,7 @@ fn write_headers(
     let Some(account) = account else { return };
     metadata::write_headers(headers, &account.properties, ResourceKind::Account);
     quota::write_account_headers(headers, &account.properties);
-    if access.is_owner() {
+    if sees_secrets {
         if let Some(acl) = properties::internal(&account.properties, ACCOUNT_ACL) {
             headers::set(headers, ACCOUNT_ACL, acl);
         }
@@ -107,7 +108,7 @@ async fn list(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {
         *response.status_mut() = StatusCode::NO_CONTENT;
     }
     let headers = response.headers_mut();
-    write_headers(call, headers, record.as_deref(), access);
+    write_headers(call, headers, record.as_deref(), call.sees_secrets(access).await?);
     format.write_headers(headers);
     Ok(response)
 }
@@ -126,6 +127,9 @@ async fn post(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {
             Some((!acl.is_empty()).then(|| acl.to_json()))
         }
     };
+    if acl.is_some() || TEMP_URL_KEYS.iter().any(|key| changes.contains_key(*key)) {
+        call.authorize(call.action().named(PUT_ACL)).await?;
+    }
     let account = call.account();
     let client = access.client();
     client.create_account(account).await?;

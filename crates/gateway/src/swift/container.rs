@@ -1,10 +1,12 @@
 //! Containers: PUT, GET, HEAD, POST, DELETE.
 
+mod rights;
+
 use crate::{
     http::{headers, time},
     objects::{archive::MODES, attributes::properties, cluster_access::ClusterAccess},
     swift::{
-        access::acl,
+        access::{acl, action::SwiftAction},
         authorize::{READ_ACL, WRITE_ACL},
         call::SwiftCall,
         error::{SwiftError, SwiftResult},
@@ -36,13 +38,12 @@ const MAX_ATTEMPTS: u32 = 8;
 
 /// Handles a request to a container.
 pub async fn handle(call: SwiftCall) -> SwiftResult {
-    let access = call.authorize().await?;
     match call.method {
-        Method::HEAD => head(&call, &access).await,
-        Method::GET => list(&call, &access).await,
-        Method::PUT => put(&call, &access).await,
-        Method::POST => post(&call, &access).await,
-        Method::DELETE => delete(&call, &access).await,
+        Method::HEAD => head(&call, &call.authorize(call.action()).await?).await,
+        Method::GET => list(&call).await,
+        Method::PUT => put(&call).await,
+        Method::POST => post(&call).await,
+        Method::DELETE => delete(&call, &call.authorize(call.action()).await?).await,
         _ => Err(SwiftError::new(StatusCode::METHOD_NOT_ALLOWED).header(
             header::ALLOW,
             HeaderValue::from_static("HEAD, GET, PUT, POST, DELETE, OPTIONS"),
@@ -88,7 +89,7 @@ async fn write_headers(
     let classes = call.gateway.storage_classes().await?;
     headers::set(headers, "x-storage-policy", classes.standard(container.policy.as_ref()).as_str());
     metadata::write_headers(headers, &container.properties, ResourceKind::Container);
-    if access.is_owner() {
+    if call.sees_secrets(access).await? {
         for name in OWNER_ONLY {
             if let Some(text) = properties::internal(&container.properties, name) {
                 headers::set(headers, name, text);
@@ -102,17 +103,21 @@ async fn write_headers(
     Ok(())
 }
 
-async fn list(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {
+async fn list(call: &SwiftCall) -> SwiftResult {
     let versions = call.query.has("versions");
+    let params = SwiftListParams::parse(&call.query);
+    let prefix = params.as_ref().map_or("", |params| params.prefix.as_str());
+    let mut action = SwiftAction::listing(call.account(), call.container()?, prefix);
+    if versions {
+        action = SwiftAction { needs_owner: true, ..action.named("s3:ListBucketVersions") };
+    }
+    let access = &call.authorize(action).await?;
     let format = match versions {
         true => ListingFormat::negotiate_for_versions(&call.query, &call.headers)?,
         false => ListingFormat::negotiate(&call.query, &call.headers)?,
     };
-    let params = SwiftListParams::parse(&call.query)?;
+    let params = params?;
     let record = fetch_container(call).await?;
-    if versions && !access.is_owner() {
-        return Err(call.denied(&call.target.account));
-    }
     let rows = rows(call, access, &params, versions).await?;
     let is_empty_text = rows.is_empty() && format == ListingFormat::Text;
     let text = render(format, "container", record.name.as_str(), rows);
@@ -125,8 +130,18 @@ async fn list(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {
     Ok(response)
 }
 
+/// Authorizes a PUT or POST, and returns its changes. A denial takes precedence over an invalid header.
+async fn authorized_changes(
+    call: &SwiftCall,
+) -> SwiftResult<(ClusterAccess, SwiftMetadataChanges)> {
+    let (changes, none) =
+        (changes(call, call.is_owner(Some(call.container()?)).await?), SwiftMetadataChanges::new());
+    let access = rights::authorize(call, changes.as_ref().unwrap_or(&none)).await?;
+    Ok((access, changes?))
+}
+
 /// The changes that a PUT or POST makes.
-fn changes(call: &SwiftCall, access: &ClusterAccess) -> Result<SwiftMetadataChanges, SwiftError> {
+fn changes(call: &SwiftCall, is_owner: bool) -> Result<SwiftMetadataChanges, SwiftError> {
     if SYNC_HEADERS.into_iter().any(|name| call.header(name).is_some()) {
         let text = "Container sync is not supported. Remove X-Container-Sync-To and \
          X-Container-Sync-Key from the request.";
@@ -134,7 +149,7 @@ fn changes(call: &SwiftCall, access: &ClusterAccess) -> Result<SwiftMetadataChan
     }
     let mut changes = metadata::changes(&call.headers, ResourceKind::Container)?;
     quota::check_container_change(&changes)?;
-    if !access.is_owner() {
+    if !is_owner {
         // A temporary URL key would let its holder grant anybody permanent access.
         changes.retain(|key, _| !TEMP_URL_KEYS.contains(&key.as_str()));
     }
@@ -144,7 +159,7 @@ fn changes(call: &SwiftCall, access: &ClusterAccess) -> Result<SwiftMetadataChan
     }
     versions_location::change(&call.headers, &mut changes)?;
     // Only owners may change ACLs.
-    for name in OWNER_ONLY.into_iter().filter(|_| access.is_owner()) {
+    for name in OWNER_ONLY.into_iter().filter(|_| is_owner) {
         let removed = call.headers.contains_key(name.replacen("x-", "x-remove-", 1));
         let value = match headers::text(&call.headers, name)? {
             Some(text) => Some(acl::normalize(name, text).map_err(SwiftError::bad_request)?),
@@ -177,8 +192,8 @@ fn check_versions(
     Ok(())
 }
 
-async fn put(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {
-    let changes = changes(call, access)?;
+async fn put(call: &SwiftCall) -> SwiftResult {
+    let (access, changes) = authorized_changes(call).await?;
     check_versions(None, &changes)?;
     let policy = policy(call).await?;
     let container = call.container()?;
@@ -201,7 +216,7 @@ async fn put(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {
         if created? {
             return Ok(empty(StatusCode::CREATED));
         }
-        match update_existing(call, access, policy.as_ref(), changes.clone()).await {
+        match update_existing(call, &access, policy.as_ref(), changes.clone()).await {
             // The container was deleted concurrently.
             Err(error) if error.status == StatusCode::NOT_FOUND => {}
             outcome => return outcome,
@@ -223,6 +238,7 @@ async fn update_existing(
     {
         return Err(SwiftError::new(StatusCode::CONFLICT));
     }
+    rights::authorize_update(call, &changes).await?;
     update(call, access, &record, changes).await?;
     Ok(empty(StatusCode::ACCEPTED))
 }
@@ -245,10 +261,10 @@ async fn has_policy(
     Ok(classes.standard(record.policy.as_ref()) == classes.goals.resolve(policy))
 }
 
-async fn post(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {
-    let changes = changes(call, access)?;
+async fn post(call: &SwiftCall) -> SwiftResult {
+    let (access, changes) = authorized_changes(call).await?;
     let record = fetch_container(call).await?;
-    update(call, access, &record, changes).await?;
+    update(call, &access, &record, changes).await?;
     Ok(empty(StatusCode::NO_CONTENT))
 }
 

@@ -12,11 +12,14 @@ use crate::{
         address::{FullObjectName, VersionAddress},
         attributes::entry,
         cluster_access::ClusterAccess,
+        encryption,
         large::{dlo::DloManifest, slo::SloSummary, symlink::SwiftSymlink},
         reader::{ResolveOptions, ResolvedObject},
-        write::{self, ObjectUpload, VersionDraft},
+        write::{self, VersionDraft, data_stream},
     },
     swift::{
+        access::action::SwiftAction,
+        audit_lines,
         bulk::report::{self, BulkReport},
         call::SwiftCall,
         error::{SwiftError, SwiftResult},
@@ -29,9 +32,10 @@ use crate::{
     },
 };
 use bytes::Bytes;
-use client::{Container, Description, KeyHolder, Notes, Source};
+use client::{Container, Description, Notes, Source};
 use http::{Method, StatusCode};
 use http_body_util::BodyExt;
+use s3::operation::Operation;
 
 /// `PUT` with `X-Copy-From`: the target is the copy.
 pub async fn put_with_copy_from(call: SwiftCall) -> SwiftResult {
@@ -92,7 +96,10 @@ async fn copy(call: SwiftCall, from: FullObjectName) -> SwiftResult {
     let format = report::accepted_format(&call.headers)?;
     let work = async move {
         let mut report = BulkReport::default();
-        match run_copy(&call, from).await {
+        let result = run_copy(&call, from).await;
+        audit_lines::close(&call.gateway, &result);
+        call.gateway.audit_written().await;
+        match result {
             Ok(stored) if stored.status().is_success() => report.record_stored(stored.headers()),
             Ok(failed) => {
                 let status = failed.status();
@@ -108,10 +115,9 @@ async fn copy(call: SwiftCall, from: FullObjectName) -> SwiftResult {
 
 async fn run_copy(call: &SwiftCall, from: FullObjectName) -> SwiftResult {
     let account = SwiftAccount::from_stored_name(&from.account);
-    let source_access =
-        call.authorize_for(&Method::GET, &account, Some(&from.container), true).await?;
-    let which = versions::requested_version(call, &from, &source_access).await?;
-    let source = VersionAddress { which, ..from.address() };
+    let source = VersionAddress { which: versions::version_to_authorize(call), ..from.address() };
+    let source_access = call.authorize(SwiftAction::on_object(&Method::GET, source)).await?;
+    versions::requested_version(call, &from).await?;
     let options = ResolveOptions {
         follow_manifests: !call.wants_manifest(),
         follow_links: !call.wants_link(),
@@ -119,7 +125,14 @@ async fn run_copy(call: &SwiftCall, from: FullObjectName) -> SwiftResult {
     };
     let resolved = source_access.reader.resolve(source, options).await?;
     let object = &resolved.object;
-    let access = call.authorize().await?;
+    let put = SwiftAction { tags: Some(&object.description.tags), ..call.action() };
+    let access = call.authorize(put).await?;
+    if !object.description.tags.is_empty() {
+        let tagged = if resolved.via_symlink { resolved.full_name.address() } else { source };
+        let get_tags = Operation::GetObjectTagging.action(tagged.which != client::Which::Current);
+        call.require(SwiftAction::on_object(&Method::GET, tagged).named(get_tags)).await?;
+        call.require(put.named("s3:PutObjectTagging")).await?;
+    }
     let version = versions::reported_version(call, source, &resolved).await?;
     // A copy's conditions apply to its source.
     let (etag, modified) = (resolved.data.etag.as_deref(), resolved.data.modified);
@@ -140,6 +153,9 @@ async fn run_copy(call: &SwiftCall, from: FullObjectName) -> SwiftResult {
         None if call.header("x-fresh-metadata").is_some_and(is_true) => None,
         None => entry::readable_until(&object.entry),
     };
+    if delete_at.is_some() {
+        call.require_expiry(put).await?;
+    }
     let mut response = match resolved.is_plain() && SloSummary::of(object).is_some() {
         true => slo::copy(call, &access, &resolved.data, description, delete_at).await?,
         false => store(call, &access, &destination, &resolved, description, delete_at).await?,
@@ -213,16 +229,14 @@ async fn store(
     let goals = &call.gateway.storage_classes().await?.goals;
     let same_policy = (destination.policy.as_ref())
         .is_none_or(|policy| goals.resolve(policy) == goals.resolve(&entry.policy));
-    let same_cipher = match &resolved.object.encryption {
-        Some(encryption) => encryption.by == KeyHolder::Cluster,
-        None => !call.gateway.settings(destination).await?.encrypts_by_default(),
-    };
-    let same_bytes = resolved.is_plain() && byte_range.is_none() && same_policy && same_cipher;
+    let sealed = resolved.object.encryption.as_ref();
+    let key = Box::pin(call.gateway.key_for_copy(sealed, destination)).await?;
+    let same_key = encryption::can_link(sealed, key.as_ref());
+    let draft = VersionDraft { description, delete_at, key, ..VersionDraft::default() };
+    let same_bytes = resolved.is_plain() && byte_range.is_none() && same_policy && same_key;
     if let Some(md5) = entry.md5.filter(|_| same_bytes) {
-        let draft =
-            VersionDraft { description: description.clone(), delete_at, ..VersionDraft::default() };
         let from = (&resolved.full_name, entry);
-        let linked = write::link(access, destination, call.address()?, from, draft).await?;
+        let linked = write::link(access, destination, call.address()?, from, draft.clone()).await?;
         if let Some(linked) = linked {
             return Ok(upload::created_response(linked.id, linked.time, &hex::encode(md5)));
         }
@@ -233,13 +247,7 @@ async fn store(
         Some(data_source) if bytes > 0 => Source::stream(data_source.read(byte_range)?),
         _ => Source::from(Bytes::new()),
     };
-    let upload = ObjectUpload {
-        source,
-        length: Some(bytes),
-        etag: None,
-        description,
-        delete_at,
-        condition: None,
-    };
-    upload::store(call, access, destination, upload).await
+    let (data, verify) = ((source, Some(bytes)), data_stream::expect_md5(None));
+    let stored = write::write(access, destination, call.address()?, draft, data, verify).await?;
+    Ok(upload::created_response(stored.id, stored.time, &stored.etag()))
 }

@@ -2,7 +2,7 @@
 
 use crate::swift::{
     access::caller::SwiftCaller,
-    account,
+    account, audit_lines,
     bulk::{delete, extract},
     call::SwiftCall,
     container,
@@ -13,6 +13,13 @@ use http::Method;
 
 /// Dispatches a call to its handler.
 pub async fn handle_call(call: SwiftCall) -> SwiftResult {
+    let gateway = call.gateway.clone();
+    let result = run(call).await;
+    audit_lines::close(&gateway, &result);
+    result
+}
+
+async fn run(call: SwiftCall) -> SwiftResult {
     let bulk = match call.method {
         Method::POST | Method::DELETE => call.query.has("bulk-delete"),
         Method::PUT => call.query.has("extract-archive"),

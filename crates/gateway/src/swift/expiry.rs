@@ -6,6 +6,11 @@ use http::HeaderMap;
 /// The maximum value of `X-Delete-At`.
 const MAX_DELETE_AT: u64 = 9_999_999_999;
 
+/// Whether a request sets an expiry.
+pub fn is_set(headers: &HeaderMap) -> bool {
+    headers.contains_key("x-delete-at") || headers.contains_key("x-delete-after")
+}
+
 /// The expiry that a request made at `now` sets, in seconds since 1970.
 ///
 /// # Errors

@@ -2,7 +2,7 @@
 //! differences in `deploy/docs/reference/swift-compatibility.md`.
 //!
 //! - `route` parses a request into a `call`, using `path` and `access`; `dispatch` selects its handler.
-//! - `authorize` and `rate_limit` admit the request.
+//! - `authorize` and `rate_limit` admit the request, and `audit_lines` reports its outcome.
 //! - `account`, `container`, `object`, `copy`, `large`, `bulk` and `info` are the handlers.
 //! - `metadata`, `object_headers`, `expiry`, `quota`, `versions`, `versions_location`, `listing`, `limits` and `upload`
 //!   are steps that handlers share.
@@ -11,6 +11,7 @@
 
 pub(crate) mod access;
 pub(crate) mod account;
+pub(crate) mod audit_lines;
 pub mod authorize;
 pub(crate) mod bulk;
 pub(crate) mod call;

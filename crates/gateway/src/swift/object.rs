@@ -12,6 +12,7 @@ use crate::{
         write::{ObjectUpload, quota},
     },
     swift::{
+        access::action::SwiftAction,
         call::SwiftCall,
         copy,
         error::{SwiftError, SwiftResult},
@@ -23,7 +24,10 @@ use crate::{
         },
         response::{self, empty},
         upload::store,
-        versions::{VERSION_ID_HEADER, enabled, format_id, requested_version, write_headers},
+        versions::{
+            VERSION_ID_HEADER, enabled, format_id, requested_version, version_to_authorize,
+            write_headers,
+        },
     },
 };
 use client::{Condition, Error, Revision, VersionId, Which};
@@ -46,8 +50,8 @@ pub async fn handle(mut call: SwiftCall) -> SwiftResult {
     if call.method == Method::PUT && from.is_some_and(|from| !from.is_empty()) {
         return Box::pin(copy::put_with_copy_from(call)).await;
     }
-    let access = call.authorize().await?;
-    let which = requested_version(&call, &call.address()?.full_name(), &access).await?;
+    let access = authorize(&call).await?;
+    let which = requested_version(&call, &call.address()?.full_name()).await?;
     match call.method.as_str() {
         "GET" | "HEAD" => get(&call, &access, which).await.map_err(|error| {
             match error.status {
@@ -77,11 +81,35 @@ pub async fn handle(mut call: SwiftCall) -> SwiftResult {
     }
 }
 
+async fn authorize(call: &SwiftCall) -> Result<ClusterAccess, SwiftError> {
+    let address = VersionAddress { which: version_to_authorize(call), ..call.address()? };
+    let if_absent = call.method == Method::PUT
+        && call.headers.get(header::IF_NONE_MATCH).is_some_and(|value| value == "*");
+    let action = SwiftAction { if_absent, ..SwiftAction::on_object(&call.method, address) };
+    if call.method == Method::DELETE && call.query.get("multipart-manifest") == Some("delete") {
+        // The manifest gets its audit line after those of its segments.
+        return call.require(action).await;
+    }
+    let access = call.authorize(action).await?;
+    if matches!(call.method, Method::PUT | Method::POST) {
+        if address.which != Which::Current {
+            // An old version that is made current can be read without its id.
+            call.require(action.named("s3:GetObjectVersion")).await?;
+        }
+        if expiry::is_set(&call.headers) {
+            call.require_expiry(action).await?;
+        }
+    }
+    Ok(access)
+}
+
 async fn get(call: &SwiftCall, access: &ClusterAccess, which: Which) -> SwiftResult {
     let address = VersionAddress { which, ..call.address()? };
     let options = ResolveOptions {
-        // Part offsets are in the manifest's body.
-        read_data: call.method == Method::GET || call.query.has("part-number"),
+        // Part offsets and the length of the raw form come from the manifest's body.
+        read_data: call.method == Method::GET
+            || call.query.has("part-number")
+            || (call.wants_manifest() && call.query.get("format") == Some("raw")),
         is_download: true,
         follow_manifests: !call.wants_manifest(),
         follow_links: !call.wants_link(),
@@ -105,7 +133,7 @@ async fn get(call: &SwiftCall, access: &ClusterAccess, which: Which) -> SwiftRes
     write_headers(call, &mut headers, address, &resolved).await?;
     let data = match options.follow_manifests {
         true => resolved.data,
-        false => Box::pin(slo::manifest_body(call, access, resolved, &mut headers)).await?,
+        false => Box::pin(slo::manifest_body(call, resolved, &mut headers)).await?,
     };
     response::with_data(call, headers, data).await
 }

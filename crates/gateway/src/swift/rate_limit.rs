@@ -2,7 +2,7 @@
 
 use crate::{
     objects::shared::rate_limiter::RateExceeded,
-    swift::{call::SwiftCall, error::SwiftError},
+    swift::{access::action::SwiftAction, call::SwiftCall, error::SwiftError},
 };
 use client::{AccountName, ContainerName};
 use http::StatusCode;
@@ -19,7 +19,9 @@ pub async fn throttle(call: &SwiftCall) -> Result<(), SwiftError> {
         _ => return Ok(()),
     };
     // Unauthorized requests do not count against the limit.
-    if rate.is_none() || Box::pin(call.authorize()).await.is_err() {
+    let action =
+        SwiftAction { if_absent: call.header("if-none-match") == Some("*"), ..call.action() };
+    if rate.is_none() || !Box::pin(call.is_allowed(action)).await? {
         return Ok(());
     }
     throttle_in(call, call.account(), container).await

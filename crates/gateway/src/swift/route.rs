@@ -4,7 +4,8 @@ use crate::{
     http::{body::RequestPayload, linger::RequestBody, query::Query, request_info::RequestInfo},
     objects::gateway::Gateway,
     swift::{
-        access::{caller::SwiftCaller, tempurl},
+        access::{action::SwiftAction, caller::SwiftCaller, tempurl},
+        audit_lines,
         call::SwiftCall,
         dispatch::handle_call,
         error::{SwiftError, SwiftResult},
@@ -91,6 +92,11 @@ async fn dispatch(
         return Box::pin(cors::options(gateway, &target, cors::methods(&target), headers)).await;
     }
     let outcome = Box::pin(handle_target(gateway, info, parts, target.clone(), payload)).await;
+    let mut action = SwiftAction::on_target(method, &target);
+    if formpost::boundary(method, headers).is_some() {
+        action = action.named("s3:PutObject");
+    }
+    audit_lines::finish(gateway, action, &outcome);
     let mut response = outcome.unwrap_or_else(SwiftError::into_response);
     cors::add_headers(gateway, &target, headers, response.headers_mut()).await;
     Ok(response)
@@ -127,9 +133,7 @@ async fn handle_target(
             None => SwiftCaller::Anonymous,
         },
     };
-    if let SwiftCaller::User(user) = &caller {
-        gateway.set_user(&user.name);
-    }
+    gateway.admit()?;
     let call = SwiftCall {
         gateway: gateway.clone(),
         method: method.clone(),

@@ -5,10 +5,9 @@ use crate::{
     objects::{
         address::{FullObjectName, VersionAddress},
         attributes::properties,
-        cluster_access::ClusterAccess,
         reader::ResolvedObject,
     },
-    swift::{call::SwiftCall, error::SwiftError, path::SwiftAccount},
+    swift::{call::SwiftCall, error::SwiftError},
 };
 use client::{Container, Version, VersionId, Versioning, Which};
 use http::HeaderMap;
@@ -71,14 +70,23 @@ pub fn format_id(id: VersionId) -> String {
     }
 }
 
-/// The version that a request addresses. Only owners may access versions.
+/// The version that a request must be authorized for. [`requested_version`] rejects an invalid id afterwards.
+pub fn version_to_authorize(call: &SwiftCall) -> Which {
+    match call.query.non_empty("version-id").filter(|_| call.method != http::Method::POST) {
+        Some(id) => {
+            time::parse_swift(id).map_or(Which::Null, |micros| Which::Number(Version(micros)))
+        }
+        None => Which::Current,
+    }
+}
+
+/// The version that an authorized request addresses.
 ///
 /// # Errors
-/// 400 for an invalid id or an unversioned container; 403 for a non-owner.
+/// 400 for an invalid id or an unversioned container.
 pub async fn requested_version(
     call: &SwiftCall,
     full_name: &FullObjectName,
-    access: &ClusterAccess,
 ) -> Result<Which, SwiftError> {
     let Some(text) = call.query.get("version-id").filter(|text| !text.is_empty()) else {
         return Ok(Which::Current);
@@ -88,9 +96,6 @@ pub async fn requested_version(
     }
     let mut container =
         call.gateway.existing_container(&full_name.account, &full_name.container).await?;
-    if !access.is_owner() {
-        return Err(call.denied(&SwiftAccount::from_stored_name(&full_name.account)));
-    }
     if text == NULL {
         return Ok(Which::Null);
     }

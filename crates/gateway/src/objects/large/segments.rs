@@ -166,7 +166,6 @@ impl SegmentChainInner {
         etag: &str,
         size: u64,
     ) -> Result<Box<dyn DataSource>, Error> {
-        self.reader.authorize_read(&full_name.account, &full_name.container).await?;
         let data = self.reader.resolve(full_name.address(), self.options).await?.data;
         if data.is_open_ended
             || data.size != size

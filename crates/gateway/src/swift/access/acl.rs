@@ -15,6 +15,9 @@ pub struct ContainerAcl {
 /// The spellings of the referrer designator.
 const REFERRERS: [&str; 4] = [".r", ".ref", ".referer", ".referrer"];
 
+/// The entry for every user of every account.
+const ALL_USERS: &str = "*:*";
+
 /// Normalizes an ACL for storage. `name` is the header that it came in.
 ///
 /// # Errors
@@ -84,6 +87,18 @@ impl ContainerAcl {
             }
         }
         allowed
+    }
+
+    /// Whether the ACL admits strangers. Anybody can send any `Referer`.
+    pub fn is_public(&self) -> bool {
+        self.referrers.iter().any(|host| !host.starts_with('-'))
+            || self.groups.iter().any(|group| group == ALL_USERS)
+    }
+
+    /// The ACL without the entries that make it public.
+    pub fn without_public(&self) -> Self {
+        let groups = self.groups.iter().filter(|group| *group != ALL_USERS).cloned().collect();
+        Self { referrers: Vec::new(), groups }
     }
 
     /// Whether referrers that may read objects may also list the container.

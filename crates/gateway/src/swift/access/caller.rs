@@ -23,6 +23,8 @@ pub enum SwiftCaller {
     User(AuthenticatedUser),
     /// The holder of a temporary URL or a signed form.
     Signed(SignatureGrant),
+    /// A visitor of a public container (CDN).
+    Visitor(SignatureGrant),
 }
 
 /// A user with a valid token.
@@ -142,7 +144,7 @@ impl SwiftCaller {
     pub fn decide(&self, request: &SwiftAccessRequest<'_>) -> AccessDecision {
         let user = match self {
             Self::User(user) => Some(user),
-            Self::Anonymous | Self::Signed(_) => None,
+            Self::Anonymous | Self::Signed(_) | Self::Visitor(_) => None,
         };
         let groups = user.map(AuthenticatedUser::groups).unwrap_or_default();
         if let Some(user) = user {

@@ -2,6 +2,7 @@
 //! and `grant`).
 
 pub mod acl;
+pub(crate) mod action;
 pub mod caller;
 pub mod grant;
 pub mod signature;

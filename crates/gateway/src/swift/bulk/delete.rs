@@ -2,19 +2,28 @@
 
 use crate::{
     http::path::{escape, unescape},
-    objects::{address::FullObjectName, delete, shared::reservation::PARSE_FACTOR},
+    objects::{
+        address::{FullObjectName, VersionAddress},
+        audit_trail::{outcome_of, removed_version},
+        cluster_access::ClusterAccess,
+        delete,
+        shared::reservation::PARSE_FACTOR,
+    },
     swift::{
+        access::action::SwiftAction,
+        audit_lines,
         bulk::report::{self, BulkReport, status_line},
         call::SwiftCall,
         container,
         error::{SwiftError, SwiftResult},
         limits,
         object_headers::declared_length,
-        path::{SwiftAccount, container_name, object_name},
+        path::{container_name, object_name},
         rate_limit,
     },
 };
-use client::{AccountName, ContainerName, ObjectName, Which};
+use audit::Outcome;
+use client::{AccountName, ContainerName, ObjectName, Removal, Which};
 use futures::StreamExt;
 use http::{Method, StatusCode};
 
@@ -211,12 +220,14 @@ impl<'a> BulkDeleter<'a> {
         let call = self.call;
         let account = &call.target.account;
         let result = async {
-            let access =
-                call.authorize_for(&Method::DELETE, account, Some(container), false).await?;
+            let action = SwiftAction::new(&Method::DELETE, &account.name, Some(container), None);
+            let access = call.authorize(action).await?;
             rate_limit::throttle_in(call, &account.name, None).await?;
             container::remove(call, &access, container).await
         }
         .await;
+        let status = result.as_ref().map_or_else(|error| error.status, |()| StatusCode::OK);
+        audit_lines::close_with(&call.gateway, status, None);
         self.record(path, result);
     }
 
@@ -239,38 +250,63 @@ impl<'a> BulkDeleter<'a> {
         }
     }
 
-    /// Deletes the queued batch.
+    /// Authorizes each object of the queued batch, and deletes the allowed ones.
     async fn flush(&mut self) {
         let Some((account, container, objects)) = self.batch.take() else { return };
-        let (paths, names): (Vec<_>, Vec<_>) = objects.into_iter().unzip();
-        match self.delete_all(&account, &container, names).await {
-            Ok(outcomes) => {
-                for (path, outcome) in paths.iter().zip(outcomes) {
-                    self.record(path, outcome);
-                }
+        let (call, account, container) = (self.call, &account, &container);
+        let (mut access, mut paths, mut names) = (None, Vec::new(), Vec::new());
+        let mut outage = None;
+        for (path, (object, which)) in objects {
+            if let Some(status) = outage {
+                self.record_failure(&path, status);
+                continue;
             }
-            Err(error) => {
-                for path in &paths {
-                    self.record(path, Err(error.clone()));
+            let address = VersionAddress { account, container, object: &object, which };
+            match call.authorize(SwiftAction::on_object(&Method::DELETE, address)).await {
+                Ok(allowed) => {
+                    access = Some(allowed);
+                    paths.push(path);
+                    names.push((object, which));
                 }
+                // Each further name would wait for the same outage.
+                Err(error) if error.status.is_server_error() => {
+                    outage = Some(error.status);
+                    self.record(&path, Err(error));
+                }
+                Err(error) => self.record(&path, Err(error)),
             }
+            // Yield: a thousand evaluations of a long policy must not block other requests.
+            tokio::task::coop::consume_budget().await;
+        }
+        let Some(access) = access else { return };
+        let removals = self.delete_all(&access, account, container, names).await;
+        let removals = removals.unwrap_or_else(|error| vec![Err(error); paths.len()]);
+        for (path, removal) in paths.iter().zip(removals) {
+            let (outcome, version, reason) = match &removal {
+                Ok(removal) => (Outcome::Ok, removed_version(removal), None),
+                Err(error) => (outcome_of(error.status), None, error.status.canonical_reason()),
+            };
+            call.gateway.close_next_audit(outcome, version.as_deref(), reason);
+            self.record(path, removal.map(drop));
         }
     }
 
-    /// Authorizes and deletes objects of one container.
+    /// Deletes objects of one container.
     async fn delete_all(
         &self,
+        access: &ClusterAccess,
         account: &AccountName,
         container: &ContainerName,
         names: Vec<(ObjectName, Which)>,
-    ) -> Result<Vec<Result<(), SwiftError>>, SwiftError> {
-        let (call, owner) = (self.call, SwiftAccount::from_stored_name(account));
-        let access = call.authorize_for(&Method::DELETE, &owner, Some(container), true).await?;
+    ) -> Result<Vec<Result<Removal, SwiftError>>, SwiftError> {
+        let call = self.call;
         rate_limit::throttle_in(call, account, Some(container)).await?;
         let record = call.gateway.existing_container(account, container).await?;
-        let removals = delete::delete_many(&access, &record, names).await?.into_iter();
+        let removals = delete::delete_many(access, &record, names).await?.into_iter();
         Ok(removals
-            .map(|removal| removal?.found.then_some(()).ok_or_else(SwiftError::not_found))
+            .map(|removal| {
+                Some(removal?).filter(|removal| removal.found).ok_or_else(SwiftError::not_found)
+            })
             .collect())
     }
 
@@ -286,6 +322,7 @@ impl<'a> BulkDeleter<'a> {
     /// Deletes the last batch and returns the report.
     pub async fn finish(mut self) -> BulkReport {
         self.flush().await;
+        self.call.gateway.audit_written().await;
         let mut report = BulkReport { errors: self.errors, ..BulkReport::default() };
         report.fields.insert("Number Deleted", self.deleted.into());
         report.fields.insert("Number Not Found", self.not_found.into());

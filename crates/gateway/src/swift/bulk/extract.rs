@@ -4,10 +4,11 @@ use crate::{
     http::{body::BodyError, headers, path::escape},
     objects::{
         address::FullObjectName,
-        cluster_access::ClusterAccess,
         write::{self, ObjectUpload},
     },
     swift::{
+        access::action::SwiftAction,
+        audit_lines,
         bulk::{
             report::{self, BulkReport, status_line},
             tar::{TarFile, TarReader, TarStream},
@@ -62,6 +63,7 @@ pub async fn extract(mut call: SwiftCall) -> SwiftResult {
             Ok(_) => extractor.extract_all(reader).await,
             Err(error) => Err(error),
         };
+        call.gateway.audit_written().await;
         extractor.report(result).render(report_format, "extract")
     };
     Ok(report::keep_alive_response(StatusCode::OK, report_format, false, work).await)
@@ -128,6 +130,7 @@ impl<'a> ArchiveExtractor<'a> {
         match stored {
             Ok(()) => self.created_objects += 1,
             Err(error) => {
+                audit_lines::close_with(&self.call.gateway, error.status, None);
                 self.errors.push((escape(&path), status_line(error.status)));
                 if error.status == StatusCode::UNAUTHORIZED {
                     return Err(error);
@@ -156,7 +159,11 @@ impl<'a> ArchiveExtractor<'a> {
             object: object_name(object)?,
         };
         let container = self.container(&names.container).await?;
-        let access = authorize(call, &Method::PUT, Some(&names.container), true).await?;
+        let put = SwiftAction::on_object(&Method::PUT, names.address());
+        let access = call.authorize(put).await?;
+        if expiry::is_set(&call.headers) {
+            call.require_expiry(put).await?;
+        }
         rate_limit::throttle_in(call, &names.account, Some(&names.container)).await?;
         let headers = file_headers(&call.headers, file.attributes)?;
         let data = file.data.map_err(SwiftError::bad_request)?;
@@ -168,7 +175,9 @@ impl<'a> ArchiveExtractor<'a> {
             delete_at: expiry::from_headers(&headers, call.now())?,
             condition: None,
         };
-        write::store(&access, &container, names.address(), upload).await?;
+        let stored = write::store(&access, &container, names.address(), upload).await?;
+        let version = stored.id.map(s3::version::text);
+        audit_lines::close_with(&call.gateway, StatusCode::CREATED, version.as_deref());
         Ok(())
     }
 
@@ -189,7 +198,8 @@ impl<'a> ArchiveExtractor<'a> {
         if let Some(found) = gateway.container(account, name).await? {
             return Ok(found);
         }
-        let access = authorize(call, &Method::PUT, Some(name), false).await?;
+        let access =
+            call.authorize(SwiftAction::new(&Method::PUT, account, Some(name), None)).await?;
         self.created_containers += 1;
         if self.created_containers > limits::BULK_CONTAINERS {
             let max = limits::BULK_CONTAINERS;
@@ -203,6 +213,7 @@ impl<'a> ArchiveExtractor<'a> {
         gateway.invalidate_container(account, name);
         gateway.invalidate_account(account);
         created?;
+        audit_lines::close_with(gateway, StatusCode::CREATED, None);
         gateway.container_uncached(account, name).await?.ok_or_else(SwiftError::not_found)
     }
 
@@ -218,15 +229,6 @@ impl<'a> ArchiveExtractor<'a> {
         }
         report
     }
-}
-
-async fn authorize(
-    call: &SwiftCall,
-    method: &Method,
-    container: Option<&ContainerName>,
-    targets_object: bool,
-) -> Result<ClusterAccess, SwiftError> {
-    call.authorize_for(method, &call.target.account, container, targets_object).await
 }
 
 /// The upload headers of one file: the request's headers that apply to every file, and those from the file's extended

@@ -1,8 +1,11 @@
 //! Reports of bulk operations. If the work is slow, the response starts before the outcome is known.
 
-use crate::swift::{
-    error::SwiftError,
-    listing::{ListingFormat, escape_xml},
+use crate::{
+    objects::audit_trail::OutcomeInBody,
+    swift::{
+        error::SwiftError,
+        listing::{ListingFormat, escape_xml},
+    },
 };
 use bytes::Bytes;
 use futures::stream;
@@ -157,6 +160,7 @@ pub async fn keep_alive_response(
         futures::StreamExt::map(body_bytes, |bytes| Ok::<_, Infallible>(Frame::data(bytes)));
     let body = StreamBody::new(frames).map_err(|never| -> BoxError { match never {} });
     let mut response = Response::new(body.boxed_unsync());
+    response.extensions_mut().insert(OutcomeInBody);
     *response.status_mut() = status;
     response.headers_mut().insert(header::CONTENT_TYPE, content_type(format));
     response

@@ -3,7 +3,7 @@
 use crate::{
     http::{headers, path::escape, range::RangeSpec},
     objects::{
-        address::{FullObjectName, VersionAddress},
+        address::FullObjectName,
         attributes::properties,
         cluster_access::ClusterAccess,
         large::slo::{PROPERTY, SloEntry, SloObjectEntry, SloSummary, read_entries},
@@ -13,6 +13,7 @@ use crate::{
         write::ObjectUpload,
     },
     swift::{
+        audit_lines,
         bulk::report::{self, BulkReport},
         call::SwiftCall,
         error::{SwiftError, SwiftResult},
@@ -26,7 +27,7 @@ use crate::{
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
-use client::{Description, Notes, Which};
+use client::{Description, Notes};
 use futures::{FutureExt, StreamExt, future::BoxFuture};
 use http::{HeaderMap, StatusCode};
 use md5::{Digest, Md5};
@@ -104,16 +105,20 @@ pub async fn put(mut call: SwiftCall, access: ClusterAccess) -> SwiftResult {
     }
     let work = async move {
         let mut report = BulkReport::default();
-        match put_segments(&call, &access, segments).await {
-            Ok(stored) => {
-                report.record_stored(stored.headers());
-            }
-            Err(ManifestError::Other(error)) => report.record_failure(&error),
-            Err(ManifestError::Segments(errors)) => {
-                report.record_failure(&SwiftError::new(StatusCode::BAD_REQUEST));
-                report.errors = errors;
-            }
+        let result =
+            put_segments(&call, &access, segments).await.map_err(|failure| match failure {
+                ManifestError::Other(error) => error,
+                ManifestError::Segments(errors) => {
+                    report.errors = errors;
+                    SwiftError::new(StatusCode::BAD_REQUEST)
+                }
+            });
+        audit_lines::close(&call.gateway, &result);
+        match result {
+            Ok(stored) => report.record_stored(stored.headers()),
+            Err(error) => report.record_failure(&error),
         }
+        call.gateway.audit_written().await;
         report.render(format, "upload")
     };
     Ok(report::keep_alive_response(StatusCode::ACCEPTED, format, true, work).await)
@@ -196,7 +201,6 @@ async fn look_up_segment(
     manifest: &FullObjectName,
 ) -> Result<SegmentInfo, SwiftError> {
     let full_name = segment_path(path, manifest)?;
-    reader.authorize_read(&full_name.account, &full_name.container).await?;
     let options = ResolveOptions { read_data: false, ..ResolveOptions::default() };
     let resolved = reader.resolve(full_name.address(), options).await?;
     if resolved.data.is_open_ended {
@@ -274,11 +278,10 @@ async fn validate_segments(
 /// `headers` are those of the object that was found.
 pub async fn manifest_body(
     call: &SwiftCall,
-    access: &ClusterAccess,
     resolved: ResolvedObject,
     headers: &mut HeaderMap,
 ) -> Result<ReadableData, SwiftError> {
-    let ResolvedObject { full_name, object, data: mut manifest_data, .. } = resolved;
+    let ResolvedObject { object, data: mut manifest_data, .. } = resolved;
     if SloSummary::of(&object).is_none() {
         return Ok(manifest_data);
     }
@@ -286,13 +289,6 @@ pub async fn manifest_body(
         let kind = "application/json; charset=utf-8";
         headers::set(headers, "content-type", kind);
         return Ok(manifest_data);
-    }
-    let wants_bytes = manifest_data.source.is_some();
-    if !wants_bytes {
-        let options = ResolveOptions { follow_manifests: false, ..ResolveOptions::default() };
-        let address =
-            VersionAddress { which: Which::Number(object.entry.version), ..full_name.address() };
-        manifest_data = access.reader.resolve(address, options).await?.data;
     }
     let entries = read_entries(&manifest_data).await?;
     let raw = |entry: SloEntry| match entry {
@@ -308,6 +304,6 @@ pub async fn manifest_body(
     let bytes = Bytes::from(entries.into_iter().map(raw).collect::<Value>().to_string());
     manifest_data.etag = Some(hex::encode(Md5::digest(&bytes)));
     manifest_data.size = bytes.len() as u64;
-    manifest_data.source = if wants_bytes { Some(Box::new(bytes)) } else { None };
+    manifest_data.source = Some(Box::new(bytes));
     Ok(manifest_data)
 }

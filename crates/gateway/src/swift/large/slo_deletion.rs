@@ -56,7 +56,6 @@ impl ManifestDeletion {
             if depth > MAX_NESTING {
                 return Err(SwiftError::bad_request("Manifests are nested too deeply"));
             }
-            reader.authorize_read(&full_name.account, &full_name.container).await?;
             let options = ResolveOptions { follow_manifests: false, ..ResolveOptions::default() };
             let resolved =
                 reader.resolve(VersionAddress { which, ..full_name.address() }, options).await?;

@@ -187,7 +187,6 @@ async fn target_of(
         failure => failure,
     };
     let reader = &access.reader;
-    reader.authorize_read(&target.account, &target.container).await?;
     let options = ResolveOptions {
         read_data: false,
         follow_manifests: false,

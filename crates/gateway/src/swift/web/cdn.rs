@@ -15,7 +15,12 @@ use crate::{
     },
     objects::{attributes::properties, cluster_access::ClusterAccess, gateway::Gateway},
     swift::{
-        access::{caller::SwiftCaller, grant::SignatureGrant},
+        access::{
+            action::{GET_ACL, PUT_ACL, SwiftAction},
+            caller::SwiftCaller,
+            grant::SignatureGrant,
+        },
+        audit_lines,
         call::SwiftCall,
         error::{SwiftError, SwiftResult},
         listing::{ListingFormat, ListingRow, XmlLayout, render},
@@ -135,16 +140,32 @@ async fn dispatch(
     }
     let rest = ["/v1/", "/v1.0/"].into_iter().find_map(|version| path.strip_prefix(version));
     let target = SwiftTarget::parse(rest.ok_or_else(SwiftError::not_found)?)?;
-    let caller = match gateway.authenticated_user(&parts.headers).await? {
-        Some(user) => SwiftCaller::User(user),
-        None => SwiftCaller::Anonymous,
+    let result = async {
+        let caller = match gateway.authenticated_user(&parts.headers).await? {
+            Some(user) => SwiftCaller::User(user),
+            None => SwiftCaller::Anonymous,
+        };
+        gateway.admit()?;
+        let call = SwiftCall {
+            query: Query::parse(parts.uri.query().unwrap_or_default())?,
+            body: payload.take().unwrap_or_else(RequestPayload::none),
+            ..new_call(gateway, info, parts, target.clone(), caller)
+        };
+        manage(&call).await
+    }
+    .await;
+    audit_lines::finish(gateway, management_action(&parts.method, &target), &result);
+    result
+}
+
+fn management_action<'a>(method: &Method, target: &'a SwiftTarget) -> SwiftAction<'a> {
+    let name = match (&target.container, method.as_str()) {
+        (None, _) => "s3:ListAllMyBuckets",
+        (_, "PUT" | "POST") => PUT_ACL,
+        _ => GET_ACL,
     };
-    let call = SwiftCall {
-        query: Query::parse(parts.uri.query().unwrap_or_default())?,
-        body: payload.take().unwrap_or_else(RequestPayload::none),
-        ..new_call(gateway, info, parts, target, caller)
-    };
-    manage(&call).await
+    SwiftAction::new(&Method::POST, &target.account.name, target.container.as_ref(), None)
+        .named(name)
 }
 
 fn new_call(
@@ -194,10 +215,14 @@ async fn serve_public(
         container,
         is_account_key: false,
     };
-    let mut call = new_call(gateway, info, parts, target.clone(), SwiftCaller::Signed(grant));
+    let mut call = new_call(gateway, info, parts, target.clone(), SwiftCaller::Visitor(grant));
     // Web mode prevents listing a container that is not a website.
     headers::set(&mut call.headers, "x-web-mode", "true");
-    let outcome = Box::pin(staticweb::handle(call)).await;
+    let outcome = match gateway.admit() {
+        Ok(()) => Box::pin(staticweb::handle(call)).await,
+        Err(error) => Err(error.into()),
+    };
+    audit_lines::finish(gateway, SwiftAction::on_target(&parts.method, &target), &outcome);
     let mut response = outcome.unwrap_or_else(SwiftError::into_response);
     let status = response.status();
     let headers = response.headers_mut();
@@ -213,8 +238,8 @@ async fn serve_public(
 
 /// Handles CDN management requests.
 async fn manage(call: &SwiftCall) -> SwiftResult {
-    let access = call.authorize_for(&Method::POST, &call.target.account, None, false).await?;
-    if !access.is_owner() {
+    let access = call.authorize(management_action(&call.method, &call.target)).await?;
+    if !call.is_owner(None).await? {
         return Err(call.denied(&call.target.account));
     }
     let Some(name) = &call.target.container else {
@@ -265,6 +290,7 @@ async fn save(
 ) -> Result<(), SwiftError> {
     let client = access.client();
     if settings.enabled {
+        call.require_publishable().await?;
         let key = properties::internal_key(&format!("{INDEX_PREFIX}{}", container.name));
         let result = client.update_account(call.account()).set(key, "").await;
         call.gateway.invalidate_account(call.account());

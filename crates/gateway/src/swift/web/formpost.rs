@@ -21,7 +21,7 @@ use crate::{
 };
 use bytes::Bytes;
 use futures::StreamExt;
-use http::{HeaderMap, HeaderName, Method, Response, StatusCode, header};
+use http::{HeaderMap, Method, Response, StatusCode, header};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use std::collections::BTreeMap;
 use tokio::sync::mpsc;
@@ -228,8 +228,8 @@ async fn store_file(
     target.object = Some(object_name(&format!("{prefix}{filename}"))?);
     target.container = Some(container_name(grant.container.as_str())?);
     headers::set(&mut headers, "transfer-encoding", "chunked");
-    if let Some(origin) = call.headers.get(header::ORIGIN) {
-        headers.insert(HeaderName::from_static("origin"), origin.clone());
+    for name in [header::ORIGIN, header::REFERER, header::USER_AGENT] {
+        headers.extend(call.headers.get(&name).map(|value| (name, value.clone())));
     }
     let (sender, receiver) = mpsc::channel(QUEUED_BUFFERS);
     let frames = futures::stream::unfold(receiver, |mut receiver| async move {

@@ -9,7 +9,7 @@ use crate::{
     },
     objects::cluster_access::ClusterAccess,
     swift::{
-        access::{caller::SwiftCaller, tempurl::PrefixScope},
+        access::{action::SwiftAction, caller::SwiftCaller, tempurl::PrefixScope},
         call::SwiftCall,
         dispatch::handle_call,
         error::{SwiftError, SwiftResult},
@@ -95,7 +95,8 @@ pub async fn handle(call: SwiftCall) -> SwiftResult {
 }
 
 async fn serve_container(call: SwiftCall, site: &StaticWebSettings) -> SwiftResult {
-    if let Err(error) = call.authorize().await {
+    // Policies apply to the page or listing that is served, so a Deny of listings leaves the index page readable.
+    if let Err(error) = call.require(call.action().named("cairn:ShowContainer")).await {
         return error_page(&call, site, error).await;
     }
     if !site.is_enabled() {
@@ -153,7 +154,7 @@ async fn serve_object(call: SwiftCall, site: &StaticWebSettings) -> SwiftResult 
         limit: 1,
         ..SwiftListParams::parse(&Query::default())?
     };
-    let listed = match authorize_list(&call).await {
+    let listed = match authorize_list(&call, &params.prefix).await {
         Ok(access) => rows(&call, &access, &params, false).await,
         Err(error) => Err(error),
     };
@@ -241,7 +242,7 @@ pub async fn temp_url_listing(
     }
     let existing = match name {
         "" => None,
-        _ => call.authorize().await?.reader.head_if_exists(call.address()?).await?,
+        _ => call.require(call.action()).await?.reader.head_if_exists(call.address()?).await?,
     };
     let is_regular_object =
         |object: Object| !site.is_directory(&object.description.media_type, object.entry.size);
@@ -254,9 +255,8 @@ pub async fn temp_url_listing(
     list(call, &site, name, signed).await.map(Some)
 }
 
-async fn authorize_list(call: &SwiftCall) -> Result<ClusterAccess, SwiftError> {
-    let (account, container) = (&call.target.account, call.target.container.as_ref());
-    call.authorize_for(&Method::GET, account, container, false).await
+async fn authorize_list(call: &SwiftCall, prefix: &str) -> Result<ClusterAccess, SwiftError> {
+    call.authorize(SwiftAction::listing(call.account(), call.container()?, prefix)).await
 }
 
 /// An HTML listing of the names below a prefix. For a temporary URL, its links carry the `signed` query.
@@ -275,7 +275,7 @@ async fn list(
         let error = SwiftError::page(StatusCode::NOT_FOUND, page);
         return error_page(call, site, error).await;
     }
-    let access = match authorize_list(call).await {
+    let access = match authorize_list(call, prefix).await {
         Ok(access) => access,
         Err(error) => return error_page(call, site, error).await,
     };

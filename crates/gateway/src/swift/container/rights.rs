@@ -1,0 +1,95 @@
+//! The actions that changes of a container's settings need.
+
+use crate::{
+    objects::{
+        archive::MODES,
+        attributes::properties::{INTERNAL_PREFIX, internal_key},
+        cluster_access::ClusterAccess,
+        write::quota::{BYTE_LIMIT_PROPERTY, CONTAINER_OBJECT_LIMIT_PROPERTY},
+    },
+    swift::{
+        access::{
+            acl::ContainerAcl,
+            action::{PUT_ACL, SwiftAction},
+        },
+        authorize::{READ_ACL, WRITE_ACL},
+        call::SwiftCall,
+        error::SwiftError,
+        metadata::SwiftMetadataChanges,
+        path::container_name,
+    },
+};
+use http::Method;
+use model::TEMP_URL_KEYS;
+use s3::access::Keys;
+use std::collections::BTreeSet;
+
+const PUT_METADATA: &str = "s3:PutBucketTagging";
+
+/// What archiving does in both containers, later and without asking.
+const ARCHIVE_ACTIONS: [&str; 5] = [
+    "s3:GetObject",
+    "s3:GetObjectVersion",
+    "s3:PutObject",
+    "s3:DeleteObject",
+    "s3:DeleteObjectVersion",
+];
+
+/// The action that a change of a property needs.
+fn action_of(key: &str) -> &'static str {
+    match key.strip_prefix(INTERNAL_PREFIX) {
+        Some(READ_ACL | WRITE_ACL) => PUT_ACL,
+        Some(_) => "s3:PutBucketVersioning",
+        None if TEMP_URL_KEYS.contains(&key) => PUT_ACL,
+        None if [BYTE_LIMIT_PROPERTY, CONTAINER_OBJECT_LIMIT_PROPERTY].contains(&key) => {
+            "cairn:SetQuota"
+        }
+        None if key.starts_with("web-") => "s3:PutBucketWebsite",
+        None if key.starts_with("access-control-") => "s3:PutBucketCORS",
+        None => PUT_METADATA,
+    }
+}
+
+/// Authorizes a PUT or POST with these changes.
+pub async fn authorize(
+    call: &SwiftCall,
+    changes: &SwiftMetadataChanges,
+) -> Result<ClusterAccess, SwiftError> {
+    let action = call.action();
+    let mut names = BTreeSet::from_iter(changes.keys().map(String::as_str).map(action_of));
+    names.retain(|name| *name != PUT_METADATA || call.method != Method::PUT);
+    let first = if call.method == Method::PUT { None } else { names.pop_first() };
+    let access = call.authorize(action.named(first.unwrap_or(action.name))).await?;
+    for name in names {
+        call.authorize(action.named(name)).await?;
+    }
+    let value = |header: &str| changes.get(&internal_key(header)).and_then(Option::as_deref);
+    if [READ_ACL, WRITE_ACL]
+        .into_iter()
+        .filter_map(value)
+        .any(|acl| ContainerAcl::parse(acl).is_public())
+    {
+        call.require_publishable().await?;
+    }
+    let archive = MODES.into_iter().find_map(|(_, header)| value(header));
+    if let Some(archive) = archive.map(container_name).transpose()? {
+        for container in [action.container, Some(&archive)] {
+            for name in ARCHIVE_ACTIONS {
+                call.require(SwiftAction { name, container, keys: Keys::All(""), ..action })
+                    .await?;
+            }
+        }
+    }
+    Ok(access)
+}
+
+/// Authorizes the plain metadata of a PUT whose container exists. For a new one, the right to create it suffices.
+pub async fn authorize_update(
+    call: &SwiftCall,
+    changes: &SwiftMetadataChanges,
+) -> Result<(), SwiftError> {
+    if changes.keys().any(|key| action_of(key) == PUT_METADATA) {
+        call.authorize(call.action().named(PUT_METADATA)).await?;
+    }
+    Ok(())
+}
