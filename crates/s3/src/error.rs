@@ -58,6 +58,13 @@ codes! {
     NOT_IMPLEMENTED: NotImplemented;
     SERVICE_UNAVAILABLE: ServiceUnavailable SlowDown;
     INSUFFICIENT_STORAGE: InsufficientCapacity;
+    // IAM and STS.
+    BAD_REQUEST: ExpiredToken ExpiredTokenException IDPCommunicationError InvalidAction
+        InvalidIdentityToken InvalidInput MalformedPolicyDocument PackedPolicyTooLarge
+        PasswordPolicyViolation Throttling ValidationError;
+    FORBIDDEN: IDPRejectedClaim InvalidClientTokenId MissingAuthenticationToken;
+    NOT_FOUND: NoSuchEntity;
+    CONFLICT: ConcurrentModification DeleteConflict EntityAlreadyExists LimitExceeded;
 }
 
 /// An S3 error.

@@ -5,7 +5,7 @@ use crate::{
     query::escape,
     route::object_name,
     settings::tags,
-    signature::{ALGORITHM, CredentialScope, UnverifiedSignature, is_header, reject_session_token},
+    signature::{ALGORITHM, CredentialScope, SESSION_TOKEN, UnverifiedSignature, is_header},
     xml::XmlElement,
 };
 use http::{HeaderMap, HeaderName, HeaderValue};
@@ -113,7 +113,8 @@ impl PostFields {
             }
             let (credential, time) =
                 (self.required("x-amz-credential")?, self.required("x-amz-date")?);
-            let (key, scope) = CredentialScope::read(credential, time, Code::InvalidArgument)?;
+            let (key, scope) =
+                CredentialScope::read(credential, "s3", time, Code::InvalidArgument)?;
             (key, Some(scope), self.required("x-amz-signature")?)
         } else if has_any(&["awsaccesskeyid", "signature"]) {
             (self.required("awsaccesskeyid")?, None, self.required("signature")?)
@@ -121,7 +122,7 @@ impl PostFields {
             return Ok(None);
         };
         UnverifiedSignature::new(key, scope, vec![self.required("policy")?.to_owned()], signature)
-            .map(Some)
+            .map(|signature| Some(signature.with_session_token(self.get(SESSION_TOKEN))))
     }
 
     /// The headers of the equivalent PutObject.
@@ -151,7 +152,6 @@ impl PostFields {
                 return Err(invalid(name, "not be repeated under another name"));
             }
         }
-        reject_session_token(&headers)?;
         Ok(headers)
     }
 }

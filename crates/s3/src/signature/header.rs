@@ -17,10 +17,11 @@ use http::{
 };
 use jiff::fmt::rfc2822::DateTimeParser;
 use model::{AccessKeyId, SecretKey};
+use sha2::{Digest, Sha256};
 
 const MALFORMED: Code = Code::AuthorizationHeaderMalformed;
 
-pub fn read(head: &Parts, query: &Query, now: u64) -> Result<UnverifiedSignature> {
+pub fn read(head: &Parts, query: &Query, service: &str, now: u64) -> Result<UnverifiedSignature> {
     let text = head.headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
     let text = text.unwrap_or_default();
     let (algorithm, fields) = text.split_once(' ').unwrap_or((text, ""));
@@ -33,7 +34,7 @@ pub fn read(head: &Parts, query: &Query, now: u64) -> Result<UnverifiedSignature
     let (credential, signed, signature) =
         (field("Credential=")?, field("SignedHeaders=")?, field("Signature=")?);
     let (key, scope) =
-        CredentialScope::read(credential, &checked_time(&head.headers, now)?, MALFORMED)?;
+        CredentialScope::read(credential, service, &checked_time(&head.headers, now)?, MALFORMED)?;
     if !head.headers.contains_key(CONTENT_SHA256) {
         let message = "Missing required header for this request: x-amz-content-sha256.";
         return Err(Code::InvalidRequest.because(message));
@@ -82,6 +83,36 @@ pub fn sign(
     secret: &SecretKey,
     now: u64,
 ) -> Result<SignatureChain> {
+    sign_for(head, "s3", (key, secret), now)
+}
+
+/// Like [`sign`], for a call of IAM or STS with this body.
+///
+/// # Errors
+/// The URL has escapes that are not UTF-8.
+pub fn sign_form(
+    head: &mut Parts,
+    body: &[u8],
+    service: &str,
+    key: (&AccessKeyId, &SecretKey),
+    now: u64,
+) -> Result<()> {
+    set_body_hash(&mut head.headers, body);
+    sign_for(head, service, key, now).map(drop)
+}
+
+/// Sets `x-amz-content-sha256` to the hash of `body`.
+pub fn set_body_hash(headers: &mut HeaderMap, body: &[u8]) {
+    let hash = HeaderValue::try_from(hex::encode(Sha256::digest(body)));
+    headers.insert(CONTENT_SHA256, hash.expect("digits are ASCII"));
+}
+
+fn sign_for(
+    head: &mut Parts,
+    service: &str,
+    (key, secret): (&AccessKeyId, &SecretKey),
+    now: u64,
+) -> Result<SignatureChain> {
     let value = |text: &str| HeaderValue::from_str(text).expect("keys, names and times are ASCII");
     let time = format_time(now);
     head.headers.remove(AUTHORIZATION);
@@ -90,8 +121,8 @@ pub fn sign(
     let mut names: Vec<_> = head.headers.keys().map(HeaderName::as_str).collect();
     names.sort_unstable();
     let signed = names.join(";");
-    let credential = format!("{key}/{}/us-east-1/s3/aws4_request", &time[..8]);
-    let (_, scope) = CredentialScope::read(&credential, &time, MALFORMED)?;
+    let credential = format!("{key}/{}/us-east-1/{service}/aws4_request", &time[..8]);
+    let (_, scope) = CredentialScope::read(&credential, service, &time, MALFORMED)?;
     let query = Query::parse(head.uri.query().unwrap_or_default())?;
     let texts = canonical::strings_to_sign(head, &query, &signed, &scope)?.texts;
     let mut chain = SignatureChain::new(scope.key(secret), scope);

@@ -16,16 +16,19 @@ mod version2;
 
 pub use chain::SignatureChain;
 pub use framing::BodyFraming;
-pub use header::sign;
-pub use presigned::presign;
+pub use header::{sign, sign_form};
+pub use presigned::{presign, presign_session};
 pub use verify::{SignatureVerifier, UnverifiedSignature, unknown_key};
 pub(crate) use {
     presigned::is_header,
     scope::{ALGORITHM, CredentialScope},
 };
 
-use crate::{Code, Result, query::Query, route::S3Route};
+use crate::{Code, Error, Result, query::Query, route::S3Route};
 use http::{HeaderMap, header::AUTHORIZATION, request::Parts};
+
+/// The header or form field with the session token of temporary credentials.
+pub(crate) const SESSION_TOKEN: &str = "x-amz-security-token";
 
 /// Reads the signature of a request at the second `now`; an anonymous request has none. The `x-amz-*`
 /// parameters of a presigned URL are added to the headers.
@@ -43,7 +46,7 @@ pub fn read(
         (false, false) => return Ok(None),
         (true, false) => {
             header::imply_empty_body(&mut head.headers);
-            header::read(head, query, now)?
+            header::read(head, query, "s3", now)?
         }
         (false, true) => {
             presigned::add_headers(query, &mut head.headers)?;
@@ -59,16 +62,35 @@ pub fn read(
             return Err(Code::InvalidArgument.because(message));
         }
     };
-    reject_session_token(&head.headers)?;
-    Ok(Some(signature))
+    with_session_token(signature, &head.headers).map(Some)
 }
 
-/// Rejects the session tokens of temporary credentials. An empty header is accepted: some clients send it when they
-/// have no token.
-pub(crate) fn reject_session_token(headers: &HeaderMap) -> Result<()> {
-    if headers.get("x-amz-security-token").is_none_or(|token| token.is_empty()) {
-        return Ok(());
+/// Reads the signature of a call of IAM or STS. Such a signature always covers the body, whatever the headers say.
+///
+/// # Errors
+/// The signature is malformed, expired, or made for another service.
+pub fn read_form(
+    head: &mut Parts,
+    body: &[u8],
+    service: &str,
+    now: u64,
+) -> Result<Option<UnverifiedSignature>> {
+    let query = Query::parse(head.uri.query().unwrap_or_default())?;
+    if query.is_presigned() {
+        return Err(Error::not_implemented("presigned calls of IAM and STS"));
     }
-    let message = "Cairn does not support session tokens. Sign with only the access key.";
-    Err(Code::InvalidToken.because(message))
+    if head.headers.get(AUTHORIZATION).is_none_or(|value| value.is_empty()) {
+        return Ok(None);
+    }
+    header::set_body_hash(&mut head.headers, body);
+    with_session_token(header::read(head, &query, service, now)?, &head.headers).map(Some)
+}
+
+fn with_session_token(
+    signature: UnverifiedSignature,
+    headers: &HeaderMap,
+) -> Result<UnverifiedSignature> {
+    let token = headers.get(SESSION_TOKEN).map(|token| token.to_str()).transpose();
+    let token = token.map_err(|_| Code::InvalidToken.because("The session token is malformed."))?;
+    Ok(signature.with_session_token(token))
 }

@@ -34,7 +34,7 @@ pub fn read(head: &Parts, query: &Query, now: u64) -> Result<UnverifiedSignature
     check_algorithm(get("X-Amz-Algorithm")?, MALFORMED)?;
     let (time, signed, signature) =
         (get("X-Amz-Date")?, get("X-Amz-SignedHeaders")?, get("X-Amz-Signature")?);
-    let (key, scope) = CredentialScope::read(get("X-Amz-Credential")?, time, MALFORMED)?;
+    let (key, scope) = CredentialScope::read(get("X-Amz-Credential")?, "s3", time, MALFORMED)?;
     check_lifetime(time, get("X-Amz-Expires")?, now)?;
     let as_parameter = |header: &str| is_parameter(query, header);
     canonical::check_signed(&head.headers, signed, as_parameter, MALFORMED)?;
@@ -48,23 +48,40 @@ pub fn read(head: &Parts, query: &Query, now: u64) -> Result<UnverifiedSignature
 /// # Errors
 /// Origin and path do not form a URL.
 pub fn presign(
+    place: (&str, &str),
+    key: (&AccessKeyId, &SecretKey),
+    now: u64,
+    lifetime: u64,
+) -> Result<String> {
+    presign_session(place, key, None, now, lifetime)
+}
+
+/// Like [`presign`], with the session token of temporary credentials.
+///
+/// # Errors
+/// Origin and path do not form a URL.
+pub fn presign_session(
     (origin, path): (&str, &str),
     (key, secret): (&AccessKeyId, &SecretKey),
+    token: Option<&str>,
     now: u64,
     lifetime: u64,
 ) -> Result<String> {
     let time = format_time(now);
     let credential = format!("{key}/{}/us-east-1/s3/aws4_request", &time[..8]);
-    let url = format!(
+    let mut url = format!(
         "{origin}{path}?X-Amz-Algorithm={ALGORITHM}&X-Amz-Credential={}&X-Amz-Date={time}\
          &X-Amz-Expires={lifetime}&X-Amz-SignedHeaders=host",
         escape(&credential)
     );
+    if let Some(token) = token {
+        url.extend(["&X-Amz-Security-Token=", &escape(token)]);
+    }
     let host = origin.split_once("://").unwrap_or_default().1;
     let request = Request::get(&url).header(HOST, host).body(());
     let (head, ()) =
         request.map_err(|_| Code::InvalidURI.because("The URL is not valid."))?.into_parts();
-    let (_, scope) = CredentialScope::read(&credential, &time, MALFORMED)?;
+    let (_, scope) = CredentialScope::read(&credential, "s3", &time, MALFORMED)?;
     let query = Query::parse(head.uri.query().unwrap_or_default())?;
     let texts = canonical::strings_to_sign(&head, &query, "host", &scope)?.texts;
     Ok(format!(

@@ -27,13 +27,20 @@ pub struct CredentialScope {
 }
 
 impl CredentialScope {
-    /// Splits a credential into access key and scope. Any region is accepted.
-    pub fn read<'a>(credential: &'a str, time: &str, malformed: Code) -> Result<(&'a str, Self)> {
+    /// Splits a credential for `service` into access key and scope. Any region is accepted.
+    pub fn read<'a>(
+        credential: &'a str,
+        service: &str,
+        time: &str,
+        malformed: Code,
+    ) -> Result<(&'a str, Self)> {
         let (key, path) = credential.split_once('/').unwrap_or_default();
         let (day, rest) = path.split_once('/').unwrap_or_default();
-        let region = rest.strip_suffix("/s3/aws4_request");
-        if region.is_none_or(|region| region.contains('/') || region.len() > MAX_REGION_BYTES) {
-            let message = "The credential must be ACCESS-KEY/YYYYMMDD/REGION/s3/aws4_request.";
+        let (region, rest) = rest.split_once('/').unwrap_or_default();
+        if region.len() > MAX_REGION_BYTES || rest.strip_suffix("/aws4_request") != Some(service) {
+            let message = format!(
+                "The credential must be ACCESS-KEY/YYYYMMDD/REGION/{service}/aws4_request."
+            );
             return Err(malformed.because(message));
         }
         if time.get(..8) != Some(day) {

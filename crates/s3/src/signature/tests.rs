@@ -137,7 +137,7 @@ fn changed_presigned_url_is_rejected() {
         ("%2Fs3", "%2Fsts", Code::AuthorizationQueryParametersError),
         ("%2F20130524", "%2F20130523", Code::AuthorizationQueryParametersError),
         ("HMAC", "ECDSA-P256", Code::NotImplemented),
-        ("?", "?X-Amz-Security-Token=t&", Code::InvalidToken),
+        ("?", "?X-Amz-Security-Token=t&", Code::SignatureDoesNotMatch),
     ] {
         assert_eq!(
             error_code(&head(&PRESIGNED.replace(from, to), &[HOST]), NOW),
@@ -173,7 +173,7 @@ fn cached_signing_key_is_used_only_for_its_own_day() {
         for (secret, is_valid) in [(secret(), true), ("another-secret".parse().unwrap(), false)] {
             let mut head = head("GET /", &[HOST]);
             sign(&mut head, &KEY.parse().unwrap(), &secret, now).unwrap();
-            let signature = header::read(&head, &Query::parse("").unwrap(), now).unwrap();
+            let signature = header::read(&head, &Query::parse("").unwrap(), "s3", now).unwrap();
             assert_eq!(signature.verify_with(&verifier).is_ok(), is_valid);
         }
     }
@@ -199,4 +199,37 @@ fn a_wrong_signature_shows_the_canonical_request_without_keys() {
     let (_, request) = details.iter().find(|(name, _)| *name == "CanonicalRequest").unwrap();
     assert!(request.starts_with("GET\n/k\nacl=\nhost:proxy.s3.amazonaws.com\n"), "{request}");
     assert!(!request.contains("c2VjcmV0"), "{request}");
+}
+
+#[test]
+fn signature_of_a_form_covers_body_and_service() {
+    let verify = |head: &Parts, body: &[u8], service| {
+        let signature = read_form(&mut head.clone(), body, service, NOW);
+        signature
+            .and_then(|signature| signature.unwrap().verify(&secret()))
+            .err()
+            .map(|error| error.code)
+    };
+    let mut call = head("POST /", &[HOST]);
+    sign_form(&mut call, b"Action=GetUser", "iam", (&KEY.parse().unwrap(), &secret()), NOW)
+        .unwrap();
+    assert_eq!(verify(&call, b"Action=GetUser", "iam"), None);
+    assert_eq!(verify(&call, b"Action=GetRole", "iam"), Some(Code::SignatureDoesNotMatch));
+    assert_eq!(verify(&call, b"Action=GetUser", "sts"), Some(Code::AuthorizationHeaderMalformed));
+    let (unsigned_body, _) = signed_request("POST /", &[HOST]);
+    assert_eq!(verify(&unsigned_body, b"", "s3"), Some(Code::SignatureDoesNotMatch));
+}
+
+#[test]
+fn session_token_is_signed_and_never_echoed() {
+    let key = (&KEY.parse().unwrap(), &secret());
+    let url = presign_session(("http://h", "/bucket/a"), key, Some("opaque+/="), NOW, 60).unwrap();
+    let mut request = head(&format!("GET {url}"), &["host:h"]);
+    assert_eq!(error_code(&request, NOW), None);
+    let query = Query::parse(request.uri.query().unwrap()).unwrap();
+    let route = route(&request.method, "h", "/bucket/a", &query, &request.headers, &[]).unwrap();
+    let signature = read(&mut request, &query, &route, NOW).unwrap().unwrap();
+    assert_eq!(signature.session_token(), Some("opaque+/="));
+    let error = signature.verify(&"another secret".parse().unwrap()).err().unwrap();
+    assert!(!format!("{error:?}").contains("opaque"));
 }

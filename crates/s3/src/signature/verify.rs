@@ -43,6 +43,7 @@ pub struct UnverifiedSignature {
     /// The canonical request of the first string. Forms and SigV2 have none.
     request: Option<Vec<u8>>,
     signature: String,
+    session_token: Option<String>,
 }
 
 /// The error for an access key that does not exist or is disabled.
@@ -58,7 +59,14 @@ impl UnverifiedSignature {
         signature: &str,
     ) -> Result<Self> {
         let key = key.parse().map_err(|_| unknown_key())?;
-        Ok(Self { key, scope, texts, request: None, signature: signature.to_owned() })
+        Ok(Self {
+            key,
+            scope,
+            texts,
+            request: None,
+            signature: signature.to_owned(),
+            session_token: None,
+        })
     }
 
     pub(super) fn of_request(
@@ -68,6 +76,16 @@ impl UnverifiedSignature {
         signature: &str,
     ) -> Result<Self> {
         Ok(Self { request: Some(request), ..Self::new(key, Some(scope), texts, signature)? })
+    }
+
+    /// Adds the request's session token. Some clients send an empty one when they have none.
+    pub(crate) fn with_session_token(self, token: Option<&str>) -> Self {
+        Self { session_token: token.filter(|token| !token.is_empty()).map(str::to_owned), ..self }
+    }
+
+    /// The session token, if the request is signed with temporary credentials.
+    pub fn session_token(&self) -> Option<&str> {
+        self.session_token.as_deref()
     }
 
     /// The ID of the signing access key.
@@ -99,6 +117,10 @@ impl UnverifiedSignature {
         let message = "The request signature we calculated does not match the signature you \
                        provided. Check your secret key, and that no proxy changes Host or the path.";
         let error = Code::SignatureDoesNotMatch.because(message).detail("AWSAccessKeyId", self.key);
+        // Clients log errors, and the signed texts contain the token.
+        if self.session_token.is_some() {
+            return Err(error);
+        }
         let error = error.detail("StringToSign", self.texts.first().map_or("", String::as_str));
         Err(match self.request {
             Some(request) => error.detail("CanonicalRequest", canonical::redacted(&request)),
