@@ -36,6 +36,11 @@ impl XmlWriter {
         Self { buffer: [DECLARATION, "<", root, ">"].concat(), root }
     }
 
+    /// Elements without a root, for insertion into a document.
+    pub fn fragment() -> Self {
+        Self { buffer: String::new(), root: "" }
+    }
+
     /// Adds an element with a text.
     pub fn text(&mut self, name: &str, text: impl Display) -> &mut Self {
         self.element(name, |xml| xml.content(text))
@@ -84,7 +89,9 @@ impl XmlWriter {
 
     /// The document.
     pub fn finish(mut self) -> String {
-        self.close(self.root);
+        if !self.root.is_empty() {
+            self.close(self.root);
+        }
         self.buffer
     }
 

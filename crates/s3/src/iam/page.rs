@@ -1,0 +1,36 @@
+//! The pages of IAM's listings.
+
+use super::parameters::Parameters;
+use crate::{Result, xml::XmlWriter};
+
+/// The most entries in a response, whatever `MaxItems` allows. An entry can cost a look-up.
+const MAX_ENTRIES: u32 = 100;
+
+/// The part of a listing that a call requests.
+#[derive(Debug, Clone)]
+pub struct Page {
+    /// The first name of the page.
+    marker: String,
+    size: usize,
+    /// Only identities whose path begins with this text are listed.
+    pub path_prefix: String,
+}
+
+impl Page {
+    pub(super) fn parse(parameters: &mut Parameters) -> Result<Self> {
+        let size = parameters.number("MaxItems", 1..=1000)?.unwrap_or(MAX_ENTRIES).min(MAX_ENTRIES);
+        let marker = parameters.optional("Marker").unwrap_or_default();
+        Ok(Self { marker, size: size as usize, path_prefix: String::new() })
+    }
+
+    /// Returns the names on this page, sorted regardless of case, and writes where the next page begins.
+    pub fn select(&self, mut names: Vec<String>, xml: &mut XmlWriter) -> Vec<String> {
+        let order = |name: &String| (name.to_ascii_lowercase(), name.clone());
+        let start = order(&self.marker);
+        names.retain(|name| order(name) >= start);
+        names.sort_by_cached_key(order);
+        xml.text("IsTruncated", names.len() > self.size).optional("Marker", names.get(self.size));
+        names.truncate(self.size);
+        names
+    }
+}
