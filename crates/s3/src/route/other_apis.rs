@@ -37,7 +37,7 @@ pub enum HealthProbe {
 pub enum OtherApi {
     /// A health check. Signed requests never count as one.
     Health(HealthProbe),
-    /// A call of STS or IAM.
+    /// A call of STS or IAM, or of S3 Control's tags, whose errors have the same format.
     Sts,
     /// A call of this unsupported feature.
     Unsupported(&'static str),
@@ -52,6 +52,11 @@ impl OtherApi {
             |name| headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
         let query = || Query::parse(uri.query().unwrap_or_default()).unwrap_or_default();
         if let Some((_, api)) = APIS.iter().find(|(start, _)| uri.path().starts_with(start)) {
+            if uri.path().starts_with("/v20180820/tags/")
+                && headers.contains_key("x-amz-account-id")
+            {
+                return Some(Self::Sts);
+            }
             let is_admin_client = text(header::USER_AGENT).contains("madmin-go");
             return Some(if is_admin_client {
                 Self::Unsupported(api)

@@ -1,0 +1,175 @@
+//! Serves one call of IAM or STS: form, signature, handler, audit line.
+
+use crate::{
+    http::{
+        access_log::LogDetails, body::RequestPayload, headers, linger::RequestBody,
+        request_info::RequestInfo,
+    },
+    iam::{call::QueryCall, respond},
+    objects::{audit_trail::outcome_of, gateway::Gateway},
+    s3::{
+        authenticate,
+        error::{Result, S3Error},
+        response,
+    },
+};
+use audit::{Event, Outcome};
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use http::{HeaderMap, Method, Request, Response, header, request::Parts};
+use s3::{
+    Code,
+    access::S3Caller,
+    iam::{MAX_FORM_BYTES, Parameters, Service},
+    signature,
+    xml::XmlWriter,
+};
+use transport::Body;
+
+/// The handler of STS, which is a higher layer.
+type StsHandler = for<'a, 'b> fn(&'a mut QueryCall<'b>) -> BoxFuture<'a, Result<()>>;
+
+/// Handles a call.
+pub async fn handle(
+    gateway: &Gateway,
+    info: &RequestInfo,
+    request: Request<RequestBody>,
+    sts: StsHandler,
+) -> Response<Body> {
+    let (mut head, body) = request.into_parts();
+    let (service, form, mut call) = match read_call(gateway, info, &head, body).await {
+        Ok(read) => read,
+        Err(error) => {
+            return finish(info, Service::Sts, Err(translate(error)), LogDetails::default());
+        }
+    };
+    let mut is_admitted = false;
+    let run = async {
+        Box::pin(admit(&mut call, service, &mut head, &form)).await?;
+        is_admitted = true;
+        match service {
+            Service::Iam => Box::pin(respond::run(&mut call)).await,
+            Service::Sts => sts(&mut call).await,
+        }
+    };
+    let result = run.await.map_err(translate);
+    let error = result.as_ref().err();
+    gateway.audit(Event {
+        api: service.name(),
+        action: &format!("{}:{}", service.name(), call.action),
+        outcome: match error.map(|error| error.code) {
+            None => Outcome::Ok,
+            Some(Code::InvalidIdentityToken | Code::ExpiredTokenException) => Outcome::Denied,
+            Some(_) if !is_admitted => Outcome::Denied,
+            Some(code) => outcome_of(code.status()),
+        },
+        target: call.target.as_deref(),
+        subject: call.subject.as_deref(),
+        reason: call.reason.as_deref().or(error.map(|error| &*error.message)),
+        ..Event::default()
+    });
+    let details = LogDetails {
+        operation: Some(call.action),
+        key: call.caller.key().cloned(),
+        ..LogDetails::default()
+    };
+    let result = result.map(|()| service.response(call.action, call.result, &info.transaction_id));
+    finish(info, service, result, details)
+}
+
+/// Reads the form, and finds the action.
+async fn read_call<'a>(
+    gateway: &'a Gateway,
+    info: &'a RequestInfo,
+    head: &Parts,
+    body: RequestBody,
+) -> Result<(Service, Bytes, QueryCall<'a>)> {
+    // Terraform's AWS provider falls back to S3's own calls after this code, but not after NotImplemented.
+    if head.uri.path() != "/" {
+        let message = "Cairn does not implement the S3 Control API: use S3's bucket tagging.";
+        return Err(Code::MethodNotAllowed.because(message).into());
+    }
+    if !matches!(head.method, Method::GET | Method::POST) {
+        return Err(Code::MethodNotAllowed.because("Call IAM and STS with POST or GET.").into());
+    }
+    let form =
+        RequestPayload::new(body, gateway.config.idle_timeout).collect(MAX_FORM_BYTES).await?;
+    let mut parameters = Parameters::parse(head.uri.query().unwrap_or_default(), &form)?;
+    let (service, action) = Service::route(&mut parameters)?;
+    let mut headers = HeaderMap::new();
+    for name in [header::REFERER, header::USER_AGENT] {
+        if let Some(value) = head.headers.get(&name) {
+            headers.insert(name, value.clone());
+        }
+    }
+    let (caller, result) = (S3Caller::Anonymous, XmlWriter::fragment());
+    let (target, subject, reason) = (None, None, None);
+    Ok((
+        service,
+        form,
+        QueryCall {
+            gateway,
+            info,
+            headers,
+            caller,
+            action,
+            parameters,
+            result,
+            target,
+            subject,
+            reason,
+        },
+    ))
+}
+
+/// Verifies the signature, and counts the call against the caller's limits.
+async fn admit(
+    call: &mut QueryCall<'_>,
+    service: Service,
+    head: &mut Parts,
+    form: &[u8],
+) -> Result<()> {
+    let gateway = call.gateway;
+    gateway.check_iam_level().await?;
+    let signature = signature::read_form(head, form, service.name(), gateway.env.now_seconds())?;
+    if signature.is_none() && call.action != "AssumeRoleWithWebIdentity" {
+        return Err(Code::MissingAuthenticationToken
+            .because("The call must be signed with an access key.")
+            .into());
+    }
+    call.caller = authenticate::verify(gateway, signature).await?.0;
+    Ok(gateway.admit()?)
+}
+
+/// Replaces S3's error codes with those of IAM and STS.
+fn translate(S3Error(mut error): S3Error) -> s3::Error {
+    error.code = match error.code {
+        Code::InvalidAccessKeyId | Code::InvalidToken => Code::InvalidClientTokenId,
+        Code::MalformedPolicy => Code::MalformedPolicyDocument,
+        Code::SlowDown => Code::Throttling,
+        Code::MaxMessageLengthExceeded => Code::ValidationError,
+        code => code,
+    };
+    error
+}
+
+fn finish(
+    info: &RequestInfo,
+    service: Service,
+    result: s3::Result<String>,
+    mut details: LogDetails,
+) -> Response<Body> {
+    let code = result.as_ref().err().map(|error| error.code);
+    let mut response = response::xml(
+        result.unwrap_or_else(|error| service.error_response(&error, &info.transaction_id)),
+    );
+    if let Some(code) = code {
+        *response.status_mut() = code.status();
+        details.error = Some(code.name());
+    }
+    headers::set(response.headers_mut(), "x-amzn-requestid", &info.transaction_id);
+    // Responses contain secret keys.
+    headers::set(response.headers_mut(), "cache-control", "no-store");
+    response.extensions_mut().insert(details);
+    response
+}
