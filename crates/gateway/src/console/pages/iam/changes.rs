@@ -1,0 +1,123 @@
+//! Turns the pages' forms into actions of IAM.
+
+use super::selection::{IdentityLink, list_link, selected};
+use crate::{
+    console::{
+        failure::{ConsoleError, Result},
+        reply::{self, HandlerResult},
+        request::UserRequest,
+    },
+    iam::access::IamAccess,
+    objects::audit_trail::outcome_of,
+};
+use audit::{Event, Outcome};
+use model::IdentityKind::{Group, Policy, Provider, Role, User};
+use s3::{
+    access::{WebTrust, issuer_name},
+    iam::{Change, Edit, Reference, render::noun},
+};
+
+/// Creates, changes or deletes an identity.
+pub async fn change(request: &UserRequest) -> HandlerResult {
+    request.gateway.check_iam_level().await?;
+    let (account, target) = (request.account()?, selected(request)?);
+    let (other, text) = (request.text("other"), request.text("text").replace("\r\n", "\n"));
+    let update = |edit| Change::Update(vec![edit]);
+    let mut trust = None;
+    // `*` stands for the target's kind.
+    let (action, change) = match (request.text("do"), target.kind) {
+        ("create", Policy) => ("Create*", Change::Create(vec![Edit::AddVersion(text, true)])),
+        ("create", Group) => ("Create*", Change::Create(Vec::new())),
+        ("create", Role) => {
+            trust = web_trust(request)?;
+            let text = trust.as_ref().map_or(Ok(text), |trust| trust.policy(Some(&account)))?;
+            ("Create*", Change::Create(vec![Edit::Trust(text)]))
+        }
+        ("delete", Policy | Group | Role) => ("Delete*", Change::Delete),
+        ("save", Policy) => (
+            "Create*Version",
+            Change::Update(vec![Edit::PruneVersions, Edit::AddVersion(text, true)]),
+        ),
+        ("save", Role) if other.is_empty() => ("UpdateAssume*Policy", update(Edit::Trust(text))),
+        ("save", _) => ("Put*Policy", update(Edit::PutInline(other.to_owned(), text))),
+        ("discard", User | Group | Role) => {
+            ("Delete*Policy", update(Edit::DeleteInline(other.to_owned())))
+        }
+        ("attach", User | Group | Role) => {
+            ("Attach*Policy", Change::Attach(Reference::new(Policy, other)))
+        }
+        ("detach", User | Group | Role) => {
+            ("Detach*Policy", Change::Detach(Reference::new(Policy, other)))
+        }
+        ("add", Group) => ("AddUserTo*", Change::AddUser(Reference::new(User, other))),
+        ("remove", Group) => ("RemoveUserFrom*", Change::RemoveUser(Reference::new(User, other))),
+        _ => return Err(ConsoleError::invalid("the form has no valid action")),
+    };
+    let access = IamAccess::new(&request.gateway, request.context(), &account);
+    apply(request, &access, action, &target, &change).await?;
+    if let Some(trust) = trust {
+        add_audience(request, &access, trust).await.map_err(|error| {
+            ConsoleError::new(
+                error.kind,
+                &format!("the role was created, but its provider was not set up: {}", error.text),
+            )
+        })?;
+    }
+    reply::redirect(&match change {
+        Change::Delete => list_link(&account),
+        _ => IdentityLink::new(&account, target.kind, &target.name).url,
+    })
+}
+
+/// The tokens that a new role trusts; `None` if the form has a trust policy instead.
+fn web_trust(request: &UserRequest) -> Result<Option<WebTrust>> {
+    let fields = ["issuer", "audience", "claim"].map(|name| request.text(name).trim());
+    let ([issuer, audience, claim], has_policy) = (fields, !request.text("text").trim().is_empty());
+    match claim.split_once('=') {
+        _ if has_policy && fields == [""; 3] => Ok(None),
+        Some((claim, value)) if !has_policy => {
+            let claims = [(claim.trim().to_owned(), vec![value.trim().to_owned()])].into();
+            Ok(Some(WebTrust { issuer: issuer.to_owned(), audience: audience.to_owned(), claims }))
+        }
+        _ => Err(ConsoleError::invalid(
+            "give either an issuer, an audience and a claim like groups=data, or a trust policy",
+        )),
+    }
+}
+
+/// Makes the account accept the issuer's tokens for the audience.
+async fn add_audience(
+    request: &UserRequest,
+    access: &IamAccess<'_>,
+    trust: WebTrust,
+) -> Result<()> {
+    let provider = Reference::new(Provider, issuer_name(&trust.issuer));
+    let edits = vec![Edit::AddAudience(trust.audience.clone())];
+    let (action, change) = match access.get(Provider, &provider.name).await? {
+        Some(stored) if stored.audiences.contains(&trust.audience) => return Ok(()),
+        Some(_) => ("AddClientIDTo*", Change::Update(edits)),
+        None => ("Create*", Change::Create(edits)),
+    };
+    apply(request, access, action, &provider, &change).await
+}
+
+/// Makes a change, and writes its audit line.
+async fn apply(
+    request: &UserRequest,
+    access: &IamAccess<'_>,
+    action: &str,
+    target: &Reference,
+    change: &Change,
+) -> Result<()> {
+    let action = action.replace('*', noun(target.kind));
+    let result = Box::pin(access.change(&action, target, change)).await;
+    let error = result.as_ref().err();
+    request.gateway.audit(Event {
+        action: &format!("iam:{action}"),
+        outcome: error.map_or(Outcome::Ok, |error| outcome_of(error.0.code.status())),
+        target: Some(&access.describe(target, change.detail())),
+        reason: error.map(|error| &*error.0.message),
+        ..Event::default()
+    });
+    Ok(result.map(drop)?)
+}

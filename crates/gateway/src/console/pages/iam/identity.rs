@@ -1,0 +1,112 @@
+//! The page of a policy, group, role or user. It omits the parts that the viewer may not read.
+
+use super::selection::{IdentityLink, list_link, selected};
+use crate::{
+    console::{
+        markup::{Markup, name},
+        reply::{self, HandlerResult, Section},
+        request::UserRequest,
+    },
+    iam::access::IamAccess,
+};
+use askama::Template;
+use model::IdentityKind::{Group, Policy, Role, User};
+use s3::iam::render;
+
+#[derive(Template)]
+#[template(path = "iam/identity.html")]
+struct IdentityPage<'a> {
+    own: IdentityLink,
+    overview: String,
+    arn: Markup,
+    base_role: Option<client::Role>,
+    lists: Vec<LinkList>,
+    documents: Vec<Document<'a>>,
+    is_built_in: bool,
+    is_deletable: bool,
+}
+
+struct LinkList {
+    heading: &'static str,
+    entries: Vec<IdentityLink>,
+    /// The label of the form's field, and the verbs that add and remove an entry.
+    form: Option<(&'static str, &'static str, &'static str)>,
+}
+
+struct Document<'a> {
+    heading: &'static str,
+    /// The name of an inline policy; otherwise empty.
+    inline: &'a str,
+    text: &'a str,
+}
+
+/// Renders the page.
+pub async fn show(request: &UserRequest) -> HandlerResult {
+    request.gateway.check_iam_level().await?;
+    let (account, target) = (request.account()?, selected(request)?);
+    let (kind, noun) = (target.kind, render::noun(target.kind));
+    let access = IamAccess::new(&request.gateway, request.context(), &account);
+    let identity = access.target(&format!("Get{noun}"), &target).await?;
+    let may = |action: &str| access.allows(action, Some(&identity));
+    let link = |kind, name: &String| IdentityLink::new(&account, kind, name);
+
+    let mut lists = Vec::new();
+    if kind != Policy && may(&format!("ListAttached{noun}Policies")) {
+        let entries = identity.policies.iter().map(|name| link(Policy, name)).collect();
+        lists.push(LinkList {
+            heading: "Attached policies",
+            entries,
+            form: Some(("Policy", "Attach", "Detach")),
+        });
+    }
+    if kind == User && may("ListGroupsForUser") {
+        let entries = identity.groups.iter().map(|name| link(Group, name)).collect();
+        lists.push(LinkList { heading: "Groups", entries, form: None });
+    }
+    if kind == Group || (kind == Policy && may("ListEntitiesForPolicy")) {
+        let entries = access
+            .holders(&identity)
+            .await?
+            .iter()
+            .map(|holder| link(holder.kind, &holder.name))
+            .collect();
+        lists.push(match kind {
+            Group => {
+                LinkList { heading: "Members", entries, form: Some(("User", "Add", "Remove")) }
+            }
+            _ => LinkList { heading: "Attached to", entries, form: None },
+        });
+    }
+
+    let mut documents = Vec::new();
+    if let Some(text) = identity.document().filter(|_| may("GetPolicyVersion")) {
+        documents.push(Document { heading: "Policy in JSON", inline: "", text });
+    }
+    if kind == Role {
+        documents.push(Document {
+            heading: "Trust policy",
+            inline: "",
+            text: identity.trust_policy.as_deref().unwrap_or_default(),
+        });
+    }
+    if may(&format!("List{noun}Policies")) && may(&format!("Get{noun}Policy")) {
+        documents.extend(identity.inline_policies.iter().map(|(inline, text)| Document {
+            heading: "Inline policy",
+            inline,
+            text,
+        }));
+    }
+
+    let is_built_in = render::is_built_in(&identity);
+    let page = IdentityPage {
+        own: link(kind, &identity.name.name),
+        overview: list_link(&account),
+        arn: name(&render::arn_of(&identity)),
+        base_role: identity.base_role,
+        lists,
+        documents,
+        is_built_in,
+        is_deletable: kind != User && !is_built_in && may(&format!("Delete{noun}")),
+    };
+    reply::page(Section::Access, &identity.name.name, &page)
+}
