@@ -73,7 +73,7 @@ impl S3BucketConfig {
             Kind::Notifications => {
                 Self::Notifications(notification::NotificationConfig::from_xml(&xml()?)?)
             }
-            Kind::Encryption => Self::Encryption(EncryptionConfig::from_xml(&xml()?)?),
+            Kind::Encryption => Self::Encryption(EncryptionConfig::from_xml(&xml()?, owner)?),
             Kind::Tags => Self::Tags(tags::from_xml(&xml()?, tags::MAX_PER_BUCKET)?),
         })
     }
@@ -100,7 +100,7 @@ impl S3BucketConfig {
             Self::Lifecycle(config) => Some(encode(config)),
             Self::Website(config) => Some(encode(config)),
             Self::Notifications(config) => (!config.is_empty()).then(|| encode(config)),
-            Self::Encryption(config) => Some(encode(config)),
+            Self::Encryption(config) => Some(encode_as(config.format(), config)),
             Self::Tags(config) => (!config.is_empty()).then(|| encode(config)),
         };
         bytes.transpose()
@@ -108,7 +108,11 @@ impl S3BucketConfig {
 }
 
 fn encode(value: impl Serialize) -> Result<Vec<u8>> {
-    let mut bytes = vec![FORMAT];
+    encode_as(FORMAT, value)
+}
+
+fn encode_as(format: u8, value: impl Serialize) -> Result<Vec<u8>> {
+    let mut bytes = vec![format];
     serde_json::to_writer(&mut bytes, &value)
         .map_err(|error| Code::InternalError.because(format!("Encoding failed: {error}.")))?;
     if bytes.len() > MAX_DOCUMENT_BYTES {
@@ -162,7 +166,7 @@ impl BucketSettings {
             }
             Kind::Encryption => set_or_fail_closed(
                 &mut self.encryption,
-                stored.map(decode),
+                stored.map(EncryptionConfig::decode),
                 Some(EncryptionConfig::STRICTEST),
             ),
             Kind::Tags => set_or_fail_closed(&mut self.tags, stored.map(decode), None),
@@ -220,7 +224,7 @@ impl BucketSettings {
                 "website configuration",
             ),
             Kind::Encryption => (
-                self.encryption.map(EncryptionConfig::to_xml),
+                self.encryption.as_ref().map(EncryptionConfig::to_xml),
                 ServerSideEncryptionConfigurationNotFoundError,
                 "encryption configuration",
             ),

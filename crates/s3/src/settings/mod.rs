@@ -70,14 +70,19 @@ impl BucketSettings {
             || self.acl.as_deref().is_some_and(acl::is_public)
     }
 
-    /// Whether new objects are encrypted with SSE-S3 unless the request has its own key.
+    /// Whether new objects are encrypted with SSE-S3 or SSE-KMS unless the request has its own key.
     pub fn encrypts_by_default(&self) -> bool {
-        self.encryption.is_some_and(|config| config.by_default)
+        self.encryption.as_ref().is_some_and(|config| config.by_default)
+    }
+
+    /// The name of the KMS key with which new objects are encrypted by default.
+    pub fn default_kms_key(&self) -> Option<&str> {
+        self.encryption.as_ref()?.kms_key()
     }
 
     /// Whether SSE-C is blocked for new objects.
     pub fn blocks_customer_keys(&self) -> bool {
-        self.encryption.is_some_and(|config| config.blocks_customer_keys == Some(true))
+        self.encryption.as_ref().is_some_and(|config| config.blocks_customer_keys == Some(true))
     }
 
     /// Rejects a new ACL, of the bucket or of an object, that the settings rule out.

@@ -94,6 +94,19 @@ fn the_stored_form_is_pinned() {
 }
 
 #[test]
+fn a_default_kms_key_is_stored_in_format_2() {
+    let kind = Kind::Encryption;
+    let kms = "aws:kms</SSEAlgorithm><KMSMasterKeyID>alias/k</KMSMasterKeyID>";
+    let stored = stored_form(kind, &body(kind).replace("AES256</SSEAlgorithm>", kms)).unwrap();
+    let fields = r#""by_default":true,"bucket_key":false,"blocks_customer_keys":true"#;
+    assert_eq!(stored, format!("\x02{{{fields},\"kms_key_id\":\"alias/k\"}}"));
+    let mut settings = BucketSettings::default();
+    assert!(settings.load(kind, Some(stored.as_bytes())));
+    assert_eq!(settings.default_kms_key(), Some("k"));
+    assert!(settings.render(kind, &owner()).unwrap().contains(kms));
+}
+
+#[test]
 fn undecodable_configuration_is_never_reported_as_absent() {
     for kind in Kind::ALL {
         let valid = stored_form(kind, body(kind)).unwrap();
