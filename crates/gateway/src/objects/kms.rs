@@ -1,0 +1,176 @@
+//! KMS keys: who may use them, and the wrapping keys of their versions.
+//!
+//! A built-in key's versions are derived from the master key. A Vault key's versions are random, and are stored as
+//! Vault wrapped them. The command line does not reach Vault, so it adds an empty version, which the next write fills.
+
+use crate::objects::{error::Error, gateway::Gateway, shared::vault::TransitKey};
+use client::{AccountName, ErrorKind, KeyId, KmsKey, KmsKeyRef, Subject, WrappingKey};
+use model::{AccountNumber, PoliciesBind};
+use s3::access::ServiceRequest;
+use std::sync::Arc;
+
+/// The maximum number of times that a write reads a key whose newest version is empty.
+const MAX_ATTEMPTS: u32 = 4;
+
+/// What a key is needed for.
+#[derive(Debug, Clone, Copy)]
+pub enum KeyUse {
+    /// Storing an object or a part.
+    Encrypt,
+    /// Reading data.
+    Decrypt,
+}
+
+impl Gateway {
+    /// An account's KMS key, through the cache.
+    pub(crate) async fn kms_key(
+        &self,
+        account: &AccountName,
+        name: &str,
+    ) -> Result<Arc<KmsKey>, Error> {
+        let (cache, cache_key) =
+            (&self.caches.kms_keys_by_name, (account.clone(), name.to_owned()));
+        if let Some(key) = cache.get(&cache_key) {
+            return Ok(key);
+        }
+        let too_old = |error| Error::KeyUnavailable(format!("cannot use KMS keys: {error}"));
+        self.check_iam_level().await.map_err(too_old)?;
+        let start = cache.begin();
+        let found = self.client.iam().kms_key(account, &KmsKeyRef::Name(name.to_owned())).await?;
+        let key = Arc::new(found.ok_or_else(|| {
+            let text = format!("KMS key {account}:{name} does not exist: see `cairn kms create`");
+            rejection(ErrorKind::Invalid, text)
+        })?);
+        cache.insert(start, cache_key, key.clone());
+        Ok(key)
+    }
+
+    /// The KMS key that `id` names, if any, through the cache.
+    pub(crate) async fn kms_key_of(&self, id: KeyId) -> Result<Option<Arc<KmsKey>>, Error> {
+        let KeyId::Kms { account, number, version } = id else { return Ok(None) };
+        let Some(account) = AccountNumber::new(account) else { return Ok(None) };
+        let cache = &self.caches.kms_keys_by_number;
+        // The object can be newer than the cached record.
+        if let Some(key) = cache.get(&(account, number)).filter(|key| has_version(key, version)) {
+            return Ok(Some(key));
+        }
+        let (start, iam) = (cache.begin(), self.client.iam());
+        let Some(name) = iam.account_of(account).await? else { return Ok(None) };
+        let key = iam.kms_key(&name, &KmsKeyRef::Number(number)).await?.map(Arc::new);
+        if let Some(key) = &key {
+            cache.insert(start, (account, number), key.clone());
+        }
+        Ok(key)
+    }
+
+    /// The wrapping key for the sender's new object.
+    pub(super) async fn newest_kms_version(
+        &self,
+        account: &AccountName,
+        name: &str,
+    ) -> Result<WrappingKey, Error> {
+        self.authorize_kms(account, name, KeyUse::Encrypt)?;
+        for _ in 0..MAX_ATTEMPTS {
+            let key = self.kms_key(account, name).await?;
+            check_enabled(&key)?;
+            let version = key.versions.len() as u32;
+            if has_version(&key, version) {
+                return self.wrapping_key(&key, version).await;
+            }
+            let filled = self.fill_newest_version(&key).await;
+            self.caches.kms_keys_by_name.remove(&(account.clone(), name.to_owned()));
+            filled?;
+        }
+        Err(Error::KeyUnavailable(format!("KMS key {account}:{name} is being changed: try again")))
+    }
+
+    /// The wrapping key of an existing object or upload, if the sender may use it.
+    pub(super) async fn stored_kms_version(
+        &self,
+        id: KeyId,
+        version: u32,
+        key_use: KeyUse,
+    ) -> Result<WrappingKey, Error> {
+        let key = self.kms_key_of(id).await?.ok_or(Error::Unreadable("its KMS key is missing"))?;
+        self.authorize_kms(&key.account, &key.name, key_use)?;
+        check_enabled(&key)?;
+        self.wrapping_key(&key, version).await
+    }
+
+    /// Anonymous callers and other accounts are rejected, because no policy of the key's account could deny them the
+    /// key. A denied user would otherwise read through a public ACL or a temp URL.
+    fn authorize_kms(
+        &self,
+        account: &AccountName,
+        name: &str,
+        key_use: KeyUse,
+    ) -> Result<(), Error> {
+        let user = self.sender().user();
+        if user.is_none_or(|user| user.account().is_some_and(|own| own != account)) {
+            let text = "Access Denied: only users of the same account can use a KMS key.";
+            return Err(rejection(ErrorKind::Denied, text.to_owned()));
+        }
+        let request = ServiceRequest {
+            context: self.condition_context(PoliciesBind::All),
+            action: match key_use {
+                KeyUse::Encrypt => "kms:GenerateDataKey",
+                KeyUse::Decrypt => "kms:Decrypt",
+            },
+            account: Some(account),
+            resource: &format!("key/{name}"),
+            granted: true,
+        };
+        self.decide_service(&request)
+            .map_err(|error| rejection(ErrorKind::Denied, error.message.into_owned()))
+    }
+
+    async fn wrapping_key(&self, key: &KmsKey, version: u32) -> Result<WrappingKey, Error> {
+        let secret = match (&key.vault, key.version(version)) {
+            (None, _) => *self.master_key().await?.reveal(),
+            (Some(_), Some(wrapped)) if !wrapped.0.is_empty() => {
+                self.transit_key(key)?.unwrap_key(wrapped).await.map_err(Error::KeyUnavailable)?
+            }
+            (Some(_), _) => return Err(Error::Unreadable("its version of the KMS key is missing")),
+        };
+        let account = AccountNumber::of(&key.account).get();
+        Ok(WrappingKey::new(KeyId::Kms { account, number: key.number, version }, secret))
+    }
+
+    /// Has Vault generate the newest version and rewrap the older ones. If gateways race, the record's revision lets
+    /// one win. No version is used before it was read back from the store.
+    async fn fill_newest_version(&self, key: &KmsKey) -> Result<(), Error> {
+        let (transit, mut filled) = (self.transit_key(key)?, key.clone());
+        let newest = transit.generate().await.map_err(Error::KeyUnavailable)?;
+        filled.versions.pop();
+        for version in filled.versions.iter_mut().rev().filter(|version| !version.0.is_empty()) {
+            // A version that Vault has retired must not block new objects. `cairn kms list` shows that it is left.
+            let Ok(rewrapped) = transit.rewrap(version).await else { break };
+            *version = rewrapped;
+        }
+        filled.versions.push(newest);
+        match self.client.iam().put_kms_key(&filled).await {
+            Err(error) if error.kind() != ErrorKind::Precondition => Err(error.into()),
+            _ => Ok(()),
+        }
+    }
+
+    fn transit_key<'a>(&'a self, key: &'a KmsKey) -> Result<TransitKey<'a>, Error> {
+        self.vaults.transit_key(key).map_err(Error::KeyUnavailable)
+    }
+}
+
+/// Whether the record suffices to open this version.
+fn has_version(key: &KmsKey, version: u32) -> bool {
+    key.vault.is_none() || key.version(version).is_some_and(|wrapped| !wrapped.0.is_empty())
+}
+
+fn check_enabled(key: &KmsKey) -> Result<(), Error> {
+    if key.enabled {
+        return Ok(());
+    }
+    Err(rejection(ErrorKind::Denied, format!("KMS key {}:{} is disabled", key.account, key.name)))
+}
+
+fn rejection(kind: ErrorKind, message: String) -> Error {
+    client::Error::from(model::Error::new(kind, Subject::Request, message)).into()
+}
