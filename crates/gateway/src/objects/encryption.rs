@@ -1,211 +1,149 @@
-//! Server-side encryption of object data.
+//! Chooses and opens the keys of encrypted objects. The client library runs the ciphers.
 //!
-//! Each object has a random data key, stored with it and sealed under the customer's key or the master key. The
-//! cipher is ChaCha20, which preserves length, so sizes, ranges and links are unaffected. A part can be uploaded
-//! again with different bytes, so each part has its own salt and key stream.
+//! Each object has a random data key, which is stored with it, sealed under a wrapping key. That key comes from the
+//! customer (SSE-C), from the master key (SSE-S3) or from a KMS key (SSE-KMS).
 
 use crate::{
     env::GatewayEnv,
-    objects::{
-        error::Error,
-        gateway::Gateway,
-        readable_data::{DataSource, DataStream},
-    },
+    objects::{error::Error, gateway::Gateway, kms::KeyUse, shared::level::NotReadyError},
 };
-use bytes::{Bytes, BytesMut};
-use chacha20::{
-    ChaCha20,
-    cipher::{KeyIvInit, StreamCipher, StreamCipherSeek},
-};
-use client::{Encryption, KeyHolder, OpenObject, Part};
-use futures::{
-    StreamExt, TryStreamExt,
-    stream::{self, BoxStream},
-};
+use client::{AccountName, Container, DataKey, Encryption, KeyHolder, KeyId, WrappingKey};
+use model::iam::AccountNumber;
 use sha2::{Digest, Sha256};
-use std::{ops::Range, sync::Arc};
-use transport::SealingKey;
-
-/// Domain separation for data keys sealed under the master key.
-const CONTEXT: &[u8] = b"cairn data key";
 
 /// Domain separation for ETags derived from a customer's key.
 const ETAG_CONTEXT: &[u8] = b"cairn etag";
 
-/// The number of bytes encrypted under one nonce: half the range of ChaCha20's counter.
-const SECTION_BYTES: u64 = 128 << 30;
+/// The key of SSE-C.
+#[derive(Clone, Copy)]
+pub struct CustomerKey(pub [u8; 32]);
 
-/// The data key of one object.
-#[derive(Clone)]
-pub struct DataKey {
-    bytes: [u8; 32],
-    /// The customer's key, if a new object is stored with SSE-C.
-    customer_key: Option<[u8; 32]>,
-}
-
-impl DataKey {
-    /// A new key.
-    pub fn random(env: &GatewayEnv) -> Self {
-        Self::new(env.random_bytes())
-    }
-
-    fn new(bytes: [u8; 32]) -> Self {
-        Self { bytes, customer_key: None }
-    }
-
-    /// Attaches the SSE-C key, so that only its holder can compare the stored MD5 with a guess.
-    pub fn for_customer(self, customer_key: Option<[u8; 32]>) -> Self {
-        Self { customer_key, ..self }
-    }
-
-    /// The value stored in place of the plaintext's MD5, which becomes the ETag. It cannot depend on the data key:
-    /// each attempt of a retried request has a different key, but must store the same value.
-    pub fn stored_md5(&self, md5: [u8; 16]) -> [u8; 16] {
-        let Some(customer_key) = self.customer_key else { return md5 };
+impl CustomerKey {
+    /// The value stored in place of the plaintext's MD5, so that only the key's holder can compare the ETag with a guess.
+    /// It cannot depend on the data key: each attempt of a retried request has its own, but must store the same value.
+    pub fn stored_md5(self, md5: [u8; 16]) -> [u8; 16] {
         // The input has a fixed length and the output is truncated, so no HMAC is needed.
-        let hash = Sha256::digest([ETAG_CONTEXT, &customer_key, &md5].concat());
+        let hash = Sha256::digest([ETAG_CONTEXT, &self.0, &md5].concat());
         std::array::from_fn(|index| hash[index])
     }
 
-    /// Seals the key for storage with an object.
-    pub fn seal(
-        &self,
-        key_holder: KeyHolder,
-        sealing_key: &SealingKey,
-        env: &GatewayEnv,
-    ) -> Encryption {
-        Encryption {
-            by: key_holder,
-            key: sealing_key.seal(env.random_bytes(), CONTEXT, &self.bytes),
-        }
-    }
-
-    /// Unseals an object's key; `None` if it is sealed under another key.
-    pub fn open(encryption: &Encryption, sealing_key: &SealingKey) -> Option<Self> {
-        sealing_key.open(CONTEXT, &encryption.key)?.try_into().ok().map(Self::new)
-    }
-
-    /// Seals the key under the cluster's master key (SSE-S3).
-    pub async fn seal_with_master_key(&self, gateway: &Gateway) -> Result<Encryption, Error> {
-        let master_key = gateway.master_key().await?;
-        Ok(self.seal(KeyHolder::Cluster, master_key, &gateway.env))
-    }
-
-    /// Unseals an object's key with the cluster's master key.
-    pub async fn open_with_master_key(
-        gateway: &Gateway,
-        encryption: &Encryption,
-    ) -> Result<Self, Error> {
-        if encryption.by == KeyHolder::Customer {
-            return Err(Error::NeedsKey);
-        }
-        let master_key = gateway.master_key().await?;
-        Self::open(encryption, master_key).ok_or(Error::WrongMasterKey)
-    }
-
-    /// The key stream of an object, or of the part with `salt`, starting at `offset`.
-    pub fn cipher(&self, salt: Option<[u8; 12]>, offset: u64) -> KeyStream {
-        KeyStream { key: self.clone(), salt: salt.unwrap_or_default(), offset }
+    /// Unseals a data key; `None` if it is sealed under another key.
+    pub fn open(self, sealed: &Encryption) -> Option<OpenKey> {
+        let data = WrappingKey::new(KeyId::of(sealed), self.0).open(sealed)?;
+        Some(OpenKey { data, customer: Some(self) })
     }
 }
 
-/// A position in a key stream.
-pub struct KeyStream {
-    key: DataKey,
-    salt: [u8; 12],
-    offset: u64,
-}
-
-impl KeyStream {
-    /// Encrypts or decrypts the next bytes.
-    pub fn apply(&mut self, mut bytes: &mut [u8]) {
-        while !bytes.is_empty() {
-            let (section, section_offset) =
-                (self.offset / SECTION_BYTES, self.offset % SECTION_BYTES);
-            let count = (SECTION_BYTES - section_offset).min(bytes.len() as u64);
-            let (current, remaining) = bytes.split_at_mut(count as usize);
-            let mut nonce = self.salt;
-            nonce
-                .iter_mut()
-                .zip(section.to_le_bytes())
-                .for_each(|(byte, section_byte)| *byte ^= section_byte);
-            let mut stream = ChaCha20::new(&self.key.bytes.into(), &nonce.into());
-            stream.seek(section_offset);
-            stream.apply_keystream(current);
-            self.offset += count;
-            bytes = remaining;
-        }
-    }
-}
-
-/// An object's data key, unsealed or still sealed.
+/// The key under which a new object is encrypted.
 #[derive(Clone)]
-pub enum DecryptionKey {
-    /// An unsealed key.
-    Open(DataKey),
-    /// A key that the gateway unseals on the first read.
-    Sealed(Gateway, Encryption),
+pub struct ObjectKey {
+    /// Seals the object's data key.
+    pub wrapping: WrappingKey,
+    /// Set for SSE-C.
+    pub customer: Option<CustomerKey>,
 }
 
-/// The plaintext of an encrypted object.
-pub struct PlaintextSource(pub Arc<OpenObject>, pub DecryptionKey);
-
-impl DataSource for PlaintextSource {
-    fn read(&self, range: Range<u64>) -> Result<DataStream, Error> {
-        let (opened, key) = (self.0.clone(), self.1.clone());
-        let stream = async move {
-            let key = match key {
-                DecryptionKey::Open(key) => key,
-                DecryptionKey::Sealed(gateway, sealed) => {
-                    DataKey::open_with_master_key(&gateway, &sealed).await?
-                }
-            };
-            let (parts, end) = match opened.object().entry.parts {
-                Some(_) => (opened.parts(range.clone()), range.start),
-                None => (stream::empty().boxed(), range.end),
-            };
-            let (at, cipher) = (range.start, key.cipher(None, range.start));
-            let stream = DataSource::read(&opened, range)?;
-            let decryption =
-                DecryptingReader { ciphertext: stream, parts, key, cipher, offset: at, end };
-            Ok::<_, Error>(stream::try_unfold(decryption, DecryptingReader::next))
-        };
-        Ok(stream::once(stream).try_flatten().boxed())
+impl ObjectKey {
+    /// A new, sealed data key for a multipart upload.
+    pub fn generate(&self, env: &GatewayEnv) -> Encryption {
+        self.wrapping.generate(env.random_bytes()).sealed().clone()
     }
 }
 
-/// A range of an object that is being decrypted.
-struct DecryptingReader {
-    ciphertext: DataStream,
-    /// The remaining parts, each with its offset in the object.
-    parts: BoxStream<'static, Result<(u64, Part), client::Error>>,
-    key: DataKey,
-    cipher: KeyStream,
-    /// The offset of the next byte in the object.
-    offset: u64,
-    /// The offset at which `cipher` ceases to apply.
-    end: u64,
+impl From<WrappingKey> for ObjectKey {
+    fn from(wrapping: WrappingKey) -> Self {
+        Self { wrapping, customer: None }
+    }
 }
 
-impl DecryptingReader {
-    async fn next(mut self) -> Result<Option<(Bytes, Self)>, Error> {
-        let Some(bytes) = self.ciphertext.try_next().await? else { return Ok(None) };
-        let mut bytes = BytesMut::from(bytes);
-        let mut rest = &mut bytes[..];
-        while !rest.is_empty() {
-            while self.end <= self.offset {
-                let next = self.parts.try_next().await?.filter(|(start, _)| *start <= self.offset);
-                let (start, part) = next.ok_or(Error::Changed)?;
-                self.cipher = self.key.cipher(part.salt, self.offset - start);
-                self.end = start + part.size;
-            }
-            let count = (self.end - self.offset).min(rest.len() as u64);
-            let (current, remaining) = rest.split_at_mut(count as usize);
-            self.cipher.apply(current);
-            self.offset += count;
-            rest = remaining;
+/// The unsealed data key of an object or a multipart upload.
+#[derive(Clone)]
+pub struct OpenKey {
+    /// The key.
+    pub data: DataKey,
+    /// Set for SSE-C.
+    pub customer: Option<CustomerKey>,
+}
+
+/// Whether a copy under `key` may share the stored data of its source. Under another wrapping key it may not: the
+/// source's key would still open the copy.
+pub fn can_link(source: Option<&Encryption>, key: Option<&ObjectKey>) -> bool {
+    match (source, key) {
+        (Some(sealed), Some(key)) => key.wrapping.open(sealed).is_some(),
+        (source, key) => source.is_none() && key.is_none(),
+    }
+}
+
+impl Gateway {
+    /// The key for a new object with SSE-C.
+    pub(crate) async fn sse_c_key(&self, key: CustomerKey) -> Result<ObjectKey, Error> {
+        let id = self.id_for_level(KeyId::Customer, KeyHolder::Customer).await?;
+        Ok(ObjectKey { wrapping: WrappingKey::new(id, key.0), customer: Some(key) })
+    }
+
+    /// The key for a new object of `account`: the named KMS key, or else that of SSE-S3.
+    pub(crate) async fn managed_key(
+        &self,
+        account: &AccountName,
+        kms_key: Option<&str>,
+    ) -> Result<ObjectKey, Error> {
+        if let Some(name) = kms_key {
+            return Ok(Box::pin(self.newest_kms_version(account, name)).await?.into());
         }
-        Ok(Some((bytes.freeze(), self)))
+        let id = KeyId::Account(AccountNumber::of(account).get());
+        let id = self.id_for_level(id, KeyHolder::Cluster).await?;
+        Ok(WrappingKey::new(id, *self.master_key().await?.reveal()).into())
+    }
+
+    /// The key for a new object by the container's default encryption.
+    pub(crate) async fn default_key(
+        &self,
+        container: &Container,
+    ) -> Result<Option<ObjectKey>, Error> {
+        let settings = self.settings(container).await?;
+        if !settings.encrypts_by_default() {
+            return Ok(None);
+        }
+        Box::pin(self.managed_key(&container.account, settings.default_kms_key())).await.map(Some)
+    }
+
+    /// The key for a copy whose request cannot name one. Without a default, the copy of an encrypted object stays
+    /// encrypted, and within an account keeps its KMS key.
+    pub(crate) async fn key_for_copy(
+        &self,
+        source: Option<&Encryption>,
+        destination: &Container,
+    ) -> Result<Option<ObjectKey>, Error> {
+        let default = self.default_key(destination).await?;
+        let Some(sealed) = source.filter(|_| default.is_none()) else { return Ok(default) };
+        let account = &destination.account;
+        let key = self.kms_key_of(KeyId::of(sealed)).await?.filter(|key| key.account == *account);
+        self.managed_key(account, key.as_ref().map(|key| key.name.as_str())).await.map(Some)
+    }
+
+    /// Unseals a data key of SSE-S3 or SSE-KMS for the request's sender.
+    pub(crate) async fn open_data_key(
+        &self,
+        sealed: &Encryption,
+        key_use: KeyUse,
+    ) -> Result<OpenKey, Error> {
+        let wrapping = match KeyId::of(sealed) {
+            _ if sealed.by == KeyHolder::Customer => return Err(Error::NeedsKey),
+            id @ KeyId::Kms { version, .. } => {
+                Box::pin(self.stored_kms_version(id, version, key_use)).await?
+            }
+            id => WrappingKey::new(id, *self.master_key().await?.reveal()),
+        };
+        Ok(OpenKey { data: wrapping.open(sealed).ok_or(Error::WrongMasterKey)?, customer: None })
+    }
+
+    /// `id`, or the unauthenticated format while the cluster's feature level has no other.
+    async fn id_for_level(&self, id: KeyId, holder: KeyHolder) -> Result<KeyId, Error> {
+        match self.check_iam_level().await {
+            Ok(()) => Ok(id),
+            Err(NotReadyError::NotUpgraded(_)) => Ok(KeyId::Legacy(holder)),
+            Err(error) => Err(Error::KeyUnavailable(error.to_string())),
+        }
     }
 }
 
@@ -213,29 +151,28 @@ impl DecryptingReader {
 mod tests {
     use super::*;
 
-    fn key_stream(salt: Option<[u8; 12]>, offset: u64, step: usize) -> [u8; 200] {
-        let (mut bytes, mut cipher) = ([0; 200], DataKey::new([0; 32]).cipher(salt, offset));
-        bytes.chunks_mut(step).for_each(|piece| cipher.apply(piece));
-        bytes
-    }
-
     #[test]
-    fn key_stream_matches_rfc_8439() {
-        assert_eq!(hex::encode(&key_stream(None, 0, 200)[..8]), "76b8e0ada0f13d90");
-    }
-
-    #[test]
-    fn the_key_stream_depends_on_the_offset_and_not_on_the_pieces() {
-        for offset in [0, 63, SECTION_BYTES - 70, 2 * SECTION_BYTES - 70] {
-            let whole = key_stream(None, offset, 200);
-            assert_eq!(whole, key_stream(None, offset, 9));
-            assert_eq!(whole[100..], key_stream(None, offset + 100, 200)[..100]);
+    fn a_copy_is_a_link_only_under_the_same_wrapping_key() {
+        let kms = |number, version| KeyId::Kms { account: 1, number, version };
+        let ids = [
+            KeyId::Legacy(KeyHolder::Cluster),
+            KeyId::Legacy(KeyHolder::Customer),
+            KeyId::Customer,
+            KeyId::Account(1),
+            KeyId::Account(2),
+            kms(1, 1),
+            kms(1, 2),
+            kms(2, 1),
+        ];
+        let mut keys = vec![None];
+        for id in ids {
+            keys.extend([1, 2].map(|byte| Some(ObjectKey::from(WrappingKey::new(id, [byte; 32])))));
         }
-    }
-
-    #[test]
-    fn parts_and_sections_have_key_streams_of_their_own() {
-        assert_ne!(key_stream(None, 0, 200), key_stream(Some([1; 12]), 0, 200));
-        assert_ne!(key_stream(None, 0, 200), key_stream(None, SECTION_BYTES, 200));
+        for (from, source) in keys.iter().enumerate() {
+            let sealed = source.as_ref().map(|key| key.generate(&GatewayEnv::system()));
+            for (to, key) in keys.iter().enumerate() {
+                assert_eq!(can_link(sealed.as_ref(), key.as_ref()), from == to, "{from} to {to}");
+            }
+        }
     }
 }

@@ -69,7 +69,7 @@ async fn compute(
     if object.entry.modified != modified {
         return Err(Error::Changed);
     }
-    let mut stream = access.reader.plaintext(opened.into()).read(0..object.entry.size)?;
+    let mut stream = access.reader.plaintext(opened.into()).await?.read(0..object.entry.size)?;
     let mut md5 = access.client().hashers().md5();
     while let Some(bytes) = stream.try_next().await? {
         md5.update(bytes).await;

@@ -2,7 +2,7 @@
 
 use crate::objects::error::Error;
 use bytes::Bytes;
-use client::{ByteRange, OpenObject};
+use client::{ByteRange, DataKey, OpenObject};
 use futures::{StreamExt, TryStreamExt, stream::BoxStream};
 use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
@@ -42,7 +42,21 @@ pub trait DataSource: Send + Sync {
     }
 }
 
-/// The bytes as they are stored.
+/// The plaintext of an object with this data key.
+pub fn decrypted(opened: &OpenObject, key: DataKey) -> Box<dyn DataSource> {
+    Box::new(Arc::new(opened.clone().with_key(key)))
+}
+
+/// The data of an object with SSE-C, until the key is supplied.
+pub struct WithoutKey;
+
+impl DataSource for WithoutKey {
+    fn read(&self, _: Range<u64>) -> Result<DataStream, Error> {
+        Err(Error::NeedsKey)
+    }
+}
+
+/// An object's own data.
 impl DataSource for Arc<OpenObject> {
     fn read(&self, range: Range<u64>) -> Result<DataStream, Error> {
         let span = ByteRange::Span { first: range.start, last: range.end.saturating_sub(1) };

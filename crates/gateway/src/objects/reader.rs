@@ -5,23 +5,22 @@ use crate::{
     objects::{
         address::{FullObjectName, VersionAddress},
         attributes::{entry, media_params::VersionPointer},
-        encryption::{DecryptionKey, PlaintextSource},
         error::Error,
         gateway::Gateway,
+        kms::KeyUse,
         large::{
             dlo::{self, DloManifest},
             slo::{self, SloSummary},
             symlink::{self, SwiftSymlink},
         },
-        readable_data::{DataSource, ReadableData},
-        rights::{CallerRights, RequestedAction},
+        readable_data::{DataSource, ReadableData, WithoutKey, decrypted},
+        rights::CallerRights,
         shared::reservation::{LISTING_BYTES, PARSE_FACTOR},
     },
 };
 use client::{
     AccountName, Client, ContainerName, Object, ObjectEntry, OpenObject, Rules, VersionId, Which,
 };
-use http::Method;
 use std::sync::Arc;
 
 /// Reads objects for a caller, with that caller's rights.
@@ -33,7 +32,7 @@ pub struct ResolvingReader {
     /// user's own client, whose rights the metadata nodes enforce.
     pub(super) rights: Option<Arc<dyn CallerRights>>,
     env: GatewayEnv,
-    /// The gateway that decrypts. Without one, the client library rejects encrypted objects.
+    /// The gateway that opens data keys. Without one, the client library asks the metadata nodes for them.
     gateway: Option<Gateway>,
 }
 
@@ -122,26 +121,18 @@ impl ResolvingReader {
         Self { client: client.clone(), rights: None, env, gateway: None }
     }
 
-    /// The plaintext of an object. Reading fails if the reader lacks the key.
-    pub(super) fn plaintext(&self, opened: Arc<OpenObject>) -> Box<dyn DataSource> {
-        match (&self.gateway, opened.object().encryption.clone()) {
-            (Some(gateway), Some(sealed)) => {
-                Box::new(PlaintextSource(opened, DecryptionKey::Sealed(gateway.clone(), sealed)))
-            }
-            _ => Box::new(opened),
-        }
-    }
-
-    /// Authorizes reading the objects of a container.
-    ///
-    /// # Errors
-    /// The caller lacks the right.
-    pub async fn authorize_read(
+    /// The plaintext of an object. The key is opened now, so that a rejection precedes any response or hard link.
+    pub(super) async fn plaintext(
         &self,
-        account: &AccountName,
-        container: &ContainerName,
-    ) -> Result<(), Error> {
-        self.authorize(account, container, true).await
+        opened: Arc<OpenObject>,
+    ) -> Result<Box<dyn DataSource>, Error> {
+        let (Some(gateway), Some(sealed)) = (&self.gateway, &opened.object().encryption) else {
+            return Ok(Box::new(opened));
+        };
+        match Box::pin(gateway.open_data_key(sealed, KeyUse::Decrypt)).await {
+            Err(Error::NeedsKey) => Ok(Box::new(WithoutKey)),
+            key => Ok(decrypted(&opened, key?.data)),
+        }
     }
 
     /// Authorizes listing the names with a prefix.
@@ -154,29 +145,11 @@ impl ResolvingReader {
         container: &ContainerName,
         prefix: &str,
     ) -> Result<(), Error> {
-        self.authorize(account, container, false).await?;
         let Some(rights) = &self.rights else { return Ok(()) };
         rights.permit_prefix(account, container, prefix).await
     }
 
-    async fn authorize(
-        &self,
-        account: &AccountName,
-        container: &ContainerName,
-        targets_object: bool,
-    ) -> Result<(), Error> {
-        let Some(rights) = &self.rights else { return Ok(()) };
-        let action = RequestedAction {
-            method: &Method::GET,
-            account,
-            container: Some(container),
-            targets_object,
-        };
-        rights.permit(action).await.map(drop)
-    }
-
-    /// Resolves an object that the caller is authorized to read. Symlink targets and segments are authorized
-    /// separately.
+    /// Resolves an object. The caller must have the right to read it, and each symlink target and segment.
     ///
     /// # Errors
     /// The object does not exist, a referenced object has changed, or the caller may not read a symlink's target.
@@ -225,9 +198,6 @@ impl ResolvingReader {
             links_followed += 1;
             full_name = link.target_path(&full_name.account)?;
             let target_error = |error| Error::Target(full_name.clone(), Box::new(error));
-            self.authorize_read(&full_name.account, &full_name.container)
-                .await
-                .map_err(target_error)?;
             lookup = Box::pin(self.look_up_authorized(full_name.address(), options.read_data))
                 .await
                 .map_err(target_error)?;
@@ -274,13 +244,15 @@ impl ResolvingReader {
                     opened = opened
                         .map(|opened| Arc::new(Arc::unwrap_or_clone(opened).without_hash_check()));
                 }
-                let source = opened.clone().map(|opened| match reserving {
-                    Some(gateway) => gateway.with_reservation(
-                        &full_name.account,
-                        &object.entry,
-                        self.plaintext(opened),
-                    ),
-                    None => self.plaintext(opened),
+                let source = match opened.clone() {
+                    Some(opened) => Some(self.plaintext(opened).await?),
+                    None => None,
+                };
+                let source = source.map(|source| match reserving {
+                    Some(gateway) => {
+                        gateway.with_reservation(&full_name.account, &object.entry, source)
+                    }
+                    None => source,
                 });
                 (DataKind::Plain, own_data(&object, source))
             }
@@ -358,10 +330,7 @@ impl ResolvingReader {
         &self,
         address: VersionAddress<'_>,
     ) -> Result<(Object, OpenObject), Error> {
-        let get = || {
-            let get = self.client.get_object(address.account, address.container, address.object);
-            if self.gateway.is_some() { get.cipher_text() } else { get }
-        };
+        let get = || self.client.get_object(address.account, address.container, address.object);
         let opened = match get().which(address.which).open().await {
             // A delete marker cannot be opened. `head` reports it with an error of its own.
             Err(error @ client::Error::NoSuchObject(_)) if address.which != Which::Current => {

@@ -9,7 +9,7 @@ use crate::objects::{
     address::{FullObjectName, VersionAddress},
     archive::ArchivingOverwrite,
     cluster_access::ClusterAccess,
-    encryption::DataKey,
+    encryption::ObjectKey,
     error::Error,
     write::data_stream::VerifyFn,
     write_context::{ChangeContext, requested},
@@ -44,10 +44,10 @@ pub struct VersionDraft {
     pub delete_at: Option<u64>,
     /// The retention and legal hold.
     pub lock: Lock,
-    /// The owner, the ACL, and the sealed form of `key`.
+    /// The owner and the ACL; for a hard link, also the source's sealed data key.
     pub protection: Protection,
-    /// The data key. A hard link needs none.
-    pub key: Option<DataKey>,
+    /// The key under which the data is encrypted.
+    pub key: Option<ObjectKey>,
     /// The storage policy. Defaults to the container's.
     pub policy: Option<PolicyName>,
     /// The request's preconditions and sender.
@@ -67,12 +67,8 @@ pub async fn store(
     let ObjectUpload { source, length, etag, description, delete_at, condition } = upload;
     let context =
         ChangeContext { conditions: Vec::from_iter(condition), ..ChangeContext::default() };
-    let mut draft = VersionDraft { description, delete_at, context, ..VersionDraft::default() };
-    let gateway = &access.gateway;
-    if gateway.settings(container).await?.encrypts_by_default() {
-        let key = draft.key.insert(DataKey::random(&gateway.env));
-        draft.protection.encryption = Some(Box::pin(key.seal_with_master_key(gateway)).await?);
-    }
+    let key = access.gateway.default_key(container).await?;
+    let draft = VersionDraft { description, delete_at, key, context, ..VersionDraft::default() };
     write(access, container, address, draft, (source, length), data_stream::expect_md5(etag)).await
 }
 
@@ -92,19 +88,21 @@ pub async fn write(
     let policy = draft.policy.as_ref().or(container.policy.as_ref());
     access.gateway.reserve_transfer(address.account, policy, length).await?;
     let overwrite = ArchivingOverwrite::begin(access, container, address).await?;
-    let (source, at_end) =
-        data_stream::prepare(source, (draft.key.as_ref(), None), verify, remaining_quota);
+    let customer_key = draft.key.as_ref().and_then(|key| key.customer);
     let mut put = access
         .within_quotas()
         .put_object(address.account, &container.name, address.object, source)
         .autocreate(false)
         .check_first(is_likely_rejected(container, length))
-        .md5(draft.key.is_none())
+        .md5(true)
         .description(draft.description)
         .lock(draft.lock)
-        .at_end(at_end);
+        .at_end(data_stream::at_end(customer_key, verify, remaining_quota));
     if !draft.protection.is_empty() {
         put = put.protection(draft.protection);
+    }
+    if let Some(key) = draft.key {
+        put = put.encrypt_with(key.wrapping);
     }
     if let Some(policy) = draft.policy {
         put = put.policy(policy);

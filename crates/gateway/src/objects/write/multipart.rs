@@ -4,7 +4,7 @@ use crate::objects::{
     address::VersionAddress,
     archive::ArchivingOverwrite,
     cluster_access::ClusterAccess,
-    encryption::DataKey,
+    encryption::OpenKey,
     error::Error,
     write::{
         data_stream::{self, VerifyFn},
@@ -20,14 +20,13 @@ pub async fn put(
     access: &ClusterAccess,
     container: &Container,
     (upload, number): (&Upload, u32),
-    key: Option<&DataKey>,
+    key: Option<&OpenKey>,
     (source, length): (Source, Option<u64>),
     verify: VerifyFn,
 ) -> Result<Part, Error> {
     let remaining_quota = quota::check(access, &container.account, container, length).await?;
     access.gateway.reserve_transfer(&container.account, Some(&upload.policy), length).await?;
-    let salt = key.map(|_| access.gateway.env.random_bytes());
-    let (source, at_end) = data_stream::prepare(source, (key, salt), verify, remaining_quota);
+    let at_end = data_stream::at_end(key.and_then(|key| key.customer), verify, remaining_quota);
     let mut put = access
         .within_quotas()
         .put_part(&container.account, &container.name, upload, number, source)
@@ -35,8 +34,8 @@ pub async fn put(
     if let Some(length) = length {
         put = put.expect_length(length);
     }
-    if let Some(salt) = salt {
-        put = put.salt(salt);
+    if let Some(key) = key {
+        put = put.encrypt_with(key.data.clone());
     }
     Ok(put.await?)
 }

@@ -16,6 +16,7 @@ use crate::{
     },
 };
 use client::{Changed, PartsPage, Upload};
+use http::HeaderMap;
 use s3::{
     Code,
     object::{
@@ -33,7 +34,8 @@ const MAX_ATTEMPTS: u32 = 4;
 pub async fn complete(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     let (access, PartsPage { upload, .. }) = find::open_or_completed(call, bucket, 0, 0).await?;
     call.authorize_write_conditions(bucket, &upload.object)?;
-    check_customer_key(call, &upload).await?;
+    check_customer_key(call, &upload)?;
+    let headers = data_keys::response_headers(call, upload.protection.encryption.as_ref()).await?;
     let document = call.read_xml().await?;
     let listed = completion::parse_parts(&document)?;
     for _ in 0..MAX_ATTEMPTS {
@@ -45,7 +47,7 @@ pub async fn complete(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
         let stored =
             multipart::complete(&access, &bucket.container, &page.upload, &completion, context);
         if let Some(stored) = stored.await? {
-            return completed_response(call, bucket, &upload, &completion, &stored);
+            return completed_response(call, bucket, &upload, &completion, &stored, headers);
         }
     }
     let text = "Parts were uploaded again during completion. Complete the upload after all parts have \
@@ -54,10 +56,10 @@ pub async fn complete(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
 }
 
 /// As on AWS, the SSE-C key may be omitted unless the upload has a checksum algorithm.
-async fn check_customer_key(call: &S3Call, upload: &Upload) -> Result<()> {
+fn check_customer_key(call: &S3Call, upload: &Upload) -> Result<()> {
     let is_needed = upload.description.checksum.is_some() && !upload.completed;
     if is_needed || CUSTOMER_KEY_HEADERS.into_iter().any(|name| call.headers.contains_key(name)) {
-        data_keys::open(call, upload.protection.encryption.as_ref(), CUSTOMER_KEY_HEADERS).await?;
+        data_keys::open_sse_c(call, upload.protection.encryption.as_ref(), CUSTOMER_KEY_HEADERS)?;
     }
     Ok(())
 }
@@ -82,9 +84,9 @@ fn completed_response(
     upload: &Upload,
     completion: &CompletedUpload,
     stored: &Changed,
+    mut headers: HeaderMap,
 ) -> S3Result {
     let (key, tags) = (&upload.object, &upload.description.tags);
-    let mut headers = data_keys::response_headers(call, upload.protection.encryption.as_ref());
     response::set_version(&mut headers, fields::VERSION, stored.id);
     let current = LifecycleSubject { key, size: completion.size, tags, modified: stored.time };
     current.set_expiration(&mut headers, bucket);

@@ -22,15 +22,16 @@ use s3::{
 pub async fn create(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     let key = call.key()?;
     let access = call.authorize_put(bucket, key)?;
-    let VersionDraft { description, lock, protection, policy, context, .. } =
-        draft::from_request(call, bucket).await?;
+    let mut draft = draft::from_request(call, bucket).await?;
+    let mut headers = data_keys::draft_headers(call, &draft).await?;
+    draft.protection.encryption = draft.key.as_ref().map(|key| key.generate(&call.gateway.env));
+    let VersionDraft { description, lock, protection, policy, context, .. } = draft;
     if !context.conditions.is_empty() {
         let text = "CreateMultipartUpload does not support preconditions. Send them with \
          CompleteMultipartUpload.";
         return Err(Code::NotImplemented.because(text).into());
     }
     let kind = requested_checksum(call)?;
-    let mut headers = data_keys::response_headers(call, protection.encryption.as_ref());
     if let Some(kind) = &kind {
         headers::set(&mut headers, "x-amz-checksum-algorithm", checksum::name(kind.algorithm));
         set_checksum_type(&mut headers, kind);

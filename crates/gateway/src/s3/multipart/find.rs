@@ -10,9 +10,13 @@ use crate::{
     },
 };
 use client::{PartsPage, Upload};
+use http::HeaderMap;
 use s3::{
     Code,
-    object::{encryption::SSE_S3_HEADER, lock},
+    object::{
+        encryption::{KMS_KEY_HEADER, SSE_S3_HEADER, check_same_kms_key},
+        lock,
+    },
 };
 
 /// The upload, open or completed, with up to `limit` parts after the number `after`. Its initiator and owner
@@ -39,7 +43,10 @@ pub async fn open_or_completed(
         call.require(bucket, call.action(), Some(key), None)?;
         return Err(S3Error::no_upload());
     };
-    let access = authorize_upload(call, bucket, &page.upload)?;
+    let sealed = page.upload.protection.encryption.as_ref();
+    let encryption = data_keys::response_headers(call, sealed).await?;
+    let access = authorize_upload(call, bucket, &page.upload, &encryption)?;
+    check_same_kms_key(&call.headers, &encryption, bucket.account())?;
     check_lock(call, bucket, &page.upload)?;
     Ok((access, page))
 }
@@ -60,10 +67,16 @@ fn check_lock(call: &S3Call, bucket: &S3Bucket, upload: &Upload) -> Result<()> {
 
 /// Policies see the encryption, the tags and the lock that the upload was created with, because clients do not send
 /// them again.
-fn authorize_upload(call: &S3Call, bucket: &S3Bucket, upload: &Upload) -> Result<ClusterAccess> {
+fn authorize_upload(
+    call: &S3Call,
+    bucket: &S3Bucket,
+    upload: &Upload,
+    encryption: &HeaderMap,
+) -> Result<ClusterAccess> {
     let mut headers = call.headers.clone();
     headers.remove(SSE_S3_HEADER);
-    headers.extend(data_keys::response_headers(call, upload.protection.encryption.as_ref()));
+    headers.remove(KMS_KEY_HEADER);
+    headers.extend(encryption.clone());
     let mut request =
         call.access_request(bucket, call.action(), Some(&upload.object), Some(upload.into()));
     request.context.headers = &headers;

@@ -29,7 +29,7 @@ pub async fn list(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
         // Checksums are shown only with the SSE-C key, because a checksum of the plaintext would confirm a guess of
         // the data.
         if CUSTOMER_KEY_HEADERS.into_iter().any(|name| call.headers.contains_key(name)) {
-            data_keys::open(call, sealed, CUSTOMER_KEY_HEADERS).await?;
+            data_keys::open_sse_c(call, sealed, CUSTOMER_KEY_HEADERS)?;
         } else {
             parts.iter_mut().for_each(|part| part.checksum = None);
         }

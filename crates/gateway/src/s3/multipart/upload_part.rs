@@ -2,7 +2,7 @@
 
 use crate::{
     http::headers,
-    objects::{cluster_access::ClusterAccess, encryption::DataKey, write::multipart},
+    objects::{cluster_access::ClusterAccess, encryption::OpenKey, kms::KeyUse, write::multipart},
     s3::{
         bucket_lookup::S3Bucket,
         call::S3Call,
@@ -36,7 +36,7 @@ pub async fn put(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
         UploadInput::of_body(call.body.stream(&call.headers, MAX_BYTES, stored_algorithm)?);
     let checksums = input.checksums.clone();
     let part = slot.store(input).await?;
-    let mut headers = data_keys::response_headers(call, slot.upload.protection.encryption.as_ref());
+    let mut headers = slot.headers;
     headers::set(&mut headers, "etag", &fields::quoted(&hex::encode(part.md5)));
     let declared = checksums.get().and_then(|checksums| checksums.declared.as_ref());
     for checksum in declared.into_iter().chain(chosen_checksum(&slot.upload, &part)) {
@@ -53,7 +53,7 @@ pub async fn copy(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     let range = s3::object::copy::range(&call.headers, data.size)?;
     source.check_size(range.end - range.start)?;
     let input = UploadInput::of_range(data, range, completion::algorithm(&slot.upload))?;
-    let mut headers = data_keys::response_headers(call, slot.upload.protection.encryption.as_ref());
+    let mut headers = slot.headers.clone();
     source.set_version(&mut headers);
     let work = async move {
         let part = slot.store(input).await?;
@@ -61,7 +61,7 @@ pub async fn copy(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
         write_part(&mut xml, &slot.upload, &part);
         Ok((HeaderMap::new(), xml.finish()))
     };
-    keep_alive::respond(&call.info.transaction_id, headers, Box::pin(work)).await
+    keep_alive::respond(call, bucket, headers, Box::pin(work)).await
 }
 
 /// A part number in an open upload, with everything needed to store the part.
@@ -71,24 +71,31 @@ struct PartSlot {
     upload: Upload,
     number: u32,
     /// The upload's data key.
-    key: Option<DataKey>,
+    key: Option<OpenKey>,
+    /// The response headers that describe the encryption.
+    headers: HeaderMap,
 }
 
 impl PartSlot {
     async fn of(call: &S3Call, bucket: &S3Bucket) -> Result<Self> {
         let number = completion::part_number(call.query.get("partNumber").unwrap_or_default())?;
         let (access, PartsPage { upload, .. }) = find::open_upload(call, bucket, 0, 0).await?;
-        let key = data_keys::open(
-            call,
-            upload.protection.encryption.as_ref(),
-            encryption::CUSTOMER_KEY_HEADERS,
-        )
-        .await?;
-        Ok(Self { access, container: bucket.container.clone(), upload, number, key })
+        let sealed = upload.protection.encryption.as_ref();
+        let key = match (
+            data_keys::open_sse_c(call, sealed, encryption::CUSTOMER_KEY_HEADERS)?,
+            sealed,
+        ) {
+            (None, Some(sealed)) => {
+                Some(call.gateway.open_data_key(sealed, KeyUse::Encrypt).await?)
+            }
+            (key, _) => key,
+        };
+        let headers = data_keys::response_headers(call, sealed).await?;
+        Ok(Self { access, container: bucket.container.clone(), upload, number, key, headers })
     }
 
     async fn store(&self, input: UploadInput) -> Result<Part> {
-        let Self { access, container, upload, number, key } = self;
+        let Self { access, container, upload, number, key, .. } = self;
         let UploadInput { source, length, verify, .. } = input;
         Ok(multipart::put(
             access,

@@ -65,8 +65,8 @@ async fn find(call: &S3Call, bucket: &S3Bucket) -> Result<(ClusterAccess, Resolv
     let options = ResolveOptions { read_data: false, ..ResolveOptions::default() };
     let (access, resolved) = call.resolve_object(bucket, read_action, key, which, options).await?;
     call.require(bucket, call.action(), Some(key), Some(ObjectFacts::from(&resolved.object)))?;
-    data_keys::open(call, resolved.object.encryption.as_ref(), encryption::CUSTOMER_KEY_HEADERS)
-        .await?;
+    let sealed = resolved.object.encryption.as_ref();
+    data_keys::open_sse_c(call, sealed, encryption::CUSTOMER_KEY_HEADERS)?;
     Ok((access, resolved))
 }
 

@@ -3,7 +3,7 @@
 use crate::{
     objects::{
         cluster_access::ClusterAccess,
-        internal_metadata,
+        encryption, internal_metadata,
         reader::ResolvedObject,
         write::{self, VersionDraft},
     },
@@ -22,9 +22,7 @@ use crate::{
         response,
     },
 };
-use client::{
-    Checksum, ChecksumAlgorithm, Description, Encryption, Header, ObjectName, VersionId, Which,
-};
+use client::{Checksum, ChecksumAlgorithm, Description, Header, ObjectName, VersionId, Which};
 use http::HeaderMap;
 use s3::{
     Code, access::ObjectFacts, checksum, object::copy::replaces, operation::Operation, time,
@@ -55,7 +53,7 @@ pub async fn copy(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     }
     conditions::check_early(&access, address, &draft.context).await?;
 
-    let mut headers = data_keys::response_headers(call, draft.protection.encryption.as_ref());
+    let mut headers = data_keys::draft_headers(call, &draft).await?;
     source.set_version(&mut headers);
     let source_algorithm = fields::checksum_of(&source.resolved).map(|sum| sum.algorithm);
     let algorithm = draft::checksum_algorithm(call)?.or(source_algorithm);
@@ -63,9 +61,10 @@ pub async fn copy(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
         true => as_link(call, bucket, &source, &draft).await?,
         false => None,
     };
-    let (bucket, resolved) = (bucket.clone(), source.resolved);
-    let task = CopyTask { access, bucket, key, source: resolved, draft, link, algorithm };
-    keep_alive::respond(&call.info.transaction_id, headers, Box::pin(task.run())).await
+    let resolved = source.resolved;
+    let task =
+        CopyTask { access, bucket: bucket.clone(), key, source: resolved, draft, link, algorithm };
+    keep_alive::respond(call, bucket, headers, Box::pin(task.run())).await
 }
 
 /// Gives the copy the metadata and the tags of its source, unless the request replaces them.
@@ -107,15 +106,14 @@ fn inherit(
 fn changes_anything(call: &S3Call, source: &CopySource, draft: &VersionDraft) -> Result<bool> {
     let changing = ["x-amz-storage-class", "x-amz-checksum-algorithm", Header::Redirect.name()];
     Ok(source.by_version
-        || source.key.is_some()
+        || source.resolved.object.encryption.is_some()
         || draft.key.is_some()
         || replaces(&call.headers, METADATA_DIRECTIVE)?
         || replaces(&call.headers, TAGGING_DIRECTIVE)?
         || changing.into_iter().any(|name| call.headers.contains_key(name)))
 }
 
-/// Returns the copy as a link, if it can be one. A copy's ETag is a plain MD5, so the source must have one,
-/// and SSE-C must apply to both or neither. An encrypted link reuses the source's data key, sealed again.
+/// Returns the copy as a link, if it can be one. A copy's ETag is a plain MD5, so the source must have one.
 async fn as_link(
     call: &S3Call,
     bucket: &S3Bucket,
@@ -125,14 +123,14 @@ async fn as_link(
     let (entry, classes) = (&source.resolved.object.entry, call.gateway.storage_classes().await?);
     let policy =
         classes.choose(draft.policy.as_ref().or(bucket.storage_policy()), Some(entry.size));
-    let holder = |sealed: &Option<Encryption>| sealed.as_ref().map(|sealed| sealed.by);
+    let sealed = &source.resolved.object.encryption;
     let same_bytes = source.resolved.is_plain()
         && entry.md5.is_some()
         && policy.is_some_and(|policy| policy.name == *classes.goals.resolve(&entry.policy))
-        && holder(&source.resolved.object.encryption) == holder(&draft.protection.encryption);
+        && encryption::can_link(sealed.as_ref(), draft.key.as_ref());
     let mut link = same_bytes.then(|| draft.clone());
-    if let (Some(link), Some(key)) = (&mut link, &source.key) {
-        link.protection.encryption = data_keys::seal(call, bucket, key).await?;
+    if let Some(link) = &mut link {
+        link.protection.encryption.clone_from(sealed);
     }
     Ok(link)
 }

@@ -1,10 +1,7 @@
 //! The source of CopyObject and UploadPartCopy.
 
 use crate::{
-    objects::{
-        encryption::DataKey,
-        reader::{ResolveOptions, ResolvedObject},
-    },
+    objects::reader::{ResolveOptions, ResolvedObject},
     s3::{
         bucket_lookup::{self, S3Bucket},
         call::S3Call,
@@ -29,8 +26,6 @@ pub struct CopySource {
     pub by_version: bool,
     /// The object, readable as plaintext.
     pub resolved: ResolvedObject,
-    /// Its data key, if it is encrypted.
-    pub key: Option<DataKey>,
 }
 
 impl CopySource {
@@ -52,15 +47,14 @@ impl CopySource {
             }
             located => located?.1,
         };
-        let key = data_keys::enable_decryption(call, &mut resolved, encryption::SOURCE_KEY_HEADERS)
-            .await?;
+        data_keys::decrypt_sse_c(call, &mut resolved, encryption::SOURCE_KEY_HEADERS)?;
         let (etag, modified) = (fields::etag(&resolved), resolved.data.modified);
         if let Some((_, header)) =
             conditions::failed_read_condition(call, "x-amz-copy-source-", &etag, modified)
         {
             return Err(S3Error::precondition_of(&header));
         }
-        Ok(Self { bucket, by_version, resolved, key })
+        Ok(Self { bucket, by_version, resolved })
     }
 
     /// Rejects a copy of more `bytes` than one request may store, and a source of unknown size.

@@ -1,23 +1,28 @@
-//! Creates, seals and unseals the data keys of encrypted objects.
+//! The encryption that a request's headers select, and the headers that describe it.
 
 use crate::{
     http::headers,
     objects::{
-        encryption::{DataKey, DecryptionKey, PlaintextSource},
+        encryption::{CustomerKey, ObjectKey, OpenKey},
+        error::Error,
+        readable_data::decrypted,
         reader::ResolvedObject,
+        write::VersionDraft,
     },
     s3::{bucket_lookup::S3Bucket, call::S3Call, error::Result},
 };
-use client::{Encryption, KeyHolder};
+use client::{Encryption, KeyHolder, KeyId};
 use http::HeaderMap;
 use s3::{
     Code,
-    object::encryption::{self, ALGORITHM, CUSTOMER_KEY_HEADERS, SSE_S3_HEADER},
+    object::encryption::{
+        self, ALGORITHM, BUCKET_KEY_HEADER, CUSTOMER_KEY_HEADERS, KMS_ALGORITHM, KMS_KEY_HEADER,
+        ManagedEncryption, SSE_S3_HEADER,
+    },
 };
-use transport::SealingKey;
 
-fn parse_customer_key(call: &S3Call, header_names: [&str; 3]) -> Result<Option<[u8; 32]>> {
-    Ok(encryption::customer_key(&call.headers, header_names, call.is_secure())?)
+fn parse_customer_key(call: &S3Call, header_names: [&str; 3]) -> Result<Option<CustomerKey>> {
+    Ok(encryption::customer_key(&call.headers, header_names, call.is_secure())?.map(CustomerKey))
 }
 
 /// Whether the data key is sealed with a customer key (SSE-C).
@@ -25,94 +30,103 @@ pub fn uses_customer_key(sealed: Option<&Encryption>) -> bool {
     sealed.is_some_and(|sealed| sealed.by == KeyHolder::Customer)
 }
 
-/// Creates a data key for a new object, and its sealed form. `None` if the object is not encrypted.
-pub async fn create(call: &S3Call, bucket: &S3Bucket) -> Result<Option<(DataKey, Encryption)>> {
-    let key = DataKey::random(&call.gateway.env);
-    let Some(sealed) = seal(call, bucket, &key).await? else { return Ok(None) };
-    Ok(Some((key.for_customer(parse_customer_key(call, CUSTOMER_KEY_HEADERS)?), sealed)))
-}
-
-/// Seals a new object's data key as the request or the bucket's default specifies. `None` if the object is
-/// not encrypted.
-pub async fn seal(call: &S3Call, bucket: &S3Bucket, key: &DataKey) -> Result<Option<Encryption>> {
-    let by_cluster = encryption::requests_sse_s3(&call.headers)?;
-    match parse_customer_key(call, CUSTOMER_KEY_HEADERS)? {
-        Some(_) if bucket.settings.blocks_customer_keys() => {
+/// The key for a new object, as the request or the bucket's default specifies. `None` if the object is not encrypted.
+pub async fn choose(call: &S3Call, bucket: &S3Bucket) -> Result<Option<ObjectKey>> {
+    let (gateway, settings) = (&call.gateway, &bucket.settings);
+    let requested = ManagedEncryption::from_headers(&call.headers, bucket.account())?;
+    if let Some(key) = parse_customer_key(call, CUSTOMER_KEY_HEADERS)? {
+        if settings.blocks_customer_keys() {
             let text =
                 "The bucket's encryption configuration blocks customer-provided keys (SSE-C).";
-            Err(Code::AccessDenied.because(text).into())
+            return Err(Code::AccessDenied.because(text).into());
         }
-        Some(customer_key) => Ok(Some(key.seal(
-            KeyHolder::Customer,
-            &SealingKey::new(customer_key),
-            &call.gateway.env,
-        ))),
-        None if by_cluster || bucket.settings.encrypts_by_default() => {
-            Ok(Some(key.seal_with_master_key(&call.gateway).await?))
-        }
-        None => Ok(None),
+        return Ok(Some(Box::pin(gateway.sse_c_key(key)).await?));
     }
+    let kms_key = match requested {
+        None if !settings.encrypts_by_default() => return Ok(None),
+        None => settings.default_kms_key(),
+        Some(ManagedEncryption::S3) => None,
+        Some(ManagedEncryption::Kms(name)) => {
+            Some(name.or(settings.default_kms_key()).ok_or_else(encryption::no_kms_key)?)
+        }
+    };
+    let key = Box::pin(gateway.managed_key(bucket.account(), kms_key)).await?;
+    if let Some(name) = kms_key {
+        let record = Box::pin(gateway.kms_key(bucket.account(), name)).await?;
+        encryption::check_bucket_key(&record, encryption::bucket_key(&call.headers)?)?;
+    }
+    Ok(Some(key))
 }
 
-/// Unseals the data key of an object or upload. `header_names` are the headers that carry the SSE-C key.
-pub async fn open(
+/// Verifies the SSE-C headers with `header_names` against an object or upload. Returns its data key if it has SSE-C.
+pub fn open_sse_c(
     call: &S3Call,
     sealed: Option<&Encryption>,
     header_names: [&str; 3],
-) -> Result<Option<DataKey>> {
-    let reject = |text: &'static str| Err(Code::InvalidRequest.because(text).into());
-    match (sealed, parse_customer_key(call, header_names)?) {
-        (None, None) => Ok(None),
-        (Some(sealed), None) => {
-            Ok(Some(DataKey::open_with_master_key(&call.gateway, sealed).await?))
+) -> Result<Option<OpenKey>> {
+    let sealed = sealed.filter(|sealed| sealed.by == KeyHolder::Customer);
+    let text = match (sealed, parse_customer_key(call, header_names)?) {
+        (None, None) => return Ok(None),
+        (Some(sealed), Some(customer_key)) => match customer_key.open(sealed) {
+            Some(key) => return Ok(Some(key)),
+            None => "The customer-provided key is not the one that the object was encrypted with.",
+        },
+        (Some(_), None) => return Err(Error::NeedsKey.into()),
+        (None, Some(_)) => {
+            "The object is not encrypted with a customer-provided key. Remove the SSE-C headers."
         }
-        (Some(sealed), Some(customer_key)) if sealed.by == KeyHolder::Customer => {
-            match DataKey::open(sealed, &SealingKey::new(customer_key)) {
-                None => reject(
-                    "The customer-provided key is not the one that the object was encrypted \
-                 with.",
-                ),
-                Some(key) => Ok(Some(key.for_customer(Some(customer_key)))),
-            }
-        }
-        (_, Some(_)) => reject(
-            "The object is not encrypted with a customer-provided key. Remove the SSE-C \
-         headers.",
-        ),
-    }
+    };
+    Err(Code::InvalidRequest.because(text).into())
 }
 
-/// Unseals an object's data key, and makes `resolved` yield plaintext.
-pub async fn enable_decryption(
+/// Verifies the SSE-C headers, and makes `resolved` yield plaintext. The reader has already opened any other key.
+pub fn decrypt_sse_c(
     call: &S3Call,
     resolved: &mut ResolvedObject,
     header_names: [&str; 3],
-) -> Result<Option<DataKey>> {
-    let key = open(call, resolved.object.encryption.as_ref(), header_names).await?;
-    if let (Some(key), Some(opened)) = (&key, &resolved.opened) {
-        let plaintext = Box::new(PlaintextSource(opened.clone(), DecryptionKey::Open(key.clone())));
+) -> Result<()> {
+    let key = open_sse_c(call, resolved.object.encryption.as_ref(), header_names)?;
+    if let (Some(key), Some(opened)) = (key, &resolved.opened) {
         resolved.data.source = Some(call.gateway.with_reservation(
             &resolved.full_name.account,
             &resolved.object.entry,
-            plaintext,
+            decrypted(opened, key.data),
         ));
     }
-    Ok(key)
+    Ok(())
 }
 
-/// The response headers that describe an object's encryption. The request's key must have been verified.
-pub fn response_headers(call: &S3Call, sealed: Option<&Encryption>) -> HeaderMap {
+/// The response headers that describe an object's encryption. The request's SSE-C key must have been verified.
+pub async fn response_headers(call: &S3Call, sealed: Option<&Encryption>) -> Result<HeaderMap> {
+    describe(call, sealed.map(KeyId::of)).await
+}
+
+/// The response headers that describe a new version's encryption.
+pub async fn draft_headers(call: &S3Call, draft: &VersionDraft) -> Result<HeaderMap> {
+    describe(call, draft.key.as_ref().map(|key| key.wrapping.id())).await
+}
+
+async fn describe(call: &S3Call, id: Option<KeyId>) -> Result<HeaderMap> {
     let mut response = headers::for_object();
-    match sealed.map(|sealed| sealed.by) {
-        Some(KeyHolder::Cluster) => headers::set(&mut response, SSE_S3_HEADER, ALGORITHM),
-        Some(KeyHolder::Customer) => {
+    match id {
+        Some(KeyId::Customer | KeyId::Legacy(KeyHolder::Customer)) => {
             let [algorithm, _, md5] = CUSTOMER_KEY_HEADERS;
             headers::set(&mut response, algorithm, ALGORITHM);
             if let Some(sent) = call.headers.get(md5) {
                 response.insert(md5, sent.clone());
             }
         }
+        Some(id @ KeyId::Kms { .. }) => {
+            headers::set(&mut response, SSE_S3_HEADER, KMS_ALGORITHM);
+            if let Some(key) = Box::pin(call.gateway.kms_key_of(id)).await? {
+                headers::set(&mut response, KMS_KEY_HEADER, &key.name);
+                if key.vault.is_some() {
+                    headers::set(&mut response, BUCKET_KEY_HEADER, "true");
+                }
+            }
+        }
+        Some(_) => headers::set(&mut response, SSE_S3_HEADER, ALGORITHM),
         None => {}
     }
-    response
+    Ok(response)
 }

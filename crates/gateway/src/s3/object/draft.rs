@@ -9,18 +9,18 @@ use crate::{
         object::{data_keys, metadata, write_context},
     },
 };
-use client::{ChecksumAlgorithm, PolicyName, Protection};
+use client::{ChecksumAlgorithm, PolicyName};
 use s3::object::{condition, lock};
 
 /// Parses a request's headers into a new version's attributes.
 pub async fn from_request(call: &S3Call, bucket: &S3Bucket) -> Result<VersionDraft> {
-    let (key, encryption) = data_keys::create(call, bucket).await?.unzip();
+    let key = data_keys::choose(call, bucket).await?;
     Ok(VersionDraft {
         description: metadata::read(&call.headers)?,
         delete_at: None,
         lock: lock::from_headers(&call.headers, &bucket.container, call.now())?,
         key,
-        protection: Protection { encryption, ..call.owner_and_acl(bucket).await? },
+        protection: call.owner_and_acl(bucket).await?,
         policy: policy(call).await?,
         context: write_context::from_request(call, bucket, condition::for_write(&call.headers)?),
     })

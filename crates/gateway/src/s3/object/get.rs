@@ -61,7 +61,7 @@ pub async fn get(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     let (_, mut resolved) =
         call.resolve_object(bucket, call.action(), call.key()?, call.which()?, options).await?;
     let part = part(&resolved, number).await?;
-    data_keys::enable_decryption(call, &mut resolved, encryption::CUSTOMER_KEY_HEADERS).await?;
+    data_keys::decrypt_sse_c(call, &mut resolved, encryption::CUSTOMER_KEY_HEADERS)?;
 
     let etag = fields::etag(&resolved);
     let mut headers = object_headers(call, bucket, &resolved, &etag).await?;
@@ -130,7 +130,7 @@ async fn object_headers(
     etag: &str,
 ) -> Result<HeaderMap> {
     let object = &resolved.object;
-    let mut headers = data_keys::response_headers(call, object.encryption.as_ref());
+    let mut headers = data_keys::response_headers(call, object.encryption.as_ref()).await?;
     metadata::write_headers(&mut headers, &object.description);
     headers::set(&mut headers, "etag", &fields::quoted(etag));
     let modified = time::http(time::seconds(resolved.data.modified)).to_string();

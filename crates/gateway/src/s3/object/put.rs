@@ -34,7 +34,7 @@ pub async fn store(call: &S3Call, bucket: &S3Bucket, incoming: IncomingData) -> 
     let address = bucket.address(key, Which::Current);
     conditions::check_early(&access, address, &draft.context).await?;
 
-    let mut headers = data_keys::response_headers(call, draft.protection.encryption.as_ref());
+    let mut headers = data_keys::draft_headers(call, &draft).await?;
     let tags = &draft.description.tags.clone();
     let stored =
         write::write(&access, &bucket.container, address, draft, (source, length), verify).await?;
