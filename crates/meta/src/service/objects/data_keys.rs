@@ -1,0 +1,209 @@
+//! The `DataKeys` service: the keys with which native clients encrypt and decrypt.
+//!
+//! Sealed keys come from the store and never from the request, so a reader gets only the keys of objects that it may
+//! read. A writer can store a sealed key under another name: any key of its account, or any legacy key.
+
+use crate::{
+    consensus::partition::{Partition, RequestError},
+    service::{
+        Services, auth::caller::check_kms, error_status, feature_level_error, parse_container,
+        read_failed,
+    },
+};
+use cipher::{DataKey, KeyId, StreamId, StreamKey, WrappingKey};
+use model::{
+    AccountName, ContainerId, DocumentKind, Encryption, Error, ErrorKind, KeyHolder, KmsKey,
+    KmsKeyRef, ObjectName, Subject, UploadId, iam::AccountNumber, level,
+};
+use proto::{
+    convert::{lookup_from, part_number},
+    v1::{self, data_keys_server::DataKeys},
+};
+use s3::{object::encryption::kms_key_name, settings::BucketSettings};
+use state::read;
+use tonic::{Extensions, Request, Response, Status};
+
+const DECRYPT: &str = "kms:Decrypt";
+const GENERATE: &str = "kms:GenerateDataKey";
+
+#[tonic::async_trait]
+impl DataKeys for Services {
+    async fn get_data_key(
+        &self,
+        request: Request<v1::LocateRequest>,
+    ) -> Result<Response<v1::DataKey>, Status> {
+        let (_, caller, message) = request.into_parts();
+        self.key_of_version(&caller, message).await.map(Response::new).map_err(error_status)
+    }
+
+    async fn generate_data_key(
+        &self,
+        request: Request<v1::GenerateDataKeyRequest>,
+    ) -> Result<Response<v1::StreamKey>, Status> {
+        let (_, caller, message) = request.into_parts();
+        let StreamKey { sealed, salt, key } =
+            self.new_stream_key(&caller, message).await.map_err(error_status)?;
+        Ok(Response::new(v1::StreamKey {
+            sealed: Some(sealed.into()),
+            salt: salt.into(),
+            key: key.into(),
+        }))
+    }
+}
+
+impl Services {
+    /// Returns the up-to-date replica of a container's partition, on the directory's leader.
+    async fn caught_up_partition(
+        &self,
+        container: &ContainerId,
+    ) -> Result<&Partition, RequestError> {
+        self.node.directory().check_is_leader()?;
+        let partition = self.node.partition_for_container(container)?;
+        // No command was proposed, so the error must not be *indeterminate*.
+        self.node.catch_up(partition).await.map_err(|error| Error::unavailable(error.message))?;
+        Ok(partition)
+    }
+
+    async fn key_of_version(
+        &self,
+        caller: &Extensions,
+        message: v1::LocateRequest,
+    ) -> Result<v1::DataKey, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let (name, lookup) = (message.object.parse()?, lookup_from(&message)?);
+        let partition = self.caught_up_partition(&container).await?;
+        let object = read::show_object(&*partition.local_view(), &container, &name, lookup);
+        let Some(sealed) = object.map_err(read_failed)?.encryption else {
+            return Ok(v1::DataKey::default());
+        };
+        let key = self.open_data_key(caller, DECRYPT, &sealed).await?;
+        Ok(v1::DataKey { key: key.reveal().to_vec(), sealed: Some(sealed.into()) })
+    }
+
+    async fn new_stream_key(
+        &self,
+        caller: &Extensions,
+        message: v1::GenerateDataKeyRequest,
+    ) -> Result<StreamKey, RequestError> {
+        let (account, _, container) = parse_container(&message.account, &message.container)?;
+        let name: ObjectName = message.object.parse()?;
+        let partition = self.caught_up_partition(&container).await?;
+        let (needed, level) = (level::AUTHENTICATED_ENCRYPTION, partition.feature_level());
+        if level < needed {
+            return Err(feature_level_error(needed, level).into());
+        }
+        if let Some(upload) = &message.upload {
+            let (upload, part) =
+                (UploadId::try_from(&upload[..])?, part_number(message.part_number)?);
+            let page = read::list_parts(&*partition.local_view(), &container, &name, &upload, 0, 0);
+            // A stream key of the legacy format is the data key, and would open the other parts.
+            let sealed = page
+                .map_err(read_failed)?
+                .upload
+                .protection
+                .encryption
+                .filter(|sealed| cipher::is_authenticated(Some(sealed)))
+                .ok_or_else(|| {
+                    Error::invalid(format!("upload {upload} does not use authenticated encryption"))
+                })?;
+            let key = self.open_data_key(caller, GENERATE, &sealed).await?;
+            return Ok(StreamKey::derive(
+                &key,
+                StreamId { part, salt: self.node.seams.random_bytes() },
+            ));
+        }
+        let kms_key = match &message.kms_key {
+            Some(id) => Some(
+                kms_key_name(id, &account)
+                    .map_err(|error| Error::invalid(error.message))?
+                    .to_owned(),
+            ),
+            None => default_kms_key(&*partition.local_view(), &container)?,
+        };
+        let number = AccountNumber::of(&account).get();
+        let id = match kms_key {
+            Some(name) => {
+                let key =
+                    self.usable_kms_key(caller, GENERATE, &account, KmsKeyRef::Name(name)).await?;
+                KeyId::Kms {
+                    account: number,
+                    number: key.number,
+                    version: key.versions.len() as u32,
+                }
+            }
+            None => KeyId::Account(number),
+        };
+        let wrapping_key = WrappingKey::new(id, *self.master_key().await?.reveal());
+        Ok(StreamKey::derive(
+            &wrapping_key.generate(self.node.seams.random_bytes()),
+            StreamId::default(),
+        ))
+    }
+
+    async fn open_data_key(
+        &self,
+        caller: &Extensions,
+        action: &'static str,
+        sealed: &Encryption,
+    ) -> Result<DataKey, RequestError> {
+        if sealed.by == KeyHolder::Customer {
+            return Err(Error::invalid(
+                "the object is encrypted with a customer's key (SSE-C): use S3, with that key",
+            )
+            .into());
+        }
+        let lost = || {
+            let message = "the cluster cannot open the object's key: its master key or KMS key was lost in a reset or a restore";
+            Error::new(ErrorKind::Conflict, Subject::Request, message)
+        };
+        let id = KeyId::of(sealed);
+        if let KeyId::Kms { account, number, .. } = id {
+            let account = AccountNumber::new(account).ok_or_else(lost)?;
+            let account =
+                read::account_of(&*self.node.directory().linearizable_view().await?, account);
+            let account = account.map_err(read_failed)?.ok_or_else(lost)?;
+            self.usable_kms_key(caller, action, &account, KmsKeyRef::Number(number)).await?;
+        }
+        Ok(WrappingKey::new(id, *self.master_key().await?.reveal())
+            .open(sealed)
+            .ok_or_else(lost)?)
+    }
+
+    /// Returns a KMS key if it is built in and enabled, and the caller may use it.
+    async fn usable_kms_key(
+        &self,
+        caller: &Extensions,
+        action: &'static str,
+        account: &AccountName,
+        wanted: KmsKeyRef,
+    ) -> Result<KmsKey, RequestError> {
+        let key = read::find_kms_key(
+            &*self.node.directory().linearizable_view().await?,
+            account,
+            &wanted,
+        );
+        let key = key.map_err(read_failed)?.ok_or_else(|| {
+            Error::invalid(format!("account {account} has no such KMS key: see `cairn kms list`"))
+        })?;
+        check_kms(caller, action, account, &key.name)?;
+        let (kind, problem) = match (key.enabled, &key.vault) {
+            (true, None) => return Ok(key),
+            (false, _) => (ErrorKind::Denied, "is disabled"),
+            (true, Some(_)) => {
+                (ErrorKind::Invalid, "is in Vault, which only gateways reach: use S3 or Swift")
+            }
+        };
+        Err(Error::new(kind, Subject::Request, format!("KMS key {account}:{} {problem}", key.name))
+            .into())
+    }
+}
+
+fn default_kms_key(
+    view: &dyn kvstore::Read,
+    container: &ContainerId,
+) -> Result<Option<String>, RequestError> {
+    let (kind, mut settings) = (DocumentKind::Encryption, BucketSettings::default());
+    let stored = read::bucket_configuration(view, container, kind).map_err(read_failed)?;
+    settings.load(kind, stored.as_ref().map(|(_, document)| &document[..]));
+    Ok(settings.default_kms_key().map(str::to_owned))
+}
