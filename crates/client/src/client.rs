@@ -193,6 +193,8 @@ impl ClientBuilder {
     }
 
     /// Sets the source of random bytes. Defaults to the system's.
+    ///
+    /// The source also supplies data keys and salts, so outside tests it must be cryptographically secure.
     pub fn random(mut self, fill: Arc<FillRandom>) -> Self {
         self.random = RandomSource(fill);
         self

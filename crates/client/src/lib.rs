@@ -72,7 +72,7 @@
 //! | 9 | inline storage of small objects; below this level they are written as chunks |
 //! | 10 | [`Cluster::set_worker`], `drain_volumes`, `pause_volume`, `allow_garbage` |
 //! | 11 | membership changes, single-use tokens, backups, volume classes |
-//! | 12 | [`Cluster::set_goal`]; [`Client::change_policy`], [`AccessKeys::set_secret_key`]; events for `touch_object` and `touch_container`, which send none below this level |
+//! | 12 | [`Iam`], [`PutObject::encrypt`], [`Cluster::set_goal`], [`Client::change_policy`], [`AccessKeys::set_secret_key`]; events for `touch_object` and `touch_container`, which send none below this level |
 //!
 //! Reads of [`Which::Null`] and with [`ShowObject::markers`] need only servers that support feature level 2.
 //!
@@ -93,6 +93,13 @@
 //! # Ok(())
 //! # }
 //! ```
+//!
+//! # Encryption
+//!
+//! The library decrypts the objects that it reads, and encrypts with [`PutObject::encrypt`], [`PutObject::kms_key`] or
+//! a container's default encryption. The metadata nodes supply the keys, except those of customers (SSE-C) and of
+//! Vault. Sizes, ranges and MD5s refer to the plaintext; BLAKE3 hashes and chunk maps to the stored bytes. An encrypted
+//! object cannot be appended to or truncated.
 //!
 //! # Small objects
 //!
@@ -174,6 +181,7 @@ mod write;
 pub use admin::{
     access_key::AccessKeys,
     cluster::{Cluster, LostObject, NodeReport, problems},
+    iam::Iam,
     job::Jobs,
     level::Levels,
     members::{OneTimeToken, Welcome},
@@ -203,6 +211,7 @@ pub use api::{
     snapshot::{Snapshot, SnapshotContainer},
     truncate::{TruncateObject, Truncated},
 };
+pub use cipher::{DataKey, KeyId, WrappingKey};
 pub use client::{Client, ClientBuilder};
 pub use compat::{
     delete::{DeleteObject, Deleted},
@@ -240,15 +249,16 @@ pub use model::{
     ClusterMap, Condition, Container, ContainerEntry, ContainerId, ContainerLock, ContainerName,
     ContentId, DefaultRetention, Description, DescriptionChanges, DocumentKind, Documents,
     Encryption, ErrorKind, Event, EventId, EventKind, Extent, Failures, Frozen, Garbage, Grant,
-    Grantee, Hash, Header, Headers, Job, JobCounts, JobId, JobKind, JobStep, KeyHolder, ListedName,
-    Listing, Liveness, Location, Lock, LockMode, Lookup, MAX_ACCESS_KEYS, MAX_CONDITIONS,
-    MAX_DOCUMENT_BYTES, MAX_GRANTS, MAX_PARTS, Member, MemberReport, MembersReport, Metachunk,
-    Method, Node, NodeId, Notes, Object, ObjectEntry, ObjectName, Part, Partition, PartitionId,
-    PartitionTable, PartsPage, Pass, Period, Permission, Policy, PolicyName, Precondition,
-    Properties, Protection, Remains, Removal, Retention, Revision, Role, Rules, SYSTEM_ACCOUNT,
-    Sealed, SecretKey, Slot, SmallObjects, SmallPlace, Subject, Tags, TokenKind, TraceId, Upload,
-    UploadId, UploadsPage, UploadsQuery, User, UserKey, UserName, Version, VersionId, Versioning,
-    Via, Volume, VolumeId, Which, Worker, WorkerChange, WorkerId, WorkerSetting, WriteId,
+    Grantee, Hash, Header, Headers, Job, JobCounts, JobId, JobKind, JobStep, KeyHolder, KmsKey,
+    KmsKeyRef, ListedName, Listing, Liveness, Location, Lock, LockMode, Lookup, MAX_ACCESS_KEYS,
+    MAX_CONDITIONS, MAX_DOCUMENT_BYTES, MAX_GRANTS, MAX_PARTS, Member, MemberReport, MembersReport,
+    Metachunk, Method, Node, NodeId, Notes, Object, ObjectEntry, ObjectName, Part, Partition,
+    PartitionId, PartitionTable, PartsPage, Pass, Period, Permission, Policy, PolicyName,
+    Precondition, Properties, Protection, Remains, Removal, Retention, Revision, Role, Rules,
+    SYSTEM_ACCOUNT, Sealed, SecretKey, Slot, SmallObjects, SmallPlace, Subject, Tags, TokenKind,
+    TraceId, Upload, UploadId, UploadsPage, UploadsQuery, User, UserKey, UserName, Version,
+    VersionId, Versioning, Via, Volume, VolumeId, Which, Worker, WorkerChange, WorkerId,
+    WorkerSetting, WriteId, iam,
 };
 pub use multimd5::Hashers;
 pub use transport::{

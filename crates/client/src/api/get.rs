@@ -1,5 +1,7 @@
 //! Reading an object: locate, then stream.
 
+mod decrypt;
+
 use crate::{
     ByteRange, Damages, Download, Error,
     builder::{awaitable, names_revision},
@@ -7,7 +9,8 @@ use crate::{
     read::{
         locate::{LocateMode, LocatedRevision, locate_revision},
         open::start_download,
-        parts::{LocatedParts, PartPager, PartQuery},
+        parts::{PartPager, PartQuery},
+        reader::replaced_error,
         small_reader::SmallRead,
         version::error_for_caller,
     },
@@ -15,12 +18,17 @@ use crate::{
     timings::{StageTimer, Timings},
 };
 use boxed::boxed;
+use cipher::DataKey;
+use decrypt::Decryption;
 use futures::{
-    StreamExt, TryStreamExt,
+    StreamExt,
     stream::{self, BoxStream},
 };
 use model::{Object, ObjectName, Part, Subject, Which};
 use std::{ops::Range, sync::Arc};
+
+/// How often a read starts over because the version was replaced before its key arrived.
+const MAX_KEY_ATTEMPTS: usize = 8;
 
 /// Returns an object's metadata and a stream of its data when awaited.
 #[must_use = "nothing happens until it is awaited"]
@@ -51,8 +59,8 @@ impl GetObject {
         self
     }
 
-    /// Returns an encrypted object's ciphertext, for callers that handle [`Object::encryption`]. Without this
-    /// option, reading an encrypted object fails with [`Error::Invalid`].
+    /// Returns an encrypted object's ciphertext, for callers that handle [`Object::encryption`]. Sizes and
+    /// ranges then refer to the stored bytes. Without this option, the library decrypts the object.
     pub fn cipher_text(mut self) -> Self {
         self.cipher_text = true;
         self
@@ -68,10 +76,28 @@ impl GetObject {
     /// ranges. Ranges that were already added are ignored.
     ///
     /// # Errors
-    /// The same as when awaiting the builder.
+    /// The same as when awaiting the builder, except that an unavailable data key fails only the reads.
     #[boxed]
     pub async fn open(mut self) -> Result<OpenObject, Error> {
         let timer = StageTimer::start(self.timings.take());
+        let mut opened = self.locate(timer).await?;
+        // A gateway, which sets a protocol's rules, opens the key by itself.
+        if opened.decryption.is_some() && self.handle.rules.is_none() {
+            Box::pin(self.attach_key(&mut opened)).await.ok();
+        }
+        Ok(opened)
+    }
+
+    async fn run(mut self) -> Result<Download, Error> {
+        let timer = StageTimer::start(self.timings.take());
+        let mut opened = self.locate(timer).await?;
+        if opened.decryption.is_some() {
+            Box::pin(self.attach_key(&mut opened)).await?;
+        }
+        opened.read(self.ranges)
+    }
+
+    async fn locate(&self, timer: StageTimer) -> Result<OpenObject, Error> {
         let located = Arc::new(
             locate_revision(&self.handle, &self.object, self.which, LocateMode::Data).await?,
         );
@@ -83,13 +109,22 @@ impl GetObject {
             )));
         }
         timer.record_since_start(|s| &mut s.resolve);
-        let Self { client, handle, which, cipher_text, .. } = self;
-        Ok(OpenObject { client, handle, which, located, timer, cipher_text, checks_hash: true })
+        let (client, handle, which) = (self.client.clone(), self.handle.clone(), self.which);
+        let decryption = Decryption::of(&located).filter(|_| !self.cipher_text);
+        Ok(OpenObject { client, handle, which, located, timer, decryption, checks_hash: true })
     }
 
-    async fn run(mut self) -> Result<Download, Error> {
-        let ranges = std::mem::take(&mut self.ranges);
-        self.open().await?.read(ranges)
+    /// Fetches the data key. If the version was replaced since it was located, `opened` becomes its successor.
+    async fn attach_key(&self, opened: &mut OpenObject) -> Result<(), Error> {
+        for _ in 0..MAX_KEY_ATTEMPTS {
+            let Some(decryption) = &opened.decryption else { return Ok(()) };
+            decryption.check_key()?;
+            if opened.data_key(decryption).await?.is_some() {
+                return Ok(());
+            }
+            *opened = self.locate(opened.timer.clone()).await?;
+        }
+        Err(replaced_error())
     }
 }
 
@@ -101,7 +136,8 @@ pub struct OpenObject {
     which: Which,
     located: Arc<LocatedRevision>,
     timer: StageTimer,
-    cipher_text: bool,
+    /// Set if the version is encrypted, and the caller reads its plaintext.
+    decryption: Option<Decryption>,
     checks_hash: bool,
 }
 
@@ -109,7 +145,16 @@ impl OpenObject {
     /// The object, with its properties. Small and multipart objects have no extents here; use
     /// [`Client::place_of_object`](crate::Client::place_of_object) for their chunks.
     pub fn object(&self) -> &Object {
-        &self.located.object
+        self.decryption.as_ref().map_or(&self.located.object, |decryption| &*decryption.object)
+    }
+
+    /// Decrypts with a key that the caller has opened. By default, the key comes from the metadata nodes.
+    #[must_use]
+    pub fn with_key(mut self, key: DataKey) -> Self {
+        if let Some(decryption) = &mut self.decryption {
+            decryption.key = Arc::new(key.into());
+        }
+        self
     }
 
     /// Streams the parts that overlap a byte range, each with its offset in the object. Only multipart objects have
@@ -119,11 +164,8 @@ impl OpenObject {
         let Some(parts) = PartPager::of(&self.handle, entry) else {
             return stream::empty().boxed();
         };
-        let parts_with_offsets = |page: LocatedParts| {
-            stream::iter(page.parts).map(|located| Ok((located.offset, located.part)))
-        };
-        let pages = parts.without_chunk_maps().pages(range.start..range.end.min(entry.size));
-        pages.map_ok(parts_with_offsets).try_flatten().boxed()
+        let (opened, range) = (self.clone(), range.start..range.end.min(entry.size));
+        self.locate_parts(parts, range).map(move |located| opened.visible_part(located?)).boxed()
     }
 
     /// Returns the nth part and its offset in the object. `n` counts from 1, regardless of the part numbers that the
@@ -144,7 +186,7 @@ impl OpenObject {
             Ok(page) => page,
             Err(error) => return Err(error_for_caller(&self.handle, name, self.which, error).await),
         };
-        Ok(page.parts.into_iter().next().map(|located| (located.offset, located.part)))
+        page.parts.into_iter().next().map(|located| self.visible_part(located)).transpose()
     }
 
     /// Verifies a whole object as a range is verified: by the checksums of its blocks, without its BLAKE3. Small
@@ -157,15 +199,12 @@ impl OpenObject {
     /// Starts reading the ranges in order. Without ranges, reads the whole object.
     ///
     /// # Errors
-    /// The errors of [`ByteRange::resolve`]; [`Error::Corrupt`] if the metadata is inconsistent.
+    /// The errors of [`ByteRange::resolve`]; [`Error::Corrupt`] if the metadata is inconsistent;
+    /// [`Error::Invalid`] if the object needs a customer's key.
     pub fn read(
         &self,
         ranges: impl IntoIterator<Item = impl Into<ByteRange>>,
     ) -> Result<Download, Error> {
-        if self.object().encryption.is_some() && !self.cipher_text {
-            let name = &self.object().entry.name;
-            return Err(Error::invalid(format!("{name} is encrypted: read it through a gateway")));
-        }
         let size = self.object().entry.size;
         let mut resolved = Vec::new();
         for range in ranges {
@@ -174,25 +213,24 @@ impl OpenObject {
         if resolved.is_empty() {
             resolved.push(0..size);
         }
-        let LocatedRevision { object, volumes, small } = &*self.located;
-        let download = match small {
-            Some(_) => self.read_small(resolved),
-            None => start_download(
-                &self.client,
-                self.handle.clone(),
-                self.which,
-                object.clone(),
-                volumes.clone(),
-                resolved,
-                self.checks_hash,
-            )?,
+        let download = match &self.decryption {
+            Some(decryption) => self.read_plaintext(decryption, resolved)?,
+            None => self.read_stored(resolved, Damages::default())?,
         };
         Ok(download.with_timer(self.timer.clone()))
     }
 
-    fn read_small(&self, ranges: Vec<Range<u64>>) -> Download {
+    fn read_stored(&self, ranges: Vec<Range<u64>>, damages: Damages) -> Result<Download, Error> {
+        let LocatedRevision { object, volumes, small, .. } = &*self.located;
+        if small.is_some() {
+            return Ok(self.read_small(ranges, damages));
+        }
+        let (handle, version) = (self.handle.clone(), (object.clone(), volumes.clone()));
+        start_download(&self.client, handle, self.which, version, ranges, self.checks_hash, damages)
+    }
+
+    fn read_small(&self, ranges: Vec<Range<u64>>, damages: Damages) -> Download {
         let Self { client, handle, which, located, .. } = self.clone();
-        let damages = Damages::default();
         let (read_damages, length) =
             (damages.clone(), ranges.iter().map(|r| r.end - r.start).sum());
         let data = Box::pin(async move {

@@ -111,7 +111,7 @@ impl HeadObject {
 
     /// Whether enough chunks are present. `None` if chunks are missing that the object may no longer need.
     async fn check_chunks(&self) -> Result<Option<bool>, Error> {
-        let LocatedRevision { object, volumes, small } =
+        let LocatedRevision { object, volumes, small, .. } =
             locate_revision(&self.handle, &self.object, self.which, LocateMode::ChunkStates)
                 .await?;
         if object.entry.marker {

@@ -208,7 +208,7 @@ impl LinkObject {
             model::check_properties(properties)?;
         }
         let located = self.locate_source(LocateMode::Data).await?;
-        let LocatedRevision { object, volumes, small } = &located;
+        let LocatedRevision { object, volumes, small, .. } = &located;
         if object.entry.marker {
             return Err(delete_marker_error(object));
         }
@@ -248,6 +248,11 @@ impl LinkObject {
         let protection = self.options.protection.get_or_insert_with(inherited);
         if protection.encryption.is_some() != source.encryption.is_some() {
             return Err(Error::invalid("a link cannot encrypt or decrypt: upload the data again"));
+        }
+        // The shared bytes begin with the source's sealed key, so its wrapping key would still open the link.
+        let keys = [protection.encryption.as_ref(), source.encryption.as_ref()];
+        if keys[0] != keys[1] && keys.into_iter().any(cipher::is_authenticated) {
+            return Err(Error::invalid("a link cannot change the key: upload the data again"));
         }
         Ok(())
     }

@@ -4,7 +4,7 @@ use crate::{
     ChunkState, Client, Error, VolumeRef,
     builder::{awaitable, names_revision},
     read::{
-        locate::{LocateMode, LocatedRevision, locate_own_chunks, locate_revision},
+        locate::{LocateMode, LocatedRevision, locate_revision},
         parts::{LocatedParts, PartPager},
         small::metachunk_ranges,
         version::report_states,
@@ -73,7 +73,7 @@ pub(crate) fn chunk_maps(
 /// An object and a list of its chunks.
 #[derive(Debug, Clone, Serialize)]
 pub struct Located {
-    /// The object with its chunk maps.
+    /// The object with its chunk maps. If the object is encrypted, they may cover more than its size.
     pub object: Object,
     /// Every position of every metachunk, in the order of the data.
     pub chunks: Vec<LocatedChunk>,
@@ -142,10 +142,10 @@ impl PlaceOfObject {
         let locate = self.locate;
         let mode =
             if locate.ask_servers { LocateMode::ChunkStates } else { LocateMode::LocationOnly };
-        let LocatedRevision { object, volumes, small } =
-            locate_revision(&locate.handle, &locate.object, self.which, mode).await?;
-        let Some(small) = small else {
-            let located = locate.list_own_chunks(object, volumes).await?;
+        let located = locate_revision(&locate.handle, &locate.object, self.which, mode).await?;
+        let clear_size = located.clear_size();
+        let LocatedRevision { mut object, volumes, small: Some(small), .. } = located else {
+            let located = locate.list_own_chunks(located).await?;
             return Ok(Placed { small: None, waited: None, pack_method: None, located });
         };
         let mut chunks = Vec::new();
@@ -157,6 +157,7 @@ impl PlaceOfObject {
         for chunk in &mut chunks {
             chunk.state = small.state(chunk.name.metachunk, chunk.name.position);
         }
+        object.entry.size = clear_size;
         Ok(Placed {
             small: Some(small.place),
             waited: small.unpacked_for,
@@ -178,15 +179,14 @@ impl LocateObject {
     }
 
     async fn run(self) -> Result<Located, Error> {
-        let (object, volumes) = locate_own_chunks(&self.handle, &self.object, self.which).await?;
-        self.list_own_chunks(object, volumes).await
+        let located =
+            locate_revision(&self.handle, &self.object, self.which, LocateMode::OwnChunks);
+        self.list_own_chunks(located.await?).await
     }
 
-    async fn list_own_chunks(
-        &self,
-        mut object: Object,
-        volumes: Vec<VolumeRef>,
-    ) -> Result<Located, Error> {
+    async fn list_own_chunks(&self, located: LocatedRevision) -> Result<Located, Error> {
+        let clear_size = located.clear_size();
+        let LocatedRevision { mut object, volumes, .. } = located;
         let mut pages = chunk_maps(&self.handle, &object, volumes);
         let (mut all_extents, mut chunks) = (Vec::new(), Vec::new());
         while let Some((extents, volumes)) = pages.try_next().await? {
@@ -201,6 +201,7 @@ impl LocateObject {
         if let Body::Extents(extents) = &mut object.body {
             *extents = all_extents;
         }
+        object.entry.size = clear_size;
         Ok(Located { object, chunks })
     }
 

@@ -12,10 +12,12 @@ use crate::{
     timings::Timings,
     write::{
         commit::CommitOptions,
+        encrypt::KeySource,
         finalize::{AtEndCallback, Ending, Uploaded},
         source::Source,
     },
 };
+use cipher::WrappingKey;
 use model::{
     ContentId, Description, Hash, Lock, ObjectName, PolicyName, Precondition, Properties,
     Protection, Version, VersionId,
@@ -44,9 +46,9 @@ pub struct Stored {
     pub size: u64,
     /// The version's size in bytes, which exceeds `size` after an append.
     pub total: u64,
-    /// The BLAKE3 of the uploaded data.
+    /// The BLAKE3 of the uploaded data as it is stored, which may be encrypted.
     pub hash: Hash,
-    /// The MD5 of the uploaded data in hexadecimal, if it was requested.
+    /// The MD5 of the uploaded data in hexadecimal, if it was requested or if the library encrypted the data.
     pub md5: Option<String>,
     /// The storage policy that was used.
     pub policy: PolicyName,
@@ -89,6 +91,7 @@ struct PutSettings {
     properties: Properties,
     policy: Option<PolicyName>,
     etag: Option<String>,
+    key_source: Option<KeySource>,
     md5: bool,
     autocreate: bool,
     check_first: bool,
@@ -117,6 +120,7 @@ impl PutObject {
             properties: Properties::new(),
             policy: None,
             etag: None,
+            key_source: None,
             md5,
             autocreate,
             check_first: false,
@@ -144,6 +148,26 @@ impl PutObject {
     /// caller has encrypted.
     pub fn protection(mut self, protection: Protection) -> Self {
         self.upload.options.protection = Some(protection);
+        self
+    }
+
+    /// Encrypts the object under the container's default key, or else under the account's key (SSE-S3). A user's
+    /// uploads to a container with default encryption are encrypted without this option. Needs feature level 12.
+    pub fn encrypt(mut self) -> Self {
+        self.upload.key_source.get_or_insert(KeySource::Cluster(None));
+        self
+    }
+
+    /// Encrypts the object under a built-in KMS key of the account (SSE-KMS). Needs feature level 12.
+    pub fn kms_key(mut self, name: impl Into<String>) -> Self {
+        self.upload.key_source = Some(KeySource::Cluster(Some(name.into())));
+        self
+    }
+
+    /// Encrypts the object with a new data key, sealed under a key that the caller holds. To read the object, pass
+    /// the result of [`WrappingKey::open`] to [`OpenObject::with_key`](crate::OpenObject::with_key).
+    pub fn encrypt_with(mut self, key: WrappingKey) -> Self {
+        self.upload.key_source = Some(KeySource::Caller(key));
         self
     }
 

@@ -1,7 +1,7 @@
 //! Truncates objects.
 
 use crate::{
-    Client, Error, Source, VolumeRef,
+    Client, Damages, Error, Source, VolumeRef,
     builder::awaitable,
     read::{
         locate::{LocateMode, LocatedRevision, locate_revision},
@@ -137,13 +137,14 @@ impl TruncateObject {
         if located.small.is_some() && will_truncate {
             located = locate(LocateMode::OwnChunks).await?;
         }
+        let before = located.clear_size();
         let LocatedRevision { object, volumes, .. } = located;
         let (entry, size) = (&object.entry, self.size);
         if entry.marker {
             let message = format!("version {} of {} is a delete marker", entry.version, entry.name);
             return Err(model::Error::not_found(Subject::Object, message).into());
         }
-        let (version, before) = (entry.version, entry.size);
+        let version = entry.version;
         if size > before {
             let message =
                 format!("{} has {before} bytes and cannot be truncated to {size}", entry.name);
@@ -249,10 +250,10 @@ impl TruncateObject {
             &self.client,
             handle,
             Which::Number(object.entry.version),
-            object.clone(),
-            volumes,
+            (object.clone(), volumes),
             vec![range],
             true,
+            Damages::default(),
         )?;
         let blob_write = BlobWrite {
             client: &self.client,

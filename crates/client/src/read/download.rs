@@ -5,7 +5,7 @@ use crate::{
 };
 use boxed::boxed;
 use bytes::{Bytes, BytesMut};
-use futures::{Stream, StreamExt, future::BoxFuture};
+use futures::{Stream, StreamExt, future::BoxFuture, stream::BoxStream};
 use model::Object;
 use parking_lot::Mutex;
 use std::{
@@ -39,12 +39,14 @@ enum DownloadFeed {
     /// A small object is read whole when the stream is first polled. The mutex is never locked: it only keeps the
     /// download `Sync`.
     Small { located: Arc<LocatedRevision>, data: Mutex<BoxFuture<'static, Result<Bytes, Error>>> },
+    /// Another download is decrypted.
+    Stream { object: Arc<Object>, data: Mutex<BoxStream<'static, Result<Bytes, Error>>> },
 }
 
 /// An object's data as a stream of bytes, with the object's metadata.
 ///
 /// The stream yields exactly the requested bytes or an error. A whole object is verified against its hash
-/// before the stream finishes. Dropping the stream cancels the read.
+/// before the stream finishes, unless its encryption authenticates every byte. Dropping the stream cancels the read.
 pub struct Download {
     feed: DownloadFeed,
     ranges: Vec<Range<u64>>,
@@ -89,6 +91,16 @@ impl Download {
         Self::with_feed(DownloadFeed::Small { located, data: Mutex::new(data) }, ranges, damages)
     }
 
+    /// Creates a download whose ranges come from a stream.
+    pub(crate) fn from_stream(
+        object: Arc<Object>,
+        ranges: Vec<Range<u64>>,
+        damages: Damages,
+        data: BoxStream<'static, Result<Bytes, Error>>,
+    ) -> Self {
+        Self::with_feed(DownloadFeed::Stream { object, data: Mutex::new(data) }, ranges, damages)
+    }
+
     fn with_feed(feed: DownloadFeed, ranges: Vec<Range<u64>>, damages: Damages) -> Self {
         let current = (Vec::new().into_iter(), None);
         let timer = StageTimer::start(None);
@@ -105,6 +117,7 @@ impl Download {
         match &self.feed {
             DownloadFeed::Task { object, .. } => object,
             DownloadFeed::Small { located, .. } => &located.object,
+            DownloadFeed::Stream { object, .. } => object,
         }
     }
 
@@ -185,6 +198,16 @@ impl Stream for Download {
             this.current.1 = None;
             let message = match &mut this.feed {
                 DownloadFeed::Task { messages, .. } => ready!(messages.poll_recv(cx)),
+                DownloadFeed::Stream { data, .. } => {
+                    match ready!(data.get_mut().poll_next_unpin(cx)) {
+                        Some(Ok(bytes)) => {
+                            this.timer.record_since_start(|s| &mut s.ttfb);
+                            return Poll::Ready(Some(Ok(bytes)));
+                        }
+                        Some(Err(error)) => Some(ReaderMessage::Failed(error)),
+                        None => Some(ReaderMessage::End),
+                    }
+                }
                 DownloadFeed::Small { data, .. } => {
                     match ready!(data.get_mut().as_mut().poll(cx)) {
                         Ok(bytes) => {

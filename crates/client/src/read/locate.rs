@@ -30,11 +30,13 @@ pub(crate) enum LocateMode {
 /// A revision's metadata, and the location of its data.
 #[derive(Clone)]
 pub(crate) struct LocatedRevision {
-    /// The metadata. It has no extents if the object is small or multipart.
+    /// The metadata. It has no extents if the object is small or multipart. Its size is that of the stored data.
     pub(crate) object: Object,
     pub(crate) volumes: Vec<VolumeRef>,
     /// The location of the data, if it is inline or packed.
     pub(crate) small: Option<SmallLocation>,
+    /// The stored bytes that encryption has added.
+    pub(crate) overhead: u64,
 }
 
 impl LocatedRevision {
@@ -45,10 +47,16 @@ impl LocatedRevision {
         let missing_object_error = || Error::internal("the locate response lacks the object");
         let (issued, seconds) = (response.capabilities, response.capability_seconds);
         Ok(Self {
+            overhead: response.overhead,
             object: response.object.ok_or_else(missing_object_error)?.try_into()?,
             volumes: volumes_with_capabilities(response.volumes, issued, seconds, sent_at),
             small: response.small.map(SmallLocation::from_message).transpose()?,
         })
+    }
+
+    /// The size that users see.
+    pub(crate) fn clear_size(&self) -> u64 {
+        self.object.entry.size.saturating_sub(self.overhead)
     }
 
     pub(crate) fn small_place(&self) -> Option<SmallPlace> {
@@ -56,7 +64,11 @@ impl LocatedRevision {
     }
 }
 
-fn base_request(handle: &ContainerHandle, object: &ObjectName, which: Which) -> v1::LocateRequest {
+pub(crate) fn base_request(
+    handle: &ContainerHandle,
+    object: &ObjectName,
+    which: Which,
+) -> v1::LocateRequest {
     v1::LocateRequest {
         account: handle.account.to_string(),
         container: handle.container.to_string(),

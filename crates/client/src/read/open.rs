@@ -18,10 +18,10 @@ pub(crate) fn start_download(
     client: &Arc<ClientContext>,
     handle: ContainerHandle,
     requested: Which,
-    object: Object,
-    volumes: Vec<VolumeRef>,
+    (object, volumes): (Object, Vec<VolumeRef>),
     ranges: Vec<Range<u64>>,
     checks_hash: bool,
+    damages: Damages,
 ) -> Result<Download, Error> {
     let (name, size) = (&object.entry.name, object.entry.size);
     let mapped_bytes: u64 = object.extents().iter().map(model::Extent::length).sum();
@@ -31,7 +31,6 @@ pub(crate) fn start_download(
             "{name} has {size} bytes, but its chunk maps cover {mapped_bytes}"
         )));
     }
-    let damages = Damages::default();
     let servers = client.chunk_servers.for_account(&handle.account);
     let version = Arc::new(VersionMetadata::new(handle, &object).requested_as(requested));
     let context = ReadContext {

@@ -27,8 +27,10 @@ pub(crate) struct PartPager {
 /// A selection of a version's parts.
 #[derive(Debug, Clone)]
 pub(crate) enum PartQuery {
-    /// The parts that overlap this byte range of the object.
+    /// The parts that overlap this byte range of the stored data.
     Bytes(Range<u64>),
+    /// The parts that overlap this range of the plaintext, in the authenticated format.
+    ClearBytes(Range<u64>),
     /// The parts with these ordinals: the object's first part is 0, whatever its part number.
     Ordinals(Range<u64>),
 }
@@ -36,17 +38,31 @@ pub(crate) enum PartQuery {
 /// One or more consecutive parts.
 pub(crate) struct LocatedParts {
     pub(crate) parts: Vec<PartLocation>,
-    /// The byte range of the object that the parts cover.
+    /// The byte range that the parts cover: of the plaintext for [`PartQuery::ClearBytes`], else of the stored data.
     pub(crate) bytes: Range<u64>,
     pub(crate) volumes: Vec<VolumeRef>,
 }
 
 pub(crate) struct PartLocation {
-    /// The offset of the part's first byte in the object.
+    /// The offset of the part's first byte in the stored data.
     pub(crate) offset: u64,
+    /// The bytes that encryption has added to the earlier parts.
+    overhead_before: u64,
     pub(crate) part: Part,
     /// The part's chunk map; `None` if the part is empty.
     pub(crate) extent: Option<Extent>,
+}
+
+impl PartLocation {
+    /// The part's range in the plaintext of an object in the authenticated format.
+    pub(crate) fn clear_bytes(&self) -> Result<Range<u64>, Error> {
+        match (self.offset.checked_sub(self.overhead_before), cipher::clear_size(self.part.size)) {
+            (Some(start), Some(size)) => Ok(start..start + size),
+            _ => {
+                Err(Error::corrupt(format!("encrypted part {} has a wrong size", self.part.number)))
+            }
+        }
+    }
 }
 
 impl LocatedParts {
@@ -86,11 +102,20 @@ impl PartPager {
         self,
         range: Range<u64>,
     ) -> impl Stream<Item = Result<LocatedParts, Error>> + Send {
-        stream::try_unfold((self, range), |(parts, rest)| async move {
+        self.pages_by(PartQuery::Bytes, range)
+    }
+
+    /// Like [`Self::pages`], for either kind of byte range.
+    pub(crate) fn pages_by(
+        self,
+        query: fn(Range<u64>) -> PartQuery,
+        range: Range<u64>,
+    ) -> impl Stream<Item = Result<LocatedParts, Error>> + Send {
+        stream::try_unfold((self, range), move |(parts, rest)| async move {
             if rest.is_empty() {
                 return Ok(None);
             }
-            let page = parts.page(&PartQuery::Bytes(rest.clone())).await?;
+            let page = parts.page(&query(rest.clone())).await?;
             let rest = page.bytes.end..rest.end;
             Ok(Some((page, (parts, rest))))
         })
@@ -103,6 +128,7 @@ impl PartPager {
             upload: Some(self.upload.message()),
             wanted: Some(match selection {
                 PartQuery::Bytes(bytes) => request::Wanted::Bytes(range(bytes)),
+                PartQuery::ClearBytes(bytes) => request::Wanted::ClearBytes(range(bytes)),
                 PartQuery::Ordinals(ordinals) => request::Wanted::Positions(range(ordinals)),
             }),
             tables: self.with_chunk_maps,
@@ -125,13 +151,18 @@ impl PartPager {
     /// Returns the byte range of a page, or `None` if the page has a gap or starts at the wrong offset.
     fn covered_range(&self, parts: &[PartLocation], selection: &PartQuery) -> Option<Range<u64>> {
         let start = parts.first()?.offset;
-        let end = parts.iter().try_fold(start, |end, PartLocation { offset, part, extent }| {
-            let is_fully_mapped =
-                !self.with_chunk_maps || extent.as_ref().map_or(0, Extent::length) == part.size;
-            end.checked_add(part.size).filter(|_| is_fully_mapped && *offset == end)
-        })?;
+        let end =
+            parts.iter().try_fold(start, |end, PartLocation { offset, part, extent, .. }| {
+                let is_fully_mapped =
+                    !self.with_chunk_maps || extent.as_ref().map_or(0, Extent::length) == part.size;
+                end.checked_add(part.size).filter(|_| is_fully_mapped && *offset == end)
+            })?;
         match selection {
             PartQuery::Bytes(bytes) if !(start..end).contains(&bytes.start) => None,
+            PartQuery::ClearBytes(bytes) => {
+                let (first, last) = (parts.first()?.clear_bytes(), parts.last()?.clear_bytes());
+                Some(first.ok()?.start..last.ok()?.end).filter(|page| page.contains(&bytes.start))
+            }
             _ => Some(start..end),
         }
     }
@@ -140,6 +171,7 @@ impl PartPager {
 fn parse_part_location(message: v1::LocatedPart) -> Result<PartLocation, Error> {
     Ok(PartLocation {
         offset: message.offset,
+        overhead_before: message.overhead_before,
         part: message.part.unwrap_or_default().try_into()?,
         extent: message.extent.map(TryInto::try_into).transpose()?,
     })

@@ -148,7 +148,7 @@ impl<'a> SmallRead<'a> {
 
 /// Converts a version for the ordinary reader, with the pack in place of its extents.
 fn with_pack_as_extent(
-    LocatedRevision { mut object, volumes, small }: LocatedRevision,
+    LocatedRevision { mut object, volumes, small, .. }: LocatedRevision,
 ) -> (Object, Vec<VolumeRef>) {
     if let Some(pack) = small.and_then(|small| small.pack) {
         object.body = Body::Extents(vec![pack]);

@@ -47,11 +47,13 @@ pub(crate) struct CommitOptions {
 }
 
 impl CommitOptions {
+    pub(crate) fn is_encrypted(&self) -> bool {
+        self.protection.as_ref().is_some_and(|protection| protection.encryption.is_some())
+    }
+
     /// The encryption mark for the footers of the object's chunks.
     pub(crate) fn encryption_mark(&self) -> EncryptionMark {
-        EncryptionMark::new(
-            self.protection.as_ref().is_some_and(|protection| protection.encryption.is_some()),
-        )
+        EncryptionMark::new(self.is_encrypted())
     }
 
     /// Whether release 0.1 supports all of these options.

@@ -1,7 +1,10 @@
 //! The step between the last byte of an upload and its commit: verifies the data, and adds values that are known only
 //! then.
 
-use crate::{Error, write::writer::WrittenData};
+use crate::{
+    Error,
+    write::{encrypt::Plaintext, writer::WrittenData},
+};
 use model::{Checksum, Description, Hash, Properties};
 
 /// Size and hashes of the uploaded data, as passed to [`PutObject::at_end`](crate::PutObject::at_end).
@@ -10,10 +13,19 @@ use model::{Checksum, Description, Hash, Properties};
 pub struct Uploaded {
     /// The size in bytes.
     pub size: u64,
-    /// The BLAKE3 of the data.
+    /// The BLAKE3 of the data as it is stored, which may be encrypted.
     pub hash: Hash,
-    /// The MD5 of the data, if it was requested.
+    /// The MD5 of the data, if it was requested or if the library encrypts the data.
     pub md5: Option<[u8; 16]>,
+}
+
+impl Uploaded {
+    /// Describes stored data, which the library may have encrypted from `plaintext`.
+    pub(crate) fn of(written: &WrittenData, plaintext: Option<Plaintext>) -> Self {
+        let (size, md5) =
+            plaintext.map_or((written.size, written.md5), |clear| (clear.size, Some(clear.md5)));
+        Self { size, hash: written.hash, md5 }
+    }
 }
 
 /// Values that are known only at the end of an upload. The default changes nothing.
@@ -32,11 +44,11 @@ pub(crate) type AtEndCallback = Box<dyn FnOnce(&Uploaded) -> Result<Ending, Erro
 /// Runs the caller's `at_end` callback and applies its values.
 pub(crate) fn apply_at_end(
     at_end: AtEndCallback,
-    written: &mut WrittenData,
+    uploaded: &mut Uploaded,
     description: &mut Description,
 ) -> Result<(), Error> {
-    let ending = at_end(&Uploaded { size: written.size, hash: written.hash, md5: written.md5 })?;
-    written.md5 = ending.md5.or(written.md5);
+    let ending = at_end(uploaded)?;
+    uploaded.md5 = ending.md5.or(uploaded.md5);
     description.checksum = ending.checksum.or(description.checksum.take());
     description.properties.extend(ending.properties);
     Ok(description.check()?)
@@ -63,12 +75,10 @@ impl ExpectedHash {
         }
     }
 
-    pub(crate) fn check(&self, written: &WrittenData) -> Result<(), Error> {
+    pub(crate) fn check(&self, hash: Hash, md5: Option<[u8; 16]>) -> Result<(), Error> {
         let (algorithm, expected, actual) = match self {
-            Self::Blake3(expected) => ("BLAKE3", expected, written.hash.to_string()),
-            Self::Md5(expected) => {
-                ("MD5", expected, written.md5.map(hex::encode).unwrap_or_default())
-            }
+            Self::Blake3(expected) => ("BLAKE3", expected, hash.to_string()),
+            Self::Md5(expected) => ("MD5", expected, md5.map(hex::encode).unwrap_or_default()),
         };
         if *expected == actual {
             return Ok(());

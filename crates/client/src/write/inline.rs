@@ -21,7 +21,7 @@ use crate::{
     },
 };
 use bytes::Bytes;
-use model::{Condition, ErrorKind, Precondition};
+use model::{Condition, Description, ErrorKind, Precondition};
 use proto::{
     convert::conditions_to,
     v1::{self, small_response::Outcome},
@@ -67,6 +67,11 @@ impl<'a> SmallWrite<'a> {
             Err(error) if self.may_be_stored(&error) => Box::pin(self.cancel(error)).await,
             outcome => outcome.map_err(|error| self.refine_error(error)),
         }
+    }
+
+    /// Returns the data and the metadata of a rejected write.
+    pub(crate) fn into_input(self) -> (Bytes, Description) {
+        (self.bytes, self.commit.description)
     }
 
     /// Sends the data inline. Returns `None` if it must be written as chunks.
@@ -159,6 +164,7 @@ impl<'a> SmallWrite<'a> {
             policy: self.commit.policy.cloned(),
             size: Some(size),
             object: Some(object.clone()),
+            encrypted: self.commit.options.is_encrypted(),
             ..MetadataPlacer::new(handle)
         };
         let prepared = &placer.begin(self.autocreate).await?;

@@ -10,6 +10,7 @@ pub(crate) mod chunk_map;
 pub(crate) mod commit;
 pub(crate) mod commit_outcome;
 pub(crate) mod encoder;
+pub(crate) mod encrypt;
 pub(crate) mod finalize;
 pub(crate) mod inline;
 pub(crate) mod inline_attempts;

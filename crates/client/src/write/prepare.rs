@@ -48,6 +48,8 @@ pub(crate) struct MetadataPlacer {
     pub(crate) append_to: Option<ObjectName>,
     /// Whether the write replaces more data than it adds, as in a truncation. Quotas then do not apply.
     pub(crate) shrinks: bool,
+    /// Whether the data is encrypted.
+    pub(crate) encrypted: bool,
     /// The token that was issued with the blob.
     pub(crate) upload_token: Vec<u8>,
 }
@@ -65,6 +67,7 @@ impl MetadataPlacer {
             part: None,
             append_to: None,
             shrinks: false,
+            encrypted: false,
         }
     }
 
@@ -94,6 +97,7 @@ impl MetadataPlacer {
             part_of: self.part.map(|(upload, _)| upload.0.to_vec()),
             part_number: self.part.map_or(0, |(_, number)| number),
             shrinks: self.shrinks,
+            encrypted: self.encrypted,
             upload: self.upload_token.clone(),
             ..Default::default()
         };

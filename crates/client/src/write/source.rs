@@ -139,8 +139,24 @@ impl Source {
     /// Reads until the source ends, or has supplied `max + 1` bytes.
     async fn read_beyond(&mut self, max: u64, mut bytes: Vec<u8>) -> Result<Vec<u8>, Error> {
         let mut reader = (&mut self.reader).take(max.saturating_add(1));
-        while reader.read_buf(&mut bytes).await.map_err(Error::Source)? > 0 {}
+        while reader.read_buf(&mut bytes).await.map_err(read_error)? > 0 {}
         Ok(bytes)
+    }
+}
+
+/// The error of a source that found its own input to have the wrong length.
+#[derive(Debug, thiserror::Error)]
+#[error("expected {expected} bytes, but read {actual}")]
+pub(crate) struct WrongLength {
+    pub(crate) expected: u64,
+    pub(crate) actual: u64,
+}
+
+/// Converts the error of reading a source.
+pub(crate) fn read_error(error: io::Error) -> Error {
+    match error.downcast() {
+        Ok(WrongLength { expected, actual }) => Error::LengthMismatch { expected, actual },
+        Err(error) => Error::Source(error),
     }
 }
 

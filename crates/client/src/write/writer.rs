@@ -6,7 +6,7 @@ use crate::{
     write::{
         encoder::{self, MetachunkChecksums, StripeBuffer, StripeEncoder, buffer_bytes},
         metachunk::{MetachunkPlacement, MetachunkWriter, WriteContext},
-        source::Source,
+        source::{Source, read_error},
         source_file,
     },
 };
@@ -218,7 +218,7 @@ impl ObjectWriter {
                 self.close_metachunk(active.take()).await?;
                 continue;
             };
-            let more = more.map_err(Error::Source)?;
+            let more = more.map_err(read_error)?;
             self.written.size += (input.bytes() - before) as u64;
             self.check_length(false)?;
             if !more {

@@ -20,13 +20,14 @@ impl LinkObject {
     ) -> Result<(CommitOutcome, Vec<VolumeFailure>), Error> {
         let checksum = description.checksum.take();
         description.notes = Notes::default();
-        let create = || {
+        let create = || async {
             CreateUpload::new(self.handle.clone(), &self.object, None)
                 .description(description.clone())
                 .protection(self.options.protection.clone().unwrap_or_default())
                 .lock(self.options.lock)
                 .policy(entry.policy.clone())
-                .into_future()
+                .send()
+                .await
         };
         let id = self.handle.with_autocreate(self.autocreate, create).await?;
         let target = UploadHandle::new(self.handle.clone(), &self.object, id);

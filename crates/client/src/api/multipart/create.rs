@@ -4,7 +4,10 @@ use crate::{
     Client, Error,
     builder::awaitable,
     rpc::{container_handle::ContainerHandle, metadata::call},
-    write::commit::DEFAULT_MEDIA_TYPE,
+    write::{
+        commit::DEFAULT_MEDIA_TYPE,
+        encrypt::{KeySource, default_key, needs_encryption},
+    },
 };
 use model::{
     AccountName, ContainerName, Description, JobId, Lock, ObjectName, PolicyName, Protection,
@@ -32,7 +35,9 @@ impl Client {
 #[must_use = "nothing happens until it is awaited"]
 pub struct CreateUpload {
     handle: ContainerHandle,
+    object: ObjectName,
     request: v1::CreateUploadRequest,
+    key_source: Option<KeySource>,
 }
 
 awaitable!(CreateUpload => UploadId);
@@ -48,7 +53,8 @@ impl CreateUpload {
             job: job.map(|job| job.0.to_vec()),
             ..Default::default()
         };
-        Self { handle, request }.description(Description::default())
+        Self { handle, object: object.clone(), request, key_source: None }
+            .description(Description::default())
     }
 
     /// Sets the object's metadata. An empty media type selects the default. A checksum with an empty value specifies
@@ -64,6 +70,18 @@ impl CreateUpload {
     /// Sets owner, ACL and encryption, like [`PutObject::protection`](crate::PutObject::protection).
     pub fn protection(mut self, protection: Protection) -> Self {
         self.request.protection = protection_to(protection);
+        self
+    }
+
+    /// Encrypts the parts, like [`PutObject::encrypt`](crate::PutObject::encrypt).
+    pub fn encrypt(mut self) -> Self {
+        self.key_source.get_or_insert(KeySource::Cluster(None));
+        self
+    }
+
+    /// Encrypts the parts, like [`PutObject::kms_key`](crate::PutObject::kms_key).
+    pub fn kms_key(mut self, name: impl Into<String>) -> Self {
+        self.key_source = Some(KeySource::Cluster(Some(name.into())));
         self
     }
 
@@ -86,8 +104,25 @@ impl CreateUpload {
         self
     }
 
-    async fn run(self) -> Result<UploadId, Error> {
-        let (metadata, route, request) = (&self.handle.metadata, self.handle.route(), self.request);
+    async fn run(mut self) -> Result<UploadId, Error> {
+        let has_key = self.request.protection.as_ref().is_some_and(|p| p.encryption.is_some());
+        let key = match &self.key_source {
+            Some(key_source) => key_source.generate(&self.handle, &self.object).await?,
+            None => match self.send().await {
+                Err(error) if needs_encryption(&error) && !has_key => {
+                    default_key(&self.handle, &self.object, error).await?
+                }
+                outcome => return outcome,
+            },
+        };
+        self.request.protection.get_or_insert_default().encryption = Some(key.sealed.into());
+        self.send().await
+    }
+
+    /// Starts the upload without adding a key. Links and snapshots need that, because they share their parts' bytes.
+    pub(crate) async fn send(&self) -> Result<UploadId, Error> {
+        let (metadata, route, request) =
+            (&self.handle.metadata, self.handle.route(), self.request.clone());
         let response =
             call!(metadata, route, Write, UploadsClient::create_upload, request, level::UPLOADS);
         Ok(UploadId::try_from(&response.await?.upload[..])?)

@@ -13,14 +13,16 @@ use crate::{
         blob::BlobWrite,
         chunk_map::stage_extents,
         commit_outcome::commit_or_abort,
+        encrypt::{KeySource, encrypt},
         finalize::{AtEndCallback, apply_at_end},
         orphans::OrphanGuard,
         prepare::{MetadataPlacer, initial_placement_count},
     },
 };
+use cipher::{DataKey, StreamId, StreamKey};
 use model::{
-    AccountName, ContainerName, Description, EncryptionMark, Extent, JobId, Label, Part,
-    PolicyName, Upload, level,
+    AccountName, ContainerName, Description, Encryption, EncryptionMark, Extent, JobId, Label,
+    Part, PolicyName, Upload, level,
 };
 use proto::{
     convert::part_number,
@@ -30,7 +32,8 @@ use std::sync::Arc;
 
 impl Client {
     /// Uploads a part of `upload`, which [`Client::list_parts`] returns. It replaces any part with the same number.
-    /// Numbers range from 1 to [`MAX_PARTS`](model::MAX_PARTS), and parts may have any size.
+    /// Numbers range from 1 to [`MAX_PARTS`](model::MAX_PARTS), and parts may have any size. If the upload is
+    /// [encrypted](crate::CreateUpload::encrypt), so is the part.
     pub fn put_part(
         &self,
         account: &AccountName,
@@ -43,7 +46,8 @@ impl Client {
             client: self.inner.clone(),
             upload: UploadHandle::new(self.handle(account, container), &upload.object, upload.id),
             policy: upload.policy.clone(),
-            encryption_mark: EncryptionMark::new(upload.protection.encryption.is_some()),
+            encryption: upload.protection.encryption.clone(),
+            key: None,
             number,
             source: source.into(),
             at_end: None,
@@ -59,7 +63,8 @@ pub struct PutPart {
     client: Arc<ClientContext>,
     upload: UploadHandle,
     policy: PolicyName,
-    encryption_mark: EncryptionMark,
+    encryption: Option<Encryption>,
+    key: Option<DataKey>,
     number: u32,
     source: Source,
     at_end: Option<AtEndCallback>,
@@ -91,6 +96,32 @@ impl PutPart {
         self
     }
 
+    /// Encrypts the part with the upload's data key, which the caller has opened, and a new salt.
+    pub fn encrypt_with(mut self, key: DataKey) -> Self {
+        self.key = Some(key);
+        self
+    }
+
+    /// Returns the key for this attempt, unless the part is stored as it is.
+    async fn stream_key(&mut self) -> Result<Option<StreamKey>, Error> {
+        let (UploadHandle { handle, object, id }, sealed) =
+            (&self.upload, self.encryption.as_ref());
+        match self.key.take() {
+            Some(key) if Some(key.sealed()) != sealed => {
+                Err(Error::invalid(format!("the data key is not that of upload {id}")))
+            }
+            Some(key) => {
+                let id = StreamId { part: self.number, salt: handle.metadata.random_bytes() };
+                Ok(Some(StreamKey::derive(&key, id)))
+            }
+            None if self.salt.is_none() && cipher::is_authenticated(sealed) => {
+                let source = KeySource::Upload(*id, self.number);
+                Box::pin(source.generate(handle, object)).await.map(Some).map_err(upload_error)
+            }
+            None => Ok(None),
+        }
+    }
+
     async fn run(self) -> Result<Part, Error> {
         let orphans = Arc::new(OrphanGuard::new(self.client.chunk_servers.clone()));
         let outcome = self.write(&orphans).await;
@@ -100,13 +131,23 @@ impl PutPart {
         outcome
     }
 
-    async fn write(self, orphans: &Arc<OrphanGuard>) -> Result<Part, Error> {
-        let Self { client, upload, policy, source, salt, .. } = self;
+    async fn write(mut self, orphans: &Arc<OrphanGuard>) -> Result<Part, Error> {
         let number = part_number(self.number)?;
+        let (key, encrypted) = (self.stream_key().await?, self.encryption.is_some());
+        let Self { client, upload, policy, source, salt, .. } = self;
+        let salt = key.as_ref().map(|key| key.salt).or(salt);
+        let (source, plaintext) = match key {
+            Some(key) => {
+                let (source, plaintext) = encrypt(&client, source, key, false);
+                (source, Some(plaintext))
+            }
+            None => (source, None),
+        };
         let placer = MetadataPlacer {
             policy: Some(policy),
             size: source.size,
             part: Some((upload.id, number)),
+            encrypted,
             ..MetadataPlacer::new(&upload.handle)
         };
         let prepared = placer.prepare(initial_placement_count(source.size), Vec::new()).await?;
@@ -115,14 +156,16 @@ impl PutPart {
             handle: &upload.handle,
             object: &upload.object,
             prepared: &prepared,
-            content: self.encryption_mark.apply(Label::content_of_part(upload.id, number)),
+            content: EncryptionMark::new(encrypted)
+                .apply(Label::content_of_part(upload.id, number)),
             orphans,
             shrinks: false,
         };
-        let mut written = blob_write.run(source, true).await?;
+        let written = blob_write.run(source, plaintext.is_none()).await?;
+        let mut uploaded = Uploaded::of(&written, plaintext.map(|slot| slot.get()).transpose()?);
         let mut final_metadata = Description::default();
         if let Some(at_end) = self.at_end {
-            apply_at_end(at_end, &mut written, &mut final_metadata)?;
+            apply_at_end(at_end, &mut uploaded, &mut final_metadata)?;
         }
         if !final_metadata.properties.is_empty() {
             return Err(Error::invalid(
@@ -135,7 +178,7 @@ impl PutPart {
             time: 0,
             size: written.size,
             hash: written.hash,
-            md5: written
+            md5: uploaded
                 .md5
                 .ok_or_else(|| Error::internal("a part was written without its MD5"))?,
             checksum: final_metadata.checksum,
@@ -143,7 +186,7 @@ impl PutPart {
         };
         let extent = (part.size > 0).then(|| prepared.extent(written.metachunks));
         let new = NewPart { incarnation: prepared.incarnation, part, extent, job: None };
-        let part = new.store(&upload, orphans).await?;
+        let part = Part { size: uploaded.size, ..new.store(&upload, orphans).await? };
         Counters::add(&client.counters.bytes_written, part.size);
         Ok(part)
     }

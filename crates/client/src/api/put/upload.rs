@@ -8,6 +8,7 @@ use crate::{
     write::{
         blob::BlobWrite,
         commit::{CommitOutcome, PendingCommit, WriteOutcome},
+        encrypt::{PlaintextSlot, default_key, encrypt, needs_encryption},
         finalize::{AtEndCallback, ExpectedHash, Uploaded, apply_at_end},
         inline::SmallWrite,
         orphans::OrphanGuard,
@@ -17,6 +18,7 @@ use crate::{
     },
 };
 use bytes::Bytes;
+use cipher::StreamKey;
 use futures::future::BoxFuture;
 use model::{Description, Policy, Rules};
 use multimd5::Md5;
@@ -35,6 +37,8 @@ struct UploadFinalizer {
     description: Description,
     expected: Option<ExpectedHash>,
     at_end: Option<AtEndCallback>,
+    /// Set if the library encrypts the source.
+    plaintext: Option<PlaintextSlot>,
     timer: StageTimer,
 }
 
@@ -50,8 +54,14 @@ impl PutSettings {
         let expected = self.etag.as_deref().map(ExpectedHash::parse).transpose()?;
         self.md5 |= matches!(expected, Some(ExpectedHash::Md5(_)));
         let timer = StageTimer::start(self.timings.clone());
-        let mut finalizer = UploadFinalizer { description, expected, at_end, timer };
+        let mut finalizer =
+            UploadFinalizer { description, expected, at_end, plaintext: None, timer };
         self.handle.metadata.map().await?;
+        if let Some(key_source) = &self.key_source {
+            let generate = || key_source.generate(&self.handle, &self.object);
+            let key = Box::pin(self.handle.with_autocreate(self.autocreate, generate)).await?;
+            source = self.encrypt(source, key, &mut finalizer);
+        }
         finalizer.timer.end_stage(|s| &mut s.resolve);
         if source.size.is_none() {
             source = self.handle.within_deadline(READ_STAGE, self.with_known_size(source)).await?;
@@ -63,7 +73,14 @@ impl PutSettings {
             finalizer.timer.end_stage(|s| &mut s.prepare);
             return self.write_small(source, 0, finalizer).await;
         }
-        let prepared = self.prepare(source.size).await?;
+        let prepared = match self.prepare(source.size, self.options.is_encrypted()).await {
+            Err(error) if self.should_encrypt_after(&error) => {
+                let key = Box::pin(default_key(&self.handle, &self.object, error)).await?;
+                source = self.encrypt(source, key, &mut finalizer);
+                self.prepare(source.size, true).await?
+            }
+            prepared => prepared?,
+        };
         finalizer.timer.end_stage(|s| &mut s.prepare);
         if may_be_small && source.size.is_none() {
             source = self
@@ -81,8 +98,31 @@ impl PutSettings {
         self.options.mode == CommitMode::Append
     }
 
+    fn should_encrypt_after(&self, error: &Error) -> bool {
+        needs_encryption(error) && !self.is_append() && !self.options.is_encrypted()
+    }
+
+    /// Makes this an encrypted upload, and returns the source of its ciphertext.
+    fn encrypt(
+        &mut self,
+        source: Source,
+        key: StreamKey,
+        finalizer: &mut UploadFinalizer,
+    ) -> Source {
+        self.options.protection.get_or_insert_default().encryption = Some(key.sealed.clone());
+        // The MD5 of the plaintext takes the place of the writer's.
+        self.md5 = false;
+        let with_hash = matches!(finalizer.expected, Some(ExpectedHash::Blake3(_)));
+        let (source, plaintext) = encrypt(&self.client, source, key, with_hash);
+        finalizer.plaintext = Some(plaintext);
+        source
+    }
+
     /// Rejects options that the commit could not honor.
     fn check(&self, at_end: bool) -> Result<(), Error> {
+        if self.is_append() && self.key_source.is_some() {
+            return Err(Error::invalid("an append cannot be encrypted: upload the whole object"));
+        }
         let is_plain =
             self.options.are_plain() && !at_end && self.handle.rules != Some(Rules::Swift);
         if self.options.mode == CommitMode::Append && !is_plain {
@@ -110,10 +150,15 @@ impl PutSettings {
         }
     }
 
-    fn prepare(&self, size: Option<u64>) -> BoxFuture<'_, Result<PreparedBlob, Error>> {
+    fn prepare(
+        &self,
+        size: Option<u64>,
+        encrypted: bool,
+    ) -> BoxFuture<'_, Result<PreparedBlob, Error>> {
         let placer = MetadataPlacer {
             policy: self.policy.clone(),
             size,
+            encrypted,
             object: (!self.is_append()).then(|| self.object.clone()),
             append_to: self.is_append().then(|| self.object.clone()),
             ..MetadataPlacer::new(&self.handle)
@@ -124,7 +169,7 @@ impl PutSettings {
     /// Stores a source whose size is known and small. `incarnation` identifies the container that the upload was
     /// prepared for, and is 0 if it was not prepared.
     async fn write_small(
-        &self,
+        &mut self,
         source: Source,
         mut incarnation: u64,
         mut finalizer: UploadFinalizer,
@@ -137,20 +182,34 @@ impl PutSettings {
                 Ok(data) => data?,
                 Err(_) => {
                     if incarnation == 0 {
-                        incarnation = self.prepare(Some(size)).await?.incarnation;
+                        // Leave default encryption to the commit, when the bytes are in memory.
+                        incarnation = self.prepare(Some(size), true).await?.incarnation;
                     }
                     reading.await?
                 }
             }
         };
         let md5 = self.md5.then(|| md5_of(&bytes));
-        let mut written =
-            WrittenData { metachunks: Vec::new(), size, hash, md5, failures: Vec::new() };
-        let uploaded = finalizer.verify(&mut written)?;
-        let commit = self.build_commit(incarnation, uploaded, finalizer.description);
-        let outcome = SmallWrite::new(&self.client, commit, bytes, self.autocreate).run().await;
-        finalizer.timer.end_stage(|s| &mut s.commit);
-        Ok(self.finish(uploaded, outcome?))
+        let written = WrittenData { metachunks: Vec::new(), size, hash, md5, failures: Vec::new() };
+        let mut uploaded = finalizer.verify(&written)?;
+        let (mut bytes, mut description) = (bytes, std::mem::take(&mut finalizer.description));
+        // The second round, if there is one, is encrypted.
+        loop {
+            let commit = self.build_commit(incarnation, bytes.len() as u64, uploaded, description);
+            let mut write = SmallWrite::new(&self.client, commit, bytes, self.autocreate);
+            let rejection = match write.run().await {
+                Err(error) if self.should_encrypt_after(&error) => error,
+                outcome => {
+                    finalizer.timer.end_stage(|s| &mut s.commit);
+                    return Ok(self.finish(uploaded, outcome?));
+                }
+            };
+            (bytes, description) = write.into_input();
+            let key = Box::pin(default_key(&self.handle, &self.object, rejection)).await?;
+            uploaded.md5.get_or_insert_with(|| md5_of(&bytes));
+            let source = self.encrypt(bytes.into(), key, &mut finalizer);
+            (bytes, uploaded.hash) = source.read_all(cipher::stored_size(size)).await?;
+        }
     }
 
     async fn write_chunks(
@@ -166,13 +225,18 @@ impl PutSettings {
             let policy = prepared.policy.name.clone();
             let blob_write =
                 BlobWrite { client, handle, object, prepared, content, orphans, shrinks: false };
-            let mut written =
+            let written =
                 handle.within_deadline("writing", blob_write.run(source, self.md5)).await?;
-            let uploaded = finalizer.verify(&mut written)?;
+            let uploaded = finalizer.verify(&written)?;
             let commit = PendingCommit {
                 blobs: &[prepared.blob],
                 policy: Some(&policy),
-                ..self.build_commit(prepared.incarnation, uploaded, finalizer.description)
+                ..self.build_commit(
+                    prepared.incarnation,
+                    written.size,
+                    uploaded,
+                    finalizer.description,
+                )
             };
             let WrittenData { metachunks, size, failures, .. } = written;
             let extents = Vec::from_iter((size > 0).then(|| prepared.extent(metachunks)));
@@ -191,6 +255,7 @@ impl PutSettings {
     fn build_commit(
         &self,
         incarnation: u64,
+        stored_size: u64,
         uploaded: Uploaded,
         description: Description,
     ) -> PendingCommit<'_> {
@@ -201,7 +266,7 @@ impl PutSettings {
             options: &self.options,
             description,
             blobs: &[],
-            size: uploaded.size,
+            size: stored_size,
             hash: Some(uploaded.hash),
             md5: uploaded.md5,
             policy: self.policy.as_ref(),
@@ -232,15 +297,18 @@ impl PutSettings {
 
 impl UploadFinalizer {
     /// Verifies the data against the expected hash, and adds the values from the `at_end` callback to the metadata.
-    fn verify(&mut self, written: &mut WrittenData) -> Result<Uploaded, Error> {
+    fn verify(&mut self, written: &WrittenData) -> Result<Uploaded, Error> {
         self.timer.end_stage(|s| &mut s.upload);
+        let plaintext = self.plaintext.as_ref().map(PlaintextSlot::get).transpose()?;
+        let mut uploaded = Uploaded::of(written, plaintext);
         if let Some(expected) = &self.expected {
-            expected.check(written)?;
+            let hash = plaintext.and_then(|clear| clear.hash).unwrap_or(uploaded.hash);
+            expected.check(hash, uploaded.md5)?;
         }
         if let Some(at_end) = self.at_end.take() {
-            apply_at_end(at_end, written, &mut self.description)?;
+            apply_at_end(at_end, &mut uploaded, &mut self.description)?;
         }
-        Ok(Uploaded { size: written.size, hash: written.hash, md5: written.md5 })
+        Ok(uploaded)
     }
 }
 

@@ -34,7 +34,7 @@ impl SnapshotJob {
         let (name, version) = (&entry.name, Which::Number(entry.version));
         let mut located = if entry.drained {
             let object = fetch_metadata(&self.source, name, version, false).await?;
-            LocatedRevision { object, volumes: Vec::new(), small: None }
+            LocatedRevision { object, volumes: Vec::new(), small: None, overhead: 0 }
         } else {
             locate_revision(&self.source, name, version, LocateMode::Data).await?
         };
@@ -120,7 +120,7 @@ impl SnapshotJob {
     async fn import_parts(&self, object: &Object, source: &PartPager) -> Result<(), Error> {
         let (entry, job) = (&object.entry, Some(self.job));
         let create = CreateUpload::new(self.target.clone(), &entry.name, job);
-        let id = create.policy(entry.policy.clone()).await?;
+        let id = create.policy(entry.policy.clone()).send().await?;
         let target = &UploadHandle::new(self.target.clone(), &entry.name, id);
         let parts = PartsCopy { client: &self.client, source, target, job }.run().await?.parts;
         let (blob, parts) = (id.0.to_vec(), parts.iter().map(Into::into).collect());
