@@ -110,7 +110,7 @@ def test_s3_keeps_the_archive_of_swift(main, bucket, key):
 
 def test_the_command_line_does_not_return_ciphertext(key, cairn):
     key.put_object(Body=b"abc", **BY_CLUSTER)
-    assert b"encrypted" in cairn("get", "-", code=2)
+    assert cairn("get", "-") == b"abc"
 
 
 def test_a_quota_of_swift_holds_for_unknown_lengths_and_parts(main, s3, bucket, key):

@@ -74,6 +74,12 @@ pub struct PutArgs {
     /// clients, such as rclone, need the MD5 to verify downloads
     #[arg(long)]
     pub no_md5: bool,
+    /// Encrypt the data, even if the bucket has no default encryption
+    #[arg(long, conflicts_with = "append")]
+    pub encrypt: bool,
+    /// Encrypt the data under this KMS key of the account
+    #[arg(long, value_name = "NAME", conflicts_with = "append")]
+    pub kms_key: Option<String>,
     /// Fail if the bucket does not exist, instead of creating it
     #[arg(long)]
     pub no_autocreate: bool,

@@ -69,6 +69,12 @@ pub async fn run(context: &ObjectContext, args: PutArgs) -> anyhow::Result<()> {
     if let Some(policy) = policy {
         put = put.policy(policy);
     }
+    if args.encrypt {
+        put = put.encrypt();
+    }
+    if let Some(name) = args.kms_key {
+        put = put.kms_key(name);
+    }
     if let Some(etag) = args.etag {
         put = put.expect_etag(etag);
     }

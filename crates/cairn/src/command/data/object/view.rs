@@ -4,8 +4,12 @@ use crate::{
     command::{common::locks, data::account::properties_text},
     output::{printable, time, words},
 };
+use cipher::KeyId;
 use gateway::resolve::{self, IndirectKind};
-use model::{AccountName, ContainerName, Method, Object, ObjectEntry, Properties, VersionId};
+use model::{
+    AccountName, ContainerName, Encryption, KeyHolder, Method, Object, ObjectEntry, Properties,
+    VersionId,
+};
 use serde::Serialize;
 
 /// An object version, for `--json`: its listing entry, its ETag, and its account and container.
@@ -20,7 +24,30 @@ pub struct ObjectView<'a> {
     kind: Option<IndirectKind>,
     /// How the data is encoded; null if there is no data.
     method: Option<Method>,
+    /// The kind of key and the cipher, if the data is encrypted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    encryption: Option<EncryptionView>,
     properties: &'a Properties,
+}
+
+#[derive(Clone, Copy, Serialize)]
+struct EncryptionView {
+    kind: &'static str,
+    cipher: &'static str,
+}
+
+impl EncryptionView {
+    fn of(sealed: &Encryption) -> Self {
+        let kind = match (sealed.by, KeyId::of(sealed)) {
+            (KeyHolder::Customer, _) => "SSE-C",
+            (_, KeyId::Kms { .. }) => "SSE-KMS",
+            _ => "SSE-S3",
+        };
+        Self {
+            kind,
+            cipher: if cipher::is_authenticated(Some(sealed)) { "AES-256-GCM" } else { "ChaCha20" },
+        }
+    }
 }
 
 #[derive(Serialize)]
@@ -83,6 +110,7 @@ impl<'a> ObjectView<'a> {
             entry: ObjectEntryView::of(&object.entry, object.entry.etag()),
             kind: None,
             method: object.method,
+            encryption: object.encryption.as_ref().map(EncryptionView::of),
             properties: &object.properties,
         }
     }
@@ -104,11 +132,15 @@ impl<'a> ObjectView<'a> {
         let null = if *null_version { ", the null version" } else { "" };
         let kind = self.kind.map_or(String::new(), |kind| format!(", a {kind}"));
         let method = self.method.map_or(String::new(), |method| format!(" ({method})"));
+        let encryption =
+            self.encryption.map_or(String::new(), |EncryptionView { kind, cipher }| {
+                format!("encryption  {kind} ({cipher})\n")
+            });
         let drained = if entry.drained { " (drained: its data is deleted)" } else { "" };
         format!(
             "object      {}{kind}\nbucket      {}\naccount     {}\nversion     {}{state}{null}\n\
              size        {} ({})\netag        {}\nmime type   {}\npolicy      {}{method}\n\
-             content id  {}{drained}\ncreated     {}\nmodified    {}\n{}{}",
+             content id  {}{drained}\ncreated     {}\nmodified    {}\n{encryption}{}{}",
             printable(self.object),
             printable(self.container),
             printable(self.account),

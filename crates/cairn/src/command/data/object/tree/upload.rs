@@ -43,6 +43,8 @@ struct TreeUpload {
     mime_type: Option<String>,
     properties: Properties,
     md5: bool,
+    encrypt: bool,
+    kms_key: Option<String>,
     autocreate: bool,
     checksum: bool,
     follow_links: bool,
@@ -73,6 +75,8 @@ pub async fn run(context: &ObjectContext, args: PutArgs) -> anyhow::Result<()> {
         mime_type: args.mime_type.map(|m| input::mime_type(&m)).transpose()?,
         properties,
         md5: !args.no_md5,
+        encrypt: args.encrypt,
+        kms_key: args.kms_key,
         autocreate: !args.no_autocreate,
         checksum: args.tree.checksum,
         follow_links: args.follow_links,
@@ -212,7 +216,13 @@ impl TreeUpload {
 
     fn put(&self, object: &ObjectName, source: Source) -> PutObject {
         let put = self.client.put_object(&self.account, &self.container, object, source);
-        let put = put.autocreate(self.autocreate).md5(self.md5);
+        let mut put = put.autocreate(self.autocreate).md5(self.md5);
+        if self.encrypt {
+            put = put.encrypt();
+        }
+        if let Some(name) = &self.kms_key {
+            put = put.kms_key(name);
+        }
         match &self.policy {
             Some(policy) => put.policy(policy.clone()),
             None => put,
@@ -237,7 +247,8 @@ impl TreeUpload {
         Ok((file, metadata))
     }
 
-    /// Whether an object has a file's data: by size and mtime, else by size and hash.
+    /// Whether an object has a file's data: by size and mtime, else by size and hash. Plaintext does not count if
+    /// encryption was requested.
     async fn is_same(
         &self,
         object: &ObjectName,
@@ -245,6 +256,12 @@ impl TreeUpload {
         file: &Arc<File>,
         metadata: &Metadata,
     ) -> anyhow::Result<bool> {
+        if self.encrypt || self.kms_key.is_some() {
+            let shown = self.client.show_object(&self.account, &self.container, object).await;
+            if !shown.is_ok_and(|shown| shown.encryption.is_some()) {
+                return Ok(false);
+            }
+        }
         let mtime = Mtime::of(metadata);
         let names = (&self.account, &self.container);
         // An unreadable object is uploaded again.
