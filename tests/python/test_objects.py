@@ -156,3 +156,13 @@ def test_threads_share_files(box):
             list(pool.map(file.write, blocks))
         with box.open("a") as file:
             assert sorted(pool.map(file.read, map(len, blocks))) == blocks
+
+
+@pytest.mark.parametrize("size", [0, 100, len(DATA)])
+def test_an_encrypted_object_reads_as_plaintext(box, size):
+    data = DATA[:size]
+    assert box.put("a", data, encrypt=True).md5 == hashlib.md5(data).hexdigest()
+    assert (box.stat("a").size, box.stat("a").encrypted) == (size, True)
+    assert (box.read("a"), box.read("a", 70, MIB)) == (data, data[70:MIB])
+    with pytest.raises(cairn.Invalid, match="KMS key"):
+        box.put("a", data, kms_key="unknown")

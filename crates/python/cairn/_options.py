@@ -21,6 +21,8 @@ class PutOptions(TypedDict, total=False):
     policy: str | None
     expires: datetime | None
     md5: bool  # also compute the MD5, which the gateways then return as the ETag
+    encrypt: bool  # even if the container has no default encryption
+    kms_key: str | None  # encrypt under this KMS key of the account
     etag: str | None  # the BLAKE3 or MD5 that the data must have
     size: int | None  # the number of bytes that a file object or an iterable must supply
     content_id: str | None

@@ -86,6 +86,7 @@ class ObjectInfo(ObjectEntry):
     headers: dict[str, str]
     tags: dict[str, str]
     method: str | None
+    encrypted: bool = False  # `hash` is then that of the ciphertext
 
 
 @dataclass(frozen=True)

@@ -120,9 +120,12 @@ pub fn put(client: &Client, arguments: &Arguments, source: Source) -> Result<Put
             ..Description::default()
         });
     }
+    if let Some(true) = arguments.get("encrypt")? {
+        put = put.encrypt();
+    }
     Ok(with!(
         put, arguments,
-        mime_type: String, expect_etag: String,
+        mime_type: String, expect_etag: String, kms_key: String,
         properties, policy, md5, autocreate, content, precondition, delete_at
     ))
 }
@@ -149,5 +152,6 @@ pub fn object_json(object: &Object) -> Value {
     object_json["headers"] = json!(object.description.headers);
     object_json["tags"] = json!(object.description.tags);
     object_json["method"] = json!(object.method);
+    object_json["encrypted"] = json!(object.encryption.is_some());
     object_json
 }

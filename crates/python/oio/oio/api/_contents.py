@@ -109,7 +109,8 @@ class Contents(Calls):
             return bucket.put(
                 info.name, pieces, policy=policy, if_version=info.version, size=info.size, md5=True, etag=info.md5,
                 media_type=info.media_type, properties=info.properties, headers=info.headers or None,
-                tags=info.tags or None, expires=info.expires, write_timeout=self._timeout(kwargs, "write_timeout"),
+                tags=info.tags or None, expires=info.expires, encrypt=info.encrypted,
+                write_timeout=self._timeout(kwargs, "write_timeout"),
             )
 
     def _created(
