@@ -120,6 +120,13 @@ pub async fn restore_node(
     let mut config = config(data.path().to_owned(), address, policy)?;
     config.partitions = partitions.unwrap_or(config.partitions);
     let restored = Box::pin(backup::restore(origin, &config, &node_environment())).await?;
+    if restored.backup.is_some() {
+        output.note(
+            "warning: rights are as they were at the backup. Deleted users and access keys work again; \
+             newer policies, Denies and changes of KMS keys are lost. All temporary keys have ended. \
+             Repeat those changes, or run `cairn apply`, before clients connect",
+        );
+    }
     Ok(output.show(&restored, |restored| {
         format!(
             "restored {}\nStart the node with the old cluster's secret (or start `cairn server`, if this is its `meta` directory):\n  cairn meta --data {} --listen {address} --secret FILE\nThen `cairn recovery show` prints the next step.",
