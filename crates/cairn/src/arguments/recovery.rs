@@ -131,8 +131,8 @@ pub enum RecoveryAction {
     #[command(after_help = "\
 Each object is named ACCOUNT/BUCKET/OBJECT, as recorded in its chunks. Objects with the same name
 become versions, as does each appended piece. The result may include deleted objects and
-incomplete uploads, and the copies need free space. Encrypted objects cannot be recovered: they
-are listed, and the exit code is 1.
+incomplete uploads, and the copies need free space. Encrypted objects stay encrypted. Those whose
+keys are lost are listed, and the exit code is 1.
 
 Example: cairn recovery claim found --secret-file /etc/cairn/secret")]
     Claim {

@@ -3,6 +3,7 @@
 
 pub mod backup;
 mod ciphertext;
+mod encrypted;
 mod orphan_blob;
 pub mod rescue;
 mod salvage;
@@ -23,16 +24,16 @@ pub async fn run(command: RecoveryCommand, output: Output) -> anyhow::Result<()>
     match command.action {
         RecoveryAction::Show { wait: timeout } => wait = timeout.map(|span| span.0),
         RecoveryAction::Finish { force } => cluster.finish_recovery(force).await?,
-        RecoveryAction::Claim { .. } if command.connection.secret_file.is_none() => {
-            return Err(usage!(
-                "reading orphan chunks requires the cluster's secret: add --secret-file \
-                 FILE"
-            ));
-        }
         RecoveryAction::Claim { container, account } => {
+            let secret_file = command.connection.secret_file.ok_or_else(|| {
+                usage!(
+                    "reading orphan chunks requires the cluster's secret: add --secret-file FILE"
+                )
+            })?;
+            let secret = transport::Secret::read(&secret_file)?.sealing_key();
             let container = input::text(&container, "the bucket name")?.parse()?;
-            return Box::pin(salvage::run(&client, &input::account(&account)?, &container, output))
-                .await;
+            let account = input::account(&account)?;
+            return Box::pin(salvage::run(&client, secret, &account, &container, output)).await;
         }
     }
     let pending_reason = |report: &Option<RecoveryReport>| pending_step(report.as_ref()?);

@@ -3,12 +3,13 @@
 
 use super::{
     ciphertext::looks_random,
+    encrypted::{EncryptedSalvage, Salvaged, StoredStream},
     orphan_blob,
     segments::{Segment, group_by_object},
 };
 use crate::output::{Output, printable, words};
-use client::{Client, Error, Remains, Source};
-use futures::TryStreamExt;
+use client::{Client, Error, Remains, SealingKey, Source};
+use futures::{StreamExt, TryStreamExt, stream};
 use model::{
     AccountName, BlobId, ClusterMap, ContainerName, DocumentKind, EncryptionMark, Label,
     ObjectName, Properties, Versioning,
@@ -29,15 +30,17 @@ struct SalvageSummary {
     /// The account and the container that hold the copies.
     account: String,
     container: String,
-    /// Copies that are known to be plaintext.
+    /// Copies that read as plaintext.
     objects: u64,
     bytes: u64,
     /// Objects of which too few chunks remain, such as aborted uploads.
     incomplete: u64,
     /// Objects that could not be copied.
     failed: u64,
-    /// The names of encrypted objects. Their keys were in the lost metadata.
+    /// The names of encrypted objects whose keys were in the lost metadata.
     encrypted: Vec<ObjectName>,
+    /// The names of copies that need a customer's key or Vault.
+    sealed: Vec<ObjectName>,
     /// The names of copies that may be encrypted.
     unverified: Vec<ObjectName>,
 }
@@ -56,11 +59,13 @@ struct SalvageTask<'a> {
     account: &'a AccountName,
     container: &'a ContainerName,
     output: Output,
+    encrypted: EncryptedSalvage<'a>,
     summary: SalvageSummary,
 }
 
 pub async fn run(
     client: &Client,
+    secret: SealingKey,
     account: &AccountName,
     container: &ContainerName,
     output: Output,
@@ -90,7 +95,9 @@ pub async fn run(
         container: container.to_string(),
         ..SalvageSummary::default()
     };
-    let mut task = SalvageTask { client, account, container, output, summary };
+    let encrypted =
+        EncryptedSalvage { client, account, container, secret, master_key: Default::default() };
+    let mut task = SalvageTask { client, account, container, output, encrypted, summary };
     let objects = group_by_object(orphan_blobs);
     for (index, segments) in objects.iter().enumerate() {
         if index % 1000 == 999 {
@@ -119,7 +126,7 @@ pub async fn run(
 
 impl SalvageSummary {
     fn text(&self) -> String {
-        let Self { objects, bytes, incomplete, encrypted, unverified, .. } = self;
+        let Self { objects, bytes, incomplete, encrypted, sealed, unverified, .. } = self;
         let mut text = format!(
             "claimed {}, {}, into bucket {} of account {}; {incomplete} incomplete\n",
             words::format_count(*objects, "object"),
@@ -129,6 +136,7 @@ impl SalvageSummary {
         );
         let lists = [
             (encrypted, "encrypted, and lost without their keys"),
+            (sealed, "copied unverified, and readable through S3 with the SSE-C or Vault key"),
             (
                 unverified,
                 "copied, but possibly encrypted: an older release did not record encryption",
@@ -170,7 +178,18 @@ impl SalvageTask<'_> {
         let (bytes, length) = (read(), segments.iter().map(Segment::length).sum());
         let Label { account, container, object, .. } = label;
         let orphan = OrphanObject { account, container, object, mark, media_type: None };
-        self.store(orphan, Source::stream(bytes).sized(length)).await
+        if mark != EncryptionMark::Encrypted {
+            return self.store(orphan, Source::stream(bytes).sized(length)).await;
+        }
+        let part_of = |segment: &Segment| segment.blob.label.part_number().unwrap_or(0);
+        let mut streams = Vec::new();
+        for run in segments.chunk_by(|a, b| part_of(a) == part_of(b)) {
+            let read = || orphan_blob::read(self.client, run, &addresses).boxed();
+            let header = cipher::parse_header(&read().try_next().await?.unwrap_or_default());
+            let (part, length) = (part_of(&run[0]), run.iter().map(Segment::length).sum());
+            streams.push(StoredStream { part, length, header, bytes: read() });
+        }
+        self.store_encrypted(orphan, streams).await
     }
 
     /// Salvages the objects of a pack, except those that the backup already has.
@@ -197,24 +216,57 @@ impl SalvageTask<'_> {
                 _ => EncryptionMark::new(entry.media_type == packer::format::ENCRYPTED),
             };
             let media_type = Some(entry.media_type.as_str());
-            self.store(OrphanObject { account, container, object, mark, media_type }, bytes.into())
-                .await?;
+            let orphan = OrphanObject { account, container, object, mark, media_type };
+            if mark == EncryptionMark::Encrypted {
+                let (header, bytes) =
+                    (cipher::parse_header(&bytes), stream::iter([Ok(bytes)]).boxed());
+                let stream = StoredStream { part: 0, length: entry.size, header, bytes };
+                self.store_encrypted(orphan, vec![stream]).await?;
+            } else {
+                self.store(orphan, bytes.into()).await?;
+            }
         }
         Ok(())
     }
 
-    /// Copies an object unless it is marked as encrypted. An unmarked object is always copied, because its chunks may
-    /// hold the only plaintext copy.
+    /// Copies an object that is marked as encrypted. A failure does not stop the rest of the object's pack.
+    async fn store_encrypted(
+        &mut self,
+        orphan: OrphanObject<'_>,
+        streams: Vec<StoredStream>,
+    ) -> Result<(), Error> {
+        let name = orphan.name("")?;
+        match Box::pin(self.encrypted.copy(&name, streams)).await {
+            Ok(Salvaged::Decrypted(size)) => {
+                self.summary.objects += 1;
+                self.summary.bytes += size;
+            }
+            Ok(Salvaged::Sealed) => self.summary.sealed.push(name),
+            Ok(Salvaged::Lost) => self.summary.encrypted.push(name),
+            Ok(Salvaged::Incomplete) => {
+                self.summary.incomplete += 1;
+                self.output.note(&format!(
+                    "{}: {}",
+                    printable(name.as_str()),
+                    cipher::InvalidCiphertext
+                ));
+            }
+            Err(error) => {
+                self.summary.failed += 1;
+                self.output.note(&format!("{}: {error}", printable(name.as_str())));
+            }
+        }
+        Ok(())
+    }
+
+    /// Copies a plain or unmarked object. An unmarked object is copied even if it seems encrypted, because its chunks
+    /// may hold the only plaintext copy.
     async fn store(&mut self, orphan: OrphanObject<'_>, source: Source) -> Result<(), Error> {
         let is_unknown = orphan.mark == EncryptionMark::Unknown;
-        let is_encrypted = orphan.mark == EncryptionMark::Encrypted
-            || is_unknown && self.encrypts_by_default(&orphan).await?;
+        let is_encrypted = is_unknown && self.encrypts_by_default(&orphan).await?;
         let name = orphan.name("")?;
         if is_encrypted {
             self.summary.encrypted.push(name.clone());
-            if !is_unknown {
-                return Ok(());
-            }
         }
         let target = orphan.name(if is_encrypted { ENCRYPTED_SUFFIX } else { "" })?;
         let mut put = self.client.put_object(self.account, self.container, &target, source);
