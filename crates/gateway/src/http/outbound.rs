@@ -1,12 +1,13 @@
 //! Requests that the gateway sends itself, over HTTP or TLS. They follow no redirects.
 
 use crate::http::tls;
+use boxed::boxed;
 use bytes::Bytes;
-use http::{HeaderMap, Request, StatusCode, Uri, header};
+use http::{HeaderMap, Method, Request, StatusCode, Uri, header};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
-use std::{fmt, sync::Arc, time::Duration};
+use std::{fmt, path::PathBuf, sync::Arc, time::Duration};
 use tokio::{sync::OnceCell, time::timeout};
 use tokio_rustls::{TlsConnector, rustls::pki_types::ServerName};
 use tokio_util::task::AbortOnDropHandle;
@@ -15,22 +16,49 @@ use transport::{BoxError, Connect, TcpConnector};
 /// The timeout of one request, including the connect.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A response body is read only to keep the connection, and only within these limits.
+/// The largest body that `fetch` returns.
+const MAX_FETCHED_BYTES: usize = 1 << 20;
+
+/// A webhook's response body is read only to keep the connection, and only within these limits.
 const MAX_RESPONSE_BYTES: usize = 64 * 1024;
 const BODY_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The network for connecting to webhooks: TCP, or a simulated one.
+/// The network for connecting to webhooks, OIDC providers and Vaults: TCP, or a simulated one.
 #[derive(Clone)]
 pub struct OutboundNetwork {
     connector: Arc<dyn Connect>,
-    /// The system's root certificates are loaded on first use.
+    ca_file: Option<PathBuf>,
+    /// The root certificates are loaded on first use.
     tls: Arc<OnceCell<TlsConnector>>,
 }
 
 impl OutboundNetwork {
     /// Uses `connector` for its connections.
     pub fn new(connector: Arc<dyn Connect>) -> Self {
-        Self { connector, tls: Arc::default() }
+        Self { connector, ca_file: None, tls: Arc::default() }
+    }
+
+    /// The same network, trusting only the certificates in `ca_file` if there is one.
+    pub(crate) fn trusting(&self, ca_file: Option<PathBuf>) -> Self {
+        Self { ca_file, ..Self::new(self.connector.clone()) }
+    }
+
+    /// Sends a request once, on a new connection, and returns the response's body. Errors do not quote the request.
+    #[boxed]
+    pub(crate) async fn fetch(
+        &self,
+        method: Method,
+        url: &Uri,
+        headers: HeaderMap,
+        body: Bytes,
+    ) -> Result<(StatusCode, Bytes), BoxError> {
+        let request = new_request(method, url, headers, body)?;
+        with_timeout(async {
+            let mut connection = self.connect(url).await?;
+            let (head, body) = connection.sender.send_request(request).await?.into_parts();
+            Ok((head.status, Limited::new(body, MAX_FETCHED_BYTES).collect().await?.to_bytes()))
+        })
+        .await
     }
 
     async fn connect(&self, url: &Uri) -> Result<OutboundConnection, BoxError> {
@@ -39,7 +67,8 @@ impl OutboundNetwork {
         let port = url.port_u16().unwrap_or(if uses_tls { 443 } else { 80 });
         let mut io = self.connector.connect(&format!("{host}:{port}")).await?;
         if uses_tls {
-            let tls = self.tls.get_or_try_init(|| async { tls::connector() }).await?;
+            let load = || async { tls::connector(self.ca_file.as_deref()) };
+            let tls = self.tls.get_or_try_init(load).await?;
             let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned())?;
             io = Box::new(tls.connect(name, io).await?);
         }
@@ -58,6 +87,29 @@ impl fmt::Debug for OutboundNetwork {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("OutboundNetwork(..)")
     }
+}
+
+fn new_request(
+    method: Method,
+    url: &Uri,
+    headers: HeaderMap,
+    body: Bytes,
+) -> http::Result<Request<Full<Bytes>>> {
+    let query = url.query().map(|query| format!("?{query}")).unwrap_or_default();
+    let mut request = Request::builder()
+        .method(method)
+        .uri(format!("{}{query}", url.path()))
+        .header(header::HOST, url.authority().map_or("", |authority| authority.as_str()))
+        // Firewalls in front of providers reject requests without one.
+        .header(header::USER_AGENT, "cairn")
+        .body(Full::new(body))?;
+    request.headers_mut().extend(headers);
+    Ok(request)
+}
+
+async fn with_timeout<T>(work: impl Future<Output = Result<T, BoxError>>) -> Result<T, BoxError> {
+    let timed_out = |_| format!("no response within {} s", REQUEST_TIMEOUT.as_secs());
+    timeout(REQUEST_TIMEOUT, work).await.map_err(timed_out)?
 }
 
 struct OutboundConnection {
@@ -80,13 +132,8 @@ impl<'a> HttpEndpoint<'a> {
 
     /// Posts a body, which may arrive twice. Errors do not quote the URL: it may hold a token.
     pub async fn post(&mut self, headers: HeaderMap, body: Bytes) -> Result<StatusCode, BoxError> {
-        let query = self.url.query().map(|query| format!("?{query}")).unwrap_or_default();
-        let mut request = Request::post(format!("{}{query}", self.url.path()))
-            .header(header::HOST, self.url.authority().map_or("", |authority| authority.as_str()))
-            .body(Full::new(body))?;
-        request.headers_mut().extend(headers);
-        let timed_out = |_| format!("no response within {} s", REQUEST_TIMEOUT.as_secs());
-        timeout(REQUEST_TIMEOUT, Box::pin(self.send(request))).await.map_err(timed_out)?
+        let request = new_request(Method::POST, self.url, headers, body)?;
+        with_timeout(Box::pin(self.send(request))).await
     }
 
     async fn send(&mut self, request: Request<Full<Bytes>>) -> Result<StatusCode, BoxError> {

@@ -185,10 +185,18 @@ fn provider() -> Arc<CryptoProvider> {
     Arc::new(ring::default_provider())
 }
 
-/// A TLS connector that trusts the system's root certificates, or those in `SSL_CERT_FILE`.
-pub fn connector() -> io::Result<TlsConnector> {
+/// A TLS connector that trusts the certificates in `ca_file`; by default the system's, or those in `SSL_CERT_FILE`.
+pub fn connector(ca_file: Option<&Path>) -> io::Result<TlsConnector> {
     let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    if let Some(path) = ca_file {
+        let text = pem_text(path).map_err(io::Error::other)?;
+        roots.add_parsable_certificates(CertificateDer::pem_slice_iter(&text).flatten());
+        if roots.is_empty() {
+            return Err(io::Error::other(format!("{} has no PEM certificate", path.display())));
+        }
+    } else {
+        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    }
     if roots.is_empty() {
         let text = "found no root certificates: install ca-certificates or set SSL_CERT_FILE";
         return Err(io::Error::other(text));
