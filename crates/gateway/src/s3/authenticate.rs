@@ -3,11 +3,15 @@
 use crate::{objects::gateway::Gateway, s3::error::Result};
 use http::request::Parts;
 use s3::{
+    Code,
     access::S3Caller,
     query::Query,
     route::S3Route,
     signature::{self, BodyFraming, SignatureChain, UnverifiedSignature, unknown_key},
 };
+
+const FOREIGN_TOKEN: &str = "This cluster did not issue the session token for this access key. With a \
+    permanent key, unset AWS_SESSION_TOKEN.";
 
 /// Verifies the request head, and returns the caller and how to verify the body. The `x-amz-*` parameters of
 /// a presigned URL become headers.
@@ -23,19 +27,33 @@ pub async fn authenticate(
     Ok((caller, BodyFraming::of(&head.headers, chain)?))
 }
 
-/// Verifies a signature with the secret of its access key. Without a signature, the caller is anonymous.
+/// Verifies a signature with the secret of its access key or session. Without a signature, the caller is anonymous.
 pub async fn verify(
     gateway: &Gateway,
     signature: Option<UnverifiedSignature>,
 ) -> Result<(S3Caller, Option<SignatureChain>)> {
     let Some(signature) = signature else { return Ok((S3Caller::Anonymous, None)) };
-    let unknown = || count_rejection(unknown_key());
-    let cached_key = gateway.access_key(signature.key()).await?;
-    let key = cached_key.filter(|key| key.info.enabled).ok_or_else(unknown)?;
-    let chain = signature.verify_with(&key.verifier).map_err(count_rejection)?;
-    let user = gateway.user(&key.info.user).await?.ok_or_else(unknown)?;
-    gateway.set_user(&key.info.user);
-    Ok((key.caller(user.role), chain))
+    let id = signature.key().clone();
+    let reject = |error| {
+        gateway.note_claimed_key(&id);
+        count_rejection(error)
+    };
+    let Some(token) = signature.session_token() else {
+        let unknown = || reject(unknown_key());
+        let key =
+            gateway.access_key(&id).await?.filter(|key| key.info.enabled).ok_or_else(unknown)?;
+        let chain = signature.verify_with(&key.verifier).map_err(reject)?;
+        return Ok((gateway.identify_key(&key).await?.ok_or_else(unknown)?, chain));
+    };
+    let opened = gateway.session_tokens.open(gateway.master_key().await?, &id, token);
+    let opened = opened.ok_or_else(|| reject(Code::InvalidToken.because(FOREIGN_TOKEN)))?;
+    let chain = signature.verify_with(&opened.verifier).map_err(reject)?;
+    let caller = Box::pin(gateway.identify_session(&opened.session)).await?;
+    let ended = || match opened.session.expires <= gateway.env.now_seconds() {
+        true => reject(Code::ExpiredToken.because("The provided token has expired.")),
+        false => reject(Code::InvalidToken.because("The session was revoked.")),
+    };
+    Ok((caller.ok_or_else(ended)?, chain))
 }
 
 fn count_rejection(error: s3::Error) -> s3::Error {
