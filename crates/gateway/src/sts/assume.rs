@@ -1,0 +1,174 @@
+//! Starts sessions. All look-ups bypass the caches, because a session outlives them by hours.
+
+use crate::{
+    objects::{cluster_access::ClusterAccess, gateway::Gateway, shared::oidc::OidcProvider},
+    s3::error::{Result, S3Error},
+};
+use model::{IdentityKind, IdentityName, PoliciesBind, Principal, Session};
+use s3::{
+    Code,
+    access::{
+        AssumeRequest, ConditionContext, S3Caller, WebIdentity, explain_assume, session_claims,
+    },
+    sts::{SessionKey, TemporaryKey, VerifiedToken},
+};
+use std::collections::BTreeMap;
+
+/// The default length of a session, and the longest of a role that sets no maximum.
+pub const DEFAULT_SECONDS: u32 = 3600;
+
+/// The longest session name.
+pub const MAX_NAME_BYTES: usize = 64;
+
+/// Whether a session name may have this character.
+pub fn is_name_character(character: char) -> bool {
+    character.is_ascii_alphanumeric() || "_+=,.@-".contains(character)
+}
+
+/// The session that a caller asks for.
+#[derive(Default)]
+pub struct SessionRequest {
+    /// The session's name.
+    pub name: String,
+    /// The length; `None` for the longest that the role allows.
+    pub seconds: Option<u32>,
+    /// The session policy, which was validated.
+    pub policy: Option<String>,
+    /// The value of `sts:ExternalId`.
+    pub external_id: Option<String>,
+    /// Receives the reason of a denial for the audit log. The caller does not learn whether the role exists.
+    pub denial: Option<String>,
+}
+
+impl SessionRequest {
+    /// Starts a session of the signer: with the rights of `role`, or else with the signer's own.
+    pub async fn for_signer(
+        &mut self,
+        gateway: &Gateway,
+        context: ConditionContext<'_>,
+        role: Option<&IdentityName>,
+    ) -> Result<Session> {
+        let Some(id) = context.caller.key().filter(|_| context.caller.session().is_none()) else {
+            return Err(Code::AccessDenied
+                .because("A session cannot create another session.")
+                .into());
+        };
+        // The session must not attach to a newer key with the ID of the one that signed.
+        let key = gateway
+            .access_key(id)
+            .await?
+            .filter(|key| Some(&key.info.user) == context.caller.user());
+        let key = key.ok_or_else(|| self.deny("the access key was deleted"))?;
+        let keys = ClusterAccess::of_gateway(gateway).client().access_keys();
+        if !keys
+            .list(Some(&key.info.user))
+            .await?
+            .iter()
+            .any(|stored| stored.id == *id && stored.created == key.info.created)
+        {
+            return Err(self.deny("the access key was deleted"));
+        }
+        let principal = gateway.principal_uncached(role.unwrap_or(&key.identity)).await?;
+        let principal = principal.ok_or_else(|| self.deny("the role or user does not exist"))?;
+        if role.is_some() {
+            self.check_trust(context, &principal, None)?;
+        }
+        Ok(Session {
+            parent_key: Some(id.clone()),
+            // A session that seems older than its key is invalid.
+            issued: context.now.max(s3::time::seconds(key.info.created)),
+            ..self.session(&principal, key.info.user.to_string(), context.now)?
+        })
+    }
+
+    /// Starts a session of `role` for the holder of a token. Also returns the audience that was accepted.
+    pub async fn for_token(
+        &mut self,
+        gateway: &Gateway,
+        (provider, token): (&OidcProvider, &VerifiedToken),
+        role: &IdentityName,
+    ) -> Result<(Session, String)> {
+        let (issuer, iam) = (provider.name(), ClusterAccess::of_gateway(gateway).client().iam());
+        let record = iam.get(&role.sibling(IdentityKind::Provider, issuer)).await?;
+        let record =
+            record.ok_or_else(|| self.deny("the role's account has no provider for the issuer"))?;
+        let accepted = match record.audiences.is_empty() {
+            true => &provider.config.default_audiences,
+            false => &record.audiences,
+        };
+        let mut claims = token.claims.clone();
+        let audiences = claims.entry("aud".to_owned()).or_default();
+        audiences.retain(|audience| accepted.contains(audience));
+        let audience = audiences.first().cloned().ok_or_else(|| {
+            Code::InvalidIdentityToken.because(
+                "The token has no audience (aud) that the provider of the role's account lists.",
+            )
+        })?;
+        let principal = gateway.principal_uncached(role).await?;
+        let principal = principal.ok_or_else(|| self.deny("the role does not exist"))?;
+        let caller = S3Caller::Anonymous;
+        let context =
+            ConditionContext { caller: &caller, ..gateway.condition_context(PoliciesBind::All) };
+        self.check_trust(context, &principal, Some(WebIdentity { issuer, claims: &claims }))?;
+        let session = Session {
+            issuer: Some(issuer.to_owned()),
+            claims: session_claims(&principal, self.policy.as_deref(), &claims),
+            ..self.session(&principal, token.subject.clone(), context.now)?
+        };
+        Ok((session, audience))
+    }
+
+    fn check_trust(
+        &mut self,
+        context: ConditionContext<'_>,
+        role: &Principal,
+        web_identity: Option<WebIdentity<'_>>,
+    ) -> Result<()> {
+        let decision = explain_assume(&AssumeRequest {
+            context,
+            role: &role.identity,
+            session_name: &self.name,
+            external_id: self.external_id.as_deref(),
+            web_identity,
+        });
+        let denial = (!decision.is_allowed()).then(|| decision.to_string());
+        denial.map_or(Ok(()), |reason| Err(self.deny(&reason)))
+    }
+
+    fn session(&self, principal: &Principal, subject: String, now: u64) -> Result<Session> {
+        let identity = &principal.identity;
+        let longest = identity.max_session_seconds.unwrap_or(DEFAULT_SECONDS);
+        let seconds = self.seconds.unwrap_or(longest);
+        if identity.name.kind == IdentityKind::Role && seconds > longest {
+            let message =
+                format!("DurationSeconds exceeds the role's MaxSessionDuration of {longest}.");
+            return Err(Code::ValidationError.because(message).into());
+        }
+        Ok(Session {
+            principal: identity.name.clone(),
+            identity_id: identity.id,
+            session_generation: identity.session_generation,
+            cluster_generation: principal.cluster_generation,
+            parent_key: None,
+            name: self.name.clone(),
+            subject,
+            issuer: None,
+            claims: BTreeMap::new(),
+            policy: self.policy.clone(),
+            issued: now,
+            expires: now + u64::from(seconds),
+        })
+    }
+
+    pub(super) fn deny(&mut self, reason: &str) -> S3Error {
+        self.denial = Some(reason.to_owned());
+        let message = "The role does not exist, or the caller may not assume it. The audit log has the reason.";
+        Code::AccessDenied.because(message).into()
+    }
+}
+
+/// Creates credentials with which S3 clients use a session.
+pub async fn temporary_key(gateway: &Gateway, session: &Session) -> Result<TemporaryKey> {
+    let key = SessionKey::new(gateway.master_key().await?.reveal());
+    Ok(key.issue(session, gateway.env.random_bytes())?)
+}
