@@ -99,7 +99,12 @@ impl From<model::Error> for ConsoleError {
 
 impl From<s3::Error> for ConsoleError {
     fn from(error: s3::Error) -> Self {
-        Self::invalid(error.message)
+        let kind = match error.code {
+            s3::Code::AccessDenied => ErrorKind::Denied,
+            s3::Code::IDPCommunicationError => ErrorKind::Unavailable,
+            _ => ErrorKind::Invalid,
+        };
+        Self::new(kind, error.message.trim_start_matches("Access Denied: "))
     }
 }
 

@@ -53,7 +53,8 @@ impl HealthCache {
             if should_start_census(&survey) {
                 survey = Box::pin(cluster.count(CENSUS_TIMEOUT)).await?;
             }
-            let safety = SafetyReport::new(&survey);
+            let safety =
+                SafetyReport::with_warnings(&survey, cluster.access_warnings(&survey).await);
             let snapshot = Arc::new(ClusterSnapshot { survey, safety, fetched_at: Instant::now() });
             *self.latest.lock() = Some(snapshot.clone());
             Ok(snapshot)

@@ -24,6 +24,16 @@ pub enum Reply {
     Other(Box<Response<Body>>),
 }
 
+impl Reply {
+    /// Sets the HTTP status of a page.
+    pub fn with_status(self, status: StatusCode) -> Self {
+        match self {
+            Self::Page(page) => Self::Page(PageContent { status, ..page }),
+            other => other,
+        }
+    }
+}
+
 /// The sections in the navigation bar.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Section {

@@ -3,24 +3,31 @@
 use crate::{
     config::ConsoleConfig,
     console::{
+        caller::ConsoleUser,
         failure::{ConsoleError, Result},
         health_cache::{ClusterSnapshot, HealthCache},
         links::Folder,
     },
     http::{body::RequestPayload, query::Query},
     objects::{
-        archive::VersionArchive, cluster_access::ClusterAccess, gateway::Gateway,
-        shared::rate_limiter::RateExceeded,
+        cluster_access::ClusterAccess, gateway::Gateway, shared::rate_limiter::RateExceeded,
     },
 };
-use client::{
-    AccountName, Client, Cluster, Container, ContainerName, DocumentKind, ErrorKind, User, UserName,
-};
+use audit::{Event, Outcome};
+use client::{AccountName, Client, Cluster, ContainerName, ErrorKind, UserName};
 use http::{HeaderMap, Uri};
-use model::Right;
+use model::{ClusterFeatures, PoliciesBind, Right};
 use quick_cache::sync::Cache;
+use s3::{
+    access::{AccessRequest, ConditionContext},
+    settings::BucketSettings,
+};
 use std::{fmt::Display, ops::Deref, str::FromStr, sync::Arc};
 use tokio::time::Instant;
+use transport::{Claims, Delegation};
+
+/// The lifetime of a per-request token. A transfer may last that long.
+const TOKEN_SECONDS: u64 = 2 * 24 * 3600;
 
 /// The account of users who have no account of their own, as on the command line.
 const DEFAULT_ACCOUNT: &str = "default";
@@ -75,6 +82,18 @@ impl ConsoleRequest {
             .ok_or_else(|| ConsoleError::invalid(format!("the field \"{name}\" is empty")))
     }
 
+    /// Writes a rejection to the audit log, and returns its error. An event without an action is about the console.
+    pub fn deny(&self, event: Event<'_>, reason: &str) -> ConsoleError {
+        let action = if event.action.is_empty() { "cairn:UseConsole" } else { event.action };
+        self.gateway.audit(Event {
+            action,
+            outcome: Outcome::Denied,
+            reason: Some(reason),
+            ..event
+        });
+        ConsoleError::new(ErrorKind::Denied, reason)
+    }
+
     /// The administrative API, with the gateway's own rights.
     pub fn gateway_cluster(&self) -> Cluster {
         ClusterAccess::of_gateway(&self.gateway).client().cluster()
@@ -113,9 +132,10 @@ pub struct UserRequest {
     /// Its body, unless that was a form.
     pub body: RequestPayload,
     /// The user.
-    pub user: Arc<User>,
+    pub user: ConsoleUser,
     /// Access to the cluster with the user's rights.
     pub access: ClusterAccess,
+    features: ClusterFeatures,
 }
 
 impl Deref for UserRequest {
@@ -126,6 +146,41 @@ impl Deref for UserRequest {
 }
 
 impl UserRequest {
+    /// Mints the token with which the request calls the cluster. `bind` must have been looked up just now.
+    pub fn new(
+        request: ConsoleRequest,
+        body: RequestPayload,
+        user: ConsoleUser,
+        bind: PoliciesBind,
+    ) -> Self {
+        let mut features = request.gateway_cluster().cached_features();
+        features.policies_bind = bind;
+        let ConditionContext { protocol, source, secure, now, .. } =
+            request.gateway.condition_context(bind);
+        let ConsoleUser { role, revision, .. } = user;
+        let claims =
+            Claims { user: user.name.clone(), role, revision, expires: now + TOKEN_SECONDS };
+        let (tokens, session) = (&request.settings.keys.tokens, user.caller.session().cloned());
+        let token = match features.level >= model::level::IAM || session.is_some() {
+            true => {
+                tokens.mint_delegated(&claims, &Delegation { protocol, source, secure, session })
+            }
+            false => tokens.mint(&claims),
+        };
+        let access = ClusterAccess::of_token(&request.gateway, role, &token);
+        Self { request, body, user, access, features }
+    }
+
+    /// What the conditions of policies can test.
+    pub fn context(&self) -> ConditionContext<'_> {
+        self.gateway.condition_context(self.features.policies_bind)
+    }
+
+    /// Whether the cluster has the feature level of IAM.
+    pub fn has_iam_level(&self) -> bool {
+        self.features.level >= model::level::IAM
+    }
+
     /// A client with the user's rights.
     pub fn client(&self) -> &Client {
         self.access.client()
@@ -136,35 +191,52 @@ impl UserRequest {
         self.client().cluster()
     }
 
-    /// Whether the user's role has a right. Whether it applies to the account is checked by the metadata nodes.
+    /// Whether the user's base role has a right, in whichever account.
     pub fn may(&self, right: Right) -> bool {
         self.user.role.reach() >= right
     }
 
     /// Rejects a user whose role lacks a right.
     pub fn require(&self, right: Right) -> Result<()> {
-        let User { name, role, .. } = &*self.user;
+        let ConsoleUser { name, role, .. } = &self.user;
         let message = || format!("{name} has the role {role}, which does not allow this");
-        self.may(right)
-            .then_some(())
-            .ok_or_else(|| ConsoleError::new(ErrorKind::Denied, &message()))
+        self.may(right).then_some(()).ok_or_else(|| self.deny(Event::default(), &message()))
     }
 
     /// Applies the rate limit for object writes or, without a container, for container creation and deletion.
-    /// Writes that the metadata nodes will deny anyway do not count against the limit.
+    /// Call this only for an allowed write, so that strangers cannot use up the limit.
     pub async fn wait_for_rate_limit(
         &self,
         account: &AccountName,
         container: Option<&ContainerName>,
     ) -> Result<()> {
-        if !self.may(Right::Write) || self.user.name.account().is_some_and(|own| own != account) {
-            return Ok(());
-        }
         let admission =
             self.gateway.rate_limiter.throttle(self.gateway.config.rates, account, container).await;
         let message = "too many writes are queued: the gateway's rate limit would delay this one by more \
          than a minute";
         admission.map_err(|RateExceeded| ConsoleError::new(ErrorKind::Unavailable, message))
+    }
+
+    /// Creates a folder's container.
+    pub async fn create_container(&self, folder: &Folder) -> Result<()> {
+        let Folder { account, container, .. } = folder;
+        let creation =
+            AccessRequest::new(self.context(), "s3:CreateBucket", account, Some(container));
+        self.gateway.decide(&creation, &BucketSettings::default())?;
+        self.wait_for_rate_limit(account, None).await?;
+        self.client().create_container(account, container).await?;
+        Ok(())
+    }
+
+    /// Evicts the cached users and keys after a change that may have been made.
+    pub fn after_identity_change(
+        &self,
+        result: std::result::Result<(), client::Error>,
+    ) -> Result<()> {
+        if !matches!(result, Err(client::Error::Denied(_))) {
+            self.gateway.invalidate_identities();
+        }
+        Ok(result?)
     }
 
     /// The shared cluster report. Only for operators.
@@ -187,20 +259,5 @@ impl UserRequest {
     pub fn folder(&self) -> Result<Folder> {
         let (account, container) = (self.account()?, self.required("container")?);
         Ok(Folder { account, container, prefix: String::new() }.parent_of(self.text("prefix")))
-    }
-
-    /// The access with which to write to a container that [`Self::container`] returned. Only gateways may write to a
-    /// container with default encryption, so the gateway's access is used if the container has that configuration, or
-    /// has an archive container, which might have it.
-    pub fn write_access(&self, container: &Container) -> Result<ClusterAccess> {
-        self.require(Right::Write)?;
-        let may_encrypt = container.documents.contains_key(&DocumentKind::Encryption)
-            || VersionArchive::of(container).is_some();
-        Ok(if may_encrypt { self.access.as_gateway() } else { self.access.clone() })
-    }
-
-    /// Looks up a folder's container, bypassing the cache. Success proves that the user may read its account.
-    pub async fn container(&self, folder: &Folder) -> Result<Container> {
-        Ok(Box::pin(self.client().show_container(&folder.account, &folder.container)).await?)
     }
 }

@@ -3,6 +3,7 @@
 use crate::{
     console::{
         assets,
+        caller::ConsoleUser,
         failure::{ConsoleError, Result},
         format::sentence,
         guard,
@@ -13,12 +14,13 @@ use crate::{
         session::{self, SessionState},
     },
     http::{body::RequestPayload, linger::RequestBody, query::Query, request_info::RequestInfo},
-    objects::{cluster_access::ClusterAccess, gateway::Gateway},
+    objects::gateway::Gateway,
 };
-use client::{ErrorKind, Role, User};
+use audit::Event;
+use client::{ErrorKind, Role};
 use http::{Method, Request, Response, StatusCode, Uri, header};
+use model::PoliciesBind;
 use serde_json::json;
-use std::sync::Arc;
 use transport::Body;
 
 /// The maximum size of a form: enough for a page of the longest names, escaped twice.
@@ -65,11 +67,8 @@ async fn respond(
 ) -> Response<Body> {
     let (outcome, user) = match admit(&mut request, method, uri, &mut body).await {
         Ok(AdmissionResult::Handled(reply)) => (Ok(reply), None),
-        Ok(AdmissionResult::User(route, user)) => {
-            request.gateway.set_user(&user.name);
-            let access =
-                ClusterAccess::of_user(&request.gateway, &user, &request.settings.keys.tokens);
-            let mut user_request = UserRequest { request, body, user, access };
+        Ok(AdmissionResult::User(route, user, bind)) => {
+            let mut user_request = UserRequest::new(request, body, user, bind);
             let outcome = match route {
                 Route::Open(handler) => handler(&user_request).await,
                 Route::User(handler) => handler(&user_request).await,
@@ -80,12 +79,12 @@ async fn respond(
         }
         Err(failure) => (Err(failure), None),
     };
-    finish(&request, method, outcome, user.as_deref()).await
+    finish(&request, method, outcome, user.as_ref()).await
 }
 
 enum AdmissionResult {
     Handled(Reply),
-    User(Route, Arc<User>),
+    User(Route, ConsoleUser, PoliciesBind),
 }
 
 /// Parses the parameters and checks the session. Responds directly if the route needs no session, or if the request
@@ -99,7 +98,7 @@ async fn admit(
     if !guard::is_allowed(method, &request.headers, &request.base_url) {
         let message = "the request does not come from a page of the console, so nothing was done. Behind a \
                    proxy, the setting `console_url` must name the address that the browser shows";
-        return Err(ConsoleError::new(ErrorKind::Denied, message));
+        return Err(request.deny(Event::default(), message));
     }
     let route = route::of(method, uri.path().strip_prefix('/').unwrap_or_default());
     let route = route
@@ -108,8 +107,8 @@ async fn admit(
         request.query = parameters(uri, Some((body, MAX_LOGIN_FORM_BYTES))).await?;
         return handler(request).await.map(AdmissionResult::Handled);
     }
-    let user = match Box::pin(session::authenticate(request)).await? {
-        SessionState::Valid(user) => user,
+    let (user, bind) = match Box::pin(session::authenticate(request)).await? {
+        SessionState::Valid(user, bind) => (user, bind),
         _ if wants_json(request) => {
             return Err(ConsoleError::new(ErrorKind::Unauthenticated, "the session has ended"));
         }
@@ -118,9 +117,13 @@ async fn admit(
         }
         SessionState::Anonymous => return reply::redirect("login").map(AdmissionResult::Handled),
     };
+    if let Err(error) = request.gateway.admit() {
+        let denial = request.deny(Event::default(), &error.to_string());
+        return Err(ConsoleError { kind: error.kind(), ..denial });
+    }
     request.query =
         parameters(uri, matches!(route, Route::User(_)).then_some((body, MAX_FORM_BYTES))).await?;
-    Ok(AdmissionResult::User(route, user))
+    Ok(AdmissionResult::User(route, user, bind))
 }
 
 async fn parameters(uri: &Uri, form: Option<(&mut RequestPayload, usize)>) -> Result<Query> {
@@ -145,7 +148,7 @@ async fn finish(
     request: &ConsoleRequest,
     method: &Method,
     outcome: HandlerResult,
-    user: Option<&User>,
+    user: Option<&ConsoleUser>,
 ) -> Response<Body> {
     let page = match outcome {
         Ok(Reply::Other(response)) => return *response,

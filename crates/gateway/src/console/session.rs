@@ -1,22 +1,28 @@
 //! Sessions. The cookie is a signed token with the version of the user's credentials (`revision`). Any gateway can
-//! verify it, none stores it, and a new key or role invalidates it.
+//! verify it, none stores it, and a new key or role invalidates it. After a single sign-on, the token holds the session
+//! of an IAM role.
 
 use crate::{
     console::{
+        caller::ConsoleUser,
         failure::{ConsoleError, Result},
         reply::{self, HandlerResult},
         request::ConsoleRequest,
     },
     http::headers,
-    objects::{error::Error, gateway::Gateway},
 };
-use client::{ErrorKind, Role, User};
-use http::header;
-use std::{sync::Arc, time::Duration};
+use audit::Event;
+use client::{Role, User};
+use http::{Response, header};
+use model::{PoliciesBind, Protocol, Session};
+use std::time::Duration;
 use tokio::time::{Instant, timeout};
-use transport::Claims;
+use transport::{Body, Claims, Delegation};
 
 const SESSION_SECONDS: u64 = 12 * 3600;
+
+/// Browsers drop a cookie of more than 4,096 bytes, including its name.
+const MAX_TOKEN_BYTES: usize = 4000;
 
 /// The timeout for calls to the cluster partition (partition 0), which holds the users. It is longer than a leader
 /// election.
@@ -29,10 +35,10 @@ const OUTAGE_GRACE: Duration = Duration::from_secs(15 * 60);
 pub enum SessionState {
     /// The request has no valid cookie.
     Anonymous,
-    /// The user was deleted, or has a new key or role.
+    /// The user was deleted, or has a new key or role; or the role's sessions were revoked.
     Outdated,
-    /// A logged-in user.
-    Valid(Arc<User>),
+    /// A logged-in user, and the APIs that bucket policies bind.
+    Valid(ConsoleUser, PoliciesBind),
 }
 
 /// Runs a call that needs the cluster partition, with a timeout.
@@ -42,16 +48,16 @@ pub async fn with_timeout<T>(work: impl Future<Output = Result<T>>) -> Result<T>
 
 /// Identifies the sender of a request by its session cookie.
 pub async fn authenticate(request: &ConsoleRequest) -> Result<SessionState> {
-    let Some(claims) = claims(request)? else { return Ok(SessionState::Anonymous) };
-    let user = with_timeout(async {
-        request.gateway.check_s3_level().await?;
-        match request.gateway.user(&claims.user).await? {
-            Some(user) if user.revision >= claims.revision => Ok(Some(user)),
-            // The login may be newer than the cached user.
-            _ => Ok(request.gateway.user_uncached(&claims.user).await?),
-        }
+    let Some((claims, delegation)) = claims(request)? else { return Ok(SessionState::Anonymous) };
+    let (gateway, session) = (&request.gateway, delegation.and_then(|login| login.session));
+    let found = with_timeout(async {
+        gateway.check_s3_level().await?;
+        let user = ConsoleUser::identify(gateway, &claims.user, claims.revision, session.as_ref());
+        Ok((Box::pin(user).await?, gateway.policies_bind().await?))
     });
-    let Some(user) = user.await?.filter(|user| user.revision == claims.revision) else {
+    let (Some(user), bind) = found.await? else {
+        request
+            .deny(Event { user: Some(&claims.user), ..Event::default() }, "the login was revoked");
         request
             .state
             .operators
@@ -59,54 +65,73 @@ pub async fn authenticate(request: &ConsoleRequest) -> Result<SessionState> {
         return Ok(SessionState::Outdated);
     };
     if user.role == Role::Operator {
-        request.state.operators.insert(claims.user, (user.revision, Instant::now()));
+        request.state.operators.insert(claims.user, (claims.revision, Instant::now()));
     }
-    Ok(SessionState::Valid(user))
+    Ok(SessionState::Valid(user, bind))
 }
 
 /// Whether the cookie belongs to an operator whom the metadata confirmed recently.
 pub fn is_recent_operator(request: &ConsoleRequest) -> bool {
-    let Ok(Some(claims)) = claims(request) else { return false };
+    let Ok(Some((claims, _))) = claims(request) else { return false };
     let confirmed = request.state.operators.get(&claims.user);
     confirmed.is_some_and(|(revision, confirmed_at)| {
         revision == claims.revision && confirmed_at.elapsed() < OUTAGE_GRACE
     })
 }
 
-/// Returns the claims of the valid session cookie. Cookies of other clusters on this host fail the signature check.
-fn claims(request: &ConsoleRequest) -> Result<Option<Claims>> {
+/// The names and values of the request's cookies.
+pub fn cookies(request: &ConsoleRequest) -> impl Iterator<Item = (&str, &str)> {
     let lines = request.headers.get_all(header::COOKIE).iter();
     let pairs = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
-    let pairs = pairs.filter_map(|pair| str::from_utf8(pair).ok()?.trim().split_once('='));
+    pairs.filter_map(|pair| str::from_utf8(pair).ok()?.trim().split_once('='))
+}
+
+/// Returns the claims of the valid session cookie. Cookies of other clusters on this host fail the signature check.
+fn claims(request: &ConsoleRequest) -> Result<Option<(Claims, Option<Delegation>)>> {
     let now = request.gateway.env.now_seconds();
-    let cairn_cookies = pairs.filter(|(name, _)| name.starts_with("cairn-"));
-    let mut valid =
-        cairn_cookies.filter_map(|(_, token)| request.settings.keys.console.verify(token, now));
+    let cairn_cookies = cookies(request).filter(|(name, _)| name.starts_with("cairn-"));
+    let mut valid = cairn_cookies
+        .filter_map(|(_, token)| request.settings.keys.console.verify_delegated(token, now));
     // A page on another port cannot replace the cookie, but it can add another user's cookie.
     let message = "the browser sent two sessions, so another site on this host has planted one: delete \
      this host's cookies";
     match (valid.next(), valid.next()) {
-        (_, Some(_)) => Err(ConsoleError::new(ErrorKind::Denied, message)),
+        (_, Some(_)) => Err(request.deny(Event::default(), message)),
         (claims, None) => Ok(claims),
     }
-}
-
-/// Fails once the user has a new key or role. Requests that handle many files call this for each.
-pub async fn check_still_valid(gateway: &Gateway, user: &User) -> std::result::Result<(), Error> {
-    let current = Box::pin(gateway.user(&user.name)).await?;
-    current.filter(|current| current.revision <= user.revision).map(drop).ok_or(Error::Denied)
 }
 
 /// Sets a session cookie, and redirects to a page.
 pub async fn begin(request: &ConsoleRequest, user: User, link: &str) -> HandlerResult {
     let expires = request.gateway.env.now_seconds() + SESSION_SECONDS;
     let claims = Claims { user: user.name, role: user.role, expires, revision: user.revision };
-    set_cookie(request, &request.settings.keys.console.mint(&claims), SESSION_SECONDS, link).await
+    set_cookie(request, &request.settings.keys.console.mint(&claims), SESSION_SECONDS, link)
+        .await
+        .map(Into::into)
+}
+
+/// Sets the cookie of a role's session, and redirects to the first page.
+pub async fn begin_with_role(
+    request: &ConsoleRequest,
+    session: &Session,
+) -> Result<Response<Body>> {
+    // The rights are looked up at each request. `revision` only tells two logins of one name apart.
+    let Session { expires, issued, .. } = *session;
+    let claims =
+        Claims { user: session.user_name(), role: Role::Member, expires, revision: issued };
+    let session = Some(session.clone());
+    let login = Delegation { protocol: Protocol::Console, source: None, secure: false, session };
+    let token = request.settings.keys.console.mint_delegated(&claims, &login);
+    if token.len() > MAX_TOKEN_BYTES {
+        let message = "the claims that the role's policies name do not fit into a cookie";
+        return Err(ConsoleError::invalid(message));
+    }
+    set_cookie(request, &token, expires - issued, "./").await
 }
 
 /// Clears the session cookie.
 pub async fn end(request: &ConsoleRequest) -> HandlerResult {
-    set_cookie(request, "", 0, "login").await
+    set_cookie(request, "", 0, "login").await.map(Into::into)
 }
 
 async fn set_cookie(
@@ -114,13 +139,22 @@ async fn set_cookie(
     token: &str,
     seconds: u64,
     link: &str,
-) -> HandlerResult {
+) -> Result<Response<Body>> {
     // All ports of a host share their cookies, so the cookie's name includes the cluster ID.
     let cluster = Box::pin(request.gateway_cluster().cached_map()).await?.cluster;
-    let secure = if request.base_url.starts_with("https:") { "; Secure" } else { "" };
-    let cookie =
-        format!("cairn-{cluster}={token}; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}");
     let mut response = reply::redirect_response(link);
-    headers::set(response.headers_mut(), "set-cookie", &cookie);
-    Ok(response.into())
+    add_cookie(request, &mut response, (&format!("cairn-{cluster}"), token), seconds);
+    Ok(response)
+}
+
+/// Adds a cookie that scripts cannot read.
+pub fn add_cookie(
+    request: &ConsoleRequest,
+    response: &mut Response<Body>,
+    (name, value): (&str, &str),
+    seconds: u64,
+) {
+    let secure = if request.base_url.starts_with("https:") { "; Secure" } else { "" };
+    let cookie = format!("{name}={value}; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}");
+    response.headers_mut().extend(headers::value(&cookie).map(|value| (header::SET_COOKIE, value)));
 }

@@ -2,6 +2,7 @@
 
 use crate::{
     console::{
+        bucket::{Scope, UserBucket},
         failure::{ConsoleError, Result},
         format::{format_bytes, format_count, sentence},
         links::{Folder, link},
@@ -12,13 +13,14 @@ use crate::{
         selection::SelectedEntry,
     },
     objects::{
+        address::VersionAddress,
         archive::{ArchiveMode, VersionArchive},
-        delete::delete_many,
+        audit_trail::selected_version,
+        delete::{self, delete_many},
     },
 };
 use askama::Template;
 use client::{Container, ErrorKind, ListedName, ObjectName, Version, Versioning, Which};
-use model::Right;
 use std::{collections::VecDeque, time::Duration};
 use tokio::time::Instant;
 
@@ -65,7 +67,7 @@ enum Stage {
 /// The progress of a deletion, which each round passes to the next.
 struct DeleteProgress<'a> {
     request: &'a UserRequest,
-    container: Container,
+    container: UserBucket<'a>,
     /// Whether the container is deleted too. That needs two passes over it: the first deletes the versions, and the
     /// second the delete markers. If a version cannot be deleted, the markers are kept, so that the version does not
     /// become current again.
@@ -80,11 +82,16 @@ struct DeleteProgress<'a> {
 
 /// Asks for confirmation, or runs one round.
 pub async fn delete(request: &UserRequest) -> HandlerResult {
-    request.require(Right::Write)?;
     let (folder, deletes_container) = (request.folder()?, request.query.has("whole"));
-    let container = request.container(&folder).await?;
+    let container = UserBucket::open(request, &folder).await?;
+    match deletes_container {
+        true => container.require("s3:DeleteBucket", Scope::Bucket)?,
+        false => container.require("s3:DeleteObject", Scope::Any)?,
+    }
     let mut progress = DeleteProgress {
         selection: match deletes_container && !request.query.has("chosen") {
+            // Without a listing, only an empty container can be deleted.
+            true if !container.may("s3:ListBucketVersions", Scope::Listing("")) => VecDeque::new(),
             // The root folder is selected twice, once for each pass.
             true => vec![SelectedEntry::Folder(String::new()); 2].into(),
             false => SelectedEntry::from_request(request)?.into(),
@@ -111,6 +118,9 @@ pub async fn delete(request: &UserRequest) -> HandlerResult {
     let deadline = Instant::now() + ROUND_DURATION;
     while !progress.selection.is_empty() && Instant::now() < deadline {
         Box::pin(progress.step()).await?;
+        if !progress.selection.is_empty() {
+            progress.container = UserBucket::open(request, &folder).await?;
+        }
     }
     progress.finish(&folder).await
 }
@@ -210,21 +220,49 @@ impl DeleteProgress<'_> {
         self.request
             .wait_for_rate_limit(&self.container.account, Some(&self.container.name))
             .await?;
-        for outcome in
-            delete_many(&self.request.write_access(&self.container)?, &self.container, batch)
-                .await?
-        {
+        for outcome in Box::pin(self.delete_batch(batch)).await? {
             match outcome {
-                Ok(_) => self.deleted = self.deleted.saturating_add(1),
-                Err(error) if error.is_not_found() => {}
-                Err(error) if error.kind() == ErrorKind::Indeterminate => return Err(error.into()),
+                Ok(()) => self.deleted = self.deleted.saturating_add(1),
+                Err(error) if error.kind == ErrorKind::NotFound => {}
+                Err(error) if error.kind == ErrorKind::Indeterminate => return Err(error),
                 Err(error) => {
-                    (self.failed, self.last_error) =
-                        (self.failed.saturating_add(1), error.to_string())
+                    (self.failed, self.last_error) = (self.failed.saturating_add(1), error.text)
                 }
             }
         }
         Ok(())
+    }
+
+    async fn delete_batch(&self, batch: Vec<(ObjectName, Which)>) -> Result<Vec<Result<()>>> {
+        let (bucket, access) = (&self.container, &self.request.access);
+        if VersionArchive::of(bucket).is_none() {
+            let outcomes = delete_many(access, bucket, batch).await?.into_iter();
+            return Ok(outcomes.map(|outcome| outcome.map(drop).map_err(Into::into)).collect());
+        }
+        // An archive needs the gateway's rights.
+        let (access, mut outcomes) = (access.as_gateway(), Vec::new());
+        for (name, which) in batch {
+            let action =
+                if which == Which::Current { "s3:DeleteObject" } else { "s3:DeleteObjectVersion" };
+            let mut outcome = bucket.require(action, Scope::Object(&name, which));
+            if outcome.is_ok() {
+                let address = VersionAddress {
+                    account: &bucket.account,
+                    container: &bucket.name,
+                    object: &name,
+                    which,
+                };
+                let removal = delete::delete(&access, bucket, address, None).await;
+                outcome = removal.map(drop).map_err(Into::into);
+                bucket.audit(
+                    action,
+                    (Some(&name), selected_version(which)),
+                    outcome.as_ref().err(),
+                );
+            }
+            outcomes.push(outcome);
+        }
+        Ok(outcomes)
     }
 
     async fn finish(&self, folder: &Folder) -> HandlerResult {

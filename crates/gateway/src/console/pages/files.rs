@@ -14,6 +14,10 @@ use askama::Template;
 use client::{AccountName, ContainerEntry, Error, ListedName};
 use futures::{StreamExt, TryStreamExt};
 use model::Right;
+use s3::{
+    access::{AccessRequest, decide},
+    settings::BucketSettings,
+};
 
 /// The number of names per page.
 pub const PAGE_SIZE: u32 = 200;
@@ -26,7 +30,10 @@ const FIRST_CONTAINER: &str = "files";
 struct FilesPage {
     account: Markup,
     action: String,
-    may_write: bool,
+    /// Whether to offer a new bucket. Policies can only be asked once it has a name.
+    may_create: bool,
+    /// Whether the user may not list the buckets.
+    is_unlisted: bool,
     rows: Vec<ContainerRow>,
     next: Option<String>,
     /// The list of all accounts; `None` for users who belong to an account.
@@ -57,13 +64,20 @@ struct SafetyPanel {
 
 /// Renders a page of containers.
 pub async fn show(request: &UserRequest) -> HandlerResult {
-    request.require(Right::Read)?;
     let (account, after) = (request.account()?, request.text("after"));
-    let (items, next) =
-        match request.client().list_containers(&account).marker(after).limit(PAGE_SIZE).await {
+    let listing = AccessRequest::new(request.context(), "s3:ListAllMyBuckets", &account, None);
+    // A policy may allow single buckets without the list of all.
+    let is_unlisted =
+        account == request.own_account()? && decide(&listing, &BucketSettings::default()).is_err();
+    let list = request.client().list_containers(&account).marker(after).limit(PAGE_SIZE);
+    let (items, next) = if is_unlisted {
+        (Vec::new(), None)
+    } else {
+        match list.await {
             Err(Error::NoSuchAccount(_)) => (Vec::new(), None),
             page => page.map(|page| (page.items, page.next))?,
-        };
+        }
+    };
     let row = |entry: ContainerEntry| ContainerRow {
         name: name(entry.name.as_str()),
         objects: format_number(entry.live_objects),
@@ -75,13 +89,14 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     let mut files = FilesPage {
         account: name(account.as_str()),
         action: page(""),
-        may_write: request.may(Right::Write),
+        may_create: request.may(Right::Write) || request.user.caller.has_policies(),
+        is_unlisted,
         next: next.map(|(after, _)| page(&after)),
         accounts: None,
         start: None,
         rows,
     };
-    if files.rows.is_empty() && after.is_empty() && files.may_write {
+    if files.rows.is_empty() && after.is_empty() && !is_unlisted && request.may(Right::Write) {
         files.start =
             Some(welcome_section(request, &root_folder(&account, FIRST_CONTAINER.parse()?)).await);
     }
@@ -108,7 +123,9 @@ async fn welcome_section(request: &UserRequest, folder: &Folder) -> WelcomeSecti
     endpoints.add_name("S3", &request.s3_url().unwrap_or_default());
     endpoints
         .add_name("Swift", &request.swift_url().map(|url| url + "/auth/v1.0").unwrap_or_default());
-    let safety = request.cluster_snapshot().await.ok().map(|snapshot| {
+    let snapshot =
+        if request.may(Right::Cluster) { request.cluster_snapshot().await.ok() } else { None };
+    let safety = snapshot.map(|snapshot| {
         let volumes = snapshot.survey.map.volumes.iter().filter(|volume| volume.exists());
         SafetyPanel {
             notes: snapshot
@@ -134,7 +151,6 @@ pub async fn create(request: &UserRequest) -> HandlerResult {
     // Only valid S3 bucket names are accepted: S3 could not reach other containers, so their objects could not be
     // shared.
     s3::route::check_bucket_name(folder.container.as_str())?;
-    request.wait_for_rate_limit(&folder.account, None).await?;
-    request.client().create_container(&folder.account, &folder.container).await?;
+    request.create_container(&folder).await?;
     reply::redirect(&folder.link("folder", &[]))
 }

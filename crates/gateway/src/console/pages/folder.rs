@@ -2,6 +2,7 @@
 
 use crate::{
     console::{
+        bucket::{PUT_OBJECT, Scope, UserBucket},
         failure::Result,
         format::{format_bytes, format_count, timestamp},
         links::Folder,
@@ -17,8 +18,8 @@ use crate::{
     objects::resolve,
 };
 use askama::Template;
-use client::{ListedName, ObjectEntry, Upload, UploadsQuery};
-use model::Right;
+use client::{Error, ListedName, ObjectEntry, Upload, UploadsQuery};
+use http::StatusCode;
 
 /// The maximum number of incomplete multipart uploads listed.
 const MAX_INCOMPLETE_UPLOADS: u32 = 20;
@@ -29,7 +30,11 @@ struct FolderPage<'a> {
     folder: &'a Folder,
     crumbs: Markup,
     title: Markup,
-    contents: String,
+    /// The bucket's totals, if the user may list all of it.
+    contents: Option<String>,
+    /// Whether the user may not list the folder. An upload or a subfolder may still be allowed.
+    is_unlisted: bool,
+    may_delete: bool,
     uploads: Option<Markup>,
     incomplete: Vec<IncompleteUpload>,
     begin: &'a str,
@@ -67,13 +72,17 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         .prefix([&folder.prefix, name_prefix].concat())
         .delimiter("/")
         .with_deleted(with_deleted);
-    let list = async { Ok(list.marker(request.text("after")).limit(PAGE_SIZE).await?) };
-    let (container, page, incomplete) = Box::pin(futures::future::try_join3(
-        request.container(&folder),
-        list,
-        incomplete_uploads(request, &folder),
-    ))
-    .await?;
+    let container = UserBucket::open(request, &folder).await?;
+    let list = list.marker(request.text("after")).limit(PAGE_SIZE);
+    let (items, next, is_unlisted) = match list.await {
+        Err(Error::Denied(_)) => (Vec::new(), None, true),
+        page => page.map(|page| (page.items, page.next, false))?,
+    };
+    let (may_upload, mut incomplete) = (container.may(PUT_OBJECT, Scope::Any), Vec::new());
+    if may_upload && container.may("s3:ListBucketMultipartUploads", Scope::Listing(&folder.prefix))
+    {
+        incomplete = Box::pin(incomplete_uploads(request, &folder)).await?;
+    }
     let mut parents = folder.breadcrumbs();
     let title = parents.pop().unwrap_or_default().0;
     let deleted = if with_deleted { "on" } else { "" };
@@ -81,24 +90,29 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         folder: &folder,
         crumbs: crumbs(parents),
         title: name(title),
-        contents: format!(
-            "{}, {}",
-            format_count(container.live_objects, "object"),
-            format_bytes(container.live_bytes)
-        ),
-        uploads: request.may(Right::Write).then(|| UploadForm::for_folder(&folder, false)),
+        contents: container.may("s3:ListBucket", Scope::Listing("")).then(|| {
+            format!(
+                "{}, {}",
+                format_count(container.live_objects, "object"),
+                format_bytes(container.live_bytes)
+            )
+        }),
+        is_unlisted,
+        may_delete: container.may("s3:DeleteObject", Scope::Any),
+        uploads: may_upload.then(|| UploadForm::for_folder(&folder, false)),
         incomplete,
         begin: name_prefix,
         keeps_versions: container.versioning.has_ids(),
         with_deleted,
-        rows: page.items.iter().map(|item| row(&folder, item)).collect(),
-        next: page.next.map(|(after, _)| {
+        rows: items.iter().map(|item| row(&folder, item)).collect(),
+        next: next.map(|(after, _)| {
             folder
                 .link("folder", &[("begin", name_prefix), ("deleted", deleted), ("after", &after)])
         }),
         all: SelectedEntry::Folder(folder.prefix.clone()).form_value(),
     };
-    reply::page(Section::Files, title, &listing)
+    let status = if is_unlisted { StatusCode::FORBIDDEN } else { StatusCode::OK };
+    Ok(reply::page(Section::Files, title, &listing)?.with_status(status))
 }
 
 fn row(folder: &Folder, item: &ListedName<ObjectEntry>) -> EntryRow {
@@ -136,9 +150,6 @@ async fn incomplete_uploads(
     request: &UserRequest,
     folder: &Folder,
 ) -> Result<Vec<IncompleteUpload>> {
-    if !request.may(Right::Write) {
-        return Ok(Vec::new());
-    }
     let query = UploadsQuery {
         prefix: folder.prefix.clone(),
         limit: MAX_INCOMPLETE_UPLOADS,
@@ -154,10 +165,14 @@ async fn incomplete_uploads(
     Ok(page.items.into_iter().filter_map(ListedName::entry).map(row).collect())
 }
 
-/// Redirects to a listing filtered by prefix. A GET form would lose the folder, or alter line breaks in it.
+/// Redirects to a filtered listing or a subfolder. A GET form would lose the folder, or alter line breaks in it.
 pub async fn filter(request: &UserRequest) -> HandlerResult {
+    let mut folder = request.folder()?;
+    if let Some(subfolder) = request.query.non_empty("subfolder") {
+        folder.prefix.extend([subfolder.trim_matches('/'), "/"]);
+    }
     reply::redirect(
-        &request.folder()?.link(
+        &folder.link(
             "folder",
             &[("begin", request.text("begin")), ("deleted", request.text("deleted"))],
         ),

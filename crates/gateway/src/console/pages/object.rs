@@ -7,6 +7,7 @@ pub use changes::change;
 
 use crate::{
     console::{
+        bucket::{PUT_OBJECT, Scope, UserBucket},
         failure::{ConsoleError, Result},
         format::{format_bytes, format_number, timestamp, timestamp_seconds},
         links::Folder,
@@ -27,10 +28,9 @@ use crate::{
 use askama::Template;
 use chunks::ChunkTable;
 use client::{
-    ErrorKind, KeyHolder, ListedName, Lock, Object, ObjectEntry, ObjectName, Version, Which,
+    ErrorKind, KeyHolder, KeyId, ListedName, Lock, Object, ObjectEntry, ObjectName, Version, Which,
 };
 use futures::TryStreamExt;
-use model::Right;
 
 /// The maximum size of a text preview.
 const MAX_TEXT_BYTES: u64 = 64 << 10;
@@ -48,8 +48,11 @@ struct ObjectPage {
     crumbs: Markup,
     title: Markup,
     label: String,
-    may_write: bool,
-    may_manage: bool,
+    may_delete: bool,
+    may_tag: bool,
+    may_lock: bool,
+    may_release: bool,
+    may_change_versions: bool,
     current: Option<CurrentVersion>,
     versions: Vec<VersionRow>,
     older: Option<String>,
@@ -89,7 +92,7 @@ struct VersionRow {
 pub async fn show(request: &UserRequest) -> HandlerResult {
     let object: ObjectName = request.required("name")?;
     let folder = request.folder()?.parent_of(object.as_str());
-    let container = request.container(&folder).await?;
+    let container = UserBucket::open(request, &folder).await?;
     let address = VersionAddress {
         account: &folder.account,
         container: &folder.container,
@@ -100,7 +103,9 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         folder.with_prefix("").link(page, &[&[("name", object.as_str())], more].concat())
     };
     let (mut versions, mut older) = (Vec::new(), None);
-    if container.versioning.has_ids() {
+    if container.versioning.has_ids()
+        && container.may("s3:ListBucketVersions", Scope::Listing(object.as_str()))
+    {
         let version_row = |entry: &ObjectEntry| {
             let version = [("version", &*entry.version.to_string())];
             VersionRow {
@@ -133,12 +138,16 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         None => None,
     };
     let title = &object.as_str()[folder.prefix.len()..];
+    let may = |action| container.may(action, Scope::Object(&object, Which::Current));
     let template = ObjectPage {
         crumbs: crumbs(folder.breadcrumbs()),
         title: name(title),
         label: plain_name(title),
-        may_write: request.may(Right::Write),
-        may_manage: request.may(Right::Manage),
+        may_delete: may("s3:DeleteObject"),
+        may_tag: may("s3:PutObjectVersionTagging"),
+        may_lock: may("s3:PutObjectRetention") || may("s3:PutObjectLegalHold"),
+        may_release: may("s3:PutObjectLegalHold"),
+        may_change_versions: may(PUT_OBJECT) || may("s3:DeleteObjectVersion"),
         current,
         versions,
         older,
@@ -231,6 +240,7 @@ fn facts(object: &Object) -> Markup {
         )
     });
     let encryption = object.encryption.as_ref().map(|encryption| match encryption.by {
+        _ if matches!(KeyId::of(encryption), KeyId::Kms { .. }) => "with a KMS key (SSE-KMS)",
         KeyHolder::Cluster => "with a key of the cluster (SSE-S3)",
         KeyHolder::Customer => {
             "with a customer's key (SSE-C): readable only through S3, with that key"

@@ -2,6 +2,7 @@
 
 use crate::{
     console::{
+        bucket::{Scope, UserBucket},
         failure::{ConsoleError, Result},
         format::{format_bytes, format_count, timestamp},
         links::Folder,
@@ -29,6 +30,16 @@ const EDITABLE_CONFIGS: [(&str, &str, DocumentKind); 3] = [
     ("cors", "CORS (XML)", DocumentKind::Cors),
 ];
 
+/// The actions that read, set and remove one of the editable configurations.
+fn actions(kind: DocumentKind) -> [&'static str; 3] {
+    const PUT_LIFECYCLE: &str = "s3:PutLifecycleConfiguration";
+    match kind {
+        DocumentKind::Lifecycle => ["s3:GetLifecycleConfiguration", PUT_LIFECYCLE, PUT_LIFECYCLE],
+        DocumentKind::Cors => ["s3:GetBucketCORS", "s3:PutBucketCORS", "s3:PutBucketCORS"],
+        _ => ["s3:GetBucketPolicy", "s3:PutBucketPolicy", "s3:DeleteBucketPolicy"],
+    }
+}
+
 #[derive(Template)]
 #[template(path = "settings.html")]
 struct SettingsPage {
@@ -37,12 +48,14 @@ struct SettingsPage {
     title: Markup,
     facts: Markup,
     may_write: bool,
+    may_set_versions: bool,
+    may_delete: bool,
     may_manage: bool,
     /// Each versioning mode's label, and whether it is the current mode.
     versionings: Vec<(String, bool)>,
     quota: String,
     policies: Vec<(String, bool)>,
-    /// The editors for bucket configurations; empty unless the user may manage the account.
+    /// The editors of the bucket configurations that the user may read and set.
     documents: Vec<ConfigEditor>,
 }
 
@@ -78,9 +91,13 @@ fn versioning_options(container: &Container) -> Vec<Versioning> {
 /// Renders the page.
 pub async fn show(request: &UserRequest) -> HandlerResult {
     let folder = request.folder()?.with_prefix("");
-    let container = request.container(&folder).await?;
-    let (settings, map) =
-        (Box::pin(request.gateway.settings(&container)).await?, request.gateway.map().await?);
+    let container = UserBucket::open(request, &folder).await?;
+    let may = |action| container.may(action, Scope::Bucket);
+    // An admin whom the bucket's policy denies everything can still replace that policy.
+    if !may("s3:GetBucketPolicy") {
+        container.require("s3:GetBucketLocation", Scope::Bucket)?;
+    }
+    let (settings, map) = (&container.settings, request.gateway.map().await?);
     let policy = container.policy.as_ref();
     let mut facts = FactList::default();
     facts
@@ -126,6 +143,8 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         title: name(folder.container.as_str()),
         facts: facts.markup(),
         may_write: request.may(Right::Write),
+        may_set_versions: request.may(Right::Write) || may("s3:PutBucketVersioning"),
+        may_delete: may("s3:DeleteBucket"),
         may_manage: request.may(Right::Manage),
         versionings: versioning_options(&container)
             .into_iter()
@@ -142,7 +161,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
             .collect(),
         documents: EDITABLE_CONFIGS
             .into_iter()
-            .filter(|_| request.may(Right::Manage))
+            .filter(|(.., kind)| actions(*kind).into_iter().take(2).all(may))
             .map(text)
             .collect(),
         folder,
@@ -153,7 +172,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
 /// Changes one setting.
 pub async fn change(request: &UserRequest) -> HandlerResult {
     let folder = request.folder()?;
-    let container = request.container(&folder).await?;
+    let container = UserBucket::open(request, &folder).await?;
     let update = request.client().update_container(&folder.account, &folder.container);
     let result = async {
         let update = match request.text("do") {
@@ -241,23 +260,25 @@ fn expiry_rule(days: NonZeroU32) -> String {
     )
 }
 
-/// Stores a bucket configuration, or removes it if `text` is empty. The metadata nodes accept this only from gateways;
-/// they checked the user's account when `container` was looked up.
+/// Stores a bucket configuration, or removes it if `text` is empty. The metadata nodes accept this only from gateways.
 async fn put_config(
     request: &UserRequest,
-    container: &Container,
+    bucket: &UserBucket<'_>,
     kind: DocumentKind,
     text: &str,
 ) -> Result<()> {
-    request.require(Right::Manage)?;
-    let gateway_access = ClusterAccess::of_gateway(&request.gateway);
-    if text.is_empty() {
-        return Ok(gateway_access.client().put_document(container, kind, None).await?);
-    }
-    let config = S3BucketConfig::parse(kind, text.as_bytes(), &container.account)?;
-    gateway_access
-        .put_bucket_config(container, &*request.gateway.settings(container).await?, &config)
-        .await
+    let [_, set, remove] = actions(kind);
+    let action = if text.is_empty() { remove } else { set };
+    bucket.require(action, Scope::Bucket)?;
+    let access = ClusterAccess::of_gateway(&request.gateway);
+    let result: Result<()> = if text.is_empty() {
+        access.client().put_document(bucket, kind, None).await.map_err(Into::into)
+    } else {
+        let config = S3BucketConfig::parse(kind, text.as_bytes(), &bucket.account)?;
+        access.put_bucket_config(bucket, &bucket.settings, &config).await
+    };
+    bucket.audit(action, (None, None), result.as_ref().err());
+    result
 }
 
 #[cfg(test)]

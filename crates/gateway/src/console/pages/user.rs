@@ -51,19 +51,19 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
     let (user, users) =
         (request.text("user").trim().parse::<UserName>()?, request.client().users());
     let (action, key) = (request.text("do"), UserKey::generate(request.gateway.env.random_bytes()));
-    match action {
+    let changed = match action {
         "role" | "delete" if user == request.user.name => {
             return Err(ConsoleError::invalid(
                 "you would lock yourself out: ask another operator to do this",
             ));
         }
-        "create" => users.create(&user, request.required("role")?, &key).await?,
-        "key" => users.change(&user, None, Some(&key)).await?,
-        "role" => users.change(&user, Some(request.required("role")?), None).await?,
-        "delete" => users.delete(&user).await?,
+        "create" => users.create(&user, request.required("role")?, &key).await,
+        "key" => users.change(&user, None, Some(&key)).await,
+        "role" => users.change(&user, Some(request.required("role")?), None).await,
+        "delete" => users.delete(&user).await,
         _ => return Err(ConsoleError::invalid("the form has no valid action")),
-    }
-    request.gateway.caches.users.remove(&user);
+    };
+    request.after_identity_change(changed)?;
     match action {
         "role" => reply::redirect(&user_link(&user)),
         "delete" => reply::redirect("access"),

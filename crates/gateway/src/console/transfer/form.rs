@@ -4,9 +4,9 @@ use crate::{
     console::{
         failure::{ConsoleError, Result},
         format::format_count,
+        links::Folder,
         reply::{self, HandlerResult},
         request::UserRequest,
-        session,
         transfer::upload,
     },
     http::{
@@ -14,7 +14,7 @@ use crate::{
         form_data::{FormEvent, FormParser, parameters},
     },
 };
-use client::{Container, ErrorKind, Source};
+use client::{ErrorKind, Source};
 use futures::{SinkExt, TryStreamExt, channel::mpsc};
 use http::header;
 use std::io;
@@ -54,7 +54,7 @@ pub async fn upload(request: &mut UserRequest) -> HandlerResult {
     let form = form.ok_or_else(|| ConsoleError::invalid("the request is not a multipart form"))?;
     let (mut reader, folder) =
         (FormReader { form, frames: request.body.frames() }, request.folder()?);
-    let container = upload::destination(request, &folder).await?;
+    upload::destination(request, &folder).await?;
     let (mut replaces, mut stored_count) = (false, 0);
     loop {
         let part_headers = match reader.next().await? {
@@ -72,7 +72,7 @@ pub async fn upload(request: &mut UserRequest) -> HandlerResult {
         // Browsers escape these three, and nothing else.
         let file = file.replace("%22", "\"").replace("%0D", "\r").replace("%0A", "\n");
         let name = format!("{}{file}", folder.prefix);
-        store(request, &container, &name, &mut reader, replaces).await.map_err(
+        store(request, &folder, &name, &mut reader, replaces).await.map_err(
             |ConsoleError { kind, text }| {
                 let reason = match kind {
                     ErrorKind::AlreadyExists => {
@@ -93,12 +93,13 @@ pub async fn upload(request: &mut UserRequest) -> HandlerResult {
 
 async fn store(
     request: &UserRequest,
-    container: &Container,
+    folder: &Folder,
     name: &str,
     reader: &mut FormReader,
     replaces: bool,
 ) -> Result<()> {
-    session::check_still_valid(&request.gateway, &request.user).await?;
+    // A form can take hours, so each file is decided anew.
+    let bucket = upload::destination(request, folder).await?;
     let (mut sender, receiver) = mpsc::channel(1);
     let name = name.parse()?;
     let pump = async move {
@@ -117,7 +118,7 @@ async fn store(
     };
     tokio::join!(
         pump,
-        upload::store(request, container, &name, (Source::stream(receiver), None), replaces)
+        upload::store(request, &bucket, &name, (Source::stream(receiver), None), replaces)
     )
     .1
 }

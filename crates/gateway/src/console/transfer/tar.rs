@@ -2,17 +2,17 @@
 
 use crate::{
     console::{
-        links::Folder, reply::HandlerResult, request::UserRequest, selection::SelectedEntry,
-        session, transfer::download::attachment,
+        bucket::UserBucket, caller::ConsoleUser, links::Folder, reply::HandlerResult,
+        request::UserRequest, selection::SelectedEntry, transfer::download::attachment,
     },
     objects::{
         address::VersionAddress, cluster_access::ClusterAccess, error::Error, gateway::Gateway,
         readable_data::streaming_body, reader::ResolveOptions,
     },
 };
-use client::{ObjectName, User, Which};
+use client::{ObjectName, Which};
 use futures::{FutureExt, StreamExt, TryStreamExt, future, stream};
-use std::{io, sync::Arc};
+use std::io;
 use tokio::io::DuplexStream;
 use tokio_tar::{Builder, EntryType, Header};
 use tokio_util::io::{ReaderStream, StreamReader};
@@ -23,7 +23,7 @@ const BUFFER_BYTES: usize = 256 << 10;
 /// Streams the selection, with paths relative to its folder. An unreadable object aborts the connection.
 pub async fn download(request: &UserRequest) -> HandlerResult {
     let (folder, selection) = (request.folder()?, SelectedEntry::from_request(request)?);
-    request.container(&folder).await?;
+    UserBucket::open(request, &folder).await?;
     let root = match &selection[..] {
         [one] => one.name(),
         _ => &folder.prefix,
@@ -56,7 +56,7 @@ struct TarWriter {
     builder: Builder<DuplexStream>,
     access: ClusterAccess,
     gateway: Gateway,
-    user: Arc<User>,
+    user: ConsoleUser,
     folder: Folder,
 }
 
@@ -85,7 +85,7 @@ impl TarWriter {
     }
 
     async fn append(&mut self, object: &ObjectName) -> Result<(), Error> {
-        session::check_still_valid(&self.gateway, &self.user).await?;
+        self.user.current(&self.gateway).await?;
         let Folder { account, container, prefix } = &self.folder;
         let address = VersionAddress { account, container, object, which: Which::Current };
         let data =

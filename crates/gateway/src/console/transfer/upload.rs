@@ -2,6 +2,7 @@
 
 use crate::{
     console::{
+        bucket::{PUT_OBJECT, Scope, UserBucket},
         failure::{ConsoleError, Result},
         links::Folder,
         reply::{self, HandlerResult},
@@ -11,18 +12,17 @@ use crate::{
     objects::{
         address::VersionAddress,
         attributes::properties,
-        encryption::DataKey,
         error::Error,
+        kms::KeyUse,
         write::{self, ObjectUpload, data_stream, multipart, quota},
         write_context::ChangeContext,
     },
 };
 use client::{
-    Condition, Container, Description, ErrorKind, KeyHolder, ListedName, MAX_PARTS, ObjectName,
-    PartsPage, Protection, Source, UploadsQuery, Which,
+    Condition, Container, Description, ErrorKind, ListedName, MAX_PARTS, ObjectName, PartsPage,
+    Protection, Source, UploadsQuery, VersionId, Which,
 };
 use http::StatusCode;
-use model::Right;
 use s3::object::completion::CompletedUpload;
 use serde_json::{Value, json};
 
@@ -46,7 +46,7 @@ fn json_reply(value: &Value) -> HandlerResult {
 pub async fn begin(request: &UserRequest) -> HandlerResult {
     let (folder, size) = (request.folder()?, request.required::<u64>("size")?);
     let container = destination(request, &folder).await?;
-    let Some(name) = free_name(request, &folder).await? else {
+    let Some(name) = free_name(request, &container).await? else {
         return json_reply(&json!({ "exists": true }));
     };
     if let Some(rejection) =
@@ -64,11 +64,9 @@ pub async fn begin(request: &UserRequest) -> HandlerResult {
         None => {
             let mut description = new_metadata(&name);
             description.properties.insert(properties::internal_key(FILE_PROPERTY), file);
-            let mut protection = Protection::default();
-            if request.gateway.settings(&container).await?.encrypts_by_default() {
-                let key = DataKey::random(&request.gateway.env);
-                protection.encryption = Some(key.seal_with_master_key(&request.gateway).await?);
-            }
+            let key = request.gateway.default_key(&container).await?;
+            let encryption = key.map(|key| key.generate(&request.gateway.env));
+            let protection = Protection { encryption, ..Protection::default() };
             let create = request.client().create_upload(&folder.account, &folder.container, &name);
             (create.description(description).protection(protection).await?, Vec::new())
         }
@@ -79,32 +77,35 @@ pub async fn begin(request: &UserRequest) -> HandlerResult {
 }
 
 /// The destination container. Uploads from an empty account's start page create it.
-pub async fn destination(request: &UserRequest, folder: &Folder) -> Result<Container> {
-    request.require(Right::Write)?;
-    match request.container(folder).await {
+pub async fn destination<'a>(request: &'a UserRequest, folder: &Folder) -> Result<UserBucket<'a>> {
+    let bucket = match UserBucket::open(request, folder).await {
         Err(failure) if failure.kind == ErrorKind::NotFound && request.query.has("create") => {
-            request.wait_for_rate_limit(&folder.account, None).await?;
-            request.client().create_container(&folder.account, &folder.container).await?;
-            request.container(folder).await
+            request.create_container(folder).await?;
+            UserBucket::open(request, folder).await?
         }
-        result => result,
+        result => result?,
+    };
+    // A denial should name the object, if the request does.
+    if !bucket.may(PUT_OBJECT, Scope::Any) {
+        let name = request.optional::<ObjectName>("name")?;
+        bucket.require(PUT_OBJECT, name.as_ref().map_or(Scope::Any, Scope::NewObject))?;
     }
+    Ok(bucket)
 }
 
-/// Chooses the object name for a file; `None` if the name exists and the user must decide.
-async fn free_name(request: &UserRequest, folder: &Folder) -> Result<Option<ObjectName>> {
+/// Chooses and authorizes the object name for a file; `None` if the name exists and the user must decide.
+async fn free_name(request: &UserRequest, bucket: &UserBucket<'_>) -> Result<Option<ObjectName>> {
     let requested: ObjectName = request.required("name")?;
     let copies = match request.text("taken") {
-        "replace" => return Ok(Some(requested)),
+        "replace" => return bucket.upload_access(&requested, true).map(|_| Some(requested)),
         "both" => MAX_COPIES,
         _ => 1,
     };
     for copy in 1..=copies {
         let name = numbered(requested.as_str(), copy).parse()?;
-        if Box::pin(request.access.reader.head_if_exists(current_address(folder, &name)))
-            .await?
-            .is_none()
-        {
+        // The conditional write would tell the user as much.
+        let reader = bucket.upload_access(&name, false)?.as_gateway().reader;
+        if Box::pin(reader.head_if_exists(current_address(bucket, &name))).await?.is_none() {
             return Ok(Some(name));
         }
     }
@@ -123,7 +124,7 @@ fn numbered(name: &str, copy: u32) -> String {
     if copy == 1 { name.to_owned() } else { format!("{} ({copy}){}", &name[..dot], &name[dot..]) }
 }
 
-/// This user's incomplete upload of the same file, if any.
+/// This user's incomplete upload of the same file, if any. The right to upload suffices for that.
 async fn find_resumable(
     request: &UserRequest,
     container: &Container,
@@ -135,10 +136,11 @@ async fn find_resumable(
         limit: MAX_INCOMPLETE_UPLOADS,
         ..UploadsQuery::default()
     };
-    let page = request.client().list_uploads(&container.account, &container.name, query).await?;
+    let access = request.access.as_gateway();
+    let page = access.client().list_uploads(&container.account, &container.name, query).await?;
     let uploads = page.items.into_iter().filter_map(ListedName::entry);
     for upload in uploads.filter(|upload| upload.object == *name) {
-        let page = Box::pin(multipart::list_all_parts(&request.access, container, &upload)).await?;
+        let page = Box::pin(multipart::list_all_parts(&access, container, &upload)).await?;
         if properties::internal(&page.upload.description.properties, FILE_PROPERTY) == Some(file) {
             return Ok(Some(page));
         }
@@ -157,10 +159,10 @@ fn new_metadata(name: &ObjectName) -> Description {
     }
 }
 
-fn current_address<'a>(folder: &'a Folder, object: &'a ObjectName) -> VersionAddress<'a> {
+fn current_address<'a>(container: &'a Container, object: &'a ObjectName) -> VersionAddress<'a> {
     VersionAddress {
-        account: &folder.account,
-        container: &folder.container,
+        account: &container.account,
+        container: &container.name,
         object,
         which: Which::Current,
     }
@@ -169,25 +171,36 @@ fn current_address<'a>(folder: &'a Folder, object: &'a ObjectName) -> VersionAdd
 /// Stores a file. Unless `replaces`, the name must not exist.
 pub async fn store(
     request: &UserRequest,
-    container: &Container,
+    container: &UserBucket<'_>,
     name: &ObjectName,
     (source, bytes): (Source, Option<u64>),
     replaces: bool,
 ) -> Result<()> {
+    let access = container.upload_access(name, replaces)?;
     request.wait_for_rate_limit(&container.account, Some(&container.name)).await?;
     let (description, condition) = (new_metadata(name), (!replaces).then_some(Condition::Absent));
     let upload =
         ObjectUpload { source, length: bytes, etag: None, description, delete_at: None, condition };
-    let address = VersionAddress {
-        account: &container.account,
-        container: &container.name,
-        object: name,
-        which: Which::Current,
-    };
-    Box::pin(write::store(&request.write_access(container)?, container, address, upload))
-        .await
-        .map_err(|error| write_failure(error, replaces))?;
-    Ok(())
+    let stored =
+        Box::pin(write::store(&access, container, current_address(container, name), upload)).await;
+    audited(
+        container,
+        name,
+        stored.map(|stored| stored.id).map_err(|error| write_failure(error, replaces)),
+    )
+}
+
+/// Writes the audit line of an upload, unless the metadata nodes do.
+fn audited(
+    bucket: &UserBucket<'_>,
+    name: &ObjectName,
+    stored: Result<Option<VersionId>>,
+) -> Result<()> {
+    if bucket.needs_gateway() {
+        let version = stored.as_ref().ok().and_then(|id| id.map(s3::version::text));
+        bucket.audit(PUT_OBJECT, (Some(name), version), stored.as_ref().err());
+    }
+    stored.map(drop)
 }
 
 /// Converts a write error, so that only a name conflict has the kind `AlreadyExists`.
@@ -230,11 +243,13 @@ pub async fn single_request(request: &mut UserRequest) -> HandlerResult {
 }
 
 /// Looks up the request's multipart upload, and the size of its file.
-async fn find_upload(request: &UserRequest) -> Result<(Container, client::Upload, u64)> {
+async fn find_upload(request: &UserRequest) -> Result<(UserBucket<'_>, client::Upload, u64)> {
     let container = destination(request, &request.folder()?).await?;
     request.wait_for_rate_limit(&container.account, Some(&container.name)).await?;
     let (name, id) = (request.required("name")?, request.required("upload")?);
     let upload = request
+        .access
+        .as_gateway()
         .client()
         .list_parts(&container.account, &container.name, &name, id, 0, 0)
         .await?
@@ -252,61 +267,45 @@ async fn find_upload(request: &UserRequest) -> Result<(Container, client::Upload
 pub async fn part(request: &mut UserRequest) -> HandlerResult {
     let (source, number) = (request.body.source(), request.required::<u32>("part")?);
     let (container, upload, size) = find_upload(request).await?;
+    // The precondition comes with the completion, which is decided again.
+    let access = container.upload_access(&upload.object, false)?;
     let start =
         u64::from(number).checked_sub(1).and_then(|before| before.checked_mul(part_bytes(size)));
     let start = start
         .filter(|start| *start < size)
         .ok_or_else(|| ConsoleError::invalid("the file has no such part"))?;
-    let key = match upload
-        .protection
-        .encryption
-        .as_ref()
-        .filter(|encryption| encryption.by == KeyHolder::Cluster)
-    {
-        Some(sealed) => Some(DataKey::open_with_master_key(&request.gateway, sealed).await?),
+    let key = match &upload.protection.encryption {
+        Some(sealed) => Some(request.gateway.open_data_key(sealed, KeyUse::Encrypt).await?),
         None => None,
     };
     let (payload, verify) =
         ((source, Some(part_bytes(size).min(size - start))), data_stream::expect_md5(None));
-    Box::pin(multipart::put(
-        &request.write_access(&container)?,
-        &container,
-        (&upload, number),
-        key.as_ref(),
-        payload,
-        verify,
-    ))
-    .await?;
+    Box::pin(multipart::put(&access, &container, (&upload, number), key.as_ref(), payload, verify))
+        .await?;
     json_reply(&json!({}))
 }
 
 /// Completes a multipart upload.
 pub async fn complete(request: &UserRequest) -> HandlerResult {
     let (container, upload, size) = find_upload(request).await?;
+    let replaces = request.text("taken") == "replace";
+    let access = container.upload_access(&upload.object, replaces)?;
     let PartsPage { upload, parts, .. } =
-        Box::pin(multipart::list_all_parts(&request.access, &container, &upload)).await?;
+        Box::pin(multipart::list_all_parts(&access.as_gateway(), &container, &upload)).await?;
     let completion = CompletedUpload::from_parts(&upload, parts);
     if completion.size != size {
         return Err(ConsoleError::invalid("parts of the file are missing: choose the file again"));
     }
-    let replaces = request.text("taken") == "replace";
     let conditions = Vec::from_iter((!replaces).then_some(Condition::Absent));
     let context = ChangeContext { conditions, ..ChangeContext::default() };
-    let completed = Box::pin(multipart::complete(
-        &request.write_access(&container)?,
-        &container,
-        &upload,
-        &completion,
-        context,
-    ))
-    .await;
+    let completed =
+        Box::pin(multipart::complete(&access, &container, &upload, &completion, context)).await;
     let part_changed =
         || ConsoleError::new(ErrorKind::Unavailable, "a part was sent again meanwhile");
-    write_reply(
-        completed
-            .map_err(|error| write_failure(error, replaces))
-            .and_then(|changed| changed.map(drop).ok_or_else(part_changed)),
-    )
+    let stored = completed
+        .map_err(|error| write_failure(error, replaces))
+        .and_then(|changed| Ok(changed.ok_or_else(part_changed)?.id));
+    write_reply(audited(&container, &upload.object, stored))
 }
 
 /// Aborts a multipart upload.

@@ -2,6 +2,7 @@
 
 use crate::{
     console::{
+        bucket::{PUT_OBJECT, Scope, UserBucket},
         failure::{ConsoleError, Result},
         links::Folder,
         reply::{self, HandlerResult},
@@ -13,8 +14,17 @@ use client::{
     DescriptionChanges, LockMode, LockObject, ObjectName, Retention, Tags, Version, Which,
 };
 use jiff::{civil::Date, tz::TimeZone};
-use model::Right;
 use s3::{query::escape, settings::tags};
+
+/// The actions behind the buttons. The metadata nodes decide which of them a change needs.
+const ACTIONS: [&str; 6] = [
+    PUT_OBJECT,
+    "s3:DeleteObjectVersion",
+    "s3:PutObjectVersionTagging",
+    "s3:DeleteObjectVersionTagging",
+    "s3:PutObjectRetention",
+    "s3:PutObjectLegalHold",
+];
 
 /// Performs the action of the button that was pressed.
 pub async fn change(request: &UserRequest) -> HandlerResult {
@@ -27,20 +37,21 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
     let address =
         VersionAddress { account, container, object: &object, which: Which::Number(version) };
     let mut next = folder.link("object", &[("name", object.as_str())]);
-    request.wait_for_rate_limit(account, Some(container)).await?;
+    let bucket = UserBucket::open(request, &folder).await?;
+    if ACTIONS.iter().any(|action| bucket.may(action, Scope::Any)) {
+        request.wait_for_rate_limit(account, Some(container)).await?;
+    }
     match request.text("do") {
         "current" => drop(client.make_current(account, container, &object, version).await?),
         "remove" => {
-            Box::pin(delete(&request.access, &request.container(&folder).await?, address, None))
-                .await?;
-            let remaining = client
-                .list_objects(account, container)
-                .versions(true)
-                .prefix(object.as_str())
-                .limit(1)
-                .await?;
+            Box::pin(delete(&request.access, &bucket, address, None)).await?;
+            let list =
+                client.list_objects(account, container).versions(true).prefix(object.as_str());
+            let mut remaining = Vec::new();
+            if bucket.may("s3:ListBucketVersions", Scope::Listing(object.as_str())) {
+                remaining = list.limit(1).await?.items;
+            }
             if remaining
-                .items
                 .into_iter()
                 .filter_map(|item| item.entry())
                 .all(|entry| entry.name != object)
@@ -61,7 +72,9 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
         ),
         "retain" => {
             let lock = lock_request(request, address).await?.retention(Some(retention(request)?));
-            if request.may(Right::Manage) { lock.bypass_governance() } else { lock }.await?;
+            let may_bypass =
+                bucket.may("s3:BypassGovernanceRetention", Scope::Object(&object, address.which));
+            if may_bypass { lock.bypass_governance() } else { lock }.await?;
         }
         _ => return Err(ConsoleError::invalid("the form has no valid action")),
     }
@@ -78,9 +91,12 @@ fn form_tags(request: &UserRequest) -> Result<Tags> {
 }
 
 async fn lock_request(request: &UserRequest, address: VersionAddress<'_>) -> Result<LockObject> {
-    let object = Box::pin(request.access.reader.head(address)).await?;
-    match IndirectKind::of(&object.entry, &object.properties) {
+    // A lock needs no right to read.
+    let object = Box::pin(request.access.as_gateway().reader.head_if_exists(address)).await?;
+    match object.and_then(|object| IndirectKind::of(&object.entry, &object.properties)) {
         Some(kind) => {
+            // Only a user who may read the object learns its kind.
+            Box::pin(request.access.reader.head(address)).await?;
             Err(ConsoleError::invalid(format!("a lock would not protect the data of a {kind}")))
         }
         None => Ok(request
