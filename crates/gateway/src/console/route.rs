@@ -2,8 +2,8 @@
 
 use crate::console::{
     pages::{
-        access, cluster, delete, files, folder, health, host, login, object, redundancy, settings,
-        share, user, volume, volumes, work,
+        access, cluster, delete, files, folder, health, host, iam, login, object, redundancy,
+        settings, share, sign_on, user, volume, volumes, work,
     },
     reply::HandlerResult,
     request::{ConsoleRequest, UserRequest},
@@ -25,7 +25,7 @@ pub enum Route {
 
 macro_rules! routes {
     ($($method:ident $page:literal $kind:ident $handler:path,)*) => {
-        /// Finds the handler of a request. GET handlers change nothing.
+        /// Finds the handler of a request. GET handlers change nothing in the cluster.
         pub fn of(method: &Method, page: &str) -> Option<Route> {
             let method = if method == Method::HEAD { &Method::GET } else { method };
             match (method, page) {
@@ -41,6 +41,9 @@ routes! {
     POST "enter" Open login::redeem_link,
     GET "login" Open login::show,
     POST "login" Open login::log_in,
+    GET "sso" Open sign_on::begin,
+    GET "sso-callback" Open sign_on::callback,
+    POST "sso" Open sign_on::choose,
     POST "logout" Open session::end,
     GET "" User login::home,
 
@@ -83,6 +86,10 @@ routes! {
 
     GET "access" User access::show,
     POST "key" User access::change_key,
+    POST "temporary-key" User access::temporary_key,
     GET "user" User user::show,
     POST "user" User user::change,
+    GET "iam" User iam::list,
+    GET "identity" User iam::show,
+    POST "identity" User iam::change,
 }

@@ -1,16 +1,21 @@
 //! Users and access keys. Operators see all users; every user sees their own keys.
 
-use crate::console::{
-    failure::{ConsoleError, Result},
-    format::timestamp,
-    links::link,
-    markup::{Markup, name},
-    reply::{self, HandlerResult, Section},
-    request::UserRequest,
+use crate::{
+    console::{
+        failure::{ConsoleError, Result},
+        format::{timestamp, timestamp_seconds},
+        links::link,
+        markup::{Markup, name, prose},
+        reply::{self, HandlerResult, Section},
+        request::UserRequest,
+    },
+    sts::assume,
 };
 use askama::Template;
-use client::{AccessKeyId, AccessKeyInfo, Role, SecretKey, User, UserName};
+use audit::Event;
+use client::{AccessKeyId, AccessKeyInfo, ErrorKind, Role, SecretKey, User, UserName};
 use model::Right;
+use s3::sts::TemporaryKey;
 
 /// The number of users per page.
 const PAGE_SIZE: usize = 200;
@@ -18,7 +23,9 @@ const PAGE_SIZE: usize = 200;
 #[derive(Template)]
 #[template(path = "access.html")]
 struct AccessPage {
-    keys: Markup,
+    /// The user's access keys; `None` after a single sign-on.
+    keys: Option<Markup>,
+    has_iam: bool,
     /// All users; `None` unless the viewer is an operator.
     users: Option<Vec<UserRow>>,
     next: Option<String>,
@@ -49,6 +56,14 @@ struct NewAccessKeyPage<'a> {
     region: &'a str,
 }
 
+#[derive(Template)]
+#[template(path = "temporary_key.html")]
+struct TemporaryKeyPage {
+    key: TemporaryKey,
+    url: String,
+    until: String,
+}
+
 /// Describes the rights of a role.
 pub fn rights(role: Role) -> &'static str {
     match role {
@@ -57,7 +72,7 @@ pub fn rights(role: Role) -> &'static str {
         Role::Admin => "everything in one account",
         Role::Writer => "write in one account",
         Role::Reader => "read one account",
-        Role::Member => "only what ACLs grant",
+        Role::Member => "only what policies and ACLs grant",
         Role::Service => "act as a Swift service",
     }
 }
@@ -74,8 +89,17 @@ pub fn user_link(user: &UserName) -> String {
 
 /// Renders the page.
 pub async fn show(request: &UserRequest) -> HandlerResult {
+    let keys = match request.user.caller.session() {
+        Some(_) => None,
+        None => Some(match render_key_list(request, &request.user.name).await {
+            Err(error) if error.kind == ErrorKind::Denied => prose("A policy hides your keys."),
+            list => list?,
+        }),
+    };
     let mut access = AccessPage {
-        keys: render_key_list(request, &request.user.name).await?,
+        keys,
+        has_iam: request.has_iam_level()
+            && (request.may(Right::Cluster) || request.user.caller.has_policies()),
         users: None,
         next: None,
         roles: roles(),
@@ -122,13 +146,28 @@ pub async fn create_access_key(
     Ok((id, secret))
 }
 
+fn s3_url(request: &UserRequest) -> String {
+    request.s3_url().unwrap_or_else(|| "https://ADDRESS-OF-S3".to_owned())
+}
+
+/// Shows credentials for the session of a single sign-on. They end with that session.
+pub async fn temporary_key(request: &UserRequest) -> HandlerResult {
+    let session = request.user.caller.session();
+    let session = session.ok_or_else(|| ConsoleError::invalid("this needs a single sign-on"))?;
+    let key = assume::temporary_key(&request.gateway, session).await?;
+    request.gateway.audit(Event { action: "sts:GetSessionToken", ..Event::default() });
+    let page =
+        TemporaryKeyPage { key, url: s3_url(request), until: timestamp_seconds(session.expires) };
+    reply::page(Section::Access, "Temporary key", &page)
+}
+
 /// Creates, disables, enables or deletes an access key.
 pub async fn change_key(request: &UserRequest) -> HandlerResult {
     let (user, keys) = (request.required::<UserName>("user")?, request.client().access_keys());
-    match request.text("do") {
+    let changed = match request.text("do") {
         "create" => {
             let (id, secret) = create_access_key(request, &user).await?;
-            let url = request.s3_url().unwrap_or_else(|| "https://ADDRESS-OF-S3".to_owned());
+            let url = s3_url(request);
             let (user, region) = (name(&user.to_string()), &request.gateway.config.s3.region);
             let key = NewAccessKeyPage {
                 user,
@@ -140,10 +179,11 @@ pub async fn change_key(request: &UserRequest) -> HandlerResult {
             return reply::page(Section::Access, "New access key", &key);
         }
         action @ ("on" | "off") => {
-            keys.update(&request.required("id")?, Some(action == "on"), None).await?
+            keys.update(&request.required("id")?, Some(action == "on"), None).await
         }
-        "delete" => keys.delete(&request.required("id")?).await?,
+        "delete" => keys.delete(&request.required("id")?).await,
         _ => return Err(ConsoleError::invalid("the form has no valid action")),
-    }
+    };
+    request.after_identity_change(changed)?;
     reply::redirect(&if user == request.user.name { "access".to_owned() } else { user_link(&user) })
 }

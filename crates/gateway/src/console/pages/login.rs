@@ -2,13 +2,15 @@
 
 use crate::console::{
     failure::ConsoleError,
+    format::sentence,
+    links::link,
     reply::{self, HandlerResult, Section},
     request::{ConsoleRequest, UserRequest},
     session::{self, with_timeout},
 };
 use askama::Template;
 use client::{Error, ErrorKind, Role, UserKey, UserName};
-use http::Uri;
+use http::{StatusCode, Uri};
 use percent_encoding::percent_decode_str;
 use std::net::IpAddr;
 
@@ -18,6 +20,8 @@ struct LoginPage<'a> {
     error_text: &'a str,
     name: &'a str,
     is_exposed: bool,
+    /// The label and the link of each provider for single sign-on.
+    providers: Vec<(&'a str, String)>,
 }
 
 #[derive(Template)]
@@ -31,16 +35,22 @@ pub async fn home(request: &UserRequest) -> HandlerResult {
 
 /// Renders the login form.
 pub async fn show(request: &ConsoleRequest) -> HandlerResult {
-    let outdated = "Your session has ended because your key or role was changed, or your user was deleted. \
-     Log in with your current key, or ask an operator for it.";
+    let outdated = "Your session has ended because your key or role was changed or revoked, or your user \
+     was deleted. Log in again, or ask an operator for your current key.";
     form(request, if request.query.has("outdated") { outdated } else { "" })
 }
 
-fn form(request: &ConsoleRequest, error_text: &str) -> HandlerResult {
+/// Renders the form with an error. No provider is contacted.
+pub fn form(request: &ConsoleRequest, error_text: &str) -> HandlerResult {
+    let providers = request.gateway.providers.iter().filter_map(|provider| {
+        let label = provider.config.console.as_ref()?.label.as_deref().unwrap_or(provider.name());
+        Some((label, link("sso", &[("provider", provider.name())])))
+    });
     let login = LoginPage {
         error_text,
         name: request.text("user"),
         is_exposed: is_exposed(&request.base_url),
+        providers: providers.collect(),
     };
     reply::page(Section::None, "Log in", &login)
 }
@@ -75,6 +85,8 @@ pub async fn log_in(request: &ConsoleRequest) -> HandlerResult {
         Err(ConsoleError { kind: ErrorKind::Denied | ErrorKind::Unauthenticated, .. }) => {
             wrong_credentials()
         }
+        Err(ConsoleError { kind: ErrorKind::Exhausted, text }) => form(request, &sentence(&text))
+            .map(|form| form.with_status(StatusCode::TOO_MANY_REQUESTS)),
         Err(failure) => Err(failure),
     }
 }

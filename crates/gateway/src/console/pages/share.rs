@@ -1,7 +1,8 @@
-//! Sharing an object by a presigned S3 URL, signed with one of the user's access keys.
+//! Sharing an object by a presigned S3 URL, signed with one of the user's access keys or by the user's session.
 
 use crate::{
     console::{
+        bucket::UserBucket,
         failure::{ConsoleError, Result},
         format::timestamp_seconds,
         links::Folder,
@@ -11,11 +12,15 @@ use crate::{
         request::UserRequest,
     },
     objects::{address::VersionAddress, cluster_access::ClusterAccess},
+    sts::assume,
 };
 use askama::Template;
 use client::{AccessKeyId, Container, ErrorKind, ObjectName, SecretKey, Which};
 use http::Uri;
-use s3::query::{escape, escape_path};
+use s3::{
+    query::{escape, escape_path},
+    signature::presign_session,
+};
 
 /// The maximum lifetime of a presigned URL.
 const MAX_LIFETIME_SECONDS: u64 = 7 * 24 * 3600;
@@ -34,13 +39,15 @@ struct SharePage {
 struct PresignedLink {
     link: String,
     until: String,
-    key: AccessKeyId,
+    /// The access key; `None` if the session signed.
+    key: Option<AccessKeyId>,
 }
 
 /// Renders the form, in which the user can correct the S3 address before it is signed.
 pub async fn show(request: &UserRequest) -> HandlerResult {
     check_bucket_name(&request.folder()?)?;
-    let has_key = find_signing_key(request).await?.is_some();
+    let has_key =
+        request.user.caller.session().is_some() || find_signing_key(request).await?.is_some();
     page(request, request.s3_url().unwrap_or_default(), has_key, None)
 }
 
@@ -87,19 +94,25 @@ pub async fn sign(request: &UserRequest) -> HandlerResult {
         .filter(|lifetime| (1..=MAX_LIFETIME_SECONDS).contains(lifetime));
     let lifetime =
         lifetime.ok_or_else(|| ConsoleError::invalid("a link can be valid for at most 7 days"))?;
-    Box::pin(check_reachable(request, &request.container(&folder).await?)).await?;
-    let (key, secret) = match find_signing_key(request).await? {
-        Some(pair) => pair,
-        None => access::create_access_key(request, &request.user.name).await?,
-    };
+    let bucket = UserBucket::open(request, &folder).await?;
+    Box::pin(check_reachable(request, &bucket)).await?;
     let now = request.gateway.env.now_seconds();
-    let link = s3::signature::presign((&origin, &path), (&key, &secret), now, lifetime)?;
-    page(
-        request,
-        origin,
-        true,
-        Some(PresignedLink { link, until: timestamp_seconds(now + lifetime), key }),
-    )
+    let (key, secret, token, lifetime) = match request.user.caller.session() {
+        Some(session) => {
+            let key = assume::temporary_key(&request.gateway, session).await?;
+            (key.id, key.secret, Some(key.token), lifetime.min(session.expires.saturating_sub(now)))
+        }
+        None => {
+            let (key, secret) = match find_signing_key(request).await? {
+                Some(pair) => pair,
+                None => access::create_access_key(request, &request.user.name).await?,
+            };
+            (key, secret, None, lifetime)
+        }
+    };
+    let link = presign_session((&origin, &path), (&key, &secret), token.as_deref(), now, lifetime)?;
+    let (until, key) = (timestamp_seconds(now + lifetime), token.is_none().then_some(key));
+    page(request, origin, true, Some(PresignedLink { link, until, key }))
 }
 
 fn check_bucket_name(folder: &Folder) -> Result<()> {
