@@ -55,3 +55,9 @@ pub const INCREMENTAL_SNAPSHOTS: u32 = 12;
 
 /// The feature level of re-encoding, redundancy goals and lifecycle transitions.
 pub const REENCODING: u32 = 12;
+
+/// The feature level of identities and sessions, and of bucket policies that bind every API.
+pub const IAM: u32 = 12;
+
+/// The feature level of authenticated encryption and KMS keys.
+pub const AUTHENTICATED_ENCRYPTION: u32 = 12;

@@ -13,6 +13,7 @@ mod clock_and_random;
 mod cluster;
 mod data;
 mod error;
+pub mod iam;
 mod id;
 pub mod level;
 mod maintenance;
@@ -23,6 +24,7 @@ mod trace;
 pub mod units;
 
 pub use auth::access_key::{AccessKey, AccessKeyId, MAX_ACCESS_KEYS, Sealed, SecretKey};
+pub use auth::kms_key::{KmsKey, KmsKeyRef};
 pub use auth::token::TokenKind;
 pub use auth::user::{KeyHash, Right, Role, User, UserKey, UserName};
 pub use clock_and_random::{Clock, Random};
@@ -56,6 +58,10 @@ pub use data::revision::{
 pub use data::small::{MAX_SMALL_BYTES, PACKS_ACCOUNT, PACKS_CONTAINER, SmallBytes, SmallPlace};
 pub use data::upload::{Assembly, MAX_PARTS, Part, PartsPage, Upload, UploadsPage, UploadsQuery};
 pub use error::{Error, ErrorKind, Subject};
+pub use iam::{
+    AccountNumber, ClusterFeatures, EffectivePolicy, Identity, IdentityKind, IdentityName, Limits,
+    PoliciesBind, PolicyVersion, Principal, Protocol, Session,
+};
 pub use id::{
     BlobId, ClusterId, ContainerId, ContentId, Hash, JobId, NodeId, PartitionId, RequestId, Slot,
     UploadId, Version, VolumeId, WriteId,

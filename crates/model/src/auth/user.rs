@@ -119,6 +119,9 @@ pub struct UserName {
     user: Arc<str>,
 }
 
+/// The prefix of the names under which the sessions of IAM roles act.
+const ASSUMED_ROLE: &str = "assumed-role/";
+
 impl UserName {
     /// Maximum length of the user part, in bytes of UTF-8.
     pub const MAX_USER_BYTES: usize = 256;
@@ -148,6 +151,16 @@ impl UserName {
         Ok(Self { account, user: user.into() })
     }
 
+    /// The name of an IAM role's session. Characters that no user name has are replaced, and a long name is cut.
+    pub(crate) fn of_assumed_role(account: Option<AccountName>, role: &str, session: &str) -> Self {
+        let is_forbidden = |c: char| c == ':' || c.is_control();
+        let mut user = format!("{ASSUMED_ROLE}{role}/{session}").replace(is_forbidden, "_");
+        while user.len() > Self::MAX_USER_BYTES {
+            user.pop();
+        }
+        Self { account, user: user.into() }
+    }
+
     /// The account that the user belongs to.
     pub fn account(&self) -> Option<&AccountName> {
         self.account.as_ref()
@@ -162,8 +175,11 @@ impl UserName {
     /// could not log in at a gateway.
     ///
     /// # Errors
-    /// The name begins or ends with a space.
+    /// The name begins or ends with a space, or is reserved for the sessions of IAM roles.
     pub fn check_new(&self) -> Result<(), Error> {
+        if self.user.starts_with(ASSUMED_ROLE) {
+            return Err(user_error(format!("a user name must not begin with {ASSUMED_ROLE}")));
+        }
         check_no_outer_spaces("a user name", &self.to_string())
     }
 

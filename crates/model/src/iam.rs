@@ -1,0 +1,311 @@
+//! The records of identity and access management: users' rights, groups, IAM roles, named policies, OIDC providers, and
+//! the sessions of STS. Policies are texts here; the crate `s3` parses and evaluates them.
+
+mod bounds;
+mod built_in;
+mod name;
+#[cfg(test)]
+mod tests;
+
+pub use bounds::{
+    MAX_ATTACHED_POLICIES, MAX_GROUPS, MAX_IDENTITIES, MAX_POLICY_BYTES, MAX_POLICY_VERSIONS,
+    MAX_TAGS,
+};
+pub use built_in::{BUILT_IN_POLICIES, built_in_policy};
+pub use name::{AccountNumber, IdentityKind, IdentityName};
+
+use crate::{AccessKeyId, Error, Role, User, UserName};
+use serde::{Deserialize, Serialize};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    str::FromStr,
+};
+
+/// A user's rights, a group, an IAM role, a named policy or an OIDC provider. Fields of other kinds stay empty.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Identity {
+    /// The key.
+    pub name: IdentityName,
+    /// Differs between identities that had the same name. Set by the store.
+    pub id: u64,
+    /// Changes with each write; 0 before the first. A write succeeds only with the stored revision.
+    pub revision: u64,
+    /// The creation time, in microseconds since 1970. Set by the store.
+    pub created: u64,
+    /// Sessions of an earlier generation are revoked.
+    pub session_generation: u64,
+    /// The path in the ARN, such as `/` or `/team/`.
+    pub path: String,
+    /// A description for people.
+    pub description: String,
+    /// The tags.
+    pub tags: BTreeMap<String, String>,
+    /// A user's groups.
+    pub groups: BTreeSet<String>,
+    /// The attached policies: named policies of the account, or built-in ones.
+    pub policies: BTreeSet<String>,
+    /// The inline policies, by name.
+    pub inline_policies: BTreeMap<String, String>,
+    /// The limits of a user or IAM role.
+    pub limits: Limits,
+    /// The limits of a user's access keys.
+    pub key_limits: BTreeMap<AccessKeyId, Limits>,
+    /// When a user's password was set through IAM, in microseconds since 1970.
+    pub login_profile: Option<u64>,
+    /// An IAM role's trust policy.
+    pub trust_policy: Option<String>,
+    /// An IAM role's base role, which only operators set.
+    pub base_role: Option<Role>,
+    /// The longest session of an IAM role; one hour if unset.
+    pub max_session_seconds: Option<u32>,
+    /// A named policy's versions, by number.
+    pub versions: BTreeMap<u32, PolicyVersion>,
+    /// The number of the version in effect.
+    pub default_version: u32,
+    /// The highest number that a version ever had.
+    pub last_version: u32,
+    /// The audiences that a provider's tokens may have.
+    pub audiences: Vec<String>,
+    /// A provider's certificate thumbprints.
+    pub thumbprints: Vec<String>,
+}
+
+/// A version of a named policy.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PolicyVersion {
+    /// The JSON text.
+    pub document: String,
+    /// The creation time, in microseconds since 1970.
+    pub created: u64,
+}
+
+/// What a user, access key or IAM role may use of each gateway.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Limits {
+    /// Requests per second.
+    pub requests: Option<u32>,
+    /// Bytes per second.
+    pub bytes: Option<u64>,
+    /// Concurrent uploads and downloads.
+    pub transfers: Option<u32>,
+}
+
+/// Everything that decides the rights of a user or IAM role, read in one snapshot.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Principal {
+    /// The user or IAM role.
+    pub identity: Identity,
+    /// The base role; `Member` for an IAM role without one.
+    pub base_role: Role,
+    /// A user's [credential generation](crate::User::revision); 0 for an IAM role.
+    pub credential_generation: u64,
+    /// The cluster's generation, which a restore changes.
+    pub cluster_generation: u64,
+    /// The inline and attached policies, those of groups and the built-in ones included.
+    pub policies: Vec<EffectivePolicy>,
+}
+
+/// A policy that applies to a [`Principal`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EffectivePolicy {
+    /// The policy's name.
+    pub name: String,
+    /// The group through which the policy applies.
+    pub group: Option<String>,
+    /// The JSON text.
+    pub document: String,
+}
+
+/// Temporary credentials. A session is not stored: it travels in a sealed or signed token.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Session {
+    /// The user or IAM role whose rights the session has.
+    pub principal: IdentityName,
+    /// That identity's id.
+    pub identity_id: u64,
+    /// That identity's session generation.
+    pub session_generation: u64,
+    /// The cluster's generation.
+    pub cluster_generation: u64,
+    /// The access key that requested the session.
+    pub parent_key: Option<AccessKeyId>,
+    /// The `RoleSessionName`.
+    pub name: String,
+    /// Who requested the session: a user, or the `sub` of a web identity token.
+    pub subject: String,
+    /// The issuer of that token, without the scheme.
+    pub issuer: Option<String>,
+    /// The token's claims that policies name.
+    pub claims: BTreeMap<String, Vec<String>>,
+    /// The session policy, which narrows the rights.
+    pub policy: Option<String>,
+    /// The start, in seconds since 1970.
+    pub issued: u64,
+    /// The expiry, in seconds since 1970.
+    pub expires: u64,
+}
+
+/// The API through which a request arrives: the condition key `cairn:Protocol`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Protocol {
+    /// S3, with its websites, IAM and STS.
+    S3,
+    /// Swift and Cloud Files.
+    Swift,
+    /// The web console.
+    Console,
+    /// The command line and the libraries.
+    Native,
+}
+
+/// The APIs that bucket policies and the public access block bind. Identity policies bind all.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum PoliciesBind {
+    /// S3 alone, as in an upgraded cluster.
+    #[default]
+    S3,
+    /// Every API, as in a new cluster.
+    All,
+}
+
+/// The state of a cluster that decides which rules and formats apply. It travels with the cluster map.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ClusterFeatures {
+    /// The feature level of the directory partition, which is upgraded last; 0 from older releases.
+    pub level: u32,
+    /// The APIs that bucket policies bind.
+    pub policies_bind: PoliciesBind,
+}
+
+impl Identity {
+    /// An empty identity with the path `/`, which is not stored yet.
+    pub fn new(name: IdentityName) -> Self {
+        Self {
+            name,
+            id: 0,
+            revision: 0,
+            created: 0,
+            session_generation: 0,
+            path: "/".to_owned(),
+            description: String::new(),
+            tags: BTreeMap::new(),
+            groups: BTreeSet::new(),
+            policies: BTreeSet::new(),
+            inline_policies: BTreeMap::new(),
+            limits: Limits::default(),
+            key_limits: BTreeMap::new(),
+            login_profile: None,
+            trust_policy: None,
+            base_role: None,
+            max_session_seconds: None,
+            versions: BTreeMap::new(),
+            default_version: 0,
+            last_version: 0,
+            audiences: Vec::new(),
+            thumbprints: Vec::new(),
+        }
+    }
+
+    /// The text of a named policy's default version.
+    pub fn document(&self) -> Option<&str> {
+        self.versions.get(&self.default_version).map(|version| version.document.as_str())
+    }
+
+    /// Adds a version to a named policy, and returns its number. The first version becomes the default.
+    pub fn add_version(&mut self, document: String, created: u64) -> u32 {
+        let highest = self.versions.keys().copied().fold(self.last_version, u32::max);
+        self.last_version = highest.saturating_add(1);
+        if self.versions.is_empty() {
+            self.default_version = self.last_version;
+        }
+        self.versions.insert(self.last_version, PolicyVersion { document, created });
+        self.last_version
+    }
+}
+
+impl Limits {
+    /// Whether nothing is limited.
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
+impl Principal {
+    /// A user without groups, policies and limits, in a cluster that was never restored.
+    pub fn of_user(user: &User) -> Self {
+        let (name, created) = (IdentityName::of_user(&user.name), user.created);
+        Self {
+            identity: Identity { id: name.id_at(created), created, ..Identity::new(name) },
+            base_role: user.role,
+            credential_generation: user.revision,
+            cluster_generation: 0,
+            policies: Vec::new(),
+        }
+    }
+
+    /// The user's name; `None` for an IAM role.
+    pub fn user_name(&self) -> Option<UserName> {
+        self.identity.name.user_name()
+    }
+}
+
+impl Session {
+    /// The user's name, or for an IAM role `ACCOUNT:assumed-role/ROLE/SESSION`, which no new user may take.
+    pub fn user_name(&self) -> UserName {
+        let IdentityName { account, name: role, .. } = &self.principal;
+        let assumed = || UserName::of_assumed_role(account.clone(), role, &self.name);
+        self.principal.user_name().unwrap_or_else(assumed)
+    }
+
+    /// Whether the session was issued for this very identity, and neither a revocation nor a restore has ended it. The
+    /// caller checks the expiry and the parent key.
+    pub fn is_valid_for(&self, principal: &Principal) -> bool {
+        let identity = &principal.identity;
+        self.principal == identity.name
+            && self.identity_id == identity.id
+            && self.session_generation == identity.session_generation
+            && self.cluster_generation == principal.cluster_generation
+    }
+}
+
+impl Protocol {
+    /// The value of the condition key.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::S3 => "s3",
+            Self::Swift => "swift",
+            Self::Console => "console",
+            Self::Native => "native",
+        }
+    }
+}
+
+impl PoliciesBind {
+    /// The name in commands and JSON.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::S3 => "s3",
+            Self::All => "all",
+        }
+    }
+}
+
+impl fmt::Display for PoliciesBind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.as_str())
+    }
+}
+
+impl FromStr for PoliciesBind {
+    type Err = Error;
+    fn from_str(s: &str) -> Result<Self, Error> {
+        let known = [Self::S3, Self::All].into_iter().find(|bind| bind.as_str() == s);
+        known.ok_or_else(|| Error::invalid(format!("policies bind `all` or `s3`, not {s:?}")))
+    }
+}
