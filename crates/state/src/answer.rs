@@ -151,6 +151,16 @@ pub enum CommandResponse {
     /// Whether [`QueueTransition`](crate::Command::QueueTransition) queued a request, or whether the request is gone
     /// after [`FinishTransition`](crate::Command::FinishTransition).
     Changed(bool),
+    /// Response to [`PutIdentity`](crate::Command::PutIdentity) and [`PutKmsKey`](crate::Command::PutKmsKey): the
+    /// fields that the store sets.
+    Written {
+        /// The id of the identity, or the number of the key.
+        id: u64,
+        /// The new revision.
+        revision: u64,
+        /// Log time of the creation.
+        created: u64,
+    },
 }
 
 /// A version that was stored or changed.

@@ -5,6 +5,7 @@ mod bucket;
 mod container;
 mod directory;
 mod growth;
+mod iam;
 mod level;
 mod lock;
 mod maintenance;
@@ -20,8 +21,8 @@ mod upload;
 
 use model::{
     AccountName, Administrative, BlobId, ChunkName, Claim, ContainerId, ContainerName, EventId,
-    Liveness, NodeId, PartitionId, Policy, PolicyName, Properties, Rules, UserName, Versioning,
-    VolumeId,
+    IdentityName, KmsKey, Liveness, NodeId, PartitionId, PoliciesBind, Policy, PolicyName,
+    Properties, Rules, UserName, Versioning, VolumeId,
 };
 use serde::{Deserialize, Serialize};
 
@@ -29,6 +30,7 @@ pub use access_key::{AccessKeyRef, PutAccessKey, PutMasterKey};
 pub use bucket::{ClaimBucket, DatedState, ExpectedJob, MAX_EVENT_BATCH, PutDocument, RecordJob};
 pub use container::{CorrectCounters, Flush, MAX_REMOVED, Purge, PurgeCursor, SetFrozen};
 pub use directory::{InitCluster, PutUser, RegisterVolume};
+pub use iam::PutIdentity;
 pub use lock::{FlushUnlocked, LockContainer, LockObject};
 pub use maintenance::{AdvanceWorker, OpenVolume, SetWorker, VolumeMark};
 pub use members::{Adoption, BeginRecovery, SetMembers};
@@ -385,6 +387,19 @@ pub enum Command {
     ReplaceExtent(Box<ReplaceExtent>),
     /// Sets the redundancy goal of a policy. Returns `Done`.
     SetGoal(Box<SetGoal>),
+    /// Creates or replaces an identity. Returns `Written`.
+    PutIdentity(Box<PutIdentity>),
+    /// Deletes an identity that has no holders, and with a user's identity the user. Returns `Done`.
+    DeleteIdentity {
+        /// Its name.
+        name: IdentityName,
+        /// The revision that it must have.
+        revision: Option<u64>,
+    },
+    /// Creates a KMS key, or replaces the one with the same revision. Returns `Written`.
+    PutKmsKey(Box<KmsKey>, Option<Reserved>),
+    /// Sets the APIs that bucket policies bind. Returns `Done`.
+    SetPoliciesBind(PoliciesBind),
 }
 
 /// Changes of properties, applied in this order: `clear`, `remove`, `set`.

@@ -56,7 +56,7 @@ impl Entry {
     /// *unavailable* if the command needs a higher level, *exhausted* if the entry is too large, and
     /// *invalid* if it could not be decoded or applied: such an entry would halt every replica.
     pub fn encode(&self, level: u32) -> Result<Vec<u8>, Error> {
-        let needed = self.command.level();
+        let needed = self.command.proposal_level();
         if needed > level {
             let message = format!(
                 "the request needs feature level {needed}, and the partition is at level {level}: \

@@ -146,6 +146,15 @@ kinds! {
     Goal = 0x74,
     /// A policy that was the default.
     FormerDefault = 0x75,
+    /// A user's rights, a group, an IAM role, a named policy or an OIDC provider.
+    Identity = 0x76,
+    /// Index of the members of each group, and of the holders of each policy.
+    IdentityLink = 0x77,
+    AccountNumber = 0x78,
+    KmsKey = 0x79,
+    KmsKeyName = 0x7A,
+    /// The APIs that bucket policies bind.
+    PoliciesBind = 0x7B,
 }
 
 /// A type that is stored as the value of a key.

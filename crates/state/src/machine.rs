@@ -20,7 +20,10 @@ use crate::{
     kv::partition::PartitionRecord,
     machine::{
         accounts::{account, bucket_name, outbox, quota, totals},
-        admin::{access_key, class, cluster, goal, members, recovery, user, volume, worker},
+        admin::{
+            access_key, class, cluster, goal, identity, kms_key, members, recovery, user, volume,
+            worker,
+        },
         chunks::{blob, deletion, rebuild, repair, replace, scan, staging},
         containers::{configuration, container, empty, job, purge, snapshot},
         multipart::{orphan_parts, upload},
@@ -31,7 +34,7 @@ use crate::{
     txn::{Changes, Txn},
 };
 use kvstore::{Change, Read};
-use model::level;
+use model::{Protection, level};
 
 /// The changes and the reply of an entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -82,6 +85,13 @@ impl ApplyContext<'_> {
     /// Whether touches emit events.
     fn has_touch_events(&self) -> bool {
         self.partition.feature_level >= level::TOUCHES
+    }
+
+    /// Whether data has authenticated encryption. Older releases accept any bytes as a sealed key, so below feature level
+    /// 12 no key counts as one of that format.
+    fn is_authenticated(&self, protection: &Protection) -> bool {
+        self.partition.feature_level >= level::AUTHENTICATED_ENCRYPTION
+            && cipher::is_authenticated(protection.encryption.as_ref())
     }
 
     /// When a pause of `seconds` ends; `None` for 0.
@@ -262,6 +272,10 @@ fn execute(cx: &mut ApplyContext, command: &Command) -> Result<CommandResponse, 
         Command::FinishTransition(command) => transition::finish(cx, command),
         Command::ReplaceExtent(command) => reencode::replace(cx, command),
         Command::SetGoal(command) => goal::set(cx, command),
+        Command::PutIdentity(command) => identity::put(cx, command),
+        Command::DeleteIdentity { name, revision } => identity::delete(cx, name, *revision),
+        Command::PutKmsKey(key, _) => kms_key::put(cx, key),
+        Command::SetPoliciesBind(bind) => identity::set_policies_bind(cx, *bind),
     }
 }
 
@@ -270,13 +284,16 @@ fn raise_feature_level(cx: &mut ApplyContext, level: u32) -> Result<CommandRespo
     if level > level::HIGHEST {
         return Err(Fatal::FeatureLevel { level, known: level::HIGHEST }.into());
     }
-    let had_quotas = cx.has_quotas();
+    let before = cx.partition.feature_level;
     cx.partition.feature_level = cx.partition.feature_level.max(level);
     if cx.has_volume_status() {
         volume::backfill_down_since(cx)?;
     }
-    if cx.has_quotas() && !had_quotas {
+    if cx.has_quotas() && before < level::QUOTAS {
         quota::count_all(cx)?;
+    }
+    if level >= level::IAM && before < level::IAM {
+        identity::upgrade(cx, before)?;
     }
     Ok(CommandResponse::Done)
 }

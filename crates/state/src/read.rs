@@ -10,6 +10,7 @@ mod cluster;
 mod container;
 mod cursor;
 mod expiry;
+mod iam;
 mod inline;
 mod job;
 mod list;
@@ -47,12 +48,16 @@ pub use container::{
     show_container, show_snapshot_target,
 };
 pub use expiry::{ExpiryCursor, ExpiryPage, expired, expiry_entries};
+pub use iam::{
+    account_of, find_identity, find_kms_key, holders, list_identities, list_kms_keys,
+    numbered_accounts, policies_bind, resolve_principal,
+};
 pub use job::{due_jobs, events, jobs, jobs_of};
 pub use members::{invalid_token, members, token};
 pub(crate) use object::extents_of;
 pub use object::{
     ExtentOutline, VersionOutline, blob_owner, find_chunk, has_tombstone, list_extents, locate,
-    locate_any, locate_without_parts, metachunks, resolve_content, show_object,
+    locate_any, locate_without_parts, metachunks, overhead, resolve_content, show_object,
 };
 pub use reconcile::{
     ChunkVerdict, ListedChunks, ReconcileResult, StrayChunk, judge, judge_queued, reconcile_chunks,
@@ -86,7 +91,7 @@ pub use reencode::{
 pub use revisions::replaced_bytes;
 pub use scan::{ScanPage, scan_packs, scan_parts, scan_volume, volume_scan, volume_scans};
 pub use status::{PartitionSummary, compute_state_hash, recorded_reply, state_hash, status};
-pub use upload::{list_parts, list_uploads, replaced_part_bytes};
+pub use upload::{completed_version, list_parts, list_uploads, replaced_part_bytes};
 pub use user::{find_user, list_users};
 pub use worker::{passes, worker_settings};
 

@@ -14,11 +14,12 @@ use crate::{
     MAX_PACK_CONTENTS, MAX_REMOVED, METACHUNKS_PER_PAGE,
 };
 use model::{
-    AccessKeyId, AccountName, BlobId, ChunkName, Class, ClusterId, ContainerId, ContainerName,
-    ContentId, Error, ErrorKind, Failures, LockMode, MAX_ACCESS_KEYS, MAX_CHUNK_BLOCKS,
-    MAX_CONDITIONS, MAX_DOCUMENT_BYTES, MAX_GRANTS, MAX_PARTS, MAX_SMALL_BYTES, MAX_WIDTH, Method,
-    NodeId, ObjectName, PolicyName, Quota, Role, Subject, UploadId, Usage, UserName, Version,
-    VolumeId, Which, Worker, WorkerChange, WorkerId, WriteId,
+    AccessKeyId, AccountName, AccountNumber, BlobId, ChunkName, Class, ClusterId, ContainerId,
+    ContainerName, ContentId, Error, ErrorKind, Failures, IdentityName, KmsKey, LockMode,
+    MAX_ACCESS_KEYS, MAX_CHUNK_BLOCKS, MAX_CONDITIONS, MAX_DOCUMENT_BYTES, MAX_GRANTS, MAX_PARTS,
+    MAX_SMALL_BYTES, MAX_WIDTH, Method, NodeId, ObjectName, PolicyName, Quota, Role, Subject,
+    UploadId, Usage, UserName, Version, VolumeId, Which, Worker, WorkerChange, WorkerId, WriteId,
+    iam::MAX_IDENTITIES,
 };
 use serde::{Deserialize, Serialize};
 use std::fmt::Display;
@@ -577,6 +578,42 @@ reasons! {
         format!(
             "policy {policy} follows a redundancy goal: change the goal with \
              `cairn redundancy set --policy {goal}`, or use another policy"
+        );
+
+    // Identities, KMS keys and authenticated encryption
+    NoSuchIdentity { name: IdentityName } => NotFound, User,
+        format!("there is no {} {name}", name.kind);
+    IdentityExists { name: IdentityName } => AlreadyExists, User,
+        format!("{} {name} already exists, or one whose name differs only in case", name.kind);
+    IdentityChanged { name: IdentityName } => Precondition, User,
+        format!("another request changed {} {name}: try again", name.kind);
+    IdentityInUse { name: IdentityName, holder: IdentityName } => Conflict, User,
+        format!("{} {name} is in use: remove it from {} {holder} first", name.kind, holder.kind);
+    InvalidIdentity { name: IdentityName } => Invalid, User,
+        format!("{} {name} has an invalid field", name.kind);
+    TooManyIdentities { account: AccountName } => Exhausted, User,
+        format!(
+            "account {account} can have {MAX_IDENTITIES} users, groups, roles, policies and \
+             providers: delete one first"
+        );
+    AccountNumberTaken { account: AccountName } => Conflict, Account,
+        format!(
+            "account {account} would have the number {}, which another account has: choose another \
+             account name",
+            AccountNumber::of(account)
+        );
+    KmsKeyExists { name: String } => AlreadyExists, Request,
+        format!("KMS key {name} already exists");
+    KmsKeyChanged { name: String } => Precondition, Request,
+        format!("another request changed KMS key {name}: try again");
+    InvalidKmsKey => Invalid, Request,
+        "a KMS key must stay within its limits, and keep its Vault and all its versions";
+    TooManyKmsKeys { account: AccountName } => Exhausted, Request,
+        format!("account {account} can have {} KMS keys: use an existing one", KmsKey::MAX_KEYS);
+    InvalidCiphertext { size: u64 } => Invalid, Request,
+        format!(
+            "the {size} bytes are not encrypted as their key requires: write them with a client or \
+             gateway of the cluster's release"
         );
 }
 

@@ -6,6 +6,9 @@ impl Command {
     /// Whether the command adds to the data that users store. The other commands stay available on a nearly full
     /// disk, so that operators can re-register, add and drain volumes, replace leaked keys and release legal holds.
     pub fn grows(&self) -> bool {
+        if let Self::PutIdentity(put) = self {
+            return put.creates();
+        }
         !matches!(
             self,
             Self::DeleteAccount { .. }
@@ -25,6 +28,9 @@ impl Command {
                 | Self::DiscardSnapshot(_)
                 | Self::DeleteUser { .. }
                 | Self::PutUser(_)
+                | Self::DeleteIdentity { .. }
+                | Self::PutKmsKey(..)
+                | Self::SetPoliciesBind(_)
                 | Self::PutMasterKey(_)
                 | Self::PutAccessKey(_)
                 | Self::DeleteAccessKey(_)

@@ -11,8 +11,8 @@ use super::{
 use model::{
     Administrative, Cause, Checksum, ChecksumAlgorithm, Condition, ContainerLock, Description,
     DocumentKind, Frozen, Grant, Grantee, Header, Headers, JobKind, JobStep, KeyHolder, Liveness,
-    LockMode, Method, Period, Permission, Precondition, Protection, Retention, Role, Rules,
-    TokenKind, Versioning, Via, Which, Worker, level,
+    LockMode, Method, Period, Permission, PoliciesBind, Precondition, Protection, Retention, Role,
+    Rules, TokenKind, Versioning, Via, Which, Worker, level,
 };
 
 impl Command {
@@ -165,11 +165,32 @@ impl Command {
             Self::FinishTransition(_) => level::REENCODING,
             Self::ReplaceExtent(command) => level::REENCODING.max(method(command.extent.method)),
             Self::SetGoal(command) => level::REENCODING.max(method(command.policy.method)),
+            Self::PutIdentity(command) => level::IAM
+                .max(command.identity.base_role.map_or(0, role))
+                .max(reserved(command.reserved)),
+            Self::DeleteIdentity { .. }
+            | Self::SetPoliciesBind(PoliciesBind::S3 | PoliciesBind::All) => level::IAM,
+            Self::PutKmsKey(_, later) => level::AUTHENTICATED_ENCRYPTION.max(reserved(*later)),
             Self::RecordJob(command) => {
                 let (JobKind::Lifecycle | JobKind::Notifications) = command.kind;
                 let (JobStep::Hold { .. } | JobStep::End { .. }) = command.step;
                 level::EVENTS
             }
+        }
+    }
+
+    /// The lowest feature level at which a leader proposes the command. It exceeds [`Self::level`] for a sealed key of
+    /// authenticated encryption. A leader of an older release logs any bytes as a key, which must not halt a replica.
+    pub fn proposal_level(&self) -> u32 {
+        let protection = match self {
+            Self::StoreObject(command) => &command.extras.protection,
+            Self::ImportObject(command) => &command.protection,
+            Self::CreateUpload(command) => &command.protection,
+            _ => return self.level(),
+        };
+        match cipher::is_authenticated(protection.encryption.as_ref()) {
+            true => self.level().max(level::AUTHENTICATED_ENCRYPTION),
+            false => self.level(),
         }
     }
 }

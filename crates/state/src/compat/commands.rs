@@ -88,6 +88,7 @@ pub(crate) fn import_version(
         (object, &mut container),
         (command.version, record),
         &command.body,
+        false,
     )?;
     let mut revisions = ObjectRevisions::open(cx, &mut container, object)?;
     revisions.import_flat(cx, (command.version, record), description)?;

@@ -538,7 +538,19 @@ pub(crate) fn error(reason: &Reason) -> Option<Error> {
         | Reason::GoalAtProvider
         | Reason::TooLittleParity { .. }
         | Reason::NoSuchPolicy { .. }
-        | Reason::PolicyFollowsGoal { .. } => return None,
+        | Reason::PolicyFollowsGoal { .. }
+        | Reason::NoSuchIdentity { .. }
+        | Reason::IdentityExists { .. }
+        | Reason::IdentityChanged { .. }
+        | Reason::IdentityInUse { .. }
+        | Reason::InvalidIdentity { .. }
+        | Reason::TooManyIdentities { .. }
+        | Reason::AccountNumberTaken { .. }
+        | Reason::KmsKeyExists { .. }
+        | Reason::KmsKeyChanged { .. }
+        | Reason::InvalidKmsKey
+        | Reason::TooManyKmsKeys { .. }
+        | Reason::InvalidCiphertext { .. } => return None,
     };
     Some(Error { message, ..reason.to_error() })
 }

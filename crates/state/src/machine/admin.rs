@@ -1,9 +1,12 @@
-//! Commands that administer the cluster: nodes, volumes, policies, workers, restores, users and access keys.
+//! Commands that administer the cluster: nodes, volumes, policies, workers, restores, identities and keys.
 
 pub(crate) mod access_key;
+mod account_number;
 pub(crate) mod class;
 pub(crate) mod cluster;
 pub(crate) mod goal;
+pub(crate) mod identity;
+pub(crate) mod kms_key;
 pub(crate) mod members;
 pub(crate) mod recovery;
 pub(crate) mod user;

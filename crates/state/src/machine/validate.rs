@@ -41,6 +41,15 @@ pub(crate) fn protection(protection: &Protection) -> Result<(), Reason> {
     })
 }
 
+/// The bytes that encryption added to an object or part with `size` stored bytes. Only authenticated encryption adds
+/// any.
+pub(crate) fn overhead(authenticated: bool, size: u64) -> Result<u64, Reason> {
+    if !authenticated {
+        return Ok(0);
+    }
+    cipher::clear_size(size).map(|clear| size - clear).ok_or(Reason::InvalidCiphertext { size })
+}
+
 pub(crate) fn method(method: Method) -> Result<(), Reason> {
     let invalid = |_| Reason::InvalidMethod { data: method.data(), parity: method.parity() };
     method.checked().map(drop).map_err(invalid)

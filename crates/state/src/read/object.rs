@@ -1,4 +1,6 @@
 //! Objects and blobs.
+//!
+//! Queries that return the location of data report its stored size. All others report the size of the plaintext.
 
 use super::{SmallSource, revisions::RevisionReader, small_source};
 use crate::{
@@ -33,7 +35,7 @@ pub fn locate(
     name: &ObjectName,
     lookup: impl Into<Lookup>,
 ) -> Result<Object, Failure> {
-    let (entry, record) = existing(view, container, name, lookup.into())?;
+    let (entry, record) = with_stored_size(view, container, name, lookup.into())?;
     if record.parts().is_some_and(|parts| parts.count as usize > MAX_EXTENTS) {
         return Err(too_large(name).into());
     }
@@ -53,7 +55,7 @@ pub fn locate_without_parts(
     name: &ObjectName,
     lookup: impl Into<Lookup>,
 ) -> Result<Object, Failure> {
-    let (entry, record) = existing(view, container, name, lookup.into())?;
+    let (entry, record) = with_stored_size(view, container, name, lookup.into())?;
     with_chunk_maps(view, container, entry, &record, record.extents())
 }
 
@@ -64,7 +66,7 @@ pub fn locate_any(
     name: &ObjectName,
     lookup: impl Into<Lookup>,
 ) -> Result<(Object, Option<SmallSource>), Failure> {
-    let (entry, record) = existing(view, container, name, lookup.into())?;
+    let (entry, record) = with_stored_size(view, container, name, lookup.into())?;
     let Some(place) = record.small_location() else {
         return Ok((with_chunk_maps(view, container, entry, &record, record.extents())?, None));
     };
@@ -190,7 +192,7 @@ pub fn list_extents(
     name: &ObjectName,
     lookup: impl Into<Lookup>,
 ) -> Result<VersionOutline, Failure> {
-    let (entry, record) = existing(view, container, name, lookup.into())?;
+    let (entry, record) = with_stored_size(view, container, name, lookup.into())?;
     check_body(name, &record)?;
     let extents = extents_of(view, &record)?;
     let extents = extents.iter().map(|extent| ExtentOutline {
@@ -268,6 +270,25 @@ fn check_body(name: &ObjectName, record: &version::VersionRecord) -> Result<(), 
     } else {
         Ok(())
     }
+}
+
+/// The bytes that authenticated encryption adds to a version that was found in the same view.
+pub fn overhead(view: &dyn Read, container: &ContainerId, object: &Object) -> Result<u64, Failure> {
+    if object.encryption.is_none() {
+        return Ok(0);
+    }
+    let key = version::key(container, object.entry.name.as_str(), object.entry.version);
+    Ok(kv::required::<version::VersionRecord>(view, &key)?.overhead)
+}
+
+fn with_stored_size(
+    view: &dyn Read,
+    id: &ContainerId,
+    name: &ObjectName,
+    lookup: Lookup,
+) -> Result<(ObjectEntry, version::VersionRecord), Failure> {
+    let (entry, record) = existing(view, id, name, lookup)?;
+    Ok((ObjectEntry { size: record.size, ..entry }, record))
 }
 
 pub(super) fn existing(

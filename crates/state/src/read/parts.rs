@@ -9,7 +9,7 @@ use crate::{
     },
 };
 use kvstore::Read;
-use model::{ContainerId, Error, Extent, Part, Subject, UploadId};
+use model::{ContainerId, Error, Extent, ObjectName, Part, Subject, UploadId};
 use std::ops::Range;
 
 /// Maximum number of parts that one call locates.
@@ -18,16 +18,19 @@ const MAX_LOCATED: usize = 1000;
 /// The parts of a version that a reader requests.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PartRange {
-    /// The parts that overlap this byte range.
+    /// The parts that overlap this range of the stored bytes.
     Bytes(Range<u64>),
+    /// The parts that overlap this range of the plaintext.
+    ClearBytes(Range<u64>),
     /// The parts with these ordinals: the version's first part has ordinal 1, whatever its part number.
     Ordinals(Range<u32>),
 }
 
 impl PartRange {
-    fn includes(&self, ordinal: u32, bytes: Range<u64>) -> bool {
+    fn includes(&self, ordinal: u32, stored: Range<u64>, clear: Range<u64>) -> bool {
         match self {
-            Self::Bytes(range) => range.start.max(bytes.start) < range.end.min(bytes.end),
+            Self::Bytes(range) => range.start.max(stored.start) < range.end.min(stored.end),
+            Self::ClearBytes(range) => range.start.max(clear.start) < range.end.min(clear.end),
             Self::Ordinals(range) => range.contains(&ordinal),
         }
     }
@@ -40,6 +43,8 @@ pub struct LocatedPart {
     pub ordinal: u32,
     /// The offset of its first byte in the version.
     pub offset: u64,
+    /// The bytes of `offset` that authenticated encryption added to the earlier parts.
+    pub overhead_before: u64,
     /// The part.
     pub part: Part,
     /// Its chunks, unless it is empty.
@@ -53,19 +58,21 @@ pub struct LocatedPart {
 pub fn locate_parts(
     view: &dyn Read,
     container: &ContainerId,
+    name: &ObjectName,
     upload: &UploadId,
     range: PartRange,
 ) -> Result<Vec<LocatedPart>, Failure> {
     let missing =
         || Error::not_found(Subject::Object, format!("no version has the parts of {upload}"));
-    let layout = layout::read(view, upload)?;
-    let layout = layout.filter(|layout| layout.container == *container && !layout.runs.is_empty());
-    let layout = layout.ok_or_else(missing)?;
-    let (mut located, mut end, mut metachunks) = (Vec::new(), 0u64, 0);
+    // Policies grant access by name, so the id alone must not open an upload.
+    let layout = layout::of_object(view, container, name, upload)?;
+    let layout = layout.filter(|layout| !layout.runs.is_empty()).ok_or_else(missing)?;
+    let (mut located, mut end, mut clear_end, mut metachunks) = (Vec::new(), 0u64, 0u64, 0);
     for (ordinal, (number, size)) in (1..).zip(layout.sizes()) {
-        let offset = end;
+        let (offset, clear_offset) = (end, clear_end);
         end = offset.saturating_add(size);
-        if !range.includes(ordinal, offset..end) {
+        clear_end = clear_offset.saturating_add(layout.clear_size(size));
+        if !range.includes(ordinal, offset..end, clear_offset..clear_end) {
             continue;
         }
         let part = part::read(view, PartId { upload: *upload, number })?.ok_or_else(missing)?;
@@ -77,7 +84,8 @@ pub fn locate_parts(
         }
         let extent =
             part.extent.as_ref().map(|extent| chunk_map::read(view, extent)).transpose()?;
-        located.push(LocatedPart { ordinal, offset, part: part.into_model(number), extent });
+        let (part, overhead_before) = (part.into_model(number), offset - clear_offset);
+        located.push(LocatedPart { ordinal, offset, overhead_before, part, extent });
     }
     Ok(located)
 }

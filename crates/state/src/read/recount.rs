@@ -50,7 +50,7 @@ impl ContainerRecount {
             let is_latest = self.last_key.is_empty() || version::split(&self.last_key)?.0 != name;
             if !version_record.is_marker() {
                 self.objects += 1;
-                self.bytes = self.bytes.saturating_add(version_record.size);
+                self.bytes = self.bytes.saturating_add(version_record.clear_size());
             }
             if is_latest {
                 let name = version::name(&key)?.parse().map_err(|_| malformed_key(&key))?;
@@ -58,7 +58,7 @@ impl ContainerRecount {
                 let current = version::marked_current(view, id, &name, newest)?;
                 if let Some((_, current)) = current.filter(|(_, record)| !record.is_marker()) {
                     self.live_objects += 1;
-                    self.live_bytes = self.live_bytes.saturating_add(current.size);
+                    self.live_bytes = self.live_bytes.saturating_add(current.clear_size());
                 }
             }
             self.last_key = key.to_vec();

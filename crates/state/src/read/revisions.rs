@@ -121,7 +121,7 @@ impl<'a> RevisionReader<'a> {
             marker: record.is_marker(),
             drained: record.is_drained(),
             content: record.content,
-            size: record.size,
+            size: record.clear_size(),
             hash: record.hash,
             md5: record.md5,
             mime_type: record.flat_media_type(),
@@ -160,5 +160,5 @@ pub fn replaced_bytes(
         Versioning::Newest(kept) => version::surplus(view, id, name, kept.saturating_sub(1), now)?,
         Versioning::Unlimited | Versioning::Keep(_) => Vec::new(),
     };
-    Ok(replaced.iter().fold(0, |sum, (_, record)| sum.saturating_add(record.size)))
+    Ok(replaced.iter().fold(0, |sum, (_, record)| sum.saturating_add(record.clear_size())))
 }

@@ -18,12 +18,12 @@ use crate::{
 };
 use kvstore::Read;
 use model::{
-    ContainerId, ListQuery, ListedName, Object, ObjectName, PartsPage, Protection, Upload,
-    UploadId, UploadsPage, UploadsQuery,
+    ContainerId, ListQuery, ListedName, Object, ObjectName, Part, PartsPage, Protection, Upload,
+    UploadId, UploadsPage, UploadsQuery, Version,
 };
 
 /// An upload with up to `limit` of its parts after the number `after`. *Not found* unless the upload is open, or was
-/// completed into a version that still exists.
+/// completed into a version that still exists. The sizes of the parts are those of their plaintext.
 pub fn list_parts(
     view: &dyn Read,
     container: &ContainerId,
@@ -53,7 +53,7 @@ pub fn list_parts(
             page.truncated = true;
             break;
         }
-        page.parts.push(part.into_model(number));
+        page.parts.push(Part { size: layout.clear_size(part.size()), ..part.into_model(number) });
     }
     Ok(page)
 }
@@ -85,6 +85,19 @@ fn to_model(id: UploadId, record: upload::UploadRecord, layout: &UploadLayout) -
         parts: layout.parts,
         bytes: layout.bytes,
         completed: layout.stage != UploadStage::Open,
+    }
+}
+
+/// The version that an upload of an object became, as long as that version exists.
+pub fn completed_version(
+    view: &dyn Read,
+    container: &ContainerId,
+    name: &ObjectName,
+    upload: &UploadId,
+) -> Result<Option<Version>, Failure> {
+    match layout::of_object(view, container, name, upload)?.map(|layout| layout.stage) {
+        Some(UploadStage::Completed { version, .. }) => Ok(Some(version)),
+        _ => Ok(None),
     }
 }
 

@@ -66,13 +66,14 @@ fn digest(bytes: impl IntoIterator<Item = Vec<u8>>) -> String {
 fn every_command_reads_back() {
     let mut numbers = Vec::new();
     for (level, entry) in entries_of_all_levels() {
-        assert_eq!(entry.command.level(), level, "{entry:?}");
+        assert_eq!(entry.command.proposal_level(), level, "{entry:?}");
         let bytes = entry.encode(level).unwrap();
         assert_eq!(Entry::decode(entry.index, &bytes).unwrap(), entry);
         if let Some(below) = level.checked_sub(1) {
             assert_eq!(entry.encode(below).unwrap_err().kind, ErrorKind::Unavailable);
             let partition = samples::partition_at(below).memory;
-            assert!(matches!(apply(&partition, &entry), Err(Fatal::Entry { .. })));
+            let halts = matches!(apply(&partition, &entry), Err(Fatal::Entry { .. }));
+            assert_eq!(halts, entry.command.level() == level);
         }
         // The command's number follows the format, the clock, the time and the request id.
         let offset = 1 + usize::from(level >= 2) + 8 + if entry.request.is_some() { 17 } else { 1 };
@@ -81,7 +82,7 @@ fn every_command_reads_back() {
     numbers.sort_unstable();
     numbers.dedup();
     // Every command needs a sample. When you add a command, add its sample and increase this count.
-    assert_eq!(numbers, (0..89).collect::<Vec<u8>>());
+    assert_eq!(numbers, (0..93).collect::<Vec<u8>>());
 }
 
 #[test]
@@ -276,6 +277,9 @@ fn decode_as_every_record(key: &[u8], value: &[u8]) {
     let _ = kv::decode::<kv::admin::goal::GoalRecord>(key, value);
     let _ = kv::decode::<kv::admin::goal::FormerDefault>(key, value);
     let _ = kv::decode::<kv::objects::transition::TransitionRecord>(key, value);
+    let _ = kv::decode::<kv::admin::iam::IdentityRecord>(key, value);
+    let _ = kv::decode::<kv::admin::iam::NumberedAccount>(key, value);
+    let _ = kv::decode::<kv::admin::iam::KmsKeyRecord>(key, value);
     let _ = user::name(value);
     let _ = kv::decode::<IndexEntry>(key, value);
 }

@@ -154,7 +154,9 @@ impl TestPartition {
             .collect();
         let parts = read::PartRange::Bytes(0..u64::MAX);
         let parts = self.current_source(0).part.map(|id| {
-            let parts = read::locate_parts(&self.memory, &container(), &id.upload, parts).unwrap();
+            let parts =
+                read::locate_parts(&self.memory, &container(), &object(), &id.upload, parts)
+                    .unwrap();
             Vec::from_iter(parts.into_iter().map(|located| located.part))
         });
         let layout = [Head, Part, ChunkPage, Owner, Barred, BarredExpiry];

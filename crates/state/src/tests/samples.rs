@@ -1,6 +1,7 @@
 //! A sample of every command.
 
 mod buckets;
+mod iam;
 mod levels;
 mod members;
 mod quotas;

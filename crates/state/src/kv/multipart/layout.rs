@@ -2,7 +2,7 @@
 //! from the creation of the upload until its last part is removed.
 
 use crate::{
-    Fatal, Reserved,
+    Fatal,
     kv::{Record, RecordKey, RecordKind, get, required},
 };
 use kvstore::Read;
@@ -19,7 +19,9 @@ pub(crate) struct UploadLayout {
     pub(crate) bytes: u64,
     /// The parts of the version, by rising number; none before the completion.
     pub(crate) runs: Vec<PartRun>,
-    pub(crate) reserved: Option<Reserved>,
+    /// Whether the parts have authenticated encryption. Downloads need this after the version record is gone.
+    #[serde(with = "crate::added")]
+    pub(crate) authenticated: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,6 +63,11 @@ impl UploadLayout {
     pub(crate) fn has(&self, number: u32) -> bool {
         let at = self.runs.partition_point(|run| run.first + run.count <= number);
         self.runs.get(at).is_some_and(|run| run.first <= number)
+    }
+
+    /// The size of the plaintext of a part with `stored` bytes.
+    pub(crate) fn clear_size(&self, stored: u64) -> u64 {
+        cipher::clear_size(stored).filter(|_| self.authenticated).unwrap_or(stored)
     }
 
     /// Number and size of each part of the version.

@@ -19,6 +19,7 @@ pub(crate) struct VersionRecord {
     pub(crate) blob: BlobId,
     /// Zeros for a delete marker.
     pub(crate) content: ContentId,
+    /// The stored bytes, which include `overhead`.
     pub(crate) size: u64,
     pub(crate) hash: Option<Hash>,
     pub(crate) md5: Option<[u8; 16]>,
@@ -46,6 +47,9 @@ pub(crate) struct VersionRecord {
     /// Absent: the container's account.
     #[serde(skip)]
     pub(crate) owner: Option<AccountName>,
+    /// The bytes that authenticated encryption adds.
+    #[serde(skip)]
+    pub(crate) overhead: u64,
 }
 
 /// The links from a version record to revisions of its object.
@@ -116,7 +120,10 @@ impl Record for VersionRecord {
             return postcard::to_extend(&(flat, UNUSED), vec![1]);
         };
         let rest = (links, self.lock, &self.notes, &self.checksum, self.copied_pointer);
-        postcard::to_extend(&(self, rest, AddedField(self.owner.as_ref())), vec![2])
+        // The owner is an added field, and the overhead is in the reserved option after it.
+        let is_added = self.owner.is_some() || self.overhead > 0;
+        let added = is_added.then_some((&self.owner, AddedField(self.overhead)));
+        postcard::to_extend(&(self, rest, added), vec![2])
     }
 
     fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
@@ -126,10 +133,11 @@ impl Record for VersionRecord {
             self.notes = notes;
             return bytes.strip_prefix(&UNUSED).ok_or(postcard::Error::DeserializeBadEncoding);
         }
-        let ((links, lock, notes, checksum, copied_pointer, AddedField(owner)), rest) =
+        let ((links, lock, notes, checksum, copied_pointer, added), rest) =
             postcard::take_from_bytes(bytes)?;
         (self.links, self.lock, self.notes, self.checksum) = (Some(links), lock, notes, checksum);
-        (self.copied_pointer, self.owner) = (copied_pointer, owner);
+        let (owner, AddedField(overhead)) = Option::unwrap_or_default(added);
+        (self.copied_pointer, self.owner, self.overhead) = (copied_pointer, owner, overhead);
         Ok(rest)
     }
 }
@@ -143,6 +151,11 @@ fn is_reached(seconds: u64, now: u64) -> bool {
 }
 
 impl VersionRecord {
+    /// The size that users see, and that counters and quotas add up.
+    pub(crate) fn clear_size(&self) -> u64 {
+        self.size.saturating_sub(self.overhead)
+    }
+
     pub(crate) fn is_marker(&self) -> bool {
         self.body == VersionBody::Marker
     }
@@ -260,6 +273,7 @@ impl VersionRecord {
             links: None,
             copied_pointer: false,
             owner: None,
+            overhead: 0,
         }
     }
 

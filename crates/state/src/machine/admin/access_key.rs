@@ -1,6 +1,6 @@
 //! Access keys and the master key.
 
-use super::cluster;
+use super::{cluster, identity};
 use crate::{
     AccessKeyRef, CommandResponse, Fatal, PutAccessKey, PutMasterKey,
     error::ApplyError,
@@ -105,8 +105,10 @@ pub(crate) fn delete(
     key: &AccessKeyRef,
 ) -> Result<CommandResponse, ApplyError> {
     let record = existing(cx, key)?;
+    let had_limits = identity::remove_key_limits(cx, &record.user, &key.id)?;
     // Otherwise the user could delete the key and create the same one again, without the restriction.
-    let is_restricted = record.is_disabled_by_operator() || record.has_policy_of_operator();
+    let is_restricted =
+        had_limits || record.is_disabled_by_operator() || record.has_policy_of_operator();
     if is_restricted && key.acting_user.is_some() && cx.has_quotas() {
         return Err(Reason::KeyRestrictedByOperator { key: key.id.clone() }.into());
     }

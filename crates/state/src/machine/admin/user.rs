@@ -1,6 +1,6 @@
 //! Users.
 
-use super::{access_key, cluster};
+use super::{access_key, account_number, cluster, identity};
 use crate::{
     CommandResponse, PutUser,
     error::ApplyError,
@@ -11,7 +11,7 @@ use crate::{
     machine::ApplyContext,
     reason::Reason,
 };
-use model::{Role, UserName};
+use model::{IdentityName, Role, UserName, level};
 
 /// Creates a user, or changes its role or key.
 pub(crate) fn put(cx: &mut ApplyContext, command: &PutUser) -> Result<CommandResponse, ApplyError> {
@@ -38,6 +38,11 @@ pub(crate) fn put(cx: &mut ApplyContext, command: &PutUser) -> Result<CommandRes
             let (Some(role), Some(key)) = (command.role, command.key.clone()) else {
                 return Err(Reason::IncompleteUser.into());
             };
+            if let Some(account) = name.account()
+                && cx.partition.feature_level >= level::IAM
+            {
+                account_number::reserve(cx, account, |_| ())?;
+            }
             let now = cx.now();
             UserRecord { role, key_hash: key, revision: cx.index, created: now, changed: now }
         }
@@ -48,7 +53,7 @@ pub(crate) fn put(cx: &mut ApplyContext, command: &PutUser) -> Result<CommandRes
     Ok(CommandResponse::Done)
 }
 
-/// Removes a user.
+/// Removes a user with its access keys and its identity.
 pub(crate) fn delete(
     cx: &mut ApplyContext,
     name: &UserName,
@@ -59,6 +64,7 @@ pub(crate) fn delete(
     }
     cx.txn.delete(user::key(name).into_bytes());
     access_key::remove_all(cx, name)?;
+    identity::remove(cx, &IdentityName::of_user(name))?;
     Ok(CommandResponse::Done)
 }
 

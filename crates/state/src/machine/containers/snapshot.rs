@@ -103,7 +103,9 @@ pub(crate) fn import_object(
     let version = command.version;
     let marker = VersionRecord::marker(command.policy.clone(), command.created, command.modified);
     let record = VersionRecord { delete_at: command.delete_at, ..marker };
-    let mut record = with_body(cx, (object, &mut container), (version, record), &command.body)?;
+    let authenticated = cx.is_authenticated(&command.protection);
+    let mut record =
+        with_body(cx, (object, &mut container), (version, record), &command.body, authenticated)?;
     record.copied_pointer = pointed_version(record.size, &command.description.media_type).is_some();
     let is_null = match command.id {
         Some(id) => id == VersionId::Null,
@@ -129,6 +131,7 @@ pub(crate) fn with_body(
     (object, container): (ObjectAddress, &mut ContainerRecord),
     (version, record): (Version, VersionRecord),
     body: &ImportBody,
+    authenticated: bool,
 ) -> Result<VersionRecord, ApplyError> {
     let ObjectAddress { container: id, name } = object;
     if version::exact(&cx.txn, id, name, version)?.is_some() {
@@ -140,7 +143,8 @@ pub(crate) fn with_body(
     }
     cx.partition.last_version = cx.partition.last_version.max(version.0);
     if let &ImportBody::Parts { content, upload, ref parts } = body {
-        let assembly = PartAssembly::check(cx, object, upload, parts)?;
+        let assembly = PartAssembly::check(cx, object, upload, parts)?.with_format(authenticated);
+        let record = VersionRecord { overhead: assembly.overhead()?, ..record };
         check_content_id(cx, id, &content)?;
         transitions::unify(cx, object.at(version), &record.policy, &assembly.policies)?;
         let (size, body) = (assembly.bytes(), assembly.write(cx, container, version)?);
@@ -149,7 +153,8 @@ pub(crate) fn with_body(
     if let &ImportBody::Bytes { content, hash, md5, ref bytes } = body {
         check_content_id(cx, id, &content)?;
         let (size, body) = (bytes.len() as u64, inline::write(cx, object.at(version), bytes)?);
-        return Ok(VersionRecord { content, size, hash: Some(hash), md5, body, ..record });
+        let (hash, overhead) = (Some(hash), validate::overhead(authenticated, size)?);
+        return Ok(VersionRecord { content, size, overhead, hash, md5, body, ..record });
     }
     let &ImportBody::Content { content, blob, size, hash, md5, ref extents } = body else {
         return Ok(record);
@@ -160,7 +165,9 @@ pub(crate) fn with_body(
     transitions::unify(cx, object.at(version), &record.policy, added.policies())?;
     let written = extents::write(cx, object.at(version), &[], &added)?;
     let body = if extents.is_some() { VersionBody::Extents(written) } else { VersionBody::Drained };
-    Ok(VersionRecord { blob, content, size, hash, md5, body, ..record })
+    // Discarded data has no stored bytes, and its size is that of the plaintext.
+    let overhead = validate::overhead(authenticated, bytes)?;
+    Ok(VersionRecord { blob, content, size, overhead, hash, md5, body, ..record })
 }
 
 /// Removes imported versions.

@@ -13,7 +13,7 @@ use crate::{
         },
         objects::version::VersionBody,
     },
-    machine::{ApplyContext, objects::revisions::ObjectAddress},
+    machine::{ApplyContext, objects::revisions::ObjectAddress, validate},
     reason::Reason,
 };
 use model::{Hash, MAX_PARTS, Method, PolicyName, UploadId, Version};
@@ -70,6 +70,18 @@ impl PartAssembly {
 
     pub(crate) fn bytes(&self) -> u64 {
         self.selected.bytes
+    }
+
+    /// The bytes that encryption added to the selected parts.
+    pub(crate) fn overhead(&self) -> Result<u64, Reason> {
+        let layout = &self.selected;
+        layout.sizes().map(|(_, size)| validate::overhead(layout.authenticated, size)).sum()
+    }
+
+    /// Sets the format of a snapshot's parts, whose upload was created without the key.
+    pub(crate) fn with_format(mut self, authenticated: bool) -> Self {
+        self.selected.authenticated = authenticated;
+        self
     }
 
     /// Closes the upload, and queues the unselected parts for removal. The caller writes the container, and a version

@@ -49,7 +49,7 @@ pub(crate) fn create(
     validate::protection(&protection)?;
     check_metadata(description.clone())?;
     let id = mint(cx, command)?;
-    let created = cx.now();
+    let (created, authenticated) = (cx.now(), cx.is_authenticated(&protection));
     let record =
         UploadRecord { created, initiator, policy, description, protection, lock, reserved: None };
     kv::put(&mut cx.txn, upload::key(&container, object.as_str(), &id), &record)?;
@@ -57,8 +57,7 @@ pub(crate) fn create(
     let owner = BlobOwner { container, object: object.clone(), version: NO_VERSION, part: None };
     kv::put(&mut cx.txn, owner::key(&BlobId(id.0)), &owner)?;
     let (stage, runs) = (UploadStage::Open, Vec::new());
-    let layout =
-        UploadLayout { container, object, stage, parts: 0, bytes: 0, runs, reserved: None };
+    let layout = UploadLayout { container, object, stage, parts: 0, bytes: 0, runs, authenticated };
     kv::put(&mut cx.txn, layout::key(&id), &layout)?;
     Ok(CommandResponse::UploadCreated { upload: id })
 }
@@ -105,6 +104,11 @@ pub(crate) fn store_part(
     let mut container = upload_container(cx, object.container, command.job)?;
     let mut layout = assembly::open(cx, object, &upload)?;
     check_part(command)?;
+    validate::overhead(layout.authenticated, size)?;
+    // A client that does not know the format sends plaintext, and no salt.
+    if layout.authenticated && size > 0 && salt.is_none() {
+        return Err(Reason::InvalidCiphertext { size }.into());
+    }
     let added = extents::check_data(cx, object.container, &blob, command.extent.as_slice(), size)?;
     let (id, before) = (PartId { upload, number }, commit::quota_bytes(&container));
     if let Some(replaced) = part::read(&cx.txn, id)? {

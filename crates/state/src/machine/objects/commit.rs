@@ -153,9 +153,13 @@ pub(crate) fn create(
     remove_replaced(cx, command, revisions)?;
     let kind =
         if let VersionData::Parts(_) = source { EventKind::Completed } else { EventKind::Stored };
+    let overhead = match &source {
+        VersionData::Parts(parts) => parts.overhead()?,
+        _ => validate::overhead(cx.is_authenticated(&command.extras.protection), command.size)?,
+    };
     let body = match source {
         VersionData::Extents(added) => {
-            check_quota(revisions.container, command.size, before)?;
+            check_quota(revisions.container, command.size - overhead, before)?;
             transitions::unify(
                 cx,
                 revisions.object.at(version),
@@ -165,7 +169,7 @@ pub(crate) fn create(
             VersionBody::Extents(extents::write(cx, revisions.object.at(version), &[], added)?)
         }
         VersionData::Bytes(bytes) => {
-            check_quota(revisions.container, command.size, before)?;
+            check_quota(revisions.container, command.size - overhead, before)?;
             inline::write(cx, revisions.object.at(version), bytes)?
         }
         // The parts already count against the quota.
@@ -180,6 +184,7 @@ pub(crate) fn create(
         blob,
         content,
         size: command.size,
+        overhead,
         hash: command.hash,
         md5: command.md5,
         delete_at: command.delete_at.filter(|_| until.is_none()),

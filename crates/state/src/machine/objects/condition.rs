@@ -67,7 +67,7 @@ fn check_all(
             Condition::Modified(at) => {
                 version.is_some_and(|record| record.modified / 1_000_000 == *at)
             }
-            Condition::Size(bytes) => version.is_some_and(|record| record.size == *bytes),
+            Condition::Size(bytes) => version.is_some_and(|record| record.clear_size() == *bytes),
             Condition::EndsAt(at) => version.and_then(expires_at) == Some(*at),
             Condition::Covered => revision.is_some() && !is_current && !is_newest,
             Condition::Latest(latest) => check_latest(cx, revisions, latest).map(|()| true)?,

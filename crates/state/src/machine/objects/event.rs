@@ -23,7 +23,7 @@ pub(crate) fn record_write(
     let Some(mut event) = new_event(cx, revisions, kind, cause) else { return Ok(()) };
     if let Some(revision) = revisions.find(cx, version)? {
         event.version = revisions.revision(&revision).id;
-        event.size = revision.1.size;
+        event.size = revision.1.clear_size();
         event.etag = revisions.description(cx, &revision)?.notes.etag.or(revision.1.content_etag());
     }
     job::enqueue(cx, revisions.object.container, &event)

@@ -212,7 +212,7 @@ impl<'a> ObjectRevisions<'a> {
         self.may_have_older |= self.newest.is_some();
         if !record.is_marker() {
             self.container.objects += 1;
-            self.container.bytes = self.container.bytes.saturating_add(record.size);
+            self.container.bytes = self.container.bytes.saturating_add(record.clear_size());
             let key = properties::object_key(container, object, version);
             metadata::write_new(&mut cx.txn, key, &mut record, description)?;
             let index_entry = ContentIndexEntry { object: object.clone(), version };
@@ -240,10 +240,10 @@ impl<'a> ObjectRevisions<'a> {
             let (_, access) = metadata::read_all(&cx.txn, &key, &record)?;
             metadata::write(&mut cx.txn, key, &mut record, (description, access))?;
         }
-        let before = self.find(cx, version)?.map(|(_, record)| (record.size, record.due()));
+        let before = self.find(cx, version)?.map(|(_, record)| (record.clear_size(), record.due()));
         let (size, due) = before.unwrap_or_default();
         self.container.bytes =
-            self.container.bytes.saturating_add(record.size).saturating_sub(size);
+            self.container.bytes.saturating_add(record.clear_size()).saturating_sub(size);
         self.schedule(cx, version, due, record.due())?;
         self.write(cx, version, record)
     }
@@ -292,7 +292,7 @@ impl<'a> ObjectRevisions<'a> {
             return Ok(());
         }
         self.container.objects = self.container.objects.saturating_sub(1);
-        self.container.bytes = self.container.bytes.saturating_sub(record.size);
+        self.container.bytes = self.container.bytes.saturating_sub(record.clear_size());
         cx.txn.delete(content::key(container, &record.content).into_bytes());
         inline::release(cx, &record, grace)?;
         for extent in record.extents() {
@@ -370,7 +370,7 @@ impl<'a> ObjectRevisions<'a> {
     /// The number and size of the current version, unless it is a delete marker.
     fn live_size(&self, cx: &ApplyContext) -> Result<Option<(Version, u64)>, Fatal> {
         let size_of = |(version, record): &StoredRevision| {
-            (!record.is_marker()).then_some((*version, record.size))
+            (!record.is_marker()).then_some((*version, record.clear_size()))
         };
         match &self.newest {
             Some((_, record)) if record.current().is_some() => {

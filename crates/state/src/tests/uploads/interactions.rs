@@ -35,7 +35,13 @@ fn parts_outlive_their_version_by_the_grace_period() {
         let command = removal(&mut partition);
         partition.apply_ok(command);
         let located = |partition: &TestPartition| {
-            read::locate_parts(&partition.memory, &container(), &upload, PartRange::Bytes(0..9))
+            read::locate_parts(
+                &partition.memory,
+                &container(),
+                &object(),
+                &upload,
+                PartRange::Bytes(0..9),
+            )
         };
         // The entry for the unselected part is processed only now.
         partition.remove_orphan_parts();

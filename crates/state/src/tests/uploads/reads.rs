@@ -12,12 +12,21 @@ use model::{ListedName, UploadsQuery, Which};
 fn parts_are_located_by_bytes_and_by_ordinal() {
     let mut partition = TestPartition::at_highest_level(Versioning::Suspended);
     let (upload, mut parts) = partition.open_upload(&[5, 5, 9, 5, 0, 2]);
-    assert!(read::locate_parts(&partition.memory, &container(), &upload, Ordinals(1..2)).is_err());
+    assert!(
+        read::locate_parts(&partition.memory, &container(), &object(), &upload, Ordinals(1..2))
+            .is_err()
+    );
     parts.remove(2);
     partition.apply_ok(complete(upload, &parts));
     assert!(
-        read::locate_parts(&partition.memory, &container_id("a", "d"), &upload, Ordinals(1..2))
-            .is_err()
+        read::locate_parts(
+            &partition.memory,
+            &container_id("a", "d"),
+            &object(),
+            &upload,
+            Ordinals(1..2)
+        )
+        .is_err()
     );
     for (range, expected) in [
         (Bytes(0..5), vec![(1, 1, 0)]),
@@ -26,7 +35,8 @@ fn parts_are_located_by_bytes_and_by_ordinal() {
         (Bytes(17..18), vec![]),
         (Ordinals(4..9), vec![(4, 5, 15), (5, 6, 15)]),
     ] {
-        let located = read::locate_parts(&partition.memory, &container(), &upload, range).unwrap();
+        let located =
+            read::locate_parts(&partition.memory, &container(), &object(), &upload, range).unwrap();
         assert_eq!(
             Vec::from_iter(located.iter().map(|part| (
                 part.ordinal,
@@ -57,7 +67,10 @@ fn many_parts_are_read_and_removed_in_steps() {
     let (view, id, name) = (&partition.memory, &container(), &object());
     assert!(read::locate(view, id, name, None).is_err());
     assert_eq!(read::locate_without_parts(view, id, name, None).unwrap().extents(), []);
-    assert_eq!(read::locate_parts(view, id, &upload, Bytes(0..u64::MAX)).unwrap().len(), 1000);
+    assert_eq!(
+        read::locate_parts(view, id, &object(), &upload, Bytes(0..u64::MAX)).unwrap().len(),
+        1000
+    );
     let outline = read::list_extents(view, id, name, None).unwrap();
     let last = &outline.extents[MAX_EXTENTS].blob;
     assert_eq!(
@@ -105,4 +118,16 @@ fn uploads_are_listed_by_name_and_time() {
             assert_eq!(listed.join(" "), expected, "in pages of {limit}");
         }
     }
+}
+
+#[test]
+fn parts_are_not_located_under_the_name_of_another_object() {
+    let mut partition = TestPartition::at_highest_level(Versioning::Suspended);
+    let (upload, parts) = partition.open_upload(&[5]);
+    partition.apply_ok(complete(upload, &parts));
+    let is_found = |name: &str| {
+        let name = name.parse().unwrap();
+        read::locate_parts(&partition.memory, &container(), &name, &upload, Bytes(0..5)).is_ok()
+    };
+    assert_eq!(["o", "public"].map(is_found), [true, false]);
 }

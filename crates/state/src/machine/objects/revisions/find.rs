@@ -153,7 +153,7 @@ pub(crate) fn stored(
         etag: record.content_etag(),
         blob: record.blob,
         content: record.content,
-        size: record.size,
+        size: record.clear_size(),
         tolerance: MAX_WIDTH as u32,
         dropped: 0,
     }

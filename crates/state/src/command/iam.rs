@@ -1,0 +1,24 @@
+//! Identities, from feature level 12 on.
+
+use super::Reserved;
+use model::{Identity, IdentityKind, KeyHash};
+use serde::{Deserialize, Serialize};
+
+/// Creates an identity, or replaces the one with the same revision.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PutIdentity {
+    /// The new record, with the id and the revision that the caller read.
+    pub identity: Identity,
+    /// Also creates the user, as a member with this key.
+    pub new_user: Option<KeyHash>,
+    /// Room for later fields.
+    pub reserved: Option<Reserved>,
+}
+
+impl PutIdentity {
+    /// Whether the identity is new. That of an existing user has revision 0 too, until its first change.
+    pub(crate) fn creates(&self) -> bool {
+        let Identity { name, revision, .. } = &self.identity;
+        self.new_user.is_some() || (*revision == 0 && name.kind != IdentityKind::User)
+    }
+}

@@ -1,0 +1,177 @@
+//! Identities, account numbers and KMS keys.
+
+use super::{cluster::all, find_user, list_users, recovery};
+use crate::{
+    Failure, Fatal,
+    kv::{
+        self, Record,
+        admin::iam::{self, IdentityRecord, KmsKeyNumber, KmsKeyRecord, NumberedAccount},
+        key::RecordKey,
+    },
+};
+use kvstore::Read;
+use model::{
+    AccountName, AccountNumber, EffectivePolicy, Identity, IdentityKind, IdentityName, KmsKey,
+    KmsKeyRef, PoliciesBind, Principal, Role, User, iam::built_in_policy,
+};
+use std::ops::Bound;
+
+/// Maximum number of identities or KMS keys in a page. Each fits into a log entry, so the page stays within its bytes.
+const PAGE_RECORDS: usize = super::MAX_PAGE_BYTES / crate::MAX_ENTRY_BYTES;
+
+/// An identity. A user without a record has an empty one, with revision 0.
+pub fn find_identity(view: &dyn Read, name: &IdentityName) -> Result<Option<Identity>, Failure> {
+    let Some(user) = name.user_name() else { return Ok(iam::read(view, name)?) };
+    Ok(find_user(view, &user)?.map(|(user, _)| identity_of(view, &user)).transpose()?)
+}
+
+fn identity_of(view: &dyn Read, user: &User) -> Result<Identity, Fatal> {
+    let record = iam::read(view, &IdentityName::of_user(&user.name))?;
+    Ok(record.unwrap_or_else(|| Principal::of_user(user).identity))
+}
+
+/// A page of the identities with the account and the kind of `after`, whose name is empty for the first page, and
+/// whether there are more.
+pub fn list_identities(
+    view: &dyn Read,
+    after: &IdentityName,
+) -> Result<(Vec<Identity>, bool), Failure> {
+    if after.kind != IdentityKind::User {
+        let (prefix, from) = (iam::same_kind(after), iam::key(after).successor());
+        return page(view, prefix, from, PAGE_RECORDS, |IdentityRecord(identity, _)| identity);
+    }
+    let account = after.account.as_ref();
+    let (users, more) = list_users(view, account, after.user_name().as_ref(), PAGE_RECORDS as u32)?;
+    // Without an account, the listing of users continues into the accounts.
+    let own = users.iter().take_while(|user| user.name.account() == account);
+    let identities: Vec<_> = own.map(|user| identity_of(view, user)).collect::<Result<_, _>>()?;
+    let more = more && identities.len() == users.len();
+    Ok((identities, more))
+}
+
+/// The members of a group, or the identities that a policy is attached to.
+pub fn holders(view: &dyn Read, target: &IdentityName) -> Result<Vec<IdentityName>, Failure> {
+    Ok(all(view, &iam::links(target))?)
+}
+
+/// A user or IAM role with all policies that apply to it.
+pub fn resolve_principal(
+    view: &dyn Read,
+    name: &IdentityName,
+) -> Result<Option<Principal>, Failure> {
+    let (base_role, credential_generation, identity) = match name.user_name() {
+        Some(user) => {
+            let Some((user, _)) = find_user(view, &user)? else { return Ok(None) };
+            (user.role, user.revision, identity_of(view, &user)?)
+        }
+        None if name.kind == IdentityKind::Role => {
+            let Some(role) = iam::read(view, name)? else { return Ok(None) };
+            (role.base_role.unwrap_or(Role::Member), 0, role)
+        }
+        None => return Ok(None),
+    };
+    let mut policies = Vec::new();
+    add_policies(view, &identity, &mut policies)?;
+    for group in &identity.groups {
+        let group = referenced(view, &name.sibling(IdentityKind::Group, group))?;
+        add_policies(view, &group, &mut policies)?;
+    }
+    let cluster_generation = recovery(view)?.map_or(0, |recovery| recovery.era);
+    Ok(Some(Principal { identity, base_role, credential_generation, cluster_generation, policies }))
+}
+
+fn add_policies(
+    view: &dyn Read,
+    holder: &Identity,
+    policies: &mut Vec<EffectivePolicy>,
+) -> Result<(), Fatal> {
+    let group = (holder.name.kind == IdentityKind::Group).then_some(&holder.name.name);
+    let mut add = |name: &str, document: &str| {
+        let (name, document) = (name.to_owned(), document.to_owned());
+        policies.push(EffectivePolicy { name, group: group.cloned(), document });
+    };
+    for (name, document) in &holder.inline_policies {
+        add(name, document);
+    }
+    for name in &holder.policies {
+        if let Some(document) = built_in_policy(name) {
+            add(name, document);
+        } else {
+            let policy = referenced(view, &holder.name.sibling(IdentityKind::Policy, name))?;
+            add(name, policy.document().unwrap_or_default());
+        }
+    }
+    Ok(())
+}
+
+/// A group or policy that has a holder. A missing one is an error, because skipping it could drop a Deny.
+fn referenced(view: &dyn Read, name: &IdentityName) -> Result<Identity, Fatal> {
+    Ok(kv::required::<IdentityRecord>(view, &iam::key(name))?.0)
+}
+
+/// The APIs that bucket policies bind.
+pub fn policies_bind(view: &dyn Read) -> Result<PoliciesBind, Failure> {
+    Ok(kv::get(view, iam::policies_bind_key().as_bytes())?.unwrap_or_default())
+}
+
+/// The account with a number, if it ever had a user, an identity or a KMS key.
+pub fn account_of(view: &dyn Read, number: AccountNumber) -> Result<Option<AccountName>, Failure> {
+    let key = iam::numbers().u64(number.get());
+    Ok(kv::get::<NumberedAccount>(view, key.as_bytes())?.map(|account| account.name))
+}
+
+/// Up to `limit` (and at most 10,000) of those accounts from the number `first` on, and whether there are more.
+pub fn numbered_accounts(
+    view: &dyn Read,
+    first: u64,
+    limit: u32,
+) -> Result<(Vec<AccountName>, bool), Failure> {
+    let (from, limit) = (iam::numbers().u64(first), limit.min(super::MAX_PAGE_ENTRIES) as usize);
+    page(view, iam::numbers(), from.into_bytes(), limit, |account: NumberedAccount| account.name)
+}
+
+/// A KMS key of an account.
+pub fn find_kms_key(
+    view: &dyn Read,
+    account: &AccountName,
+    which: &KmsKeyRef,
+) -> Result<Option<KmsKey>, Failure> {
+    let number = match which {
+        KmsKeyRef::Number(number) => Some(KmsKeyNumber(*number)),
+        KmsKeyRef::Name(name) => kv::get(view, iam::kms_name_key(account, name).as_bytes())?,
+    };
+    let Some(KmsKeyNumber(number)) = number else { return Ok(None) };
+    let record: Option<KmsKeyRecord> = kv::get(view, iam::kms_key(account, number).as_bytes())?;
+    Ok(record.map(|record| record.0))
+}
+
+/// A page of the KMS keys of one account or of all, by account and number, and whether there are more.
+pub fn list_kms_keys(
+    view: &dyn Read,
+    account: Option<&AccountName>,
+    after: Option<&KmsKey>,
+) -> Result<(Vec<KmsKey>, bool), Failure> {
+    let from = after.map_or(Vec::new(), |key| iam::kms_key(&key.account, key.number).successor());
+    page(view, iam::kms_keys(account), from, PAGE_RECORDS, |KmsKeyRecord(key, _)| key)
+}
+
+/// Up to `limit` records under `prefix` from the key `from` on, and whether there are more.
+fn page<R: Record, T>(
+    view: &dyn Read,
+    prefix: RecordKey,
+    from: Vec<u8>,
+    limit: usize,
+    convert: fn(R) -> T,
+) -> Result<(Vec<T>, bool), Failure> {
+    let end = prefix.clone().successor();
+    let from = from.clamp(prefix.into_bytes(), end.clone());
+    let mut items = Vec::new();
+    for pair in view.range(Bound::Included(&from), Bound::Excluded(&end), false) {
+        let (key, value) = pair?;
+        if items.len() >= limit {
+            return Ok((items, true));
+        }
+        items.push(convert(kv::decode(&key, &value)?));
+    }
+    Ok((items, false))
+}
