@@ -4,6 +4,7 @@ mod bucket;
 mod cluster;
 mod description;
 mod goal;
+mod iam;
 mod job;
 mod listing;
 mod lock;

@@ -143,6 +143,8 @@ impl From<ClusterMap> for v1::ClusterMap {
             time: 0,
             small_bytes: 0,
             goals: None,
+            level: 0,
+            policies_bind_all: false,
             epoch: map.epoch,
             cluster: map.cluster.0.to_vec(),
             nodes: map
