@@ -1,7 +1,8 @@
 //! Policy actions, and the permissions that each needs.
 
-use crate::{access::request::AccessRequest, operation::Operation};
+use crate::access::request::AccessRequest;
 use model::{Permission, Right};
+use std::sync::LazyLock;
 
 /// The resource whose owner must permit an action.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,8 +29,7 @@ pub struct ActionRequirements {
 /// The rights that the action of a request needs.
 pub fn requirements(request: &AccessRequest<'_>) -> ActionRequirements {
     use {Permission as P, ResourceScope::*, Right::*};
-    let releases_hold = request.context.operation == Operation::PutObjectLegalHold
-        && !request.lock.is_some_and(|lock| lock.hold);
+    let releases_hold = request.sets_legal_hold() && !request.lock.is_some_and(|lock| lock.hold);
     let (right, scope, permission) = match request.action.trim_start_matches("s3:") {
         "GetObject" | "GetObjectVersion" | "GetObjectAttributes" | "GetObjectVersionAttributes" => {
             (Read, Object, Some(P::Read))
@@ -58,7 +58,7 @@ pub fn requirements(request: &AccessRequest<'_>) -> ActionRequirements {
     ActionRequirements { right, scope, permission }
 }
 
-/// Whether the resource of one of the [`known_actions`] is an object, not a bucket.
+/// Whether the resource of a known action of S3 is an object, not a bucket.
 pub fn is_on_object(action: &str) -> bool {
     (action.contains("Object") && !action.contains("Bucket"))
         || action.starts_with("s3:Replicate")
@@ -90,10 +90,86 @@ const OTHER_ACTIONS: &str = "AbortMultipartUpload BypassGovernanceRetention Crea
     ListMultipartUploadParts ListTagsForResource ObjectOwnerOverrideToBucketOwner ReplicateDelete \
     ReplicateObject ReplicateTags RestoreObject TagResource UntagResource UpdateObjectEncryption";
 
-/// The actions that a policy may use. Actions of unsupported features are included, so that policies from AWS work
+/// MinIO's own actions. No request has them.
+const MINIO_ACTIONS: [&str; 7] = [
+    "DeleteBucketCors",
+    "ForceDeleteBucket",
+    "HeadBucket",
+    "ListenBucketNotification",
+    "ListenNotification",
+    "PutObjectFanOut",
+    "ResetBucketReplicationState",
+];
+
+/// The actions of other services, as each of the verbs with each of the nouns. A new Deny may name only these.
+const SERVICE_ACTIONS: [(&str, &str); 19] = [
+    ("iam:Create iam:Get iam:Delete iam:Tag iam:Untag", "User Role Policy OpenIDConnectProvider"),
+    ("iam:Create iam:Get iam:Delete", "Group LoginProfile PolicyVersion"),
+    ("iam:Create iam:Delete", "AccessKey"),
+    ("iam:Put iam:Get iam:Delete iam:Attach iam:Detach", "UserPolicy GroupPolicy RolePolicy"),
+    ("iam:Put iam:Delete", "UserPermissionsBoundary RolePermissionsBoundary"),
+    ("iam:Update", "User Group Role RoleDescription AccessKey LoginProfile AssumeRolePolicy"),
+    ("iam:List iam:ListAttached", "UserPolicies GroupPolicies RolePolicies"),
+    ("iam:List", "Users Groups Roles Policies OpenIDConnectProviders AccessKeys PolicyVersions"),
+    ("iam:List", "UserTags RoleTags PolicyTags OpenIDConnectProviderTags AccountAliases"),
+    ("iam:List", "GroupsForUser EntitiesForPolicy InstanceProfilesForRole SigningCertificates"),
+    ("iam:List", "MFADevices VirtualMFADevices SSHPublicKeys ServiceSpecificCredentials"),
+    ("iam:Get", "AccountSummary AccessKeyLastUsed"),
+    ("iam:AddClientIDTo iam:RemoveClientIDFrom", "OpenIDConnectProvider"),
+    ("iam:", "AddUserToGroup RemoveUserFromGroup SetDefaultPolicyVersion ChangePassword PassRole"),
+    ("iam:", "UpdateOpenIDConnectProviderThumbprint"),
+    ("sts:", "AssumeRole AssumeRoleWithWebIdentity GetSessionToken GetCallerIdentity TagSession"),
+    ("kms:", "Decrypt Encrypt GenerateDataKey ReEncryptFrom ReEncryptTo ScheduleKeyDeletion"),
+    ("kms:Create kms:Delete kms:Describe kms:Disable kms:Enable kms:Import", "Key"),
+    ("kms:", "ListKeys KeyStatus Status"),
+];
+
+/// A set of actions of S3, with one bit for each.
+pub type ActionBits = u128;
+
+/// The set of MinIO's own actions.
+pub const MINIO_BITS: ActionBits = (1 << MINIO_ACTIONS.len()) - 1;
+
+/// An action that a policy may use.
+pub struct KnownAction {
+    pub name: String,
+    pub lowercase: String,
+    /// Zero for the actions of other services than S3.
+    pub bit: ActionBits,
+}
+
+/// Sorted by the lowercase name. Actions of unsupported features are included, so that policies from AWS work
 /// unchanged. Never remove an action: stored policies may use it.
-pub fn known_actions() -> impl Iterator<Item = String> {
-    let get_and_put = |name| [format!("s3:Get{name}"), format!("s3:Put{name}")];
-    let others = OTHER_ACTIONS.split_whitespace().map(|name| format!("s3:{name}"));
-    GET_AND_PUT_ACTIONS.split_whitespace().flat_map(get_and_put).chain(others)
+static ACTIONS: LazyLock<Vec<KnownAction>> = LazyLock::new(|| {
+    let minio = MINIO_ACTIONS.join(" ");
+    let s3 = [("s3:", &*minio), ("s3:Get s3:Put", GET_AND_PUT_ACTIONS), ("s3:", OTHER_ACTIONS)];
+    let mut actions = Vec::new();
+    for (verbs, nouns) in s3.into_iter().chain(SERVICE_ACTIONS) {
+        for verb in verbs.split_whitespace() {
+            for name in nouns.split_whitespace().map(|noun| format!("{verb}{noun}")) {
+                let bit = if verb.starts_with("s3:") { 1 << actions.len() } else { 0 };
+                actions.push(KnownAction { lowercase: name.to_ascii_lowercase(), name, bit });
+            }
+        }
+    }
+    actions.sort_by(|a, b| a.lowercase.cmp(&b.lowercase));
+    actions
+});
+
+/// The known actions whose lowercase names begin with `prefix`.
+pub fn with_prefix(prefix: &[u8]) -> impl Iterator<Item = &'static KnownAction> {
+    let first = ACTIONS.partition_point(|action| action.lowercase.as_bytes() < prefix);
+    ACTIONS[first..]
+        .iter()
+        .take_while(move |action| action.lowercase.as_bytes().starts_with(prefix))
+}
+
+/// The known action with this lowercase name.
+pub fn find(lowercase: &str) -> Option<&'static KnownAction> {
+    with_prefix(lowercase.as_bytes()).next().filter(|action| action.lowercase == lowercase)
+}
+
+/// The usual spelling of an action of S3, IAM, STS or KMS, if it is known.
+pub fn known_action(text: &str) -> Option<&'static str> {
+    find(&text.to_ascii_lowercase()).map(|action| action.name.as_str())
 }

@@ -1,51 +1,157 @@
 //! The sender of a request.
 
-use crate::access::policy::Policy;
-use model::{AccessKeyId, AccountName, Role, UserName};
-use std::sync::{Arc, LazyLock};
+use crate::access::{arn, policy::Policy};
+use model::{
+    AccessKey, AccessKeyId, AccountName, Identity, IdentityKind, IdentityName, Principal, Role,
+    Session, UserName,
+};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, LazyLock},
+};
 
 /// The account for the buckets of operators and resellers, as on the command line.
 static DEFAULT_ACCOUNT: LazyLock<Option<AccountName>> = LazyLock::new(|| "default".parse().ok());
 
-/// The sender of a request. Cheap to clone.
+/// The sender of a request through any API. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub enum S3Caller {
     /// The request has no signature.
     #[default]
     Anonymous,
-    /// The request's signature was verified.
-    Signed(Arc<KeyUser>),
+    /// The request's signature or token was verified.
+    Signed(Arc<CallerIdentity>),
 }
 
-/// The holder of an access key.
+/// An authenticated caller, with its parsed policies.
 #[derive(Debug)]
-pub struct KeyUser {
-    /// The key.
-    pub key: AccessKeyId,
-    /// The user whose rights the key has.
+pub struct CallerIdentity {
+    /// The access key; for a session, the key that requested it.
+    pub key: Option<AccessKeyId>,
+    /// The user, or the [name of the session](Session::user_name).
     pub user: UserName,
-    /// That user's role.
+    /// The base role.
     pub role: Role,
-    /// The key's own policy, which narrows those rights.
-    pub policy: Option<Policy>,
+    /// The session, if the credentials are temporary.
+    pub session: Option<Session>,
+    /// The path of the user or IAM role.
+    pub(super) path: String,
+    /// The ARN of the user or IAM role with the account's name, without and with the path.
+    pub(super) named_arns: [String; 2],
+    /// The same with the account's number, and the ARN that responses show.
+    pub(super) numbered_arns: [String; 3],
+    pub(super) policies: Vec<IdentityPolicy>,
+    pub(super) key_policy: Option<Policy>,
+    pub(super) session_policy: Option<Policy>,
+    /// Why the caller is denied everything.
+    pub(super) defect: Option<&'static str>,
+}
+
+/// An inline or attached policy of a user, a group or an IAM role.
+#[derive(Debug)]
+pub struct IdentityPolicy {
+    pub name: String,
+    pub group: Option<String>,
+    pub policy: Policy,
+}
+
+impl CallerIdentity {
+    fn new(user: UserName, identity: &Identity, role: Role, key: Option<&AccessKey>) -> Self {
+        let account = identity.name.account.as_ref();
+        let arns = |account: &str| {
+            ["/", &identity.path].map(|path| {
+                format!("arn:aws:iam::{account}:{}", arn::resource(&identity.name, path))
+            })
+        };
+        let [plain, with_path] = arns(&arn::account_id(account));
+        let shown = match identity.name.kind {
+            IdentityKind::User => arn::of_user(identity, role),
+            _ => with_path.clone(),
+        };
+        Self {
+            key: key.map(|key| key.id.clone()),
+            user,
+            role,
+            session: None,
+            path: identity.path.clone(),
+            named_arns: arns(account.map_or("", AccountName::as_str)),
+            numbered_arns: [plain, with_path, shown],
+            policies: Vec::new(),
+            key_policy: key.and_then(|key| key.policy.as_deref()).map(parse_or_deny),
+            session_policy: None,
+            // A caller without an account acts in every account.
+            defect: (role.is_of_account() != account.is_some())
+                .then_some("the base role does not fit the account"),
+        }
+    }
+
+    /// The session, if it is one of an IAM role.
+    pub(super) fn role_session(&self) -> Option<&Session> {
+        self.session.as_ref().filter(|session| session.principal.kind == IdentityKind::Role)
+    }
+}
+
+fn parse_or_deny(text: &str) -> Policy {
+    Policy::parse_for_identity(text).unwrap_or_else(|_| Policy::deny_all())
+}
+
+/// The claims that a new session carries: those of `all` that its policies name. A named claim that the token lacks
+/// gets an empty list, which distinguishes it from a claim that only a later policy names.
+pub fn session_claims(
+    principal: &Principal,
+    session_policy: Option<&str>,
+    all: &BTreeMap<String, Vec<String>>,
+) -> BTreeMap<String, Vec<String>> {
+    let texts = principal.policies.iter().map(|policy| policy.document.as_str());
+    let names = texts.chain(session_policy).flat_map(|text| parse_or_deny(text).needs.claims);
+    names.map(|name| (name.clone(), all.get(&name).cloned().unwrap_or_default())).collect()
 }
 
 impl S3Caller {
-    /// The caller who signed with `key`. A key whose policy cannot be parsed is denied everything.
-    pub fn signed(key: &model::AccessKey, role: Role) -> Self {
-        let parse_policy =
-            |text| Policy::parse_for_key(text).unwrap_or_else(|_| Policy::deny_all());
-        let policy = key.policy.as_deref().map(parse_policy);
-        Self::Signed(Arc::new(KeyUser {
-            key: key.id.clone(),
-            user: key.user.clone(),
-            role,
-            policy,
-        }))
+    /// The caller with the rights of `principal`, narrowed by the policies of the key and the session. Both must have
+    /// been verified. A caller with a policy that cannot be parsed is denied everything.
+    pub fn new(principal: &Principal, key: Option<&AccessKey>, session: Option<&Session>) -> Self {
+        let Principal { identity, base_role, .. } = principal;
+        let name = &identity.name;
+        let (user, is_consistent) = match session {
+            Some(session) => (Ok(session.user_name()), session.principal == *name),
+            None => {
+                (UserName::new(name.account.clone(), &name.name), name.kind == IdentityKind::User)
+            }
+        };
+        let Ok(user) = user else { return Self::Anonymous };
+        let mut signer = CallerIdentity::new(user, identity, *base_role, key);
+        if !is_consistent {
+            signer.defect = Some("the credentials are not those of this user or role");
+        }
+        signer.policies.extend(principal.policies.iter().map(|effective| IdentityPolicy {
+            name: effective.name.clone(),
+            group: effective.group.clone(),
+            policy: parse_or_deny(&effective.document),
+        }));
+        signer.session_policy =
+            session.and_then(|session| session.policy.as_deref()).map(parse_or_deny);
+        signer.session = session.cloned();
+        Self::Signed(Arc::new(signer))
     }
 
-    /// The key's holder, unless the caller is anonymous.
-    pub fn signer(&self) -> Option<&KeyUser> {
+    /// The caller who signed with `key`, for a user without identity policies.
+    pub fn signed(key: &AccessKey, role: Role) -> Self {
+        Self::without_identity(&key.user, role, Some(key))
+    }
+
+    /// A user without identity policies.
+    pub fn of_user(user: &UserName, role: Role) -> Self {
+        Self::without_identity(user, role, None)
+    }
+
+    fn without_identity(user: &UserName, role: Role, key: Option<&AccessKey>) -> Self {
+        let identity = Identity::new(IdentityName::of_user(user));
+        Self::Signed(Arc::new(CallerIdentity::new(user.clone(), &identity, role, key)))
+    }
+
+    /// The caller's identity, unless the caller is anonymous.
+    pub fn signer(&self) -> Option<&CallerIdentity> {
         match self {
             Self::Anonymous => None,
             Self::Signed(signer) => Some(signer),
@@ -59,7 +165,40 @@ impl S3Caller {
 
     /// The access key.
     pub fn key(&self) -> Option<&AccessKeyId> {
-        self.signer().map(|signer| &signer.key)
+        self.signer()?.key.as_ref()
+    }
+
+    /// The session, if the credentials are temporary.
+    pub fn session(&self) -> Option<&Session> {
+        self.signer()?.session.as_ref()
+    }
+
+    /// The ARN that GetCallerIdentity returns.
+    pub fn arn(&self) -> Option<String> {
+        let signer = self.signer()?;
+        let [.., shown] = &signer.numbered_arns;
+        Some(signer.role_session().map_or_else(|| shown.clone(), arn::of_session))
+    }
+
+    /// Whether more than the base role determines the caller's own rights.
+    pub fn has_policies(&self) -> bool {
+        self.is_narrowed()
+            || self
+                .signer()
+                .is_some_and(|signer| !signer.policies.is_empty() || signer.defect.is_some())
+    }
+
+    /// Whether the access key or the session has a policy.
+    pub fn is_narrowed(&self) -> bool {
+        self.signer()
+            .is_some_and(|signer| signer.key_policy.is_some() || signer.session_policy.is_some())
+    }
+
+    pub(super) fn policies(&self) -> impl Iterator<Item = &Policy> {
+        self.signer().into_iter().flat_map(|signer| {
+            let named = signer.policies.iter().map(|named| &named.policy);
+            named.chain(&signer.key_policy).chain(&signer.session_policy)
+        })
     }
 
     /// The user.

@@ -1,13 +1,23 @@
-//! Authorization: roles, policies, ACLs and ownership. [`decide()`] combines them.
+//! Authorization for every API: base roles, policies, ACLs and ownership. [`decide()`] combines them.
 
 pub mod acl;
 mod action;
+pub mod arn;
 mod caller;
 mod decide;
 mod policy;
 mod request;
+mod web_trust;
 
-pub use caller::{KeyUser, S3Caller};
-pub use decide::decide;
-pub use policy::{Policy, Principal};
-pub use request::{AccessRequest, ConditionContext, ObjectFacts};
+pub use action::{is_on_object, known_action};
+pub use caller::{CallerIdentity, S3Caller, session_claims};
+pub use decide::{
+    Decision, decide, decide_assume, decide_service, explain, explain_assume, explain_service,
+    has_policies, needs_object_tags,
+};
+pub use policy::{CidrRange, Policy, Principal, TrustPolicy};
+pub use request::{
+    AccessRequest, ApiGrant, AssumeRequest, ConditionContext, Keys, ObjectFacts, ServiceRequest,
+    WebIdentity,
+};
+pub use web_trust::{WebTrust, issuer_name};

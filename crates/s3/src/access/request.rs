@@ -1,20 +1,28 @@
 //! The input of [`decide`](super::decide()).
 
-use crate::{access::caller::S3Caller, operation::Operation, query::Query};
+use crate::{
+    access::{
+        arn,
+        caller::{CallerIdentity, S3Caller},
+    },
+    operation::Operation,
+    query::Query,
+};
 use http::HeaderMap;
 use model::{
-    AccountName, ContainerName, Grant, Lock, Object, ObjectName, Tags, Upload, UserName, Which,
+    AccountName, ContainerName, Grant, Identity, Lock, Object, ObjectName, PoliciesBind, Protocol,
+    Tags, Upload, UserName, Which,
 };
-use std::net::IpAddr;
+use std::{collections::BTreeMap, net::IpAddr, sync::LazyLock};
 
-/// The properties of an HTTP request that policy conditions can test.
+/// The properties of a request that policy conditions can test.
 #[derive(Clone, Copy)]
 pub struct ConditionContext<'a> {
     /// The sender.
     pub caller: &'a S3Caller,
     /// The operation.
     pub operation: Operation,
-    /// The headers.
+    /// The headers. Other APIs than S3 must not pass on a client's `x-amz-*` headers, which have no effect there.
     pub headers: &'a HeaderMap,
     /// The query parameters.
     pub query: &'a Query,
@@ -24,6 +32,70 @@ pub struct ConditionContext<'a> {
     pub secure: bool,
     /// The time, in seconds since 1970.
     pub now: u64,
+    /// The API.
+    pub protocol: Protocol,
+    /// The cluster's setting. Ignored for S3.
+    pub bind: PoliciesBind,
+}
+
+impl<'a> ConditionContext<'a> {
+    /// The context of a request without S3's headers and query. A write counts as a PutObject.
+    pub fn new(
+        caller: &'a S3Caller,
+        protocol: Protocol,
+        bind: PoliciesBind,
+        source: Option<IpAddr>,
+        secure: bool,
+        now: u64,
+    ) -> Self {
+        static EMPTY: LazyLock<(HeaderMap, Query)> = LazyLock::new(Default::default);
+        let (operation, (headers, query)) = (Operation::PutObject, &*EMPTY);
+        Self { caller, operation, headers, query, source, secure, now, protocol, bind }
+    }
+
+    /// Whether the bucket's policy and public access block apply.
+    pub(super) fn is_bound_by_bucket(&self) -> bool {
+        self.protocol == Protocol::S3 || self.bind == PoliciesBind::All
+    }
+
+    /// An empty header has no effect on a request, so it counts as absent.
+    pub(super) fn header(&self, name: &str) -> Option<String> {
+        let text = String::from_utf8_lossy(self.headers.get(name)?.as_bytes());
+        Some(text.trim().to_owned()).filter(|text| !text.is_empty())
+    }
+}
+
+/// The objects that a request is about.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Keys<'a> {
+    /// The request's key or, without one, the bucket.
+    #[default]
+    Named,
+    /// Every key with this prefix: one Allow must cover them all, and no Deny may be able to match any. Without a
+    /// bucket, every bucket and key.
+    All(&'a str),
+    /// A key that is not known yet. The action must be decided again once it is.
+    Any,
+}
+
+/// What the rules of an API other than S3 say about a request, before policies.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum ApiGrant {
+    /// The base role counts as in S3, within the caller's account.
+    #[default]
+    BaseRole,
+    /// The API allows the request, by a role, an ACL or a signed URL.
+    Granted,
+    /// The API allows the request to everybody. The public access block overrides that.
+    Public,
+    /// Only a policy can allow the request.
+    Withheld,
+}
+
+impl From<bool> for ApiGrant {
+    fn from(is_granted: bool) -> Self {
+        if is_granted { Self::Granted } else { Self::Withheld }
+    }
 }
 
 /// The attributes of an object or an open upload that authorization depends on.
@@ -33,12 +105,20 @@ pub struct ObjectFacts<'a> {
     pub owner: Option<&'a AccountName>,
     /// The ACL.
     pub grants: &'a [Grant],
-    /// The tags.
+    /// The tags. Outside S3, `None` means unknown: a Deny that tests them applies, and an Allow does not.
     pub tags: Option<&'a Tags>,
     /// The user who created the multipart upload.
     pub initiator: Option<&'a UserName>,
     /// Whether the request itself stores the object.
     pub is_new: bool,
+}
+
+impl ObjectFacts<'_> {
+    /// The facts of an object that was looked up and does not exist.
+    pub fn missing() -> Self {
+        static NO_TAGS: Tags = Tags::new();
+        Self { tags: Some(&NO_TAGS), ..Self::default() }
+    }
 }
 
 impl<'a> From<&'a Object> for ObjectFacts<'a> {
@@ -59,10 +139,10 @@ impl<'a> From<&'a Upload> for ObjectFacts<'a> {
     }
 }
 
-/// One action that an HTTP request needs. A copy or a deletion of many objects needs several.
+/// One action of S3 that a request needs. A copy or a deletion of many objects needs several.
 #[derive(Clone, Copy)]
 pub struct AccessRequest<'a> {
-    /// The HTTP request.
+    /// The request.
     pub context: ConditionContext<'a>,
     /// The action, like `s3:GetObject`.
     pub action: &'static str,
@@ -84,6 +164,10 @@ pub struct AccessRequest<'a> {
     pub lock: Option<Lock>,
     /// The `ETag` of an object in the body of DeleteObjects, which stands for `If-Match`.
     pub if_match: Option<&'a str>,
+    /// Whether the request is about many keys in place of `key`.
+    pub keys: Keys<'a>,
+    /// The verdict of the API's own rules. Ignored for S3.
+    pub grant: ApiGrant,
 }
 
 impl<'a> AccessRequest<'a> {
@@ -96,13 +180,42 @@ impl<'a> AccessRequest<'a> {
     ) -> Self {
         let (key, which, facts) = (None, Which::Current, ObjectFacts::default());
         let (prefix, tags, lock, if_match) = (None, None, None, None);
-        Self { context, action, account, bucket, key, which, facts, prefix, tags, lock, if_match }
+        let (keys, grant) = Default::default();
+        Self {
+            context,
+            action,
+            account,
+            bucket,
+            key,
+            which,
+            facts,
+            prefix,
+            tags,
+            lock,
+            if_match,
+            keys,
+            grant,
+        }
     }
 
-    /// The resource, without `arn:aws:s3:::`.
-    pub(super) fn resource(&self) -> String {
+    /// The resource, without `arn:aws:s3:::`; for many keys, their common prefix.
+    fn resource(&self) -> String {
         let bucket = self.bucket.map_or("*", ContainerName::as_str);
-        self.key.map_or_else(|| bucket.to_owned(), |key| format!("{bucket}/{key}"))
+        let key = match self.keys {
+            Keys::Named => self.key.map(ObjectName::as_str),
+            Keys::All(_) if self.bucket.is_none() => return String::new(),
+            Keys::All(prefix) => Some(prefix),
+            Keys::Any => Some(""),
+        };
+        key.map_or_else(|| bucket.to_owned(), |key| [bucket, "/", key].concat())
+    }
+
+    /// Whether the request is for setting or releasing a legal hold.
+    pub(super) fn sets_legal_hold(&self) -> bool {
+        match self.context.protocol {
+            Protocol::S3 => self.context.operation == Operation::PutObjectLegalHold,
+            _ => self.action == "s3:PutObjectLegalHold",
+        }
     }
 
     /// The account that the caller acts for.
@@ -113,5 +226,114 @@ impl<'a> AccessRequest<'a> {
     /// Whether the action is about a multipart upload that the caller created.
     pub(super) fn is_by_initiator(&self) -> bool {
         self.facts.initiator.is_some() && self.facts.initiator == self.context.caller.user()
+    }
+}
+
+/// An action of IAM, STS or KMS.
+#[derive(Clone, Copy)]
+pub struct ServiceRequest<'a> {
+    /// The request.
+    pub context: ConditionContext<'a>,
+    /// The action in its usual spelling, like `iam:CreateUser`.
+    pub action: &'a str,
+    /// The resource's account.
+    pub account: Option<&'a AccountName>,
+    /// The end of the resource's ARN as it is stored, like `user/team/bob` or `key/payroll`; or `*`.
+    pub resource: &'a str,
+    /// Whether the action is allowed unless a policy denies it. The account is then not checked.
+    pub granted: bool,
+}
+
+/// A verified token of an OIDC provider.
+#[derive(Debug, Clone, Copy)]
+pub struct WebIdentity<'a> {
+    /// The [name of the issuer](super::issuer_name).
+    pub issuer: &'a str,
+    /// All claims. `aud` has only the audiences that the role's account accepts.
+    pub claims: &'a BTreeMap<String, Vec<String>>,
+}
+
+/// A request to assume an IAM role.
+#[derive(Clone, Copy)]
+pub struct AssumeRequest<'a> {
+    /// The request. With a web identity, the caller is anonymous.
+    pub context: ConditionContext<'a>,
+    /// The role.
+    pub role: &'a Identity,
+    /// The `RoleSessionName`.
+    pub session_name: &'a str,
+    /// The `ExternalId`.
+    pub external_id: Option<&'a str>,
+    /// The token of AssumeRoleWithWebIdentity.
+    pub web_identity: Option<WebIdentity<'a>>,
+}
+
+/// A request of any service, as policies see it.
+#[derive(Clone, Copy)]
+pub enum AnyRequest<'a> {
+    S3(&'a AccessRequest<'a>),
+    Service(&'a ServiceRequest<'a>),
+    Assume(&'a AssumeRequest<'a>),
+}
+
+impl<'a> AnyRequest<'a> {
+    pub fn s3(self) -> Option<&'a AccessRequest<'a>> {
+        if let Self::S3(request) = self { Some(request) } else { None }
+    }
+
+    pub fn assume(self) -> Option<&'a AssumeRequest<'a>> {
+        if let Self::Assume(request) = self { Some(request) } else { None }
+    }
+
+    pub fn context(self) -> &'a ConditionContext<'a> {
+        match self {
+            Self::S3(request) => &request.context,
+            Self::Service(request) => &request.context,
+            Self::Assume(request) => &request.context,
+        }
+    }
+
+    pub fn signer(self) -> Option<&'a CallerIdentity> {
+        self.context().caller.signer()
+    }
+
+    pub fn action(self) -> &'a str {
+        match self {
+            Self::S3(request) => request.action,
+            Self::Service(request) => request.action,
+            Self::Assume(AssumeRequest { web_identity: None, .. }) => "sts:AssumeRole",
+            Self::Assume(_) => "sts:AssumeRoleWithWebIdentity",
+        }
+    }
+
+    /// The part of the resource's ARN after the account.
+    pub fn resource(self) -> String {
+        match self {
+            Self::S3(request) => request.resource(),
+            Self::Service(request) => request.resource.to_owned(),
+            Self::Assume(request) => arn::resource(&request.role.name, &request.role.path),
+        }
+    }
+
+    /// The resource's account.
+    pub fn account(self) -> Option<&'a AccountName> {
+        match self {
+            Self::S3(request) => Some(request.account),
+            Self::Service(request) => request.account,
+            Self::Assume(request) => request.role.name.account.as_ref(),
+        }
+    }
+
+    /// The account that the caller acts for. Operators and resellers act for the owner only in buckets.
+    pub fn acting_account(self) -> Option<&'a AccountName> {
+        match self {
+            Self::S3(request) => request.acting_account(),
+            _ => self.signer()?.user.account(),
+        }
+    }
+
+    /// Whether the caller is authenticated and acts for the resource's account.
+    pub fn is_same_account(self) -> bool {
+        self.signer().is_some() && self.acting_account() == self.account()
     }
 }

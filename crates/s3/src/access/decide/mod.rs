@@ -1,90 +1,140 @@
 //! The single authorization function.
 
+mod decision;
+#[cfg(test)]
+mod identity_tests;
+mod service;
+#[cfg(test)]
+pub(super) mod tests;
+#[cfg(test)]
+mod trust_tests;
+
 use crate::{
-    Code, Error, Result,
+    Result,
     access::{
         action::{self, ActionRequirements, ResourceScope},
-        policy::PolicyVerdict,
-        request::AccessRequest,
+        policy::{Policy, PolicyVerdict},
+        request::{AccessRequest, AnyRequest, ApiGrant, ConditionContext},
     },
     settings::BucketSettings,
 };
-use model::{Grant, Grantee, Permission, Right};
+use decision::{Allowance, Denial, Evaluator, Outcome, PolicySource};
+use model::{Grant, Grantee, Permission, Protocol, Right};
 
-#[cfg(test)]
-pub(super) mod tests;
+pub use decision::Decision;
+pub use service::{decide_assume, decide_service, explain_assume, explain_service};
 
-/// Decides whether the caller may do an action in a bucket with these settings.
+const BASE_ROLE: Allowance<'_> = Allowance::Rule("the base role");
+const NO_RIGHT: Denial<'_> = Denial::Rule("neither the base role nor a policy allows it");
+
+/// Decides whether the caller may do an action in a bucket with these settings. Operators and resellers count as
+/// admins of the bucket's account.
 ///
-/// 1. Operators and resellers count as admins of the bucket's account.
-/// 2. The policy of the access key, if it has one, must allow the action.
-/// 3. A Deny in the bucket policy is final. Admins of the bucket's account can still read, replace
-///    and delete the policy.
-/// 4. The caller's role must include the needed right. In the caller's own account, an Allow for the user or
-///    for everybody replaces the role.
-/// 5. The resource's owner must permit it: the caller is in that account, or the policy or an ACL grants it.
+/// 1. A Deny in any policy is final. But a bucket policy cannot keep the admins of its account from reading, replacing
+///    and deleting it.
+/// 2. The policies of the access key and of the session must each allow the action.
+/// 3. The base role or an identity policy must allow it. In the caller's own account, the bucket policy's Allow for
+///    the caller or for everybody suffices too.
+/// 4. The resource's owner must permit it: the caller is in that account, or the bucket policy or an ACL grants it.
+///
+/// Outside S3, the [`ApiGrant`] replaces the base role and step 4, and an Allow counts only in the caller's account.
 ///
 /// # Errors
 /// `AccessDenied`; `MethodNotAllowed` if the policy grants another account access to the policy itself.
 pub fn decide(request: &AccessRequest<'_>, settings: &BucketSettings) -> Result<()> {
-    let signer = request.context.caller.signer();
-    match signer.and_then(|signer| signer.policy.as_ref()).map(|policy| policy.evaluate(request)) {
-        Some(PolicyVerdict::TooCostly) => return Err(too_costly(request, "the access key")),
-        Some(verdict) if !verdict.allows() => {
-            return Err(denied(request, "the policy of the access key does not allow it"));
-        }
-        _ => {}
-    }
-    let is_same_account = request.acting_account() == Some(request.account);
-    let role_includes = |right| signer.is_none_or(|signer| signer.role.reach() >= right);
-    let is_about_policy = request.action.ends_with("BucketPolicy");
-    if is_about_policy && is_same_account && role_includes(Right::Manage) {
-        return Ok(());
-    }
-    let verdict = bucket_policy_verdict(request, settings, is_same_account);
-    match verdict {
-        PolicyVerdict::Denies => return Err(denied(request, "the bucket policy denies it")),
-        PolicyVerdict::TooCostly => return Err(too_costly(request, "the bucket")),
-        _ => {}
-    }
-    let needs = action::requirements(request);
-    if !(role_includes(needs.right) || (is_same_account && verdict == PolicyVerdict::AllowsCaller))
-    {
-        return Err(denied(request, "the user's role does not allow it"));
-    }
-    if !owner_permits(request, settings, needs, verdict) {
-        return Err(denied(request, "no policy or ACL allows it"));
-    }
-    if is_about_policy && !is_same_account {
-        let message = "Only users of the bucket's account can read or change its policy.";
-        return Err(Code::MethodNotAllowed.because(message));
-    }
-    Ok(())
+    explain(request, settings).into_result(AnyRequest::S3(request))
 }
 
-/// The bucket policy's verdict, after applying RestrictPublicBuckets.
-fn bucket_policy_verdict(
+/// The decision of [`decide()`], with its reason.
+pub fn explain<'a>(request: &AccessRequest<'a>, settings: &BucketSettings) -> Decision<'a> {
+    Decision(outcome(request, settings))
+}
+
+/// Whether any policy takes part in the decision.
+pub fn has_policies(context: &ConditionContext<'_>, settings: &BucketSettings) -> bool {
+    context.caller.has_policies() || bucket_policy(context, settings).is_some()
+}
+
+/// Whether the decision can depend on the tags of an existing object.
+pub fn needs_object_tags(context: &ConditionContext<'_>, settings: &BucketSettings) -> bool {
+    let mut policies = context.caller.policies().chain(bucket_policy(context, settings));
+    policies.any(|policy| policy.needs.object_tags)
+}
+
+fn bucket_policy<'a>(
+    context: &ConditionContext<'_>,
+    settings: &'a BucketSettings,
+) -> Option<&'a Policy> {
+    settings.policy.as_ref().filter(|_| context.is_bound_by_bucket())
+}
+
+fn outcome<'a>(request: &AccessRequest<'a>, settings: &BucketSettings) -> Outcome<'a> {
+    let (context, evaluator) = (&request.context, Evaluator::new(AnyRequest::S3(request)));
+    // The ARN of a container named `logs/x` is that of an object in `logs`, so an Allow may not have meant it.
+    let is_ambiguous = || request.bucket.is_some_and(|name| name.as_str().contains('/'));
+    let by_identity = evaluator.caller(context.caller, true)?.filter(|_| !is_ambiguous());
+    let is_same_account = request.acting_account() == Some(request.account);
+    let role_includes =
+        |right| context.caller.signer().is_none_or(|signer| signer.role.reach() >= right);
+    let is_about_policy = request.action.ends_with("BucketPolicy");
+    if is_about_policy && is_same_account && role_includes(Right::Manage) {
+        return Ok(BASE_ROLE);
+    }
+    let by_bucket = match bucket_policy(context, settings) {
+        Some(policy) => evaluator.policy(policy, PolicySource::Bucket)?.filter(|_| {
+            is_same_account
+                || !settings.public_access_block().restrict_buckets
+                || !policy.is_public()
+        }),
+        None => None,
+    };
+    let needs = action::requirements(request);
+    let by_role = role_includes(needs.right).then_some(BASE_ROLE);
+    let replaces_role =
+        by_bucket.filter(|allow| is_same_account && allow.verdict > PolicyVerdict::AllowsAccount);
+    let by_policy = by_identity.or(replaces_role.map(|allow| allow.reason));
+    if context.protocol != Protocol::S3 {
+        return api_grant(request, settings, by_role.filter(|_| is_same_account))
+            .or_else(|denial| by_policy.filter(|_| is_same_account).ok_or(denial));
+    }
+    let own_right = by_role.or(by_policy).ok_or(NO_RIGHT)?;
+    if !owner_permits(request, settings, needs, by_bucket.is_some()) {
+        return Err(Denial::Rule("no policy or ACL of the owner allows it"));
+    }
+    match is_same_account {
+        true => Ok(own_right),
+        false if is_about_policy => Err(Denial::ForeignPolicy),
+        false => Ok(by_bucket.map_or(Allowance::Rule("an ACL or ownership"), |allow| allow.reason)),
+    }
+}
+
+fn api_grant<'a>(
     request: &AccessRequest<'_>,
     settings: &BucketSettings,
-    is_same_account: bool,
-) -> PolicyVerdict {
-    let Some(policy) = &settings.policy else { return PolicyVerdict::NotApplicable };
-    let verdict = policy.evaluate(request);
-    let is_restricted =
-        !is_same_account && settings.public_access_block().restrict_buckets && policy.is_public();
-    if is_restricted && verdict.allows() { PolicyVerdict::NotApplicable } else { verdict }
+    by_role: Option<Allowance<'a>>,
+) -> Outcome<'a> {
+    let block = settings.public_access_block();
+    let is_blocked =
+        request.context.is_bound_by_bucket() && (block.ignore_acls || block.restrict_buckets);
+    match request.grant {
+        ApiGrant::BaseRole => by_role.ok_or(NO_RIGHT),
+        ApiGrant::Public if is_blocked => Err(Denial::Rule("the bucket blocks public access")),
+        ApiGrant::Public => Ok(Allowance::Rule("public access")),
+        ApiGrant::Granted => Ok(Allowance::Rule("the base role, an ACL or a signed URL")),
+        ApiGrant::Withheld => Err(NO_RIGHT),
+    }
 }
 
 fn owner_permits(
     request: &AccessRequest<'_>,
     settings: &BucketSettings,
     needs: ActionRequirements,
-    verdict: PolicyVerdict,
+    policy_allows: bool,
 ) -> bool {
     let AccessRequest { account, facts, .. } = *request;
     let object_owner = settings.owner(account, facts.owner);
     let owner = if needs.scope == ResourceScope::Object { object_owner } else { account };
-    if request.acting_account() == Some(owner) || (owner == account && verdict.allows()) {
+    if request.acting_account() == Some(owner) || (owner == account && policy_allows) {
         return true;
     }
     let bucket_acl = settings.acl.as_deref().unwrap_or_default();
@@ -117,28 +167,4 @@ fn is_granted(
         Grantee::AuthenticatedUsers => public_grants_apply && request.acting_account().is_some(),
         Grantee::LogDelivery => false,
     })
-}
-
-fn too_costly(request: &AccessRequest<'_>, policy_holder: &str) -> Error {
-    let reason = format!(
-        "evaluating the policy of {policy_holder} takes too many steps for a key or header of this \
-         length; use fewer patterns with ? between two *"
-    );
-    denied(request, &reason)
-}
-
-/// Builds the denial. Only users of the bucket's account see the reason.
-fn denied(request: &AccessRequest<'_>, reason: &str) -> Error {
-    match request
-        .context
-        .caller
-        .user()
-        .filter(|_| request.acting_account() == Some(request.account))
-    {
-        Some(user) => Code::AccessDenied.because(format!(
-            "Access Denied: {user} may not perform {}: {reason}.",
-            request.action
-        )),
-        None => Code::AccessDenied.because("Access Denied"),
-    }
 }

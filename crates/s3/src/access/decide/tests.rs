@@ -7,7 +7,9 @@ use crate::{
     settings::{BucketSettings, ObjectOwnership},
 };
 use http::{HeaderMap, HeaderName};
-use model::{AccessKey, AccountName, DocumentKind, Grant, ObjectName, Tags, UserName};
+use model::{
+    AccessKey, AccountName, DocumentKind, Grant, ObjectName, PoliciesBind, Protocol, Tags, UserName,
+};
 use serde_json::{Value, json};
 
 /// A request to the bucket `b` of the account `main`, on 15 January 2027.
@@ -52,6 +54,11 @@ pub(crate) fn case_for(user: &'static str, action: &'static str) -> AccessCase {
         initiator: None,
         is_new: false,
     }
+}
+
+pub(super) fn context(caller: &S3Caller, protocol: Protocol) -> ConditionContext<'_> {
+    let source = "::ffff:192.0.2.7".parse().ok();
+    ConditionContext::new(caller, protocol, PoliciesBind::All, source, false, 1_800_000_000)
 }
 
 pub(crate) fn statement(effect: &str, principal: &str) -> Value {
@@ -163,9 +170,9 @@ impl AccessCase {
 
     pub(crate) fn decision(&self) -> crate::Result<()> {
         let Self { operation, ref headers, ref query, ref grants, is_new, .. } = *self;
-        let (caller, source) = (&self.caller(), "::ffff:192.0.2.7".parse().ok());
-        let (secure, now) = (false, 1_800_000_000);
-        let context = ConditionContext { caller, operation, headers, query, source, secure, now };
+        let caller = self.caller();
+        let context =
+            ConditionContext { operation, headers, query, ..context(&caller, Protocol::S3) };
         let (account, bucket) = ("main".parse().unwrap(), "b".parse().unwrap());
         let tags = Tags::from([("Color".to_owned(), "red".to_owned())]);
         let (owner, initiator) = (self.owner.as_ref(), self.initiator.as_ref());
@@ -274,12 +281,12 @@ fn each_authorization_rule_allows_or_denies() {
 
 #[test]
 fn every_setting_action_is_known_to_policies() {
-    let known: Vec<_> = action::known_actions().collect();
     for &setting in BucketSetting::ALL {
         let put = setting.has_put().then_some(Operation::PutSetting(setting));
         let delete = setting.has_delete().then_some(Operation::DeleteSetting(setting));
         for operation in [Some(Operation::GetSetting(setting)), put, delete].into_iter().flatten() {
-            assert!(known.iter().any(|name| name == operation.action(false)), "{operation:?}");
+            let name = operation.action(false);
+            assert_eq!(action::known_action(name), Some(name));
         }
     }
 }

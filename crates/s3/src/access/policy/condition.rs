@@ -1,12 +1,14 @@
 //! Policy conditions: an operator, a key, and values of which one must match.
 
 use super::{
+    dialect::PolicyDialect,
+    global_key::{ANONYMOUS, GlobalKey},
     json::{PolicyJson, malformed},
     key::{self, ConditionKey},
     network::CidrRange,
     pattern::{PolicyEvaluation, PolicyPattern},
 };
-use crate::Result;
+use crate::{Result, object::encryption::split_kms_key_id};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use std::{
     cmp::Ordering::{self, Equal, Greater, Less},
@@ -55,7 +57,7 @@ const NEGATED: [(&str, &str); 8] = [
 
 impl PolicyCondition {
     /// Parses the value of a statement's `Condition` element.
-    pub fn parse_all(json: &PolicyJson, has_variables: bool) -> Result<Vec<Self>> {
+    pub fn parse_all(json: &PolicyJson, dialect: &PolicyDialect) -> Result<Vec<Self>> {
         let mut conditions = Vec::new();
         for (operator, keys) in json.members("Condition")? {
             let keys = keys.members(operator)?;
@@ -63,13 +65,18 @@ impl PolicyCondition {
                 return Err(malformed(format!("the condition {operator} needs a key")));
             }
             for (key, values) in keys {
-                conditions.push(Self::parse(operator, key, values, has_variables)?);
+                conditions.push(Self::parse(operator, key, values, dialect)?);
             }
         }
         Ok(conditions)
     }
 
-    fn parse(operator: &str, key: &str, values: &PolicyJson, has_variables: bool) -> Result<Self> {
+    fn parse(
+        operator: &str,
+        key: &str,
+        values: &PolicyJson,
+        dialect: &PolicyDialect,
+    ) -> Result<Self> {
         let (for_all, name) = match operator.split_once(':') {
             Some(("ForAllValues", name)) => (Some(true), name),
             Some(("ForAnyValue", name)) => (Some(false), name),
@@ -81,31 +88,69 @@ impl PolicyCondition {
         let (negated, name) = (opposite.is_some(), opposite.unwrap_or(name));
         let lowercase_key = key.to_ascii_lowercase();
         let matchers = values.each(key, |text| {
+            if lowercase_key.strip_prefix("s3:") == Some(key::KMS_KEY_HEADER) {
+                let id = text.replacen(":${aws:PrincipalAccount}:", "::", 1);
+                return ValueMatcher::parse(name, split_kms_key_id(&id).1, dialect);
+            }
             // The leading slash of a copy source is optional, and the request's value has none.
             let trimmed = text
                 .strip_prefix('/')
                 .filter(|_| lowercase_key == "s3:x-amz-copy-source" && name.starts_with("String"));
-            ValueMatcher::parse(name, trimmed.unwrap_or(text), has_variables)
+            ValueMatcher::parse(name, trimmed.unwrap_or(text), dialect)
         })?;
         let mistake = matchers.iter().find_map(|matcher| matcher.mistake_for(&lowercase_key));
         let for_all = for_all.unwrap_or(negated);
-        Ok(Self { key: ConditionKey::parse(key)?, matchers, negated, for_all, if_exists, mistake })
+        Ok(Self {
+            key: ConditionKey::parse(key, dialect)?,
+            matchers,
+            negated,
+            for_all,
+            if_exists,
+            mistake,
+        })
     }
 
-    /// Evaluates the condition. `None` if it was already evaluated when the caller created the multipart upload: the
-    /// requests for its parts do not repeat the headers of CreateMultipartUpload.
-    pub fn holds(&self, evaluation: &PolicyEvaluation<'_>) -> Option<bool> {
-        if self.key.was_checked_at_creation(evaluation.request) {
-            return None;
+    /// Whether the condition was already evaluated when the caller created the multipart upload: the requests for its
+    /// parts do not repeat the headers of CreateMultipartUpload.
+    pub fn was_checked_at_creation(&self, evaluation: &PolicyEvaluation<'_>) -> bool {
+        evaluation.request.s3().is_some_and(|request| self.key.was_checked_at_creation(request))
+    }
+
+    pub fn holds(&self, evaluation: &PolicyEvaluation<'_>) -> bool {
+        // This condition is common, and printing and parsing the address would be most of its cost.
+        if let (ConditionKey::Global(GlobalKey::SourceIp), [ValueMatcher::Address(_), ..]) =
+            (&self.key, &self.matchers[..])
+            && let Some(source) = evaluation.request.context().source
+        {
+            let contains = |matcher: &ValueMatcher| matches!(matcher, ValueMatcher::Address(range) if range.contains(source.to_canonical()));
+            return self.matchers.iter().any(contains) != self.negated;
         }
         let values = evaluation.values(&self.key);
         if values.is_empty() {
-            return Some(self.holds_without_value());
+            return self.holds_without_value();
         }
         let passes = |value: &String| {
-            self.matchers.iter().any(|t| t.matches(evaluation, value)) != self.negated
+            let matches = |matcher: &ValueMatcher| {
+                matcher.matches(evaluation, value) || self.matches_spelling(matcher, evaluation)
+            };
+            self.matchers.iter().any(matches) != self.negated
         };
-        Some(if self.for_all { values.iter().all(passes) } else { values.iter().any(passes) })
+        if self.for_all { values.iter().all(passes) } else { values.iter().any(passes) }
+    }
+
+    /// Whether another spelling of an account or ARN matches. Only a whole number matches an account's number: a
+    /// pattern for names, like `*1`, must not admit a tenth of all accounts.
+    fn matches_spelling(&self, matcher: &ValueMatcher, evaluation: &PolicyEvaluation<'_>) -> bool {
+        match (&self.key, matcher) {
+            (
+                ConditionKey::Global(key),
+                ValueMatcher::Text(pattern) | ValueMatcher::TextInAnyCase(pattern),
+            ) if key.has_spellings() => {
+                let passes = |text: &str| matcher.matches(evaluation, text);
+                key.any_spelling(evaluation.request, pattern.has_account_number(), &passes)
+            }
+            _ => false,
+        }
     }
 
     fn holds_without_value(&self) -> bool {
@@ -137,7 +182,7 @@ impl PolicyCondition {
         let is_fixed = |matcher: &ValueMatcher| match matcher {
             ValueMatcher::Text(pattern) | ValueMatcher::TextInAnyCase(pattern) => {
                 let (text, is_whole_pattern) = pattern.literal_prefix();
-                is_whole_pattern && !text.eq_ignore_ascii_case(key::ANONYMOUS.as_bytes())
+                is_whole_pattern && !text.eq_ignore_ascii_case(ANONYMOUS.as_bytes())
             }
             ValueMatcher::Address(network) => network.is_narrow(),
             _ => false,
@@ -148,8 +193,8 @@ impl PolicyCondition {
 }
 
 impl ValueMatcher {
-    fn parse(operator: &str, text: &str, has_variables: bool) -> Result<Self> {
-        let pattern = |wildcards| PolicyPattern::parse(text, wildcards, has_variables);
+    fn parse(operator: &str, text: &str, dialect: &PolicyDialect) -> Result<Self> {
+        let pattern = |wildcards| PolicyPattern::parse(text, wildcards, dialect);
         let order = |kind| operator.strip_prefix(kind).and_then(orderings);
         let matcher = match (operator, order("Numeric"), order("Date")) {
             ("StringEquals", ..) => Some(Self::Text(pattern(false)?)),
@@ -172,10 +217,16 @@ impl ValueMatcher {
     fn mistake_for(&self, key: &str) -> Option<&'static str> {
         let (Self::Text(pattern) | Self::TextInAnyCase(pattern)) = self else { return None };
         let (prefix, is_whole_pattern) = pattern.literal_prefix();
+        let has_wrong_case =
+            matches!(self, Self::Text(_)) && prefix.iter().any(u8::is_ascii_uppercase);
         let prefix = String::from_utf8_lossy(prefix).to_ascii_lowercase();
+        let is_protocol = ["s3", "swift", "console", "native"].contains(&prefix.as_str());
         let can_be_arn =
             prefix.starts_with("arn:") || !is_whole_pattern && "arn:".starts_with(&prefix);
         Some(match key {
+            "cairn:protocol" if has_wrong_case || is_whole_pattern && !is_protocol => {
+                "cairn:Protocol is s3, swift, console or native"
+            }
             "aws:username" if prefix.contains(':') => {
                 "aws:username is the NAME without the account; for ACCOUNT:NAME, use aws:userid"
             }
@@ -183,7 +234,7 @@ impl ValueMatcher {
                 "aws:userid has the form ACCOUNT:NAME"
             }
             "aws:principalaccount" if prefix.starts_with("arn:aws:") => {
-                "aws:PrincipalAccount is the name of an account, not an ARN"
+                "aws:PrincipalAccount is the name or number of an account, not an ARN"
             }
             "aws:principalarn" if !can_be_arn => {
                 "aws:PrincipalArn has the form arn:aws:iam::ACCOUNT:user/NAME"

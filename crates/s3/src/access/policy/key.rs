@@ -1,22 +1,24 @@
 //! Condition keys and policy variables, and their values in a request.
 
-use super::json::malformed;
+use super::{
+    dialect::{PolicyDialect, PolicyKind},
+    global_key::GlobalKey,
+    json::malformed,
+};
 use crate::{
     Result,
     access::{
         action,
-        request::{AccessRequest, ConditionContext},
+        request::{AccessRequest, AnyRequest, ConditionContext, Keys},
     },
+    object::encryption::split_kms_key_id,
     operation::Operation,
     settings::{lock, tags},
     time, version,
 };
 use jiff::{civil::DateTime, tz::Offset};
-use model::{Tags, VersionId, Which};
+use model::{Protocol, Tags, VersionId, Which};
 use std::borrow::Cow;
-
-/// The account and user ID of anonymous callers.
-pub const ANONYMOUS: &str = "anonymous";
 
 const DAY_SECONDS: u64 = 24 * 3600;
 
@@ -26,6 +28,9 @@ const NEW_OBJECT_HEADERS: &str = "x-amz-acl x-amz-grant-read x-amz-grant-write x
     x-amz-server-side-encryption-aws-kms-key-id x-amz-server-side-encryption-customer-algorithm \
     x-amz-storage-class x-amz-website-redirect-location";
 
+/// One KMS key has several spellings, so conditions compare only its name.
+pub const KMS_KEY_HEADER: &str = "x-amz-server-side-encryption-aws-kms-key-id";
+
 /// The other headers that have a condition key.
 const OTHER_HEADERS: &str = "x-amz-content-sha256 x-amz-metadata-directive x-amz-object-ownership";
 
@@ -33,8 +38,9 @@ type ReadValue = fn(&AccessRequest<'_>) -> Option<String>;
 
 #[derive(Debug, Clone)]
 pub enum ConditionKey {
-    /// A value that identifies the caller.
-    CallerValue(ReadValue),
+    Global(GlobalKey),
+    /// A precondition on the object.
+    Precondition(ReadValue),
     /// A value of the lock that the request sets.
     LockValue(ReadValue),
     /// A parameter of a listing.
@@ -49,45 +55,26 @@ pub enum ConditionKey {
 }
 
 impl ConditionKey {
-    /// Parses a key, ignoring case except in tag names.
-    pub fn parse(text: &str) -> Result<Self> {
+    /// Parses a key, ignoring case except in the names of tags and claims.
+    pub fn parse(text: &str, dialect: &PolicyDialect) -> Result<Self> {
+        if let Some(key) = GlobalKey::parse(text, dialect) {
+            return Ok(Self::Global(key));
+        }
+        if dialect.kind == PolicyKind::Trust {
+            return Err(malformed(format!(
+                "the condition key {text:?} is not supported; write a claim as ISSUER:CLAIM, with \
+                 the issuer of a Federated principal and without https://"
+            )));
+        }
         let (name, tag) = text.split_once('/').map_or((text, None), |(a, b)| (a, Some(b)));
         let key = match (name.to_ascii_lowercase().split_once(':'), tag) {
             (Some(("s3", "existingobjecttag")), Some(tag)) => Some(Self::ExistingTag(tag.into())),
             (Some(("s3", "requestobjecttag")), Some(tag)) => Some(Self::NewTag(tag.into())),
             (Some(("s3", name)), None) => Self::parse_s3_key(name),
-            (Some(("aws", name)), None) => Self::parse_aws_key(name),
             _ => None,
         };
+        dialect.needs.borrow_mut().object_tags |= matches!(key, Some(Self::ExistingTag(_)));
         key.ok_or_else(|| malformed(format!("the condition key {text:?} is not supported")))
-    }
-
-    fn parse_aws_key(name: &str) -> Option<Self> {
-        Some(match name {
-            "sourceip" => Self::CallerValue(|request| {
-                Some(request.context.source?.to_canonical().to_string())
-            }),
-            "principalaccount" => {
-                Self::CallerValue(|request| or_anonymous(request.acting_account()))
-            }
-            "principalarn" => Self::CallerValue(principal_arn),
-            "userid" => Self::CallerValue(|request| or_anonymous(request.context.caller.user())),
-            // Not a `CallerValue`: every account can have a user of the same name.
-            "username" => {
-                Self::Other(|request| Some(request.context.caller.user()?.user().to_owned()))
-            }
-            "principaltype" => Self::Other(|request| {
-                Some(request.acting_account().map_or("Anonymous", |_| "User").into())
-            }),
-            "principalisawsservice" | "viaawsservice" => Self::Other(|_| Some("false".into())),
-            "resourceaccount" => Self::Other(|request| Some(request.account.to_string())),
-            "securetransport" => Self::Other(|request| Some(request.context.secure.to_string())),
-            "currenttime" => Self::Other(|request| Some(time::iso(request.context.now))),
-            "epochtime" => Self::Other(|request| Some(request.context.now.to_string())),
-            "referer" => Self::Header("referer"),
-            "useragent" => Self::Header("user-agent"),
-            _ => return None,
-        })
     }
 
     fn parse_s3_key(name: &str) -> Option<Self> {
@@ -104,16 +91,15 @@ impl ConditionKey {
             "max-keys" => {
                 Self::ListingValue(|request| listing_parameter(request, "max-keys", None))
             }
-            "if-match" => Self::Other(|request| match request.context.operation {
+            "if-match" => Self::Precondition(|request| match request.context.operation {
                 Operation::DeleteObjects => request.if_match.map(str::to_owned),
-                _ => header(request, "if-match"),
+                _ => request.context.header("if-match"),
             }),
             // Only `*` counts: an ETag would satisfy a policy against overwrites, and still overwrite.
-            "if-none-match" => {
-                Self::Other(|request| header(request, "if-none-match").filter(|value| value == "*"))
-            }
+            "if-none-match" => Self::Precondition(|request| {
+                request.context.header("if-none-match").filter(|value| value == "*")
+            }),
             "versionid" => Self::VersionId,
-            "resourceaccount" => Self::parse_aws_key(name)?,
             "authtype" => Self::Other(|request| Some(auth_type(&request.context)?.into())),
             "signatureage" => Self::Other(signature_age),
             "x-amz-copy-source" => Self::Other(copy_source),
@@ -136,7 +122,7 @@ impl ConditionKey {
     }
 
     pub fn identifies_caller(&self) -> bool {
-        matches!(self, Self::CallerValue(_))
+        matches!(self, Self::Global(key) if key.identifies_caller())
     }
 
     /// Whether a request for an action can have a value of the key.
@@ -144,6 +130,8 @@ impl ConditionKey {
         let action_sets_values =
             !["s3:Get", "s3:List", "s3:Delete"].iter().any(|prefix| action.starts_with(*prefix));
         match self {
+            Self::Global(_) => true,
+            _ if !action.starts_with("s3:") => false,
             Self::ListingValue(_) => action.starts_with("s3:ListBucket"),
             // These keys describe the values that the request sets, not the existing object.
             Self::LockValue(_) | Self::NewTag(_) | Self::NewTagKeys => action_sets_values,
@@ -169,34 +157,66 @@ impl ConditionKey {
         }
     }
 
+    fn describes_new_object(&self) -> bool {
+        match self {
+            Self::Header(name) => find_in_list(NEW_OBJECT_HEADERS, name).is_some(),
+            other => matches!(other, Self::LockValue(_) | Self::NewTag(_) | Self::NewTagKeys),
+        }
+    }
+
     /// Whether the key was already evaluated when the caller created this multipart upload.
     pub fn was_checked_at_creation(&self, request: &AccessRequest<'_>) -> bool {
-        request.is_by_initiator()
-            && request.action == "s3:PutObject"
-            && match self {
-                Self::Header(name) => find_in_list(NEW_OBJECT_HEADERS, name).is_some(),
-                other => matches!(other, Self::LockValue(_) | Self::NewTag(_) | Self::NewTagKeys),
+        request.is_by_initiator() && request.action == "s3:PutObject" && self.describes_new_object()
+    }
+
+    /// Whether the key may have a value that the request does not tell.
+    pub fn is_unknown(&self, request: AnyRequest<'_>) -> bool {
+        if let Self::Global(key) = self {
+            return key.is_unknown(request);
+        }
+        let Some(request) = request.s3() else { return false };
+        let has_many_keys = request.keys != Keys::Named;
+        let is_unknown = match self {
+            Self::ExistingTag(_) => {
+                let is_known = request.facts.tags.is_some() || request.facts.is_new;
+                has_many_keys || request.context.protocol != Protocol::S3 && !is_known
             }
+            Self::VersionId | Self::Precondition(_) => has_many_keys,
+            other => has_many_keys && other.describes_new_object(),
+        };
+        is_unknown && self.exists_for(request.action)
     }
 
     /// The cost of computing the key's values, in evaluation steps: a flat 32, plus one for each byte of tags that must
     /// be parsed.
-    pub fn cost(&self, request: &AccessRequest<'_>) -> usize {
+    pub fn cost(&self, request: AnyRequest<'_>) -> usize {
         let parsed = match self {
-            Self::NewTag(_) | Self::NewTagKeys => request.context.headers.get("x-amz-tagging"),
+            Self::NewTag(_) | Self::NewTagKeys => request.context().headers.get("x-amz-tagging"),
             _ => None,
         };
         32 + parsed.map_or(0, |value| value.len())
     }
 
-    pub fn values(&self, request: &AccessRequest<'_>) -> Vec<String> {
+    pub fn values(&self, request: AnyRequest<'_>) -> Vec<String> {
+        match (self, request.s3()) {
+            (Self::Global(key), _) => key.values(request),
+            (_, Some(request)) => self.s3_values(request),
+            (_, None) => Vec::new(),
+        }
+    }
+
+    fn s3_values(&self, request: &AccessRequest<'_>) -> Vec<String> {
         Vec::from_iter(match self {
-            Self::CallerValue(read)
+            Self::Global(_) => None,
+            Self::Precondition(read)
             | Self::LockValue(read)
             | Self::ListingValue(read)
             | Self::Other(read) => read(request),
             Self::VersionId => version_id(request),
-            Self::Header(name) => header(request, name),
+            Self::Header(KMS_KEY_HEADER) => {
+                request.context.header(KMS_KEY_HEADER).map(|id| split_kms_key_id(&id).1.to_owned())
+            }
+            Self::Header(name) => request.context.header(name),
             Self::ExistingTag(tag) => request.facts.tags.and_then(|tags| tags.get(tag)).cloned(),
             Self::NewTag(tag) => new_tags(request).and_then(|tags| tags.get(tag).cloned()),
             Self::NewTagKeys => {
@@ -216,22 +236,6 @@ fn find_in_list(list: &'static str, name: &str) -> Option<&'static str> {
     list.split_whitespace().find(|listed| *listed == name)
 }
 
-/// An empty header has no effect on a request, so it counts as absent.
-fn header(request: &AccessRequest<'_>, name: &str) -> Option<String> {
-    let text = String::from_utf8_lossy(request.context.headers.get(name)?.as_bytes());
-    Some(text.trim().to_owned()).filter(|text| !text.is_empty())
-}
-
-fn or_anonymous(name: Option<impl ToString>) -> Option<String> {
-    Some(name.map_or_else(|| ANONYMOUS.to_owned(), |name| name.to_string()))
-}
-
-fn principal_arn(request: &AccessRequest<'_>) -> Option<String> {
-    let user = request.context.caller.user()?;
-    let account = user.account().map_or("", |account| account.as_str());
-    Some(format!("arn:aws:iam::{account}:user/{}", user.user()))
-}
-
 /// A listing parameter. Other operations ignore it, so it must not satisfy a condition for them.
 fn listing_parameter(
     request: &AccessRequest<'_>,
@@ -239,11 +243,11 @@ fn listing_parameter(
     default: Option<&str>,
 ) -> Option<String> {
     use Operation::*;
-    let ConditionContext { operation, query, .. } = request.context;
+    let ConditionContext { operation, query, protocol, .. } = request.context;
     let is_listing = matches!(
         operation,
         ListObjects | ListObjectsV2 | ListObjectVersions | ListMultipartUploads
-    );
+    ) || protocol != Protocol::S3 && request.action.starts_with("s3:ListBucket");
     query.get(name).or(default).filter(|_| is_listing).map(str::to_owned)
 }
 
@@ -279,7 +283,7 @@ fn signature_age(request: &AccessRequest<'_>) -> Option<String> {
 fn copy_source(request: &AccessRequest<'_>) -> Option<String> {
     let is_copy =
         matches!(request.context.operation, Operation::CopyObject | Operation::UploadPartCopy);
-    let source = header(request, "x-amz-copy-source").filter(|_| is_copy)?;
+    let source = request.context.header("x-amz-copy-source").filter(|_| is_copy)?;
     let (bucket, key, _) = crate::object::copy::source(&source).ok()?;
     Some(format!("{bucket}/{key}"))
 }
@@ -289,7 +293,8 @@ fn creates_object(request: &AccessRequest<'_>) -> Option<String> {
     let creates = matches!(
         request.context.operation,
         PutObject | PostObject | CopyObject | CompleteMultipartUpload
-    );
+    ) && (request.context.protocol == Protocol::S3
+        || request.action.starts_with("s3:PutObject"));
     Some(creates.to_string())
 }
 
@@ -299,33 +304,35 @@ fn new_tags<'a>(request: &AccessRequest<'a>) -> Option<Cow<'a, Tags>> {
     }
     let applies = match request.context.operation {
         Operation::PutObject | Operation::PostObject | Operation::CreateMultipartUpload => true,
-        Operation::CopyObject => header(request, "x-amz-tagging-directive")? == "REPLACE",
+        Operation::CopyObject => request.context.header("x-amz-tagging-directive")? == "REPLACE",
         _ => false,
     };
-    let text = header(request, "x-amz-tagging").filter(|_| applies)?;
+    let text = request.context.header("x-amz-tagging").filter(|_| applies)?;
     tags::from_header(&text).ok().map(Cow::Owned)
 }
 
 fn lock_mode(request: &AccessRequest<'_>) -> Option<String> {
     match request.lock {
         Some(new_lock) => Some(lock::mode_name(new_lock.retention?.mode).to_owned()),
-        None => header(request, "x-amz-object-lock-mode"),
+        None => request.context.header("x-amz-object-lock-mode"),
     }
 }
 
 fn retained_until(request: &AccessRequest<'_>) -> Option<u64> {
     match request.lock {
         Some(new_lock) => Some(new_lock.retention?.until),
-        None => time::parse_iso_up(&header(request, "x-amz-object-lock-retain-until-date")?),
+        None => time::parse_iso_up(&request.context.header("x-amz-object-lock-retain-until-date")?),
     }
 }
 
 fn legal_hold(request: &AccessRequest<'_>) -> Option<String> {
-    match (request.lock, request.context.operation) {
-        (Some(new_lock), Operation::PutObjectLegalHold) => {
+    match request.lock {
+        Some(new_lock) if request.sets_legal_hold() => {
             Some(if new_lock.hold { "ON" } else { "OFF" }.into())
         }
-        (Some(_), _) => None,
-        (None, _) => header(request, "x-amz-object-lock-legal-hold"),
+        Some(new_lock) => {
+            (new_lock.hold && request.context.protocol != Protocol::S3).then(|| "ON".into())
+        }
+        None => request.context.header("x-amz-object-lock-legal-hold"),
     }
 }

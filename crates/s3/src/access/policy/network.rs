@@ -19,6 +19,7 @@ impl CidrRange {
         (bits <= max_bits).then_some(Self { address, bits })
     }
 
+    /// Whether the range includes an address of the same family.
     pub fn contains(self, address: IpAddr) -> bool {
         let common_bits = match (self.address, address) {
             (IpAddr::V4(a), IpAddr::V4(b)) => (a.to_bits() ^ b.to_bits()).leading_zeros(),

@@ -1,10 +1,17 @@
 //! Texts with wildcards and variables, matched in a bounded number of steps.
 
-use super::{json::malformed, key::ConditionKey};
-use crate::{Result, access::request::AccessRequest};
+use super::{dialect::PolicyDialect, global_key::GlobalKey, json::malformed, key::ConditionKey};
+use crate::{
+    Result,
+    access::{
+        action::{self, ActionBits},
+        arn,
+        request::AnyRequest,
+    },
+};
 use std::{borrow::Cow, cell::Cell};
 
-/// The step budget of one evaluation. Without it, a hostile policy could occupy a CPU for seconds.
+/// The step budget for all policies of a request. Without it, a hostile policy could occupy a CPU for seconds.
 const MAX_STEPS: usize = 200_000;
 
 /// The bytes that are copied or searched in one step.
@@ -35,24 +42,59 @@ impl StepBudget {
     }
 }
 
-/// The state of one policy evaluation: the request and its step budget.
+/// The state that the policies of one request share.
 pub struct PolicyEvaluation<'a> {
-    pub request: &'a AccessRequest<'a>,
+    pub request: AnyRequest<'a>,
+    /// The action in lowercase.
+    pub action: String,
+    /// Zero unless the action is a known one of S3.
+    pub action_bit: ActionBits,
+    pub resource: String,
     pub steps: StepBudget,
+    used_unknown_value: Cell<bool>,
 }
 
 impl<'a> PolicyEvaluation<'a> {
-    pub fn new(request: &'a AccessRequest<'a>) -> Self {
-        Self { request, steps: StepBudget::default() }
+    pub fn new(request: AnyRequest<'a>) -> Self {
+        let action = request.action().to_ascii_lowercase();
+        Self {
+            request,
+            action_bit: action::find(&action).map_or(0, |known| known.bit),
+            action,
+            resource: request.resource(),
+            steps: StepBudget::default(),
+            used_unknown_value: Cell::new(false),
+        }
     }
 
-    /// The values of a key. Empty once the budget is spent: the verdict is then `TooCostly` anyway.
+    /// The result of a test, unless the test used a value that the request does not tell.
+    pub fn if_known(&self, test: impl FnOnce() -> bool) -> Option<bool> {
+        let result = test();
+        (!self.used_unknown_value.take()).then_some(result)
+    }
+
+    /// The value of a variable. A claim that is empty or has several values is unknown: `home/${jwt:name}*` must not
+    /// open every home.
+    fn variable(&self, key: &ConditionKey) -> Option<String> {
+        let values = self.values(key);
+        if matches!(key, ConditionKey::Global(GlobalKey::Claim { .. }))
+            && (values.len() > 1 || values.iter().any(String::is_empty))
+        {
+            self.used_unknown_value.set(true);
+        }
+        values.into_iter().next()
+    }
+
+    /// The values of a key. Empty once the budget is spent: the request is then denied anyway.
     pub fn values(&self, key: &ConditionKey) -> Vec<String> {
+        if key.is_unknown(self.request) {
+            self.used_unknown_value.set(true);
+        }
         if !self.steps.charge(key.cost(self.request)) {
             return Vec::new();
         }
         let values = key.values(self.request);
-        self.steps.charge_bytes(values.iter().map(String::len).sum());
+        self.steps.charge_bytes(values.iter().map(|value| value.len() + STEP_BYTES).sum());
         values
     }
 }
@@ -69,16 +111,16 @@ enum PatternPiece {
 pub struct PolicyPattern(Vec<PatternPiece>);
 
 impl PolicyPattern {
-    /// Parses a string. `*` and `?` are special if `wildcards` is set, and `${key}` if `variables` is.
-    pub fn parse(mut text: &str, wildcards: bool, variables: bool) -> Result<Self> {
+    /// Parses a string. `*` and `?` are special if `wildcards` is set, and `${key}` if the dialect has variables.
+    pub fn parse(mut text: &str, wildcards: bool, dialect: &PolicyDialect) -> Result<Self> {
         let plain = |text: &str| {
             PatternPiece::Bytes(if wildcards { encode_wildcards(text) } else { text.into() })
         };
         let mut pieces = Vec::new();
-        while let Some((before, rest)) = text.split_once("${").filter(|_| variables) {
+        while let Some((before, rest)) = text.split_once("${").filter(|_| dialect.variables) {
             let unclosed = || malformed(format!("the variable in {text:?} has no closing brace"));
             let (inside, after) = rest.split_once('}').ok_or_else(unclosed)?;
-            pieces.extend([plain(before), variable(inside)?]);
+            pieces.extend([plain(before), variable(inside, dialect)?]);
             text = after;
         }
         pieces.push(plain(text));
@@ -88,10 +130,20 @@ impl PolicyPattern {
     /// The literal prefix before the first wildcard or variable, and whether it is the whole pattern.
     pub fn literal_prefix(&self) -> (&[u8], bool) {
         let [PatternPiece::Bytes(bytes), rest @ ..] = &self.0[..] else { return (&[], false) };
-        match bytes.iter().position(|byte| *byte >= ANY_CHARACTER) {
-            Some(at) => (&bytes[..at], false),
-            None => (bytes, rest.is_empty()),
-        }
+        let prefix = before_wildcards(bytes);
+        (prefix, prefix.len() == bytes.len() && rest.is_empty())
+    }
+
+    /// Whether the literal prefix and the text agree as far as both go. This rules out most resources quickly.
+    pub fn can_start_like(&self, text: &str) -> bool {
+        let Some(PatternPiece::Bytes(bytes)) = self.0.first() else { return true };
+        let difference = bytes.iter().zip(text.as_bytes()).find(|(a, b)| a != b);
+        difference.is_none_or(|(byte, _)| *byte >= ANY_CHARACTER)
+    }
+
+    /// Whether the pattern spells out an account's number.
+    pub fn has_account_number(&self) -> bool {
+        matches!(self.0.first(), Some(PatternPiece::Bytes(bytes)) if arn::has_number(bytes))
     }
 
     /// Whether the pattern, as a resource, can match a bucket.
@@ -119,7 +171,8 @@ impl PolicyPattern {
             match piece {
                 PatternPiece::Bytes(bytes) => expanded.extend(bytes),
                 PatternPiece::Variable(key, default) => {
-                    expanded.extend(evaluation.values(key).first().or(default.as_ref())?.bytes());
+                    expanded
+                        .extend(evaluation.variable(key).as_ref().or(default.as_ref())?.bytes());
                 }
             }
         }
@@ -128,6 +181,28 @@ impl PolicyPattern {
 
     pub fn matches(&self, evaluation: &PolicyEvaluation<'_>, text: &str) -> bool {
         self.expand(evaluation).is_some_and(|pattern| matches(&pattern, text, &evaluation.steps))
+    }
+
+    /// Whether every text that begins with `prefix` is sure to match.
+    pub fn matches_all_with_prefix(&self, evaluation: &PolicyEvaluation<'_>, prefix: &str) -> bool {
+        self.expand(evaluation).is_some_and(|pattern| {
+            pattern.ends_with(&[ANY_TEXT]) && matches(&pattern, prefix, &evaluation.steps)
+        })
+    }
+
+    /// Whether some text that begins with `prefix` matches.
+    pub fn matches_any_with_prefix(&self, evaluation: &PolicyEvaluation<'_>, prefix: &str) -> bool {
+        let Some(pattern) = self.expand(evaluation) else { return false };
+        let mut at = 0;
+        for &expected in pattern.iter() {
+            at = match (expected, prefix.as_bytes().get(at)) {
+                (ANY_TEXT, _) | (_, None) => return true,
+                (ANY_CHARACTER, _) => prefix.ceil_char_boundary(at + 1),
+                (_, Some(&actual)) if expected == actual => at + 1,
+                _ => return false,
+            };
+        }
+        at == prefix.len()
     }
 
     pub fn equals_ignoring_case(&self, evaluation: &PolicyEvaluation<'_>, text: &str) -> bool {
@@ -141,13 +216,13 @@ impl PolicyPattern {
     }
 }
 
-fn variable(inside: &str) -> Result<PatternPiece> {
+fn variable(inside: &str, dialect: &PolicyDialect) -> Result<PatternPiece> {
     if matches!(inside, "*" | "?" | "$") {
         return Ok(PatternPiece::Bytes(inside.into()));
     }
     let (name, default) = inside.split_once(',').map_or((inside, None), |(a, b)| (a, Some(b)));
     let default = default.map(|text| text.trim().trim_matches('\'').to_owned());
-    Ok(PatternPiece::Variable(ConditionKey::parse(name.trim())?, default))
+    Ok(PatternPiece::Variable(ConditionKey::parse(name.trim(), dialect)?, default))
 }
 
 /// Encodes a text with wildcards for [`matches()`].
@@ -158,6 +233,11 @@ pub fn encode_wildcards(text: &str) -> Vec<u8> {
         other => other,
     };
     text.bytes().map(byte).collect()
+}
+
+/// The start of an encoded pattern, up to its first wildcard.
+pub fn before_wildcards(pattern: &[u8]) -> &[u8] {
+    pattern.split(|byte| *byte >= ANY_CHARACTER).next().unwrap_or_default()
 }
 
 /// Whether a pattern matches all of a text. The ends of the pattern are compared in place, and only the

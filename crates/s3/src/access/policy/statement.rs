@@ -1,17 +1,22 @@
 //! One statement of a policy.
 
 use super::{
+    actions::ActionPattern,
     condition::PolicyCondition,
+    dialect::{PolicyDialect, PolicyKind},
     json::{JsonMembers, PolicyJson, malformed},
-    pattern::{self, PolicyEvaluation, PolicyPattern, StepBudget},
+    pattern::{PolicyEvaluation, PolicyPattern},
     principal::{PolicyVerdict, Principal},
+    resource::ResourcePattern,
 };
 use crate::{
     Result,
-    access::{action, request::AccessRequest},
+    access::{
+        action::{self, ActionBits},
+        request::{AnyRequest, Keys},
+    },
 };
 use model::AccountName;
-use std::sync::LazyLock;
 
 const ELEMENTS: [&str; 9] = [
     "Sid",
@@ -24,18 +29,6 @@ const ELEMENTS: [&str; 9] = [
     "NotResource",
     "Condition",
 ];
-
-/// Each known action, in lowercase and in its usual spelling.
-static ACTIONS: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
-    action::known_actions().map(|name| (name.to_ascii_lowercase(), name)).collect()
-});
-
-/// The parts of the language that a policy uses.
-#[derive(Clone, Copy)]
-pub struct PolicyDialect {
-    pub principals: bool,
-    pub variables: bool,
-}
 
 /// The values of an element like `Action` or, if `inverted`, like `NotAction`.
 #[derive(Debug, Clone)]
@@ -57,6 +50,10 @@ impl<T> ElementValues<T> {
         }
     }
 
+    fn all_or_none(all: bool) -> Self {
+        Self { listed: Vec::new(), inverted: all }
+    }
+
     fn has(&self, matches: impl Fn(&T) -> bool) -> bool {
         self.listed.iter().any(matches) != self.inverted
     }
@@ -64,15 +61,18 @@ impl<T> ElementValues<T> {
 
 #[derive(Debug, Clone)]
 pub struct PolicyStatement {
+    pub sid: String,
     allows: bool,
     principals: ElementValues<Principal>,
-    actions: ElementValues<Vec<u8>>,
-    resources: ElementValues<PolicyPattern>,
+    actions: ElementValues<ActionPattern>,
+    /// The actions of S3 that `actions` selects.
+    action_bits: ActionBits,
+    resources: ElementValues<ResourcePattern>,
     conditions: Vec<PolicyCondition>,
 }
 
 impl PolicyStatement {
-    pub fn parse(json: &PolicyJson, dialect: PolicyDialect) -> Result<Self> {
+    pub fn parse(json: &PolicyJson, dialect: &PolicyDialect) -> Result<Self> {
         let members = json.only("a statement", &ELEMENTS)?;
         let allows = match members.get("Effect").map(|json| json.text("Effect")).transpose()? {
             Some("Allow") => true,
@@ -83,28 +83,80 @@ impl PolicyStatement {
         if allows && principals.inverted {
             return Err(malformed("NotPrincipal can only be used with Deny"));
         }
-        let resource = |text: &str| resource(text, dialect);
-        let conditions = |json| PolicyCondition::parse_all(json, dialect.variables);
-        Ok(Self {
+        let actions = ElementValues::parse(members, "Action", |json| {
+            json.each("Action", |text| ActionPattern::parse(text, dialect))
+        })?;
+        let listed_bits = actions.listed.iter().fold(0, |bits, action| bits | action.bits);
+        let sid = members.get("Sid").and_then(|json| json.text("Sid").ok());
+        let mut statement = Self {
+            sid: sid.unwrap_or_default().to_owned(),
             allows,
             principals,
-            actions: ElementValues::parse(members, "Action", |json| json.each("Action", action))?,
-            resources: ElementValues::parse(members, "Resource", |json| {
-                json.each("Resource", resource)
-            })?,
-            conditions: members.get("Condition").map(conditions).transpose()?.unwrap_or_default(),
-        })
+            action_bits: if actions.inverted { !listed_bits } else { listed_bits },
+            actions,
+            resources: ElementValues::all_or_none(false),
+            conditions: Vec::new(),
+        };
+        // The resources and condition keys of other services are unknown, and KMS keys need no Allow.
+        if !statement
+            .has_only(|action| action.is_foreign() || allows && action.service() == Some("kms"))
+        {
+            statement.resources = statement.parse_resources(members, dialect)?;
+        }
+        if let Some(json) = members.get("Condition").filter(|_| !statement.is_skipped()) {
+            statement.conditions = PolicyCondition::parse_all(json, dialect)?;
+        }
+        Ok(statement)
+    }
+
+    fn is_skipped(&self) -> bool {
+        self.resources.listed.is_empty() && !self.resources.inverted
+    }
+
+    fn has_only(&self, test: impl Fn(&ActionPattern) -> bool) -> bool {
+        !self.actions.inverted && self.actions.listed.iter().all(test)
+    }
+
+    fn parse_resources(
+        &self,
+        members: &JsonMembers,
+        dialect: &PolicyDialect,
+    ) -> Result<ElementValues<ResourcePattern>> {
+        let is_present = members.keys().any(|name| name.ends_with("Resource"));
+        // MinIO's statements about STS and KMS have no resources.
+        let is_optional =
+            self.has_only(|action| action.bits == 0 && action.service() != Some("iam"));
+        match dialect.kind {
+            PolicyKind::Trust if is_present => {
+                Err(malformed("a trust policy must not have a Resource"))
+            }
+            PolicyKind::Trust => Ok(ElementValues::all_or_none(true)),
+            _ if is_optional && !is_present => Ok(ElementValues::all_or_none(self.denies())),
+            kind => {
+                let other_services = kind == PolicyKind::Identity
+                    && !self.has_only(|action| action.service() == Some("s3"));
+                ElementValues::parse(members, "Resource", |json| {
+                    json.each("Resource", |text| {
+                        ResourcePattern::parse(text, other_services, dialect)
+                    })
+                })
+            }
+        }
+    }
+
+    fn s3_resources(&self) -> impl Iterator<Item = &PolicyPattern> {
+        self.resources.listed.iter().filter_map(ResourcePattern::in_s3)
     }
 
     /// Whether each resource of the statement can be the bucket or an object in it.
     pub fn applies_to_bucket(&self, bucket: &str) -> bool {
         let bucket = bucket.as_bytes();
-        self.resources.listed.iter().map(PolicyPattern::literal_prefix).all(
-            |(fixed, is_whole_pattern)| match fixed.strip_prefix(bucket) {
+        self.s3_resources().map(PolicyPattern::literal_prefix).all(|(fixed, is_whole_pattern)| {
+            match fixed.strip_prefix(bucket) {
                 Some(rest) => matches!(rest, [] | [b'/', ..]),
                 None => !is_whole_pattern && bucket.starts_with(fixed),
-            },
-        )
+            }
+        })
     }
 
     pub fn denies(&self) -> bool {
@@ -117,124 +169,148 @@ impl PolicyStatement {
     }
 
     /// Rejects an `Action` that the statement can never apply to, and a Deny's condition value that never matches.
-    pub fn check(&self, is_bucket_policy: bool) -> Result<()> {
+    pub fn check(&self, kind: PolicyKind) -> Result<()> {
         if self.denies() {
             self.conditions.iter().try_for_each(PolicyCondition::check_values)?;
         }
-        let covers_all_buckets = !is_bucket_policy
-            && (self.resources.inverted
-                || self
-                    .resources
-                    .listed
-                    .iter()
-                    .any(|pattern| pattern.literal_prefix().0.is_empty()));
-        let can_be = |kind| self.resources.inverted || self.resources.listed.iter().any(kind);
-        let kinds: [fn(&PolicyPattern) -> bool; 2] =
-            [PolicyPattern::can_be_bucket, PolicyPattern::can_be_object];
-        let [has_bucket, has_object] = kinds.map(can_be);
-        let obstacle = |action: &str| match action::is_on_object(action) {
-            true if !has_object => Some("it needs a Resource like arn:aws:s3:::BUCKET/*"),
-            false if !has_bucket => Some("it needs a Resource like arn:aws:s3:::BUCKET"),
-            _ if self.denies() && action == "s3:ListAllMyBuckets" && !covers_all_buckets => {
-                Some("only the policy of an access key can deny it, with the Resource *")
-            }
-            _ if self.denies()
-                && !self.conditions.iter().all(|condition| condition.can_hold(action)) =>
-            {
-                Some("a key in the Condition has no value for this action")
-            }
-            _ => None,
-        };
-        for action_pattern in self.actions.listed.iter().filter(|_| !self.actions.inverted) {
-            if actions_matching(action_pattern).all(|action| obstacle(action).is_some())
-                && let Some(action) = actions_matching(action_pattern).next()
-                && let Some(reason) = obstacle(action)
-            {
-                return Err(malformed(format!(
-                    "a statement can never apply to {action}: {reason}"
-                )));
-            }
+        if self.actions.inverted {
+            return Ok(());
+        }
+        self.actions.listed.iter().try_for_each(ActionPattern::check_spelling)?;
+        self.actions.listed.iter().try_for_each(|action| self.check_action(action, kind))
+    }
+
+    /// Rejects an Allow that applies to none of its actions, or excepts a misspelt one.
+    pub fn check_allow(&self, kind: PolicyKind) -> Result<()> {
+        if self.actions.inverted {
+            return self.actions.listed.iter().try_for_each(ActionPattern::check_spelling);
+        }
+        let actions = self.actions.listed.iter().filter(|_| !self.is_skipped());
+        actions.map(|action| self.check_action(action, kind)).reduce(Result::or).unwrap_or(Ok(()))
+    }
+
+    fn check_action(&self, pattern: &ActionPattern, kind: PolicyKind) -> Result<()> {
+        let mut actions = pattern.known().filter(|action| match kind {
+            PolicyKind::Bucket => action.bit != 0,
+            PolicyKind::Identity => true,
+            PolicyKind::Trust => action.name.starts_with("sts:"),
+        });
+        if let Some(first) = actions.next()
+            && let Some(reason) = self.obstacle(&first.name, kind)
+            && actions.all(|action| self.obstacle(&action.name, kind).is_some())
+        {
+            let action = &first.name;
+            return Err(malformed(format!("a statement can never apply to {action}: {reason}")));
         }
         Ok(())
     }
 
+    /// Why the statement can never apply to an action.
+    fn obstacle(&self, action: &str, kind: PolicyKind) -> Option<&'static str> {
+        let ElementValues { listed, inverted } = &self.resources;
+        let lacks = |test: fn(&PolicyPattern) -> bool| !inverted && !self.s3_resources().any(test);
+        let (is_s3, is_on_object) = (action.starts_with("s3:"), action::is_on_object(action));
+        let can_call = |principal: &Principal| match principal {
+            Principal::Provider { .. } => action == "sts:AssumeRoleWithWebIdentity",
+            Principal::Everybody if self.denies() => true,
+            _ => action == "sts:AssumeRole",
+        };
+        Some(if kind == PolicyKind::Trust {
+            if self.principals.inverted || self.principals.listed.iter().any(can_call) {
+                return None;
+            }
+            "an AWS principal needs sts:AssumeRole, and a Federated one sts:AssumeRoleWithWebIdentity"
+        } else if !is_s3 && !inverted && !listed.iter().any(|arn| arn.fits_service_of(action)) {
+            "it needs a Resource like *, arn:aws:iam::ACCOUNT:role/NAME or arn:aws:kms::ACCOUNT:key/NAME"
+        } else if is_s3 && is_on_object && lacks(PolicyPattern::can_be_object) {
+            "it needs a Resource like arn:aws:s3:::BUCKET/*"
+        } else if is_s3 && !is_on_object && lacks(PolicyPattern::can_be_bucket) {
+            "it needs a Resource like arn:aws:s3:::BUCKET"
+        } else if self.allows {
+            return None;
+        } else if action == "s3:ListAllMyBuckets"
+            && (kind == PolicyKind::Bucket || lacks(|name| name.literal_prefix().0.is_empty()))
+        {
+            "only the policy of a user or an access key can deny it, with the Resource *"
+        } else if !self.conditions.iter().all(|condition| condition.can_hold(action)) {
+            "a key in the Condition has no value for this action"
+        } else {
+            return None;
+        })
+    }
+
+    pub fn allows_everybody(&self) -> bool {
+        self.allows && self.principals.listed.contains(&Principal::Everybody)
+    }
+
     pub fn is_public(&self) -> bool {
-        self.allows
-            && self.principals.listed.contains(&Principal::Everybody)
-            && !self.conditions.iter().any(PolicyCondition::restricts_callers)
+        self.allows_everybody() && !self.conditions.iter().any(PolicyCondition::restricts_callers)
     }
 
     pub fn allows_outsiders(&self, owner: &AccountName) -> bool {
         self.allows && !self.principals.listed.iter().all(|principal| principal.is_within(owner))
     }
 
-    /// Evaluates the statement. `action` must be lowercase.
-    pub fn evaluate(
-        &self,
-        evaluation: &PolicyEvaluation<'_>,
-        action: &str,
-        resource: &str,
-    ) -> PolicyVerdict {
+    pub fn evaluate(&self, evaluation: &PolicyEvaluation<'_>) -> PolicyVerdict {
+        let has_action = match evaluation.action_bit {
+            0 => self.actions.has(|action| action.matches(&evaluation.action, &evaluation.steps)),
+            bit => self.action_bits & bit != 0,
+        };
+        if !has_action {
+            return PolicyVerdict::NotApplicable;
+        }
+        // In doubt a Deny applies and an Allow does not. It is the reverse for a preliminary decision.
+        let is_preliminary =
+            evaluation.request.s3().is_some_and(|request| request.keys == Keys::Any);
+        let applies_in_doubt = self.allows == is_preliminary;
+        let certainly = applies_in_doubt == self.resources.inverted;
+        let holds =
+            |condition: &PolicyCondition| match condition.was_checked_at_creation(evaluation) {
+                true => self.allows,
+                false => {
+                    evaluation.if_known(|| condition.holds(evaluation)).unwrap_or(applies_in_doubt)
+                }
+            };
         let verdict = self.verdict_on_caller(evaluation.request);
         let applies = verdict != PolicyVerdict::NotApplicable
-            && self.actions.has(|pattern| pattern::matches(pattern, action, &evaluation.steps))
-            && self.resources.has(|pattern| pattern.matches(evaluation, resource))
-            // A condition that was evaluated when the multipart upload was created holds for an Allow, and not for a
-            // Deny.
-            && self.conditions.iter().all(|condition| condition.holds(evaluation).unwrap_or(self.allows));
+            && self.resources.has(|resource| resource.matches(evaluation, certainly))
+            && self.conditions.iter().all(holds);
         if applies { verdict } else { PolicyVerdict::NotApplicable }
     }
 
-    fn verdict_on_caller(&self, request: &AccessRequest<'_>) -> PolicyVerdict {
-        let verdict = match self.allows {
-            true => self
-                .principals
-                .listed
-                .iter()
-                .map(|principal| principal.allow_verdict(request))
-                .max(),
-            false => self
-                .principals
-                .has(|principal| principal.allow_verdict(request).allows())
-                .then_some(PolicyVerdict::Denies),
-        };
-        verdict.unwrap_or(PolicyVerdict::NotApplicable)
-    }
-}
-
-fn principals(members: &JsonMembers, dialect: PolicyDialect) -> Result<ElementValues<Principal>> {
-    if dialect.principals {
-        return ElementValues::parse(members, "Principal", Principal::parse_all);
-    }
-    if members.keys().any(|name| name.ends_with("Principal")) {
-        return Err(malformed("the policy of an access key must not have a Principal"));
-    }
-    Ok(ElementValues { listed: vec![Principal::Everybody], inverted: false })
-}
-
-/// The known actions that a pattern matches.
-fn actions_matching(action_pattern: &[u8]) -> impl Iterator<Item = &'static str> {
-    let matching = ACTIONS.iter().filter(move |(lowercase, _)| {
-        pattern::matches(action_pattern, lowercase, &StepBudget::default())
-    });
-    matching.map(|(_, name)| name.as_str())
-}
-
-fn action(text: &str) -> Result<Vec<u8>> {
-    let action_pattern = pattern::encode_wildcards(&text.to_ascii_lowercase());
-    let is_known = actions_matching(&action_pattern).next().is_some();
-    match is_known {
-        true => Ok(action_pattern),
-        false => Err(malformed(format!("the action {text:?} is unknown"))),
-    }
-}
-
-fn resource(text: &str, dialect: PolicyDialect) -> Result<PolicyPattern> {
-    let name = ["arn:aws:s3:::", "arn:aws:s3:*:*:"].iter().find_map(|arn| text.strip_prefix(arn));
-    match name.or((text == "*").then_some(text)).filter(|name| !name.is_empty()) {
-        Some(name) => PolicyPattern::parse(name, true, dialect.variables),
-        None => {
-            Err(malformed(format!("{text:?} is not a valid resource; use arn:aws:s3:::BUCKET/KEY")))
+    fn verdict_on_caller(&self, request: AnyRequest<'_>) -> PolicyVerdict {
+        let verdicts = self.principals.listed.iter().map(|listed| listed.allow_verdict(request));
+        match verdicts.max().unwrap_or(PolicyVerdict::NotApplicable) {
+            verdict if self.allows => verdict,
+            verdict if (verdict == PolicyVerdict::NotApplicable) == self.principals.inverted => {
+                PolicyVerdict::Denies
+            }
+            _ => PolicyVerdict::NotApplicable,
         }
     }
+}
+
+/// The issuers of a statement's `Federated` principals.
+pub fn issuers(json: &PolicyJson, dialect: &PolicyDialect) -> Result<Vec<String>> {
+    let listed = principals(json.only("a statement", &ELEMENTS)?, dialect)?.listed.into_iter();
+    Ok(Vec::from_iter(listed.filter_map(|principal| match principal {
+        Principal::Provider { issuer, .. } => Some(issuer),
+        _ => None,
+    })))
+}
+
+fn principals(members: &JsonMembers, dialect: &PolicyDialect) -> Result<ElementValues<Principal>> {
+    if dialect.kind != PolicyKind::Identity {
+        return ElementValues::parse(members, "Principal", |json| {
+            Principal::parse_all(json, dialect)
+        });
+    }
+    match (members.get("Principal"), members.get("NotPrincipal")) {
+        (None, None) => {}
+        (Some(PolicyJson::Text(text)), None) if text == "*" => {
+            dialect.needs.borrow_mut().lenient_principal = true;
+        }
+        _ => return Err(malformed("only bucket policies and trust policies have a Principal")),
+    }
+    Ok(ElementValues { listed: vec![Principal::Everybody], inverted: false })
 }

@@ -38,7 +38,10 @@ fn nothing_unknown_is_accepted() {
         allow_with("Effect", json!("allow")),
         allow_with("NotPrincipal", json!({"AWS": "other"})),
         allow_with("Principal", json!({"Service": "s3.amazonaws.com"})),
-        allow_with("Principal", json!({"AWS": "arn:aws:iam::a:role/r"})),
+        allow_with("Principal", json!({"AWS": "arn:aws:iam::a:group/g"})),
+        allow_with("Principal", json!({"Federated": "sso.example"})),
+        allow_with("Action", json!("iam:*")),
+        allow_if("StringEquals jwt:sub a"),
         allow_with("Principal", json!({"AWS": "arn:aws:iam::a:user/*"})),
         allow_with("Action", json!("s3:GetObjects")),
         allow_with("NotAction", json!([])),
@@ -128,6 +131,11 @@ fn conditions_hold_as_in_iam() {
         (copy(), "StringLike s3:x-amz-copy-source /src/*", true),
         (copy(), "StringNotLike s3:x-amz-copy-source /src/*", false),
         (copy(), "StringLike s3:x-amz-copy-source /other/*", false),
+        (
+            put().header("x-amz-server-side-encryption-aws-kms-key-id", "alias/pay"),
+            "ArnEquals s3:x-amz-server-side-encryption-aws-kms-key-id arn:aws:kms::main:key/pay",
+            true,
+        ),
         (locked, "NumericEquals s3:object-lock-remaining-retention-days 2", true),
         (put().initiated_by(OTHER), "StringEquals s3:x-amz-acl private", true),
         (put().initiated_by("other:writer"), "StringEquals s3:x-amz-acl private", false),
@@ -209,6 +217,9 @@ fn inapplicable_statement_parses_but_fails_the_check() {
 fn deny_with_a_value_of_the_wrong_form_parses_but_fails_the_check() {
     for (condition, expected_error) in [
         ("StringEquals aws:username walt acme:walt", Some("aws:userid")),
+        ("StringEquals cairn:Protocol S3", Some("swift")),
+        ("StringEquals cairn:Protocol cli", Some("swift")),
+        ("StringEquals cairn:Protocol s3 native", None),
         ("StringLike aws:username acme:*", Some("aws:userid")),
         ("StringEquals aws:PrincipalArn acme:walt", Some("ACCOUNT:user/NAME")),
         ("StringEquals aws:userid arn:aws:iam::acme:user/walt", Some("ACCOUNT:NAME")),

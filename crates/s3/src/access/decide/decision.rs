@@ -1,0 +1,175 @@
+//! A decision with its reason, and the part of it that the caller's own policies make.
+
+use crate::{
+    Code, Result,
+    access::{
+        caller::{IdentityPolicy, S3Caller},
+        policy::{Policy, PolicyEvaluation, PolicyVerdict},
+        request::AnyRequest,
+    },
+};
+use std::{cell::OnceCell, fmt};
+
+/// Whether a request is allowed. `Display` gives the reason, which callers of other accounts must not see.
+#[derive(Debug, Clone, Copy)]
+pub struct Decision<'a>(pub(super) Outcome<'a>);
+
+pub type Outcome<'a> = Result<Allowance<'a>, Denial<'a>>;
+
+#[derive(Debug, Clone, Copy)]
+pub enum PolicySource<'a> {
+    Bucket,
+    Key,
+    Session,
+    Trust,
+    Identity(&'a IdentityPolicy),
+}
+
+#[derive(Debug, Clone, Copy)]
+pub enum Allowance<'a> {
+    Statement(PolicySource<'a>, usize),
+    /// Completes "allowed by".
+    Rule(&'static str),
+}
+
+#[derive(Debug, Clone, Copy)]
+pub enum Denial<'a> {
+    Statement(PolicySource<'a>, usize),
+    NoAllow(PolicySource<'a>),
+    Unreadable(PolicySource<'a>),
+    TooCostly(PolicySource<'a>),
+    /// A bucket policy grants another account access to the policy itself.
+    ForeignPolicy,
+    /// Completes "denied because".
+    Rule(&'static str),
+}
+
+impl Decision<'_> {
+    /// Whether the request is allowed.
+    pub fn is_allowed(&self) -> bool {
+        self.0.is_ok()
+    }
+
+    /// The response to the caller. Only users of the resource's account see the reason.
+    pub(super) fn into_result(self, request: AnyRequest<'_>) -> Result<()> {
+        match (self.0, request.signer()) {
+            (Ok(_), _) => Ok(()),
+            (Err(Denial::ForeignPolicy), _) => Err(Code::MethodNotAllowed
+                .because("Only users of the bucket's account can read or change its policy.")),
+            (_, Some(signer)) if signer.user.account().is_none() || request.is_same_account() => {
+                let (user, action) = (&signer.user, request.action());
+                let message = format!("Access Denied: {user} may not perform {action}: {self}.");
+                Err(Code::AccessDenied.because(message))
+            }
+            _ => Err(Code::AccessDenied.because("Access Denied")),
+        }
+    }
+}
+
+impl fmt::Display for Decision<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(if self.is_allowed() { "allowed " } else { "denied " })?;
+        match self.0 {
+            Ok(Allowance::Statement(policy, number)) | Err(Denial::Statement(policy, number)) => {
+                write!(f, "by statement {number} of {policy}")
+            }
+            Ok(Allowance::Rule(rule)) => write!(f, "by {rule}"),
+            Err(Denial::Rule(rule)) => write!(f, "because {rule}"),
+            Err(Denial::NoAllow(policy)) => write!(f, "because {policy} does not allow it"),
+            Err(Denial::Unreadable(policy)) => {
+                write!(f, "because {policy} cannot be read; replace that policy")
+            }
+            Err(Denial::TooCostly(policy)) => write!(
+                f,
+                "because evaluating the policies, up to {policy}, takes too many steps for a key or \
+                 header of this length; use fewer patterns with ? between two *"
+            ),
+            Err(Denial::ForeignPolicy) => {
+                f.write_str("because only the bucket's account can read or change its policy")
+            }
+        }
+    }
+}
+
+impl fmt::Display for PolicySource<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Bucket => f.write_str("the bucket policy"),
+            Self::Key => f.write_str("the policy of the access key"),
+            Self::Session => f.write_str("the session policy"),
+            Self::Trust => f.write_str("the trust policy"),
+            Self::Identity(IdentityPolicy { name, group: Some(group), .. }) => {
+                write!(f, "policy {name} (group {group})")
+            }
+            Self::Identity(policy) => write!(f, "policy {}", policy.name),
+        }
+    }
+}
+
+/// Evaluates the policies of one request, within one step budget. Costs nothing if there is no policy.
+pub struct Evaluator<'r> {
+    request: AnyRequest<'r>,
+    evaluation: OnceCell<PolicyEvaluation<'r>>,
+}
+
+/// A statement that allows the request.
+#[derive(Clone, Copy)]
+pub struct PolicyAllow<'a> {
+    /// How closely the statement's principal names the caller.
+    pub verdict: PolicyVerdict,
+    pub reason: Allowance<'a>,
+}
+
+impl<'r> Evaluator<'r> {
+    pub fn new(request: AnyRequest<'r>) -> Self {
+        Self { request, evaluation: OnceCell::new() }
+    }
+
+    /// The policy's Allow, if it has one and does not deny the request.
+    pub fn policy<'a>(
+        &self,
+        policy: &Policy,
+        source: PolicySource<'a>,
+    ) -> Result<Option<PolicyAllow<'a>>, Denial<'a>> {
+        let evaluation = self.evaluation.get_or_init(|| PolicyEvaluation::new(self.request));
+        match policy.evaluate(evaluation).ok_or(Denial::Unreadable(source))? {
+            // A Deny may have been missed.
+            _ if evaluation.steps.is_exhausted() => Err(Denial::TooCostly(source)),
+            (PolicyVerdict::Denies, number) => Err(Denial::Statement(source, number)),
+            (PolicyVerdict::NotApplicable, _) => Ok(None),
+            (verdict, number) => {
+                Ok(Some(PolicyAllow { verdict, reason: Allowance::Statement(source, number) }))
+            }
+        }
+    }
+
+    /// Evaluates the caller's own policies, and returns the first Allow of an identity policy. With `narrows`, the
+    /// policies of the key and the session must each allow the request; otherwise they must only not deny it.
+    pub fn caller<'a>(
+        &self,
+        caller: &'a S3Caller,
+        narrows: bool,
+    ) -> Result<Option<Allowance<'a>>, Denial<'a>> {
+        let Some(signer) = caller.signer() else { return Ok(None) };
+        if let Some(defect) = signer.defect {
+            return Err(Denial::Rule(defect));
+        }
+        let mut allowance = None;
+        for named in &signer.policies {
+            let allow = self.policy(&named.policy, PolicySource::Identity(named))?;
+            allowance = allowance.or(allow.map(|allow| allow.reason));
+        }
+        for (policy, source) in [
+            (&signer.key_policy, PolicySource::Key),
+            (&signer.session_policy, PolicySource::Session),
+        ] {
+            if let Some(policy) = policy
+                && self.policy(policy, source)?.is_none()
+                && narrows
+            {
+                return Err(Denial::NoAllow(source));
+            }
+        }
+        Ok(allowance)
+    }
+}

@@ -1,0 +1,96 @@
+//! The decision for the actions of IAM, STS and KMS.
+
+use super::decision::{Allowance, Decision, Denial, Evaluator, Outcome, PolicySource};
+use crate::{
+    Result,
+    access::{
+        policy::{PolicyVerdict, TrustPolicy},
+        request::{AnyRequest, AssumeRequest, ServiceRequest},
+    },
+};
+
+const UNSIGNED: Denial<'_> = Denial::Rule("the request is not signed");
+const CHAINED: Denial<'_> = Denial::Rule("a session cannot create another session");
+
+/// Decides whether the caller may do an action of IAM, STS or KMS. No base role includes these actions.
+///
+/// # Errors
+/// `AccessDenied`.
+pub fn decide_service(request: &ServiceRequest<'_>) -> Result<()> {
+    explain_service(request).into_result(AnyRequest::Service(request))
+}
+
+/// The decision of [`decide_service`], with its reason.
+pub fn explain_service<'a>(request: &ServiceRequest<'a>) -> Decision<'a> {
+    Decision(service_outcome(request))
+}
+
+fn service_outcome<'a>(request: &ServiceRequest<'a>) -> Outcome<'a> {
+    let ServiceRequest { action, granted, context, .. } = *request;
+    let is_iam = action.starts_with("iam:");
+    let changes_iam = is_iam && !action.starts_with("iam:Get") && !action.starts_with("iam:List");
+    match context.caller.signer() {
+        None if !action.starts_with("kms:") => return Err(UNSIGNED),
+        Some(signer) if signer.session.is_some() && action.starts_with("sts:") => {
+            return Err(CHAINED);
+        }
+        // These two could otherwise give themselves a key without their restrictions.
+        Some(signer) if changes_iam && signer.key_policy.is_some() => {
+            return Err(Denial::Rule("an access key with its own policy cannot change IAM"));
+        }
+        Some(signer)
+            if changes_iam && signer.session.is_some() && signer.role_session().is_none() =>
+        {
+            return Err(Denial::Rule("a user's temporary key cannot change IAM"));
+        }
+        _ => {}
+    }
+    let request = AnyRequest::Service(request);
+    let allowance = Evaluator::new(request).caller(context.caller, is_iam || !granted)?;
+    if granted {
+        Ok(Allowance::Rule("default: no policy denies it"))
+    } else if request.is_same_account() {
+        allowance.ok_or(Denial::Rule("no policy allows it, and no base role includes it"))
+    } else {
+        Err(Denial::Rule("the resource belongs to another account"))
+    }
+}
+
+/// Decides whether a user or a web identity may assume an IAM role.
+///
+/// The trust policy must allow it, and no policy may deny it. A user also needs an identity policy's Allow, unless the
+/// trust policy names the user, or names `*` and the user is in the role's account.
+///
+/// # Errors
+/// `AccessDenied`.
+pub fn decide_assume(request: &AssumeRequest<'_>) -> Result<()> {
+    explain_assume(request).into_result(AnyRequest::Assume(request))
+}
+
+/// The decision of [`decide_assume`], with its reason.
+pub fn explain_assume<'a>(request: &AssumeRequest<'a>) -> Decision<'a> {
+    Decision(assume_outcome(request))
+}
+
+fn assume_outcome<'a>(request: &AssumeRequest<'a>) -> Outcome<'a> {
+    let (caller, source) = (request.context.caller, PolicySource::Trust);
+    if caller.session().is_some() {
+        return Err(CHAINED);
+    }
+    if caller.is_anonymous() == request.web_identity.is_none() {
+        return Err(Denial::Rule("the request needs either a signature or a web identity token"));
+    }
+    let text = request.role.trust_policy.as_deref().ok_or(Denial::NoAllow(source))?;
+    let trust = TrustPolicy::parse(text).map_err(|_| Denial::Unreadable(source))?;
+    let request = AnyRequest::Assume(request);
+    let evaluator = Evaluator::new(request);
+    let own_allowance = evaluator.caller(caller, true)?;
+    let allow = evaluator.policy(&trust.0, source)?.ok_or(Denial::NoAllow(source))?;
+    match allow.verdict {
+        PolicyVerdict::AllowsCaller => Ok(allow.reason),
+        PolicyVerdict::AllowsEverybody if request.is_same_account() => Ok(allow.reason),
+        _ => own_allowance.ok_or(Denial::Rule(
+            "the trust policy does not name the caller, and no policy of the caller allows it",
+        )),
+    }
+}

@@ -1,0 +1,87 @@
+//! The elements `Action` and `NotAction`.
+
+use super::{
+    dialect::{PolicyDialect, PolicyKind},
+    json::malformed,
+    pattern::{self, StepBudget},
+};
+use crate::{
+    Result,
+    access::action::{self, ActionBits, KnownAction},
+};
+
+/// The services whose actions are evaluated.
+const SERVICES: [&str; 4] = ["s3", "iam", "sts", "kms"];
+
+/// An action's name, possibly with wildcards.
+#[derive(Debug, Clone)]
+pub struct ActionPattern {
+    text: String,
+    /// Lowercase, with encoded wildcards.
+    encoded: Vec<u8>,
+    /// The matching actions of S3.
+    pub bits: ActionBits,
+}
+
+impl ActionPattern {
+    pub fn parse(text: &str, dialect: &PolicyDialect) -> Result<Self> {
+        let encoded = pattern::encode_wildcards(&text.to_ascii_lowercase());
+        let mut parsed = Self { text: text.to_owned(), encoded, bits: 0 };
+        parsed.bits = parsed.known().fold(0, |bits, action| bits | action.bit);
+        let is_valid = match dialect.kind {
+            PolicyKind::Bucket => parsed.bits != 0,
+            PolicyKind::Identity => {
+                parsed.bits != 0 || parsed.service().is_some_and(|service| service != "s3")
+            }
+            PolicyKind::Trust => parsed.known().any(|action| action.name.starts_with("sts:")),
+        };
+        if !is_valid {
+            return Err(match dialect.kind {
+                PolicyKind::Trust => malformed(format!(
+                    "a trust policy has sts:AssumeRole or sts:AssumeRoleWithWebIdentity, not {text:?}"
+                )),
+                _ => parsed.unknown(),
+            });
+        }
+        if parsed.bits & !action::MINIO_BITS == 0 {
+            dialect.require_iam_level();
+        }
+        Ok(parsed)
+    }
+
+    fn unknown(&self) -> crate::Error {
+        malformed(format!("the action {:?} is unknown", self.text))
+    }
+
+    /// The part before the colon, in lowercase, if it is a plain name.
+    pub fn service(&self) -> Option<&str> {
+        let service = str::from_utf8(&self.encoded[..self.text.find(':')?]).ok()?;
+        let is_plain = service.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
+        (is_plain && !service.is_empty()).then_some(service)
+    }
+
+    /// Whether the action belongs to a service that does not exist here, like MinIO's `admin:`.
+    pub fn is_foreign(&self) -> bool {
+        self.service().is_some_and(|service| !SERVICES.contains(&service))
+    }
+
+    pub fn matches(&self, lowercase: &str, steps: &StepBudget) -> bool {
+        pattern::matches(&self.encoded, lowercase, steps)
+    }
+
+    /// The known actions that match.
+    pub fn known(&self) -> impl Iterator<Item = &'static KnownAction> {
+        let candidates = action::with_prefix(pattern::before_wildcards(&self.encoded));
+        candidates.filter(|action| self.matches(&action.lowercase, &StepBudget::default()))
+    }
+
+    /// Rejects an action that looks misspelt, in its name or in its service.
+    pub fn check_spelling(&self) -> Result<()> {
+        let is_misspelt = match self.text.split_once(':') {
+            Some((_, name)) if self.is_foreign() => action::known_action(&format!("s3:{name}"))
+                .is_some_and(|known| known.contains("Object") || known.contains("Bucket")),
+            _ => self.known().next().is_none(),
+        };
+        if is_misspelt { Err(self.unknown()) } else { Ok(()) }
+    }
+}
