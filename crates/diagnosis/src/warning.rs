@@ -1,4 +1,4 @@
-//! Weaknesses in a cluster's layout, and conditions of its redundancy goals.
+//! Weaknesses in a cluster's layout and access control, and conditions of its redundancy goals.
 
 use crate::{Health, PolicyHealth, Survey};
 use model::{Administrative, Failures, Method, PolicyName, Volume, VolumeId};
@@ -86,10 +86,19 @@ pub enum Warning {
         /// The recommended goal.
         failures: Failures,
     },
+    /// Bucket policies and public access blocks bind S3 alone, as before the cluster's upgrade.
+    PoliciesBindS3,
+    /// A metadata node cannot write or upload its audit log.
+    AuditLogFailing {
+        /// The node's address.
+        node: String,
+        /// The cause.
+        reason: String,
+    },
 }
 
 impl Warning {
-    /// The names of all kinds.
+    /// The names of the kinds that metrics report.
     pub const KINDS: &'static [&'static str] = &[
         "shared_disk",
         "host_needed",
@@ -98,6 +107,7 @@ impl Warning {
         "reencode_stuck",
         "cheaper_code",
         "stronger_goal",
+        "audit_log_failing",
     ];
 
     /// The name of its kind in JSON and in metrics.
@@ -110,6 +120,8 @@ impl Warning {
             Self::ReencodeStuck { .. } => "reencode_stuck",
             Self::CheaperCode { .. } => "cheaper_code",
             Self::StrongerGoal { .. } => "stronger_goal",
+            Self::PoliciesBindS3 => "policies_bind_s3",
+            Self::AuditLogFailing { .. } => "audit_log_failing",
         }
     }
 }

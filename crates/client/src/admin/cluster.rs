@@ -6,12 +6,12 @@ use crate::{
 };
 use boxed::boxed;
 use diagnosis::{
-    DiskStatus, NodeStatus, Problem, RepairStatus, ReplicaStatus, SearchStatus, WaitingStatus,
+    DiskStatus, NodeStatus, Problem, RepairStatus, ReplicaStatus, SearchStatus, Survey, WaitingStatus, Warning,
 };
 use futures::{StreamExt, stream};
 use model::{
     AccountName, Administrative, ClusterMap, ContainerName, Node, NodeId, ObjectName, PartitionId,
-    Policy, Version, Volume, VolumeId, level,
+    PoliciesBind, Policy, Version, Volume, VolumeId, level,
 };
 use proto::v1::{self, directory_client::DirectoryClient};
 use serde::Serialize;
@@ -105,7 +105,7 @@ impl Cluster {
     pub async fn status(&self) -> Result<Vec<NodeReport>, Error> {
         let nodes = self.metadata.map().await?.nodes.clone();
         let requests = nodes.into_iter().map(|node| async move {
-            NodeReport { status: self.fetch_node_status(&node).await, node }
+            NodeReport { status: self.fetch_node_status(&node).await.map(node_status), node }
         });
         let mut reports: Vec<NodeReport> =
             stream::iter(requests).buffered(MAX_CONCURRENT_NODES).collect().await;
@@ -116,11 +116,29 @@ impl Cluster {
         }
     }
 
+    /// The warnings about access control and audit logs, from the nodes that responded to this client's survey.
+    #[boxed]
+    pub async fn access_warnings(&self, survey: &Survey) -> Vec<Warning> {
+        let features = self.cached_features();
+        let can_switch = features.level >= level::IAM && features.policies_bind == PoliciesBind::S3;
+        let mut warnings = Vec::from_iter(can_switch.then_some(Warning::PoliciesBindS3));
+        for node in &survey.map.nodes {
+            if survey.nodes.iter().any(|status| status.id == node.id)
+                && let Ok(status) = self.fetch_node_status(node).await
+                && !status.audit_trouble.is_empty()
+            {
+                let (node, reason) = (node.address.clone(), status.audit_trouble);
+                warnings.push(Warning::AuditLogFailing { node, reason });
+            }
+        }
+        warnings
+    }
+
     pub(crate) fn status_deadline(&self) -> Instant {
         self.metadata.call_deadline().min(Instant::now() + STATUS_TIMEOUT)
     }
 
-    async fn fetch_node_status(&self, node: &Node) -> Result<NodeStatus, Error> {
+    async fn fetch_node_status(&self, node: &Node) -> Result<v1::NodeStatus, Error> {
         let send = |channel| async move {
             DirectoryClient::new(channel)
                 .max_decoding_message_size(MAX_MESSAGE_BYTES)
@@ -144,7 +162,7 @@ impl Cluster {
                 node.id, response.id, node.address
             )));
         }
-        Ok(node_status(response))
+        Ok(response)
     }
 
     /// Returns the objects that repair found unreadable: too few chunks remain, unless a volume that is down returns.

@@ -54,8 +54,13 @@ pub(super) enum HostLoss {
 impl SafetyReport {
     /// Evaluates a survey, which must include the status of the nodes.
     pub fn new(survey: &Survey) -> Self {
+        Self::with_warnings(survey, Vec::new())
+    }
+
+    /// Like [`Self::new`], with further warnings that do not follow from a survey.
+    pub fn with_warnings(survey: &Survey, further: Vec<Warning>) -> Self {
         let health = survey.health();
-        let warnings = survey.warnings(&health);
+        let warnings = [survey.warnings(&health), further].concat();
         let advice = health_advice(&health, &warnings, host_loss(survey, &health));
         Self { health, warnings, advice }
     }
@@ -79,6 +84,7 @@ impl SafetyReport {
                 Warning::SharedDisk { .. }
                     | Warning::CheaperCode { .. }
                     | Warning::StrongerGoal { .. }
+                    | Warning::PoliciesBindS3
             )
         };
         self.warnings.iter().filter(is_setup).any(|warning| warning.note() == *note)

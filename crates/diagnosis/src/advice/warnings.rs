@@ -53,6 +53,17 @@ impl Warning {
                     format!("if the hardware stays, run {}", set_command(policy, *failures)),
                 )
             }
+            Self::PoliciesBindS3 => note(
+                "access",
+                "bucket policies and public access blocks bind only S3, not Swift, the console or the command line"
+                    .to_owned(),
+                "run `cairn cluster set --policies-bind all`; with --plan, it only lists the affected buckets".to_owned(),
+            ),
+            Self::AuditLogFailing { node, reason } => note(
+                "audit",
+                format!("metadata node {node}: {reason}"),
+                "check the file and the bucket in the node's [audit] settings".to_owned(),
+            ),
             Self::StrongerGoal { policy, failures } => note(
                 "goal",
                 format!("on this hardware, {policy} objects could {}", goal_text(*failures)),

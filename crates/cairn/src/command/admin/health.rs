@@ -95,7 +95,7 @@ async fn check_tolerance(
         (!is_done).then(|| verdict(survey))
     };
     let survey = waiting::poll_survey(cluster, args.wait, output, pending_reason).await?;
-    let report = SafetyReport::new(&survey);
+    let report = SafetyReport::with_warnings(&survey, cluster.access_warnings(&survey).await);
     let value = HealthOutput { health: &report.health, warnings: &report.warnings };
     match &without {
         _ if args.lost => print_lost(cluster, &report.advice.verdict, true, output).await?,
