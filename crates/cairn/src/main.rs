@@ -12,6 +12,7 @@ mod config;
 mod credentials;
 mod daemon;
 mod failure;
+mod identity;
 #[cfg(test)]
 mod manual;
 mod output;

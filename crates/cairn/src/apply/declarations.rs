@@ -2,13 +2,19 @@
 //!
 //! An `origin` is the file and line, or the variable, that messages name.
 
-use crate::failure::usage;
+use crate::{failure::usage, identity::set_document};
 use model::{
-    AccessKeyId, AccountName, ContainerLock, ContainerName, DocumentKind, PolicyName, Role,
-    SecretKey, UserKey, UserName,
+    AccessKeyId, AccountName, ContainerLock, ContainerName, DocumentKind, Identity, IdentityName,
+    Limits, PolicyName, Role, SecretKey, UserKey, UserName,
 };
-use s3::{access::Policy, settings::S3BucketConfig};
-use std::{collections::BTreeMap, fmt::Display};
+use s3::{
+    access::{Policy, WebTrust},
+    settings::S3BucketConfig,
+};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Display,
+};
 
 /// Everything that a file or the variables declare.
 #[derive(Debug, Default)]
@@ -16,6 +22,7 @@ pub struct Declarations {
     pub accounts: Vec<DeclaredAccount>,
     pub buckets: Vec<DeclaredBucket>,
     pub users: Vec<DeclaredUser>,
+    pub identities: Vec<DeclaredIdentity>,
 }
 
 #[derive(Debug)]
@@ -74,6 +81,47 @@ pub struct DeclaredKey {
     pub replaces_older: bool,
 }
 
+/// A named policy, a group, an IAM role, or the rights of a [`DeclaredUser`].
+#[derive(Debug)]
+pub struct DeclaredIdentity {
+    pub origin: String,
+    pub name: IdentityName,
+    pub is_absent: bool,
+    pub fields: IdentityFields,
+    /// The short form that the trust policy was made from.
+    pub web_trust: Option<WebTrust>,
+}
+
+#[derive(Debug, Default, PartialEq)]
+pub struct IdentityFields {
+    pub document: Option<String>,
+    pub groups: Option<BTreeSet<String>>,
+    pub policies: Option<BTreeSet<String>>,
+    pub limits: Option<Limits>,
+    pub key_limits: BTreeMap<AccessKeyId, Limits>,
+    pub trust_policy: Option<String>,
+    pub base_role: Option<Role>,
+    pub max_session_seconds: Option<u32>,
+}
+
+impl DeclaredIdentity {
+    /// Sets the declared fields.
+    pub fn apply_to(&self, identity: &mut Identity, now_micros: u64) {
+        let fields = &self.fields;
+        if let Some(document) = &fields.document {
+            set_document(identity, document, now_micros);
+        }
+        identity.groups = fields.groups.as_ref().unwrap_or(&identity.groups).clone();
+        identity.policies = fields.policies.as_ref().unwrap_or(&identity.policies).clone();
+        identity.limits = fields.limits.unwrap_or(identity.limits);
+        identity.key_limits.extend(fields.key_limits.clone());
+        identity.key_limits.retain(|_, limits| !limits.is_empty());
+        identity.trust_policy = fields.trust_policy.clone().or(identity.trust_policy.take());
+        identity.base_role = fields.base_role.or(identity.base_role);
+        identity.max_session_seconds = fields.max_session_seconds.or(identity.max_session_seconds);
+    }
+}
+
 impl DeclaredBucket {
     /// A bucket without any declared setting.
     pub fn new(origin: String, account: AccountName, name: ContainerName) -> Self {
@@ -108,7 +156,10 @@ impl DeclaredBucket {
 
 impl Declarations {
     pub fn is_empty(&self) -> bool {
-        self.accounts.is_empty() && self.buckets.is_empty() && self.users.is_empty()
+        self.accounts.is_empty()
+            && self.buckets.is_empty()
+            && self.users.is_empty()
+            && self.identities.is_empty()
     }
 
     /// Adds the variables to a file's declarations. The file may hold the settings of a bucket in the variables.

@@ -2,17 +2,24 @@
 
 use super::{
     bucket_config,
-    declarations::{Declarations, DeclaredAccount, DeclaredBucket, DeclaredKey, DeclaredUser},
+    declarations::{
+        Declarations, DeclaredAccount, DeclaredBucket, DeclaredIdentity, DeclaredKey, DeclaredUser,
+        IdentityFields,
+    },
     fields::{SourceFile, TableReader, boolean, count, size, string},
+    identity_fields::{limits, names, small_count, web_trust},
     input::{self, Environment},
 };
 use crate::failure::usage;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use model::{
-    AccountName, ContainerLock, DefaultRetention, DocumentKind, Period, Role, SYSTEM_ACCOUNT, Tags,
-    UserName,
+    AccountName, ContainerLock, DefaultRetention, DocumentKind, IdentityKind, IdentityName, Period,
+    Role, SYSTEM_ACCOUNT, Tags, UserName, iam::BUILT_IN_POLICIES,
 };
-use s3::{access::Policy, settings};
+use s3::{
+    access::{Policy, TrustPolicy},
+    settings,
+};
 use std::path::Path;
 use toml::de::{DeTable, DeValue};
 
@@ -54,9 +61,7 @@ impl FileParser<'_> {
             for (name, bucket) in table.entries("bucket") {
                 all.buckets.extend(self.bucket(&account, name, bucket));
             }
-            for (name, user) in table.entries("user") {
-                all.users.extend(self.user(Some(&account), name, user));
-            }
+            self.identities(Some(&account), &mut table, &mut all);
             all.accounts.push(DeclaredAccount {
                 origin: table.origin(),
                 name: account,
@@ -65,11 +70,59 @@ impl FileParser<'_> {
             });
             table.finish();
         }
-        for (name, user) in root.entries("user") {
-            all.users.extend(self.user(None, name, user));
-        }
+        self.identities(None, &mut root, &mut all);
         root.finish();
         all
+    }
+
+    /// Reads the users, policies, groups and roles of an account, or those without one.
+    fn identities(
+        &self,
+        account: Option<&AccountName>,
+        table: &mut TableReader,
+        all: &mut Declarations,
+    ) {
+        for (name, user) in table.entries("user") {
+            all.users.extend(self.user(account, name, user, &mut all.identities));
+        }
+        for kind in [IdentityKind::Policy, IdentityKind::Group, IdentityKind::Role] {
+            for (name, entry) in table.entries(kind.as_str()) {
+                all.identities
+                    .push(self.identity(IdentityName::new(account.cloned(), kind, name), entry));
+            }
+        }
+    }
+
+    fn identity(&self, name: IdentityName, mut table: TableReader) -> DeclaredIdentity {
+        let (mut fields, mut trust) = (IdentityFields::default(), None);
+        let invalid = |error: s3::Error| anyhow!(error.message);
+        table.check(identity_name(&name));
+        if name.kind == IdentityKind::Policy {
+            let parse = |text: &str| {
+                Policy::check_identity(text).map(|()| text.to_owned()).map_err(invalid)
+            };
+            fields.document = table.get("file", |value| self.parse_file(value, parse));
+        } else {
+            fields.policies = table.get("policies", names);
+        }
+        if name.kind == IdentityKind::Role {
+            let account = name.account.as_ref();
+            let parse = |text: &str| {
+                TrustPolicy::check(text, account).map(|()| text.to_owned()).map_err(invalid)
+            };
+            fields.trust_policy = table
+                .get("trust", |value| {
+                    trust.insert(web_trust(value)?).policy(account).map_err(invalid)
+                })
+                .or(table.get("trust_file", |value| self.parse_file(value, parse)));
+            table.exclusive("trust", "trust_file");
+            fields.base_role = table.get("base_role", base_role);
+            fields.max_session_seconds = table.get("max_session_seconds", small_count);
+            fields.limits = table.get("limits", limits);
+        }
+        let (origin, is_absent) = (table.origin(), table.is_absent());
+        table.finish();
+        DeclaredIdentity { origin, name, is_absent, fields, web_trust: trust }
     }
 
     fn bucket(
@@ -129,8 +182,10 @@ impl FileParser<'_> {
         account: Option<&AccountName>,
         name: &str,
         mut table: TableReader,
+        identities: &mut Vec<DeclaredIdentity>,
     ) -> Option<DeclaredUser> {
         let name = table.check(UserName::new(account.cloned(), name))?;
+        let mut fields = IdentityFields::default();
         let user = DeclaredUser {
             origin: table.origin(),
             role: table.get("base_role", |value| role(&name, value)),
@@ -138,16 +193,34 @@ impl FileParser<'_> {
             keys: table
                 .entries("keys")
                 .into_iter()
-                .filter_map(|(id, key)| self.key(id, key))
+                .filter_map(|(id, key)| self.key(id, key, &mut fields))
                 .collect(),
             is_absent: table.is_absent(),
             name,
         };
+        fields.groups = table.get("groups", names);
+        fields.policies = table.get("policies", names);
+        fields.limits = table.get("limits", limits);
+        if fields != IdentityFields::default() {
+            let (origin, name) = (table.origin(), IdentityName::of_user(&user.name));
+            identities.push(DeclaredIdentity {
+                origin,
+                name,
+                is_absent: false,
+                fields,
+                web_trust: None,
+            });
+        }
         table.finish();
         Some(user)
     }
 
-    fn key(&self, id: &str, mut table: TableReader) -> Option<DeclaredKey> {
+    fn key(
+        &self,
+        id: &str,
+        mut table: TableReader,
+        user: &mut IdentityFields,
+    ) -> Option<DeclaredKey> {
         let key = DeclaredKey {
             origin: table.origin(),
             id: table.check(id.parse())?,
@@ -157,6 +230,7 @@ impl FileParser<'_> {
             is_absent: table.is_absent(),
             replaces_older: false,
         };
+        user.key_limits.extend(table.get("limits", limits).map(|limits| (key.id.clone(), limits)));
         table.finish();
         Some(key)
     }
@@ -192,9 +266,24 @@ fn account_name(name: &str) -> Result<AccountName> {
     Ok(name.parse()?)
 }
 
-fn role(user: &UserName, value: &DeValue) -> Result<Role> {
+fn identity_name(name: &IdentityName) -> Result<()> {
+    let is_built_in =
+        BUILT_IN_POLICIES.iter().any(|(built_in, _)| built_in.eq_ignore_ascii_case(&name.name));
+    ensure!(
+        !is_built_in || name.kind != IdentityKind::Policy,
+        "the policy {} is built in: choose another name",
+        name.name
+    );
+    Ok(name.check()?)
+}
+
+fn base_role(value: &DeValue) -> Result<Role> {
     let unknown = || format!("expected one of {}", Role::ALL.map(Role::as_str).join(", "));
-    let role: Role = string(value)?.parse().ok().with_context(unknown)?;
+    string(value)?.parse().ok().with_context(unknown)
+}
+
+fn role(user: &UserName, value: &DeValue) -> Result<Role> {
+    let role = base_role(value)?;
     let table = if role.is_of_account() { "account.ACCOUNT.user.NAME" } else { "user.NAME" };
     ensure!(user.check_role(role).is_ok(), "declare a user with the role {role} as [{table}]");
     Ok(role)

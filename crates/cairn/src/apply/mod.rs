@@ -1,4 +1,4 @@
-//! Brings accounts, users, access keys and buckets to a declared state.
+//! Brings accounts, users, access keys, identities and buckets to a declared state.
 //!
 //! `file` and `variables` read and validate [`Declarations`]. `observed` reads the store, `planner` is a pure function
 //! from both to steps, and `step` executes them. Nothing records progress or holds a lock: each step moves one setting
@@ -8,6 +8,9 @@ mod bucket_config;
 mod declarations;
 mod fields;
 mod file;
+mod identity_fields;
+#[cfg(test)]
+mod identity_tests;
 mod input;
 mod observed;
 mod planner;

@@ -7,9 +7,9 @@ use super::{
 use client::{Client, Error};
 use model::{
     AccessKey, AccessKeyId, AccountName, Claim, Container, ContainerName, DocumentKind, ErrorKind,
-    PolicyName, Properties, Role, UserName,
+    Identity, IdentityKind, IdentityName, PolicyName, Properties, Role, UserName, level,
 };
-use s3::access::{Policy, Principal};
+use s3::access::{Policy, Principal, arn};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The store's state. It takes many reads, so it is not a snapshot.
@@ -18,6 +18,10 @@ pub struct ObservedState {
     pub storage_policies: Vec<PolicyName>,
     /// Read only if lifecycle transitions are declared.
     pub feature_level: u32,
+    /// Whether the cluster has the feature level of IAM.
+    pub has_iam: bool,
+    /// All identities of the accounts that have declared identities, or principals in a declared bucket policy.
+    pub identities: BTreeMap<IdentityName, Identity>,
     /// The existing accounts among those that are declared, or are principals of a declared policy.
     pub accounts: BTreeMap<AccountName, Properties>,
     pub buckets: BTreeMap<ContainerName, ObservedBucket>,
@@ -48,6 +52,7 @@ impl ObservedState {
             storage_policies: map.policies.iter().map(|policy| policy.name.clone()).collect(),
             users: users.into_iter().map(|user| (user.name, user.role)).collect(),
             keys: keys.into_iter().map(|key| (key.id.clone(), key)).collect(),
+            has_iam: client.cluster().features().await?.level >= level::IAM,
             ..Self::default()
         };
         let has_transitions = |bucket: &DeclaredBucket| {
@@ -59,6 +64,9 @@ impl ObservedState {
         };
         if declarations.buckets.iter().any(has_transitions) {
             state.feature_level = gateway::query_level(client).await?;
+        }
+        if state.has_iam {
+            state.read_identities(client, declarations).await?;
         }
         state.compare_secrets(client, declarations).await?;
         let mut accounts: BTreeSet<_> =
@@ -76,6 +84,39 @@ impl ObservedState {
             state.accounts.extend(account.map(|account| (account.name, account.properties)));
         }
         Ok(state)
+    }
+
+    async fn read_identities(
+        &mut self,
+        client: &Client,
+        declarations: &Declarations,
+    ) -> Result<(), Error> {
+        let policies = declarations.buckets.iter().filter_map(DeclaredBucket::policy);
+        let named: BTreeSet<_> = policies
+            .flat_map(Policy::principals)
+            .filter_map(|principal| match principal {
+                Principal::Account(account) => Some(Some(account)),
+                Principal::User(user) => Some(user.account()),
+                Principal::Role { account, .. } => Some(account.as_ref()),
+                Principal::Everybody | Principal::Provider { .. } => None,
+            })
+            .chain(declarations.identities.iter().map(|identity| identity.name.account.as_ref()))
+            .map(|account| account.map_or("", AccountName::as_str))
+            .collect();
+        if named.is_empty() {
+            return Ok(());
+        }
+        let iam = client.iam();
+        for account in iam.accounts().await?.iter().map(Some).chain([None]) {
+            if named.iter().any(|text| arn::is_account(text, account)) {
+                for kind in IdentityKind::ALL {
+                    let listed = iam.list(account, kind).await?.into_iter();
+                    self.identities
+                        .extend(listed.map(|identity| (identity.name.clone(), identity)));
+                }
+            }
+        }
+        Ok(())
     }
 
     async fn compare_secrets(

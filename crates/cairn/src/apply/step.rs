@@ -1,12 +1,16 @@
 //! The steps of a plan, and their execution.
 
-use super::declarations::DeclaredBucket;
-use crate::output::printable;
+use super::declarations::{DeclaredBucket, DeclaredIdentity};
+use crate::{
+    identity::{now_micros, register_provider},
+    output::printable,
+};
 use client::{Client, Error};
 use model::{
     AccessKeyId, AccountName, Claim, ContainerLock, DocumentKind, ErrorKind, PolicyName, Role,
     SecretKey, Subject, UserKey, UserName, Versioning,
 };
+use s3::access::WebTrust;
 use serde::Serialize;
 use std::fmt;
 
@@ -14,7 +18,7 @@ use std::fmt;
 #[derive(Debug, Serialize)]
 pub struct Step<'a> {
     action: StepAction,
-    /// `account`, `bucket`, `user` or `key`.
+    /// `account`, `bucket`, `user`, `key`, `policy`, `group`, `role` or `provider`.
     kind: &'static str,
     name: String,
     detail: String,
@@ -28,7 +32,7 @@ pub struct Step<'a> {
 
 #[derive(Debug, Clone, Copy, Serialize)]
 #[serde(rename_all = "lowercase")]
-enum StepAction {
+pub enum StepAction {
     Create,
     Update,
     Delete,
@@ -40,6 +44,9 @@ pub enum Operation<'a> {
     Bucket(&'a DeclaredBucket, BucketChange),
     User(&'a UserName, UserChange<'a>),
     Key(&'a UserName, AccessKeyId, KeyChange<'a>),
+    Identity(&'a DeclaredIdentity, StepAction),
+    /// Makes an account accept an issuer and an audience.
+    Provider(Option<&'a AccountName>, &'a WebTrust, StepAction),
 }
 
 #[derive(Debug)]
@@ -83,12 +90,14 @@ pub enum KeyChange<'a> {
 
 impl<'a> Step<'a> {
     pub(super) fn new(origin: &'a str, operation: Operation<'a>, detail: String) -> Self {
-        use Operation::{Account, Bucket, Key, User};
+        use Operation::{Account, Bucket, Identity, Key, Provider, User};
         let (kind, name) = match &operation {
             Account(name, _) => ("account", name.to_string()),
             Bucket(bucket, _) => ("bucket", bucket.path()),
             User(name, _) => ("user", name.to_string()),
             Key(_, id, _) => ("key", id.to_string()),
+            Identity(declared, _) => (declared.name.kind.as_str(), declared.name.to_string()),
+            Provider(account, trust, _) => ("provider", trust.provider_name(*account).to_string()),
         };
         let action = match &operation {
             Account(_, AccountChange::Create)
@@ -96,6 +105,7 @@ impl<'a> Step<'a> {
             | User(_, UserChange::Create(..))
             | Key(.., KeyChange::Create(..)) => StepAction::Create,
             User(_, UserChange::Delete) | Key(.., KeyChange::Delete) => StepAction::Delete,
+            Identity(_, action) | Provider(.., action) => *action,
             _ => StepAction::Update,
         };
         Self { action, kind, name, detail, origin, needs_confirmation: false, operation }
@@ -135,6 +145,21 @@ impl Operation<'_> {
                 AccountChange::Limit(key, None) => client.update_account(name).remove(key).await,
             },
             Self::Bucket(bucket, change) => return change.execute(client, bucket).await,
+            Self::Provider(account, trust, _) => register_provider(client, trust, *account).await,
+            Self::Identity(declared, action) => {
+                let (iam, name, now) = (client.iam(), &declared.name, now_micros(client));
+                let change = |identity: &mut model::Identity| declared.apply_to(identity, now);
+                match action {
+                    StepAction::Create => {
+                        let mut identity = model::Identity::new(name.clone());
+                        change(&mut identity);
+                        iam.put(&identity).await.map(drop)
+                    }
+                    // Any failure ends the run: a later step would give a key to a user without its Denies.
+                    StepAction::Update => return iam.update(name, &change).await.map(|_| true),
+                    StepAction::Delete => iam.delete(name, None).await,
+                }
+            }
             Self::User(name, change) => match *change {
                 UserChange::Create(role, password) => {
                     let random = UserKey::generate(rand::random());

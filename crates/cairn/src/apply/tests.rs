@@ -24,11 +24,14 @@ fn variables(pairs: &[(&str, &str)]) -> anyhow::Result<Declarations> {
     read_variables(&environment(pairs))
 }
 
-fn parse(text: &str) -> anyhow::Result<Declarations> {
+pub(super) fn parse(text: &str) -> anyhow::Result<Declarations> {
     let directory = tempfile::tempdir().unwrap();
     let policy = r#"{"Statement": {"Effect": "Deny", "Action": "s3:*", "Resource": "arn:aws:s3:::logs/*",
         "Principal": {"AWS": "arn:aws:iam::default:user/bob"}}}"#;
     fs::write(directory.path().join("bob.json"), policy).unwrap();
+    fs::write(directory.path().join("role.json"), policy.replace("user/bob", "role/r")).unwrap();
+    let read = r#"{"Statement": {"Effect": "Allow", "Action": "s3:Get*", "Resource": "*"}}"#;
+    fs::write(directory.path().join("read.json"), read).unwrap();
     let path = directory.path().join("store.toml");
     fs::write(&path, text).unwrap();
     read_file(&path, &environment(&[("SECRET", SECRET), ("EMPTY", "")]))
@@ -43,13 +46,13 @@ fn user(fields: &str) -> anyhow::Result<Declarations> {
 }
 
 #[track_caller]
-fn assert_rejected<T: std::fmt::Debug>(result: anyhow::Result<T>, expected: &str) {
+pub(super) fn assert_rejected<T: std::fmt::Debug>(result: anyhow::Result<T>, expected: &str) {
     let message = format!("{:#}", result.unwrap_err());
     assert!(message.contains(expected) && !message.contains(SECRET), "{expected:?} in {message}");
 }
 
 /// A store with an operator, the user of the variables with three keys, and the bucket `logs`.
-fn store(edit: impl FnOnce(&mut Container)) -> ObservedState {
+pub(super) fn store(edit: impl FnOnce(&mut Container)) -> ObservedState {
     let (account, name) = ("default".parse().unwrap(), "logs".parse().unwrap());
     let mut container = Container {
         id: ContainerId::of(&account, &name),
@@ -107,7 +110,7 @@ fn plan_with(
         .collect())
 }
 
-fn plan(
+pub(super) fn plan(
     declarations: anyhow::Result<Declarations>,
     state: &ObservedState,
 ) -> anyhow::Result<Vec<String>> {

@@ -13,7 +13,7 @@ use model::{
     Container, ContainerLock, DefaultRetention, DocumentKind, Frozen, Period, Quota, Versioning,
 };
 use s3::{
-    access::{Policy, Principal},
+    access::Policy,
     settings::{BucketSettings, PublicAccess, S3BucketConfig},
 };
 
@@ -225,24 +225,6 @@ impl<'a> Planner<'a, '_> {
             self.add_guarded(bucket, container, change, &detail);
         } else {
             self.add(bucket, change, &detail);
-        }
-        Ok(())
-    }
-
-    /// Rejects a principal that will not exist once the plan is executed.
-    fn check_principals(&self, policy: &Policy) -> Result<()> {
-        let users = self.resulting_users();
-        for principal in policy.principals() {
-            let exists = match principal {
-                Principal::Everybody => true,
-                Principal::User(name) => users.contains_key(name),
-                Principal::Account(name) => {
-                    self.state.accounts.contains_key(name)
-                        || self.declarations.accounts.iter().any(|account| account.name == *name)
-                        || users.keys().any(|user| user.account() == Some(name))
-                }
-            };
-            ensure!(exists, "{}", principal.not_found_error().message);
         }
         Ok(())
     }

@@ -1,9 +1,10 @@
 //! Computes the steps from the observed state to the declared one, without I/O.
 //!
-//! Accounts come first, then buckets, then users with their keys. So a new key finds its buckets complete, with their
-//! restrictions.
+//! The order is accounts, buckets, policies, groups, roles, and users with their keys. So a new key finds its buckets
+//! and its user complete, with their restrictions. Roles, groups and policies are deleted once nothing refers to them.
 
 mod buckets;
+mod identities;
 mod users;
 
 use super::{
@@ -12,7 +13,8 @@ use super::{
     step::{AccountChange, Operation, Step, UserChange},
 };
 use diagnosis::words;
-use model::{ContainerName, Properties, Quota};
+use model::{ContainerName, Identity, IdentityKind, IdentityName, Properties, Quota};
+use std::collections::BTreeMap;
 
 /// The inputs of a plan besides the declarations and the state.
 #[derive(Default)]
@@ -27,6 +29,7 @@ struct Planner<'a, 's> {
     declarations: &'a Declarations,
     state: &'s ObservedState,
     options: &'s PlanOptions,
+    resulting_identities: BTreeMap<IdentityName, Identity>,
     steps: Vec<Step<'a>>,
 }
 
@@ -36,7 +39,19 @@ pub fn plan<'a>(
     state: &ObservedState,
     options: &PlanOptions,
 ) -> anyhow::Result<Vec<Step<'a>>> {
-    let mut planner = Planner { declarations, state, options, steps: Vec::new() };
+    use IdentityKind::{Group, Policy, Role};
+    let resulting_identities = state.identities.clone();
+    let mut planner =
+        Planner { declarations, state, options, resulting_identities, steps: Vec::new() };
+    planner.resolve_identities();
+    let identities = |kinds: [IdentityKind; 3], is_absent: bool| {
+        kinds.into_iter().flat_map(move |kind| {
+            let all = declarations.identities.iter();
+            all.filter(move |declared| {
+                (declared.name.kind, declared.is_absent) == (kind, is_absent)
+            })
+        })
+    };
     let (mut problems, missing) = (Problems::default(), ObservedBucket::default());
     for account in &declarations.accounts {
         planner.account(account);
@@ -45,16 +60,27 @@ pub fn plan<'a>(
         let observed = state.buckets.get(&bucket.name).unwrap_or(&missing);
         problems.check(&bucket.origin, planner.bucket(bucket, observed));
     }
+    for declared in identities([Policy, Group, Role], false) {
+        problems.check(&declared.origin, planner.identity(declared));
+    }
     for user in &declarations.users {
         problems.check(&user.origin, planner.user(user));
         for key in &user.keys {
             problems.check(&key.origin, planner.key(&user.name, key));
         }
     }
+    for declared in identities([Role, Group, Policy], true) {
+        problems.check(&declared.origin, planner.identity(declared));
+    }
     // Changing an operator may end this run's own session, so those steps come last.
     planner.steps.sort_by_key(|step| match step.operation {
         Operation::User(name, UserChange::Update(..)) if name.account().is_none() => 1,
         Operation::User(name, UserChange::Delete) if name.account().is_none() => 2,
+        Operation::Identity(declared, _)
+            if declared.is_absent && declared.name.account.is_none() =>
+        {
+            3
+        }
         _ => 0,
     });
     problems.into_result().map(|()| planner.steps)

@@ -6,12 +6,37 @@ use crate::apply::{
     step::{KeyChange, Operation, Step, UserChange},
 };
 use anyhow::{Context, Result, bail, ensure};
-use model::{Role, UserName};
+use model::{IdentityName, Role, UserKey, UserName};
+use s3::access::Policy;
 use std::collections::BTreeMap;
 
 impl<'a> Planner<'a, '_> {
+    /// Plans a user and its rights. A higher base role or a first password comes after the policies that restrict it.
     pub(super) fn user(&mut self, user: &'a DeclaredUser) -> Result<()> {
-        let (name, password) = (&user.name, user.password.as_ref());
+        let (name, password) = (IdentityName::of_user(&user.name), user.password.as_ref());
+        let Some(rights) = self.declarations.identities.iter().find(|rights| rights.name == name)
+        else {
+            return self.user_record(user, password);
+        };
+        match (self.state.users.get(&user.name), user.role) {
+            (Some(current), Some(role)) if role.reach() > current.reach() => {
+                self.identity(rights)?;
+                self.user_record(user, password)
+            }
+            (current, _) => {
+                self.user_record(user, current.and(password))?;
+                self.identity(rights)?;
+                if current.is_none() && password.is_some() {
+                    let update = Operation::User(&user.name, UserChange::Update(None, password));
+                    self.steps.push(Step::new(&user.origin, update, "new password".to_owned()));
+                }
+                Ok(())
+            }
+        }
+    }
+
+    fn user_record(&mut self, user: &'a DeclaredUser, password: Option<&'a UserKey>) -> Result<()> {
+        let name = &user.name;
         let current = self.state.users.get(name).copied();
         if current == Some(Role::Operator) {
             let remains = self.resulting_users().into_values().any(|role| role == Role::Operator);
@@ -59,6 +84,11 @@ impl<'a> Planner<'a, '_> {
         let (id, current) = (&key.id, self.state.keys.get(&key.id));
         if let Some(other) = current.filter(|current| current.user != *user) {
             bail!("the access key {id} belongs to the user {}, not to {user}", other.user);
+        }
+        if let Some(Some(text)) = &key.policy
+            && Policy::parse_for_key(text).is_ok_and(|policy| policy.needs_iam_level())
+        {
+            self.require_iam_level("the key's policy")?;
         }
         if key.replaces_older {
             let created = current.map_or(u64::MAX, |current| current.created);
