@@ -14,6 +14,9 @@ use std::{
 /// The longest line that is read: a byte order mark, a key and the line's end, in UTF-16.
 const MAX_LINE_BYTES: u64 = 2 * (UserKey::MAX_BYTES as u64 + 3);
 
+/// A key with fewer characters gets a warning.
+const ADVISED_CHARACTERS: usize = 8;
+
 /// Returns the key that the user supplied, if any.
 pub async fn read(
     args: UserKeyArgs,
@@ -28,7 +31,13 @@ pub async fn read(
         UserKeyArgs { ask_key: true, .. } => prompt_twice(user).await?,
         _ => return Ok(None),
     };
-    Ok(Some(text.parse()?))
+    let key = text.parse()?;
+    if text.chars().count() < ADVISED_CHARACTERS {
+        output.note(&format!(
+            "warning: a key of fewer than {ADVISED_CHARACTERS} characters is easy to guess"
+        ));
+    }
+    Ok(Some(key))
 }
 
 /// The first line of a file, or of standard input for `-`.
