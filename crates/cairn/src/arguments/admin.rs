@@ -64,6 +64,29 @@ Example: cairn cluster upgrade")]
         #[arg(long, value_name = "NODE")]
         without: Vec<u64>,
     },
+    /// Choose the APIs that bucket policies and public access blocks bind
+    #[command(after_help = "\
+A new cluster has `all`. An upgraded cluster keeps `s3`, so Swift, the console, the command line and
+the libraries ignore these settings until you switch. The command first lists the affected buckets.
+
+Examples:
+  cairn cluster set --policies-bind all --plan
+  cairn cluster set --policies-bind all")]
+    Set(ClusterSettings),
+}
+
+/// `cairn cluster set`.
+#[derive(Debug, Args)]
+pub struct ClusterSettings {
+    /// `all` for every API, or `s3` for S3 alone
+    #[arg(long, value_name = "APIS")]
+    pub policies_bind: model::PoliciesBind,
+    /// List the affected buckets, and change nothing
+    #[arg(long)]
+    pub plan: bool,
+    /// Do not ask for confirmation
+    #[arg(long, short)]
+    pub yes: bool,
 }
 
 /// `cairn volume`.

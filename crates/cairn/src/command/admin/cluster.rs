@@ -1,6 +1,6 @@
 //! `cairn cluster`.
 
-use super::health;
+use super::{health, policies_bind};
 use crate::{
     arguments::{ClusterAction, ClusterCommand},
     command::common::{jobs::JobTotals, session},
@@ -109,6 +109,11 @@ pub async fn run(command: ClusterCommand, output: Output) -> anyhow::Result<Exit
     let (check, wait) = match command.action {
         ClusterAction::Status { check, wait } => (check, wait),
         ClusterAction::Health(args) => return health::run(&command.access, &args, output).await,
+        ClusterAction::Set(args) => {
+            policies_bind::run(&session::open(&command.access, output).await?, args, output)
+                .await?;
+            return Ok(Exit::Ok);
+        }
         ClusterAction::Lost => {
             let client = session::open(&command.access, output).await?;
             health::lost(&client.cluster(), output).await?;

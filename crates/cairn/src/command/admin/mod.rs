@@ -7,6 +7,7 @@ pub mod host;
 pub mod join;
 pub mod member;
 pub mod moves;
+mod policies_bind;
 pub mod policy;
 mod rebuild;
 pub mod redundancy;
