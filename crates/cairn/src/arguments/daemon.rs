@@ -1,8 +1,8 @@
 //! The command lines of the daemons: which groups of flags each accepts. `config` declares the flags.
 
 use crate::config::{
-    ChunkFlags, ClusterFlags, GatewayFlags, HttpFlags, LimitsFlags, MetaFlags, MetadataFlags,
-    S3Flags, ServerFlags, TransferFlags,
+    AuditFlags, ChunkFlags, ClusterFlags, GatewayFlags, HttpFlags, LimitsFlags, MetaFlags,
+    MetadataFlags, S3Flags, ServerFlags, TransferFlags,
 };
 use clap::Args;
 use std::path::PathBuf;
@@ -43,6 +43,8 @@ pub struct ServerArgs {
     pub s3: S3Flags,
     #[command(flatten)]
     pub metadata: MetadataFlags,
+    #[command(flatten)]
+    pub audit: AuditFlags,
 }
 
 /// `cairn gateway`.
@@ -66,6 +68,8 @@ pub struct GatewayArgs {
     pub http: HttpFlags,
     #[command(flatten)]
     pub s3: S3Flags,
+    #[command(flatten)]
+    pub audit: AuditFlags,
 }
 
 /// `cairn meta`.
@@ -84,6 +88,8 @@ pub struct MetaArgs {
     pub common: CommonArgs,
     #[command(flatten)]
     pub metadata: MetadataFlags,
+    #[command(flatten)]
+    pub audit: AuditFlags,
 }
 
 /// `cairn chunk`.
