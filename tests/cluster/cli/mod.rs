@@ -3,6 +3,7 @@
 mod commands;
 mod directories;
 mod errors;
+mod iam;
 mod json_output;
 mod redundancy;
 mod user_input;

@@ -8,7 +8,7 @@ const MIN_WRAPPED_LINE_LEN: usize = 80;
 pub(super) const GROUPS: [(&str, &[&str]); 6] = [
     ("Run", &["server", "meta", "chunk", "gateway", "ready"]),
     ("Data", &["container", "object", "account", "policy"]),
-    ("Access", &["user", "key", "apply", "console", "secret"]),
+    ("Access", &["user", "key", "iam", "kms", "apply", "console", "secret"]),
     (
         "Operate",
         &[

@@ -6,7 +6,9 @@ mod bare_numbers;
 mod daemon;
 mod data;
 mod help;
+mod iam;
 mod key;
+mod kms;
 mod lock;
 mod maintenance;
 mod members;
@@ -18,8 +20,8 @@ mod transfer;
 mod user;
 
 pub use admin::{
-    ClusterAction, ClusterCommand, PolicyAction, PolicyCommand, SecretAction, SecretCommand,
-    SecretFile, VolumeAction, VolumeCommand,
+    ClusterAction, ClusterCommand, ClusterSettings, PolicyAction, PolicyCommand, SecretAction,
+    SecretCommand, SecretFile, VolumeAction, VolumeCommand,
 };
 pub use apply::ApplyCommand;
 pub use bare_numbers::notes as bare_number_notes;
@@ -30,7 +32,12 @@ pub use data::{
     UnsetPropertiesArgs,
 };
 pub use help::with_help_layout;
+pub use iam::{
+    AccountFilter, AttachmentArgs, CheckArgs, GroupAction, IamAction, IamCommand, IdentityArg,
+    LimitArgs, NamedPolicyAction, PrincipalArgs, RoleAction, RoleArgs, UserRightsAction,
+};
 pub use key::{KeyAction, KeyChange, KeyCommand, NewKey};
+pub use kms::*;
 pub use lock::{ContainerLockArgs, LockArgs, RetentionMode, UnlockArgs, VersionLockArgs};
 pub use maintenance::{
     GarbageAction, GarbageCommand, HealthArgs, HostAction, HostCommand, MoveArgs, RebalanceCommand,
@@ -161,6 +168,10 @@ pub enum Command {
     User(UserCommand),
     /// Manage S3 access keys
     Key(KeyCommand),
+    /// Manage access policies, groups, IAM roles and limits
+    Iam(IamCommand),
+    /// Manage the keys for SSE-KMS
+    Kms(KmsCommand),
     /// Create and update accounts, users, keys and buckets from a file
     Apply(ApplyCommand),
     /// Create or rotate the cluster secret

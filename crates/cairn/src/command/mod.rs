@@ -8,6 +8,7 @@ mod apply;
 mod auth;
 mod common;
 mod data;
+mod kms;
 mod manual;
 mod ready;
 mod recovery;
@@ -18,7 +19,7 @@ use crate::{
     output::{self, Output},
 };
 use admin::{cluster, garbage, host, join, member, moves, policy, redundancy, volume, worker};
-use auth::{console, key, secret, user};
+use auth::{console, iam, key, secret, user};
 use clap::CommandFactory;
 use data::{account, container, object};
 use recovery::{backup, rescue};
@@ -35,6 +36,8 @@ pub async fn run(command: Command, output: Output) -> anyhow::Result<Exit> {
         Command::Host(command) => return host::run(command, output).await,
         Command::Rebalance(command) => return moves::rebalance(command, output).await,
         Command::Worker(command) => return worker::run(command, output).await,
+        Command::Iam(command) => return Box::pin(iam::run(command, output)).await,
+        Command::Kms(command) => kms::run(command, output).await?,
         Command::Ready(command) => ready::run(command, output).await?,
         Command::Apply(command) => Box::pin(apply::run(command, output)).await?,
         Command::Console(command) => console::run(command, output).await?,

@@ -9,6 +9,7 @@ use crate::{
     output::{Output, Table, printable, time},
 };
 use client::{AccessKeyId, AccessKeyInfo, Client, Credentials, SecretKey, UserName};
+use model::level;
 use serde::Serialize;
 use std::{
     fs::File,
@@ -16,8 +17,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Maximum bytes read from a policy file. The parser's own limit is lower.
-const MAX_FILE_BYTES: u64 = 1 << 20;
+/// Maximum bytes read from a file, which may be an export of many policies.
+const MAX_FILE_BYTES: u64 = 16 << 20;
 
 /// An access key, for `--json`.
 #[derive(Serialize)]
@@ -58,7 +59,7 @@ pub async fn run(command: KeyCommand, output: Output) -> anyhow::Result<()> {
         }
         KeyAction::Set(KeyChange { access_key, disable, enable, policy, no_policy }) => {
             let enabled = (enable || disable).then_some(enable);
-            let policy = read_policy(policy).await?;
+            let policy = read_policy(&client, policy).await?;
             let policy = (no_policy || policy.is_some()).then_some(policy);
             client.access_keys().update(&access_key, enabled, policy).await?;
             report("changed", &access_key, output)?;
@@ -74,7 +75,7 @@ pub async fn run(command: KeyCommand, output: Output) -> anyhow::Result<()> {
 async fn create(client: &Client, args: NewKey, output: Output) -> anyhow::Result<()> {
     let user = user::parse_user_name(&args.selector)?;
     let (id, secret) = key_pair(&args, output).await?;
-    let policy = read_policy(args.policy).await?;
+    let policy = read_policy(client, args.policy).await?;
     if let Some(file) = &args.save {
         check_owner(file, &user)?;
     }
@@ -116,9 +117,8 @@ fn check_owner(file: &Path, user: &UserName) -> anyhow::Result<()> {
     }
 }
 
-/// Reads the access key's S3 policy from a file, and validates it with the parser that gateways use.
-async fn read_policy(file: Option<PathBuf>) -> anyhow::Result<Option<String>> {
-    let Some(file) = file else { return Ok(None) };
+/// Reads a file with policies, or standard input for `-`.
+pub async fn read_policy_file(file: PathBuf) -> anyhow::Result<String> {
     let name = file.display().to_string();
     let read = tokio::task::spawn_blocking(move || {
         let mut bytes = Vec::new();
@@ -128,10 +128,22 @@ async fn read_policy(file: Option<PathBuf>) -> anyhow::Result<Option<String>> {
         };
         model::text::decode(&bytes)
     });
-    let text = read.await?.map_err(|error| usage!("cannot read the policy {name}: {error}"))?;
+    read.await?.map_err(|error| usage!("cannot read the policy {name}: {error}"))
+}
+
+/// Reads the access key's S3 policy from a file, and validates it with the parser that gateways use.
+async fn read_policy(client: &Client, file: Option<PathBuf>) -> anyhow::Result<Option<String>> {
+    let Some(file) = file else { return Ok(None) };
+    let text = read_policy_file(file).await?;
     let policy = s3::access::Policy::parse_for_key(&text)
         .and_then(|policy| policy.check_for_key().map(|()| policy))
         .map_err(|error| usage!("invalid policy: {}", error.message))?;
+    if policy.needs_iam_level() && client.cluster().features().await?.level < level::IAM {
+        return Err(usage!(
+            "the policy needs feature level {}: upgrade all nodes, then run `cairn cluster upgrade`",
+            level::IAM
+        ));
+    }
     Ok(Some(policy.text().to_owned()))
 }
 

@@ -1,6 +1,7 @@
-//! The commands that manage access: users, access keys, the cluster's secret and console logins.
+//! The commands that manage access: users, access keys, IAM, the cluster's secret and console logins.
 
 pub mod console;
+pub mod iam;
 pub mod key;
 pub mod secret;
 pub mod user;

@@ -1,0 +1,188 @@
+//! `cairn iam check`: the servers' decision, made from the same records.
+
+use super::lookup;
+use crate::{
+    arguments::CheckArgs,
+    failure::{Exit, usage},
+    identity::now_micros,
+    output::Output,
+};
+use anyhow::Result;
+use client::{Client, Error};
+use model::{
+    AccountName, Container, ContainerName, IdentityKind, IdentityName, ObjectName, Principal,
+    Protocol, Session,
+};
+use s3::{
+    access::{
+        self, AccessRequest, AssumeRequest, ConditionContext, Decision, Keys, ObjectFacts,
+        S3Caller, ServiceRequest, arn,
+    },
+    settings::BucketSettings,
+};
+use serde::Serialize;
+
+/// The `RoleSessionName` that conditions see.
+const SESSION_NAME: &str = "check";
+
+#[derive(Serialize)]
+struct CheckResult {
+    allowed: bool,
+    reason: String,
+}
+
+impl From<Decision<'_>> for CheckResult {
+    fn from(decision: Decision<'_>) -> Self {
+        Self { allowed: decision.is_allowed(), reason: decision.to_string() }
+    }
+}
+
+pub async fn run(client: &Client, args: CheckArgs, output: Output) -> Result<Exit> {
+    let action = access::known_action(&args.action)
+        .ok_or_else(|| usage!("unknown action {:?}; write one like s3:GetObject", args.action))?;
+    let name = lookup::principal_name(&args.principal)?;
+    let principal = client.iam().resolve(&name).await?.ok_or_else(|| lookup::not_found(&name))?;
+    let key = match &args.key {
+        Some(id) => Some(lookup::access_key(client, &name, id).await?),
+        None => None,
+    };
+    let session = args.principal.role.then(|| session(&principal, &args.claim)).transpose()?;
+    let caller = S3Caller::new(&principal, key.as_ref(), session.as_ref());
+    let protocol: Protocol = serde_json::from_value(args.protocol.as_str().into())?;
+    let bind = client.cluster().features().await?.policies_bind;
+    let now = now_micros(client) / 1_000_000;
+    let context =
+        ConditionContext::new(&caller, protocol, bind, args.source_ip, !args.plain_http, now);
+    let result = if key.is_some_and(|key| !key.enabled) {
+        CheckResult { allowed: false, reason: "denied because the access key is disabled".into() }
+    } else if action.starts_with("s3:") {
+        check_s3(client, context, action, &args, output).await?
+    } else {
+        let account = args.account.as_ref().or(name.account.as_ref());
+        check_service(client, context, action, account, args.resource.as_deref()).await?
+    };
+    output.show(&result, |result| result.reason.clone())?;
+    Ok(if result.allowed { Exit::Ok } else { Exit::Failure })
+}
+
+fn session(role: &Principal, claims: &[String]) -> Result<Session> {
+    Ok(Session {
+        principal: role.identity.name.clone(),
+        identity_id: role.identity.id,
+        session_generation: role.identity.session_generation,
+        cluster_generation: role.cluster_generation,
+        parent_key: None,
+        name: SESSION_NAME.to_owned(),
+        subject: SESSION_NAME.to_owned(),
+        issuer: None,
+        claims: lookup::claims(claims)?,
+        policy: None,
+        issued: 0,
+        expires: u64::MAX,
+    })
+}
+
+async fn check_s3(
+    client: &Client,
+    context: ConditionContext<'_>,
+    action: &'static str,
+    args: &CheckArgs,
+    output: Output,
+) -> Result<CheckResult> {
+    let account = args.account.as_ref().or(context.caller.account());
+    let account = account.ok_or_else(|| usage!("name the bucket's account with --account"))?;
+    let mut settings = BucketSettings::default();
+    if action == "s3:ListAllMyBuckets" {
+        return Ok(
+            access::explain(&AccessRequest::new(context, action, account, None), &settings).into()
+        );
+    }
+    let resource =
+        args.resource.as_deref().ok_or_else(|| usage!("{action} needs BUCKET or BUCKET/KEY"))?;
+    let resource = resource.trim_start_matches("arn:aws:s3:::").trim_start_matches("s3://");
+    let (bucket, rest) = resource.split_once('/').unwrap_or((resource, ""));
+    let bucket: ContainerName = bucket.parse()?;
+    let container = find_bucket(client, account, &bucket, args.account.is_none()).await?;
+    let account = container.as_ref().map_or(account, |container| &container.account);
+    if container.is_none() && action != "s3:CreateBucket" {
+        output.note(&format!("note: account {account} has no bucket {bucket}"));
+    }
+    for &kind in container.iter().flat_map(|container| container.documents.keys()) {
+        let stored = client.document(account, &bucket, kind).await?;
+        settings.load(kind, stored.as_ref().map(|(_, bytes)| &bytes[..]));
+    }
+    let mut request = AccessRequest::new(context, action, account, Some(&bucket));
+    let (key, object);
+    if !access::is_on_object(action) {
+        request.prefix = action.starts_with("s3:ListBucket").then_some(rest);
+    } else if rest.is_empty() {
+        output.note("note: without a key, the action must be allowed on every key of the bucket");
+        request.keys = Keys::All("");
+    } else {
+        key = rest.parse::<ObjectName>()?;
+        // As in the gateway, these actions are decided without the existing object.
+        object = match action {
+            "s3:PutObject" | "s3:DeleteObject" | "s3:DeleteObjectVersion" => None,
+            _ => if_found(client.show_object(account, &bucket, &key).await)?,
+        };
+        request.key = Some(&key);
+        request.facts = object.as_ref().map_or(ObjectFacts::missing(), ObjectFacts::from);
+    }
+    Ok(access::explain(&request, &settings).into())
+}
+
+/// The account's own bucket or else, if `anywhere`, the bucket that holds the name.
+async fn find_bucket(
+    client: &Client,
+    account: &AccountName,
+    name: &ContainerName,
+    anywhere: bool,
+) -> Result<Option<Container>> {
+    let own = if_found(client.show_container(account, name).await)?;
+    if own.is_none()
+        && anywhere
+        && let Some(claim) = client.buckets().show(name).await?
+    {
+        return if_found(client.show_container(&claim.account, name).await);
+    }
+    Ok(own)
+}
+
+async fn check_service(
+    client: &Client,
+    context: ConditionContext<'_>,
+    action: &str,
+    account: Option<&AccountName>,
+    resource: Option<&str>,
+) -> Result<CheckResult> {
+    if action == "sts:AssumeRoleWithWebIdentity" {
+        return Err(usage!("{action} depends on a token, not on a user or role"));
+    }
+    let mut resource = resource.unwrap_or("*").to_owned();
+    if resource != "*" && (resource.starts_with("arn:") || !resource.contains('/')) {
+        return Err(usage!("expected a resource like user/NAME, role/NAME or key/NAME"));
+    }
+    if let Some(parts) = arn::IdentityArn::parse(&format!("arn:aws:iam:::{resource}")) {
+        let name = IdentityName::new(account.cloned(), parts.kind, parts.name);
+        if action == "sts:AssumeRole" && name.kind == IdentityKind::Role {
+            let role = &lookup::identity(client, &name).await?;
+            let (session_name, external_id, web_identity) = (SESSION_NAME, None, None);
+            let request = AssumeRequest { context, role, session_name, external_id, web_identity };
+            return Ok(access::explain_assume(&request).into());
+        }
+        if let Some(stored) = client.iam().get(&name).await? {
+            resource = arn::resource(&name, &stored.path);
+        }
+    }
+    let is_own = account.is_none_or(|owner| context.caller.account_in(owner) == account);
+    let granted = is_own && !action.starts_with("iam:");
+    let request = ServiceRequest { context, action, account, resource: &resource, granted };
+    Ok(access::explain_service(&request).into())
+}
+
+fn if_found<T>(result: Result<T, Error>) -> Result<Option<T>> {
+    match result {
+        Err(Error::NotFound(_)) => Ok(None),
+        other => Ok(Some(other?)),
+    }
+}

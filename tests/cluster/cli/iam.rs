@@ -1,0 +1,144 @@
+//! `cairn iam`, the same identities in `cairn apply`, and `cairn cluster set`.
+
+use crate::harness::{Scene, TestShell};
+use serde_json::json;
+
+const WRITE_LOGS: &str = r#"{"Version": "2012-10-17", "Statement": [
+    {"Effect": "Allow", "Action": "s3:*", "Resource": "arn:aws:s3:::logs/*"},
+    {"Effect": "Deny", "Action": "s3:DeleteObject", "Resource": "*"}]}"#;
+
+const NO_SECRETS: &str = r#"{"Statement": {"Effect": "Deny", "Principal": "*",
+    "Action": "s3:GetObject", "Resource": "arn:aws:s3:::logs/secret"}}"#;
+
+const DECLARATIONS: &str = r#"
+[account.acme]
+policy.write-logs.file = "write-logs.json"
+group.loggers.policies = ["write-logs"]
+user.loki = { base_role = "member", groups = ["loggers"], limits = { requests = 500, bytes = "100MB" } }
+
+[account.acme.role.analyst]
+policies = ["AmazonS3ReadOnlyAccess"]
+trust = { issuer = "https://sso.example", audience = "cairn", claims.groups = ["data"] }
+
+[role.ops]
+base_role = "operator"
+trust = { issuer = "https://sso.example", audience = "cairn", claims.sub = "ann" }
+"#;
+
+const REMOVALS: &str = "
+[account.acme]
+policy.write-logs.absent = true
+group.loggers.absent = true
+user.loki.absent = true
+role.analyst.absent = true
+";
+
+fn file(scene: &Scene, name: &str, text: &str) -> String {
+    scene.file(name, text.as_bytes()).display().to_string()
+}
+
+fn apply(scene: &Scene, shell: &TestShell, text: &str) -> usize {
+    shell.run(&format!("apply --json {}", file(scene, "store.toml", text))).lines().len()
+}
+
+#[track_caller]
+fn assert_decision(shell: &TestShell, request: &str, expected: &str) {
+    let output = shell.run(&format!("iam check {request}"));
+    let reason = String::from_utf8(output.stdout).unwrap();
+    assert!(reason.starts_with(expected), "{request}: {reason}{}", output.stderr);
+    assert_eq!(output.code, Some(expected.starts_with("denied").into()));
+}
+
+#[test]
+fn commands_and_declarations_make_the_same_identities() {
+    let scene = Scene::new();
+    let (_server, shell) = TestShell::start(&scene);
+    let policy = file(&scene, "write-logs.json", WRITE_LOGS);
+    let trust = "--issuer https://sso.example --audience cairn";
+    for line in [
+        "account create acme",
+        "user create acme:loki --role member",
+        &format!("iam policy put acme:write-logs {policy}"),
+        "iam group create acme:loggers --attach acme:write-logs",
+        "iam user set acme:loki --join loggers",
+        "iam limit acme:loki --requests 500 --transfers 3",
+        "iam limit acme:loki --bytes 100MB --transfers none",
+        &format!("iam role create acme:analyst {trust} --claim groups=data"),
+        "iam role set acme:analyst --attach AmazonS3ReadOnlyAccess",
+        &format!("iam role create ops {trust} --claim sub=ann --base-role operator"),
+        "iam revoke acme:analyst --role",
+    ] {
+        shell.text(line);
+    }
+    assert_eq!(apply(&scene, &shell, DECLARATIONS), 0);
+    assert_eq!(
+        [REMOVALS, REMOVALS, DECLARATIONS].map(|text| apply(&scene, &shell, text)),
+        [4, 0, 5]
+    );
+
+    for (request, expected) in [
+        (
+            "acme:loki s3:DeleteObject logs/a",
+            "denied by statement 2 of policy write-logs (group loggers)",
+        ),
+        ("acme:loki s3:PutObject logs/a", "allowed by statement 1"),
+        ("acme:loki s3:ListBucket logs", "denied because"),
+        ("acme:loki iam:CreateUser user/bob", "denied because"),
+        ("acme:loki sts:AssumeRole role/analyst", "denied because the trust policy"),
+        ("acme:analyst --role s3:GetObject logs", "allowed"),
+    ] {
+        assert_decision(&shell, request, expected);
+    }
+    let misspelt = file(&scene, "misspelt.json", &WRITE_LOGS.replace("DeleteObject", "Delete"));
+    let export =
+        file(&scene, "export.json", &format!(r#"{{"good": {WRITE_LOGS}, "wrong": {{}}}}"#));
+    for (line, code, words) in [
+        ("policy delete acme:write-logs", 6, "write-logs"),
+        (&format!("policy put acme:write-logs {misspelt}"), 2, "s3:Delete"),
+        (&format!("policy import acme {export}"), 2, "acme:wrong"),
+        ("policy show acme:good", 5, "acme:good"),
+        ("user set acme:loki --join staff", 5, "staff"),
+        ("user set acme:loki --detach write-logs", 2, "does not have"),
+        ("role create acme:r", 2, "--trust-file"),
+        (&format!("role create acme:r {trust} --base-role operator"), 2, "operator"),
+        ("limit acme:loki --requests 0", 2, "limit"),
+        ("limit acme:loki --key OTHER --requests 1", 5, "OTHER"),
+        ("check loki s3:GetObject logs/a", 5, "account:name"),
+    ] {
+        shell.run(&format!("iam {line}")).assert_error(code, &[words]);
+    }
+    shell.with_role("admin").run("iam group create default:g").assert_error(4, &[]);
+    assert_eq!(apply(&scene, &shell, DECLARATIONS), 0);
+
+    for version in 2..=6 {
+        file(&scene, "write-logs.json", &(WRITE_LOGS.to_owned() + &" ".repeat(version)));
+        assert_eq!(apply(&scene, &shell, DECLARATIONS), 1);
+    }
+    let shown = shell.json("iam policy show acme:write-logs");
+    assert_eq!(shown["version"], 6);
+    assert_eq!(shown["holders"], json!([{"kind": "group", "name": "acme:loggers"}]));
+    assert_eq!(shell.run("iam role list --json").lines().len(), 2);
+}
+
+#[test]
+fn health_advises_binding_every_api_until_the_operator_switches() {
+    let scene = Scene::new();
+    let (_server, shell) = TestShell::start(&scene);
+    file(&scene, "logs.json", NO_SECRETS);
+    apply(&scene, &shell, "[account.default.bucket]\nlogs.policy_file = 'logs.json'\nplain = {}");
+    let is_advised = || shell.text("cluster health").contains("--policies-bind all");
+    let read = "operator s3:GetObject logs/secret --protocol native";
+
+    shell.text("cluster set --policies-bind s3");
+    let bucket = json!({"account": "default", "bucket": "logs", "policy": true, "public_access_block": false});
+    assert_eq!(
+        shell.json("cluster set --policies-bind all --plan"),
+        json!({"policies_bind": "s3", "changed": false, "buckets": [bucket]})
+    );
+    assert!(is_advised());
+    assert_decision(&shell, read, "allowed by the base role");
+
+    shell.assert_prints("cluster set --policies-bind all", "logs");
+    assert!(!is_advised());
+    assert_decision(&shell, read, "denied by statement 1 of the bucket policy");
+}
