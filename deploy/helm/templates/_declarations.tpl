@@ -4,9 +4,10 @@ of their file. Helm reads every number as a float: toToml would write 90 as 90.0
 */}}
 {{- define "cairn.toml" -}}
 {{- $tables := dict -}}
+{{- $isFreeForm := has (last .path) (list (toJson "tags") (toJson "claims")) -}}
 {{- range $key, $value := .table -}}
   {{- if not (kindIs "map" $value) -}}
-    {{- if and (hasSuffix "_file" $key) $value (ne (last $.path) (toJson "tags")) (not (hasKey $.files $value)) -}}
+    {{- if and (regexMatch "(^|_)file$" $key) $value (not $isFreeForm) (not (hasKey $.files $value)) -}}
       {{- fail (printf "declarations: %s is %q, but declarationFiles has no such file" $key $value) -}}
     {{- end -}}
     {{- printf "%s = %s\n" (toJson $key) (toJson $value) -}}
