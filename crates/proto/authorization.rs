@@ -11,8 +11,8 @@ use std::collections::BTreeMap;
 /// Returns the generated code.
 ///
 /// # Errors
-/// An RPC has no right, lacks an account field that its right requires, or contradicts another RPC with the same
-/// request type.
+/// An RPC lacks its right, action or effect, lacks an account field that its right requires, or contradicts another RPC
+/// with the same request type.
 pub fn generate(pool: &DescriptorPool) -> Result<TokenStream, String> {
     let mut services = Vec::new();
     let mut requests = BTreeMap::new();
@@ -20,7 +20,7 @@ pub fn generate(pool: &DescriptorPool) -> Result<TokenStream, String> {
         let mut methods = Vec::new();
         for method in service.methods() {
             let in_method = |error: String| format!("rpc {}: {error}", method.full_name());
-            let right = right(&method).map_err(in_method)?;
+            let right = variant(&method, "right").map_err(in_method)?;
             let rules = RequestRules::of(&method, &right).map_err(in_method)?;
             let request = method.input().name().to_owned();
             if *requests.entry(request).or_insert_with(|| rules.clone()) != rules {
@@ -28,30 +28,24 @@ pub fn generate(pool: &DescriptorPool) -> Result<TokenStream, String> {
                              for the same request type";
                 return Err(in_method(error.to_owned()));
             }
-            let name = method.name();
-            methods.push(quote!((#name, Right::#right)));
+            methods.push(table_entry(&method, &right).map_err(in_method)?);
         }
         let name = service.name();
         services.push(quote!((#name, &[#(#methods),*])));
     }
 
-    let accounts = requests.iter().map(|(request, rules)| {
-        let (request, account) = (format_ident!("{request}"), rules.account_expression());
-        quote! {
-            impl AccountField for crate::v1::#request {
-                fn account(&self) -> Option<&str> {
-                    #account
-                }
-            }
-        }
+    let names = requests.iter().map(|(request, rules)| {
+        let request = format_ident!("{request}");
+        let getters = rules.name_paths.iter().map(|(name, path)| getter(name, path));
+        quote!(impl ResourceNames for crate::v1::#request { #(#getters)* })
     });
     let plain = requests.iter().filter(|(_, rules)| !rules.extra_checks);
     let plain = plain.map(|(request, _)| format_ident!("{request}"));
     Ok(quote! {
-        /// The right of every method of every service.
-        const TABLE: &[(&str, &[(&str, Right)])] = &[#(#services),*];
+        /// Every method of every service.
+        static TABLE: &[(&str, &[Rpc])] = &[#(#services),*];
 
-        #(#accounts)*
+        #(#names)*
 
         /// Implements a trait, with its default methods, for every request type without the option `extra_checks`.
         #[macro_export]
@@ -63,13 +57,40 @@ pub fn generate(pool: &DescriptorPool) -> Result<TokenStream, String> {
     })
 }
 
-/// The variant of `model::Right` that a method declares.
-fn right(method: &MethodDescriptor) -> Result<Ident, String> {
-    let option = option(method, "right")?;
+/// The `Rpc` of a method.
+fn table_entry(method: &MethodDescriptor, right: &Ident) -> Result<TokenStream, String> {
+    let (name, request) = (method.name(), format_ident!("{}", method.input().name()));
+    let by_role = format!("cairn:{name}");
+    let (action, effect) = if right == "Daemon" {
+        (by_role, format_ident!("Step"))
+    } else {
+        if method.is_client_streaming() {
+            return Err("a stream of requests is not supervised, and needs RIGHT_DAEMON".to_owned());
+        }
+        let action = method.options().get_extension(&option(method, "action")?).into_owned();
+        let action = action.as_str().unwrap_or_default();
+        if !(action.starts_with("s3:") || action.starts_with("iam:") || action == by_role) {
+            return Err("add `option (action) = ...;`, as described in options.proto".to_owned());
+        }
+        (action.to_owned(), variant(method, "effect")?)
+    };
+    Ok(quote!(Rpc {
+        name: #name,
+        right: Right::#right,
+        action: #action,
+        effect: Effect::#effect,
+        decode: decode::<crate::v1::#request>,
+    }))
+}
+
+/// The Rust variant for the value of a method's enum option.
+fn variant(method: &MethodDescriptor, name: &str) -> Result<Ident, String> {
+    let option = option(method, name)?;
     let number = method.options().get_extension(&option).as_enum_number().filter(|n| *n != 0);
     let value = number.and_then(|number| option.kind().as_enum()?.get_value(number));
-    let value = value.ok_or("add `option (right) = ...;`, as described in options.proto")?;
-    let (first, rest) = value.name().trim_start_matches("RIGHT_").split_at(1);
+    let missing = || format!("add `option ({name}) = ...;`, as described in options.proto");
+    let value = value.ok_or_else(missing)?;
+    let (first, rest) = value.name()[name.len() + 1..].split_at(1);
     Ok(format_ident!("{first}{}", rest.to_lowercase()))
 }
 
@@ -81,8 +102,8 @@ fn option(method: &MethodDescriptor, name: &str) -> Result<ExtensionDescriptor, 
 /// The options of an RPC that describe its request type.
 #[derive(Clone, PartialEq)]
 struct RequestRules {
-    /// The field names that lead to the account name. Empty if the request has no account.
-    account_path: Vec<String>,
+    /// The fields that lead to the names of the account, container and object, as far as the request has those.
+    name_paths: Vec<(&'static str, Vec<String>)>,
     extra_checks: bool,
 }
 
@@ -105,25 +126,33 @@ impl RequestRules {
             return Err(format!("{} has no string field {path}", request.name()));
         }
         let extra_checks = options.get_extension(&option(method, "extra_checks")?).as_bool();
-        Ok(Self { account_path, extra_checks: extra_checks == Some(true) })
-    }
-
-    /// The body of `AccountField::account`.
-    fn account_expression(&self) -> TokenStream {
-        let fields: Vec<_> = self.account_path.iter().map(|name| format_ident!("{name}")).collect();
-        match fields.split_last() {
-            Some((last, messages)) => quote!(Some(&self #(.#messages.as_ref()?)* .#last)),
-            None => quote!(None),
+        let mut name_paths: Vec<(_, Vec<String>)> = Vec::new();
+        if let Some((account, parents)) = account_path.split_last() {
+            let fields =
+                [("account", &**account), ("container", "container"), ("object", "object")];
+            name_paths.extend(
+                fields.map(|(name, field)| (name, [parents, &[field.to_owned()]].concat())),
+            );
         }
+        name_paths.retain(|(_, path)| is_string_field(&request, path));
+        Ok(Self { name_paths, extra_checks: extra_checks == Some(true) })
     }
 }
 
-/// Whether `path` leads through nested messages to a string field.
+/// A method of `ResourceNames`.
+fn getter(name: &str, path: &[String]) -> TokenStream {
+    let mut messages: Vec<_> = path.iter().map(|name| format_ident!("{name}")).collect();
+    let (name, last) = (format_ident!("{name}"), messages.pop());
+    quote!(fn #name(&self) -> Option<&str> { Some(&self #(.#messages.as_ref()?)* .#last) })
+}
+
+/// Whether `path` leads through nested messages to a string field that is not optional.
 fn is_string_field(message: &MessageDescriptor, path: &[String]) -> bool {
     let Some((name, rest)) = path.split_first() else { return false };
-    match message.get_field_by_name(name).map(|field| field.kind()) {
-        Some(Kind::String) => rest.is_empty(),
-        Some(Kind::Message(inner)) => is_string_field(&inner, rest),
+    let Some(field) = message.get_field_by_name(name) else { return false };
+    match field.kind() {
+        Kind::String => rest.is_empty() && !field.supports_presence(),
+        Kind::Message(inner) => is_string_field(&inner, rest),
         _ => false,
     }
 }

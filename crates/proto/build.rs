@@ -20,6 +20,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "volumes",
         "members",
         "recovery",
+        "iam",
+        "data_keys",
     ]
     .map(|name| format!("{root}/cairn/v1/{name}.proto"));
     println!("cargo::rerun-if-changed={root}");
@@ -38,7 +40,13 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
             ".cairn.v1.BackupPart.data",
         ])
         // The iteration order of a hash map would make the bytes of a message differ from run to run.
-        .btree_map([".cairn.v1.Census", ".cairn.v1.Passes", ".cairn.v1.Circle", ".cairn.v1.Goals"])
+        .btree_map([
+            ".cairn.v1.Census",
+            ".cairn.v1.Passes",
+            ".cairn.v1.Circle",
+            ".cairn.v1.Goals",
+            ".cairn.v1.Identity",
+        ])
         // Keys, tokens and object data are never printed.
         .skip_debug([
             ".cairn.v1.CheckSecretKeyRequest",
@@ -49,6 +57,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
             ".cairn.v1.PutUserRequest",
             ".cairn.v1.RedeemTokenRequest",
             ".cairn.v1.RedeemTokenResponse",
+            ".cairn.v1.DataKey",
+            ".cairn.v1.StreamKey",
             ".cairn.v1.BackupPart",
             ".cairn.v1.SmallBytes",
         ])

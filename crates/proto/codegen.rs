@@ -32,7 +32,7 @@ impl ServiceGenerator for GrpcGenerator {
 }
 
 fn client(service: &Service) -> TokenStream {
-    let module = format_ident!("{}_client", service.name.to_lowercase());
+    let module = format_ident!("{}_client", snake_case(&service.name));
     let client = format_ident!("{}Client", service.name);
     let docs = docs(&service.comments);
     let methods = service.methods.iter().map(|method| Rpc::new(service, method).client_method());
@@ -70,7 +70,7 @@ fn client(service: &Service) -> TokenStream {
 }
 
 fn server(service: &Service) -> TokenStream {
-    let module = format_ident!("{}_server", service.name.to_lowercase());
+    let module = format_ident!("{}_server", snake_case(&service.name));
     let (name, server) =
         (format_ident!("{}", service.name), format_ident!("{}Server", service.name));
     let (docs, full_name) = (docs(&service.comments), full_name(service));
@@ -230,6 +230,11 @@ impl Rpc {
         };
         quote!(#path => call.#serve(|service, request| service.#name(request)),)
     }
+}
+
+fn snake_case(name: &str) -> String {
+    let words = name.chars().flat_map(|c| c.is_uppercase().then_some('_').into_iter().chain([c]));
+    words.skip(1).collect::<String>().to_lowercase()
 }
 
 fn full_name(service: &Service) -> String {

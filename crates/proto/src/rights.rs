@@ -1,24 +1,89 @@
-//! The right that each RPC requires, and the account that its request refers to.
+//! The right, action and effect of each RPC, and the resource that its request refers to.
 //!
-//! Both are options of the RPC in `proto/`, from which `authorization.rs` generates the code included here. A call
+//! All are options of the RPC in `proto/`, from which `authorization.rs` generates the code included here. A call
 //! to a path that is not in the table is denied to every caller.
 
+use crate::rpc::Payload;
 use model::Right;
+use std::any::Any;
+use tonic::{Status, codegen::Bytes};
 
-/// Reads the field that an RPC declares as its `account_field`. Every request type implements this trait.
-pub trait AccountField {
-    /// The account name as it was sent, not yet validated. `None` if the request has no account field, or if the
-    /// nested message that contains it is absent.
-    fn account(&self) -> Option<&str>;
+/// The names in a request, as they were sent and not yet validated. Every request type implements this trait. A name is
+/// `None` if the request has no such field, or if the nested message that contains the field is absent.
+pub trait ResourceNames: Any + Send + Sync {
+    /// The RPC's `account_field`.
+    fn account(&self) -> Option<&str> {
+        None
+    }
+
+    /// The container.
+    fn container(&self) -> Option<&str> {
+        None
+    }
+
+    /// The object.
+    fn object(&self) -> Option<&str> {
+        None
+    }
+}
+
+/// What an RPC does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[allow(missing_docs, reason = "options.proto describes the values")]
+pub enum Effect {
+    Status,
+    Read,
+    Step,
+    Write,
+    Delete,
+    Settings,
+    Rights,
+    Login,
+}
+
+/// A method and its options.
+#[derive(Debug)]
+pub struct Rpc {
+    /// The name within its service.
+    pub name: &'static str,
+    /// The right that the caller's base role must include, unless a policy allows the call.
+    pub right: Right,
+    /// The action in policies and in the audit log.
+    pub action: &'static str,
+    /// What the method does.
+    pub effect: Effect,
+    /// Decodes a request.
+    pub decode: fn(Bytes) -> Result<Box<dyn ResourceNames>, Status>,
+}
+
+impl Rpc {
+    /// The method with the path `/cairn.v1.Service/Method`.
+    pub fn of(path: &str) -> Option<&'static Self> {
+        let (service, method) = path.strip_prefix("/cairn.v1.")?.split_once('/')?;
+        let (_, methods) = TABLE.iter().find(|(name, _)| *name == service)?;
+        methods.iter().find(|rpc| rpc.name == method)
+    }
+
+    /// The methods of all services.
+    pub fn all() -> impl Iterator<Item = &'static Self> {
+        TABLE.iter().flat_map(|(_, methods)| *methods)
+    }
+
+    /// Whether a policy can allow the call to a user whose base role lacks the right.
+    pub fn is_open_to_policies(&self) -> bool {
+        self.right.is_of_account() && self.action.starts_with("s3:")
+    }
+}
+
+fn decode<M: Payload + ResourceNames>(bytes: Bytes) -> Result<Box<dyn ResourceNames>, Status> {
+    Ok(Box::new(M::decode_from(bytes)?))
 }
 
 include!(concat!(env!("OUT_DIR"), "/rights.rs"));
 
-/// The right that a call requires, by its path `/cairn.v1.Service/Method`; `None` for an unknown path.
+/// The right that a call requires, by its path; `None` for an unknown path.
 pub fn right_of(path: &str) -> Option<Right> {
-    let (service, method) = path.strip_prefix("/cairn.v1.")?.split_once('/')?;
-    let (_, methods) = TABLE.iter().find(|(name, _)| *name == service)?;
-    methods.iter().find(|(name, _)| *name == method).map(|(_, right)| *right)
+    Rpc::of(path).map(|rpc| rpc.right)
 }
 
 #[cfg(test)]
@@ -49,7 +114,7 @@ mod tests {
     #[test]
     fn every_method_has_a_right_and_every_right_a_method() {
         let listed = TABLE.iter().flat_map(|(service, methods)| {
-            methods.iter().map(move |(method, _)| format!("/cairn.v1.{service}/{method}"))
+            methods.iter().map(move |rpc| format!("/cairn.v1.{service}/{}", rpc.name))
         });
         let mut listed: Vec<_> = listed.collect();
         listed.sort();
