@@ -5,7 +5,7 @@
 //! - [`convert`] converts messages to the types of [`model`] and back. It validates all input, so converted values need
 //!   no further checks.
 //! - `status` maps [`model::ErrorKind`] to gRPC status codes and back.
-//! - `rights` has the right and the account field of each RPC.
+//! - `rights` has the right, action and effect of each RPC.
 //! - [`Codec`] encodes and decodes the messages of streams.
 #![forbid(unsafe_code)]
 
@@ -17,8 +17,12 @@ mod status;
 
 pub use codec::Codec;
 pub use prost::Message;
-pub use rights::{AccountField, right_of};
-pub use rpc::client::{Transport, UnaryCall};
+pub use rights::{Effect, ResourceNames, Rpc, right_of};
+pub use rpc::{
+    Encode,
+    client::{Transport, UnaryCall},
+    server::{RawHandler, RawResponse, Supervisor},
+};
 pub use status::{LEADER, from_status, leader_of, level_of, to_status};
 
 /// The header of metadata calls, and the trailer of errors, with the sender's highest feature level.

@@ -9,7 +9,7 @@ pub(crate) mod server;
 use tonic::{Request, Response, Status, codec::EncodeBuf, codegen::Bytes};
 
 /// A message that can be sent without knowing its type.
-pub trait Encode: Send + Sync {
+pub trait Encode: std::any::Any + Send + Sync {
     /// Appends the message to the buffer.
     fn encode_into(&self, buffer: &mut EncodeBuf<'_>);
 }
