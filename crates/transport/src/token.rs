@@ -6,24 +6,28 @@
 //!
 //! | bytes | field |
 //! |---|---|
-//! | 1 | format, 1 |
+//! | 1 | format, 1 or 2 |
 //! | 1 | role, counted from 1 |
 //! | 8 | expiry in seconds since 1970, big-endian |
 //! | 8 | the user's credential generation (`revision`), big-endian |
+//! | variable | in format 2: the fields of a [`Delegation`], in postcard's encoding |
 //! | variable | the user's name |
 //! | last 32 | keyed BLAKE3 over all preceding bytes |
 //!
 //! Sent in hexadecimal, as `authorization: Bearer <token>`.
 
 use crate::{SealingKey, keys::KeyRing};
-use model::{AccountName, Role, UserName};
-use std::fmt;
+use model::{
+    Role, UserName,
+    iam::{Protocol, Session},
+};
+use std::{fmt, net::IpAddr};
 
-const FORMAT: u8 = 1;
+const PLAIN: u8 = 1;
+const DELEGATED: u8 = 2;
 const MAC_BYTES: usize = 32;
-const HEADER_BYTES: usize = 18;
-/// The maximum length of `account:user`.
-const MAX_NAME_BYTES: usize = AccountName::MAX_BYTES + 1 + UserName::MAX_USER_BYTES;
+/// In hexadecimal, a token of this size still fits into the 16 KiB of a call's headers.
+const MAX_BYTES: usize = 6 * 1024;
 
 /// The contents of a token.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,6 +40,19 @@ pub struct Claims {
     pub expires: u64,
     /// The user's credential generation at login.
     pub revision: u64,
+}
+
+/// The request for which a gateway calls the metadata nodes with a user's token.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Delegation {
+    /// The API that the client uses.
+    pub protocol: Protocol,
+    /// The client's address.
+    pub source: Option<IpAddr>,
+    /// Whether the client uses TLS.
+    pub secure: bool,
+    /// The client's temporary credentials.
+    pub session: Option<Session>,
 }
 
 /// Signs and verifies tokens. Never printed.
@@ -61,20 +78,38 @@ impl TokenKey {
 
     /// Signs a token with these claims.
     pub fn mint(&self, claims: &Claims) -> String {
+        self.sign(PLAIN, claims, &[])
+    }
+
+    /// Signs a token of format 2, which metadata nodes accept from feature level 12 on.
+    pub fn mint_delegated(&self, claims: &Claims, delegation: &Delegation) -> String {
+        let Delegation { protocol, source, secure, session } = delegation;
+        let encoded = postcard::to_extend(&(protocol, source, secure, session), Vec::new());
+        encoded.map(|encoded| self.sign(DELEGATED, claims, &encoded)).unwrap_or_default()
+    }
+
+    fn sign(&self, format: u8, claims: &Claims, delegation: &[u8]) -> String {
         let role =
             Role::ALL.iter().position(|role| *role == claims.role).unwrap_or(Role::ALL.len());
-        let mut bytes = vec![FORMAT, role as u8 + 1];
+        let mut bytes = vec![format, role as u8 + 1];
         bytes.extend(claims.expires.to_be_bytes());
         bytes.extend(claims.revision.to_be_bytes());
+        bytes.extend(delegation);
         bytes.extend(claims.user.to_string().as_bytes());
         bytes.extend(blake3::keyed_hash(self.0[0].as_bytes(), &bytes).as_bytes());
         hex::encode(bytes)
     }
 
     /// Returns a token's claims if its signature is valid and it has not expired at `now`, in seconds since
-    /// 1970.
+    /// 1970. Rejects a token with a delegation, whose session could narrow the claims.
     pub fn verify(&self, token: &str, now: u64) -> Option<Claims> {
-        if token.len() > 2 * (HEADER_BYTES + MAX_NAME_BYTES + MAC_BYTES) {
+        let (claims, delegation) = self.verify_delegated(token, now)?;
+        delegation.is_none().then_some(claims)
+    }
+
+    /// Like [`Self::verify`], for both formats.
+    pub fn verify_delegated(&self, token: &str, now: u64) -> Option<(Claims, Option<Delegation>)> {
+        if token.len() > 2 * MAX_BYTES {
             return None;
         }
         let bytes = hex::decode(token).ok()?;
@@ -86,14 +121,23 @@ impl TokenKey {
         let (format, payload) = payload.split_first()?;
         let (role, payload) = payload.split_first()?;
         let (expires, payload) = payload.split_first_chunk::<8>()?;
-        let (revision, name) = payload.split_first_chunk::<8>()?;
+        let (revision, payload) = payload.split_first_chunk::<8>()?;
+        let (delegation, name) = match *format {
+            PLAIN => (None, payload),
+            DELEGATED => {
+                let ((protocol, source, secure, session), name) =
+                    postcard::take_from_bytes(payload).ok()?;
+                (Some(Delegation { protocol, source, secure, session }), name)
+            }
+            _ => return None,
+        };
         let claims = Claims {
             user: std::str::from_utf8(name).ok()?.parse().ok()?,
             role: *Role::ALL.get(usize::from(*role).checked_sub(1)?)?,
             expires: u64::from_be_bytes(*expires),
             revision: u64::from_be_bytes(*revision),
         };
-        (*format == FORMAT && now < claims.expires).then_some(claims)
+        (now < claims.expires).then_some((claims, delegation))
     }
 }
 
@@ -128,16 +172,35 @@ mod tests {
         assert_eq!(key(1).verify(&key(1).mint(&payload), 0), Some(payload));
     }
 
+    fn delegation() -> Delegation {
+        let source = Some(IpAddr::from([192, 0, 2, 7]));
+        Delegation { protocol: Protocol::Console, source, secure: true, session: None }
+    }
+
+    #[test]
+    fn a_delegation_is_never_ignored() {
+        let payload = claims("acme:alice", Role::Reader);
+        let token = key(1).mint_delegated(&payload, &delegation());
+        assert_eq!(key(1).verify_delegated(&token, 999), Some((payload, Some(delegation()))));
+        assert_eq!(key(1).verify_delegated(&token, 1000), None);
+        assert_eq!(key(1).verify(&token, 999), None);
+    }
+
     #[test]
     fn any_flipped_bit_or_truncation_invalidates_a_token() {
-        let token = hex::decode(key(1).mint(&claims("acme:alice", Role::Reader))).unwrap();
+        let token = key(1).mint_delegated(&claims("acme:alice", Role::Reader), &delegation());
+        let token = hex::decode(token).unwrap();
         for bit in 0..token.len() * 8 {
             let mut forged = token.clone();
             forged[bit / 8] ^= 1 << (bit % 8);
-            assert_eq!(key(1).verify(&hex::encode(forged), 0), None, "bit {bit}");
+            assert_eq!(key(1).verify_delegated(&hex::encode(forged), 0), None, "bit {bit}");
         }
         for cut in 0..token.len() {
-            assert_eq!(key(1).verify(&hex::encode(&token[..cut]), 0), None, "{cut} bytes");
+            assert_eq!(
+                key(1).verify_delegated(&hex::encode(&token[..cut]), 0),
+                None,
+                "{cut} bytes"
+            );
         }
     }
 
@@ -147,6 +210,7 @@ mod tests {
             prop_assert_eq!(key(1).verify(&text, 0), None);
             prop_assert_eq!(key(1).verify(&hex::encode(&bytes), 0), None);
             // A correctly signed but malformed token must not cause a panic.
+            let _ = key(1).verify(&key(1).sign(DELEGATED, &claims("u", Role::Operator), &bytes), 0);
             let mut signed = bytes;
             let mac = blake3::keyed_hash(key(1).0[0].as_bytes(), &signed);
             signed.extend(mac.as_bytes());
