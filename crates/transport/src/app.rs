@@ -241,18 +241,22 @@ impl App {
             };
         }
         if is_grpc {
-            match self.0.gate.admit_call(request.uri().path(), request.headers()) {
-                Ok(admitted) => request.extensions_mut().insert(admitted),
-                Err(error) => return reject_call(&error),
+            let connection = |extensions: &http::Extensions| {
+                let source = extensions.get::<PeerAddress>().map(|peer| peer.0.to_canonical());
+                (source, self.0.tls.is_some() && extensions.get::<PlaintextMarker>().is_none())
             };
+            let (mut parts, body) = request.into_parts();
+            if let Err(error) = self.0.gate.admit_call(&mut parts, connection).await {
+                return reject_call(&error);
+            }
             let mut routes = self.0.grpc.clone();
-            let Ok(response) = routes.call(request).await;
+            let Ok(response) = routes.call(Request::from_parts(parts, body)).await;
             return response.map(boxed);
         }
         match &self.0.http {
             Some(handler) => {
-                match self.0.gate.authenticate(request.headers()) {
-                    Ok(caller) => request.extensions_mut().insert(caller),
+                match self.0.gate.identify(request.headers()) {
+                    Ok((caller, _)) => request.extensions_mut().insert(caller),
                     Err(error) => {
                         return text(StatusCode::UNAUTHORIZED, format!("{error}\n"));
                     }

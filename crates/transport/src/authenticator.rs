@@ -2,12 +2,17 @@
 
 use crate::{
     AccessKey, Keys,
-    token::{Claims, TokenKey},
+    token::{Claims, Delegation, TokenKey},
+    trace,
 };
-use http::{HeaderMap, HeaderValue, header};
-use model::{AccountName, Error, ErrorKind, Right, SYSTEM_ACCOUNT, Subject};
+use futures::future::BoxFuture;
+use http::{Extensions, HeaderMap, HeaderValue, header, request::Parts};
+use model::{
+    AccountName, Error, ErrorKind, Right, SYSTEM_ACCOUNT, Subject, TraceId, iam::Protocol,
+};
 use parking_lot::RwLock;
-use std::sync::Arc;
+use proto::{Effect, Rpc, Supervisor};
+use std::{net::IpAddr, sync::Arc};
 use tonic::metadata::{Ascii, MetadataValue};
 
 /// The authenticated identity of a caller.
@@ -50,7 +55,7 @@ impl Caller {
     }
 }
 
-/// A call that passed the role check. Handlers find it in the request's extensions.
+/// A call that the gate admitted. Handlers find it in the request's extensions.
 #[derive(Debug, Clone)]
 pub struct AdmittedCall {
     /// The caller.
@@ -100,8 +105,31 @@ fn unauthenticated(message: &str) -> Error {
 /// A clock that returns the cluster's time in seconds since 1970, or `None` while it is unknown.
 pub type Seconds = Arc<dyn Fn() -> Option<u64> + Send + Sync>;
 
-/// Whether the user of a token is known to have been changed or deleted since the login.
-pub type IsRevoked = Arc<dyn Fn(&Claims) -> bool + Send + Sync>;
+/// A call that passes through the server's supervisor, which finds this in the request's extensions, in an `Arc`.
+#[derive(Debug)]
+pub struct SupervisedCall {
+    /// The method.
+    pub rpc: &'static Rpc,
+    /// The caller.
+    pub caller: Caller,
+    /// The delegation in the caller's token, or else the properties of the connection.
+    pub origin: Delegation,
+    /// The trace ID of the application's request.
+    pub trace: Option<TraceId>,
+}
+
+/// Authorizes and audits calls at a server that accepts users' tokens.
+pub trait UserSupervisor: Supervisor {
+    /// Whether the user of a token is known to have been changed or deleted since the login.
+    fn is_revoked(&self, claims: &Claims) -> bool;
+
+    /// Records that the gate rejected a call.
+    fn record_rejection<'a>(
+        &'a self,
+        call: &'a SupervisedCall,
+        error: &'a Error,
+    ) -> BoxFuture<'a, ()>;
+}
 
 /// The error for a token whose user was changed or deleted.
 pub fn revoked() -> Error {
@@ -113,7 +141,7 @@ pub fn revoked() -> Error {
 #[derive(Clone)]
 pub struct Gate {
     daemon_key: AccessKey,
-    users: Option<(TokenKey, Seconds, IsRevoked)>,
+    users: Option<(TokenKey, Seconds, Arc<dyn UserSupervisor>)>,
 }
 
 impl From<AccessKey> for Gate {
@@ -125,44 +153,85 @@ impl From<AccessKey> for Gate {
 
 impl Gate {
     /// Accepts the daemon key and users' tokens. `now` decides whether a token has expired.
-    pub fn new(keys: &Keys, now: Seconds, is_revoked: IsRevoked) -> Self {
+    pub fn new(keys: &Keys, now: Seconds, supervisor: Arc<dyn UserSupervisor>) -> Self {
         Self {
             daemon_key: keys.daemon.clone(),
-            users: Some((keys.tokens.clone(), now, is_revoked)),
+            users: Some((keys.tokens.clone(), now, supervisor)),
         }
     }
 
-    /// Authenticates and authorizes the caller of a gRPC method.
-    pub(crate) fn admit_call(
+    /// Admits a gRPC call, and adds the extensions that its supervisor and its handler need. `connection` returns the
+    /// peer's address, and whether the peer uses TLS.
+    pub(crate) async fn admit_call(
         &self,
-        path: &str,
-        headers: &HeaderMap,
-    ) -> Result<AdmittedCall, Error> {
-        let right = proto::right_of(path);
-        // A user who is logging in may still send an expired token.
-        let caller = match right {
-            Some(Right::Anyone) => Caller::Anonymous,
-            _ => self.authenticate(headers)?,
+        request: &mut Parts,
+        connection: impl FnOnce(&Extensions) -> (Option<IpAddr>, bool),
+    ) -> Result<(), Error> {
+        let identified = self.identify(&request.headers);
+        let Some(rpc) = Rpc::of(request.uri.path()) else {
+            identified?.0.check_role(Right::Known)?;
+            return Err(denied());
         };
-        let right = match (right, &caller) {
-            (Some(right), _) => right,
-            (None, Caller::Anonymous) => Right::Known,
-            (None, _) => return Err(denied()),
+        let (caller, delegation, verdict) = match identified {
+            Ok((Caller::Daemon, _)) => (Caller::Daemon, None, Ok(())),
+            // A user who is logging in may still send an expired token.
+            _ if rpc.right == Right::Anyone => (Caller::Anonymous, None, Ok(())),
+            Ok((caller, delegation)) => {
+                let verdict = self.check_caller(&caller, delegation.as_deref(), rpc);
+                (caller, delegation, verdict)
+            }
+            Err(error) => (Caller::Anonymous, None, Err(error)),
         };
-        caller.check_role(right)?;
-        Ok(AdmittedCall { caller, right })
+        let is_supervised = caller != Caller::Daemon
+            || matches!(rpc.effect, Effect::Settings | Effect::Rights | Effect::Login);
+        if is_supervised && let Some((_, _, supervisor)) = &self.users {
+            let (source, secure) = connection(&request.extensions);
+            let direct = Delegation { protocol: Protocol::Native, source, secure, session: None };
+            let call = Arc::new(SupervisedCall {
+                rpc,
+                caller: caller.clone(),
+                origin: delegation.map_or(direct, |delegation| *delegation),
+                trace: trace::from_headers(&request.headers),
+            });
+            if let Err(error) = &verdict {
+                supervisor.record_rejection(&call, error).await;
+            }
+            request.extensions.insert(call);
+            request.extensions.insert::<Arc<dyn Supervisor>>(supervisor.clone());
+        }
+        request.extensions.insert(AdmittedCall { caller, right: rpc.right });
+        verdict
+    }
+
+    /// Rejects what needs no look at the request. Policies and sessions are left to the supervisor.
+    fn check_caller(
+        &self,
+        caller: &Caller,
+        delegation: Option<&Delegation>,
+        rpc: &Rpc,
+    ) -> Result<(), Error> {
+        if let (Caller::User(claims), Some((_, _, supervisor))) = (caller, &self.users)
+            && delegation.is_none_or(|delegation| delegation.session.is_none())
+            && supervisor.is_revoked(claims)
+        {
+            return Err(revoked());
+        }
+        caller.check_role(if rpc.is_open_to_policies() { Right::Known } else { rpc.right })
     }
 
     /// Authenticates a request. A bad key or token is rejected, not treated as anonymous.
-    pub(crate) fn authenticate(&self, headers: &HeaderMap) -> Result<Caller, Error> {
+    pub(crate) fn identify(
+        &self,
+        headers: &HeaderMap,
+    ) -> Result<(Caller, Option<Box<Delegation>>), Error> {
         let credential = headers.get(header::AUTHORIZATION);
-        let Some(credential) = credential else { return Ok(Caller::Anonymous) };
+        let Some(credential) = credential else { return Ok((Caller::Anonymous, None)) };
         if self.daemon_key.admits(Some(credential)) {
-            return Ok(Caller::Daemon);
+            return Ok((Caller::Daemon, None));
         }
         let token = credential.to_str().ok().and_then(|text| text.strip_prefix("Bearer "));
-        let claims = match (token, &self.users) {
-            (Some(token), Some((key, now, is_revoked))) => {
+        let verified = match (token, &self.users) {
+            (Some(token), Some((key, now, _))) => {
                 // The time is needed to check the expiry. Without it, return *unavailable*, so that the client retries
                 // at another node.
                 let now = now().ok_or_else(|| {
@@ -171,17 +240,14 @@ impl Gate {
                          the cluster's time from a leader",
                     )
                 })?;
-                match key.verify(token, now) {
-                    Some(claims) if is_revoked(&claims) => return Err(revoked()),
-                    claims => claims,
-                }
+                key.verify_delegated(token, now)
             }
             _ => None,
         };
-        let claims = claims.ok_or_else(|| {
+        let (claims, delegation) = verified.ok_or_else(|| {
             unauthenticated("the access key or token is wrong, or the token has expired")
         })?;
-        Ok(Caller::User(Arc::new(claims)))
+        Ok((Caller::User(Arc::new(claims)), delegation.map(Box::new)))
     }
 }
 
@@ -233,122 +299,4 @@ impl Bearer {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::Secret;
-    use model::Role;
-
-    const LOGIN: &str = "/cairn.v1.Users/Login";
-    const SHOW_ACCOUNT: &str = "/cairn.v1.Metadata/ShowAccount";
-    const PREPARE: &str = "/cairn.v1.Metadata/Prepare";
-    const SET_POLICY: &str = "/cairn.v1.Directory/SetPolicy";
-    const LIST_ACCOUNTS: &str = "/cairn.v1.Metadata/ListAccounts";
-    const VOTE: &str = "/cairn.v1.Peer/Vote";
-
-    fn keys(byte: u8) -> Keys {
-        Secret::new([byte; 32]).keys()
-    }
-
-    fn headers(token: &str) -> HeaderMap {
-        let mut headers = HeaderMap::new();
-        let bearer = Bearer::default();
-        bearer.set(token);
-        headers.insert(header::AUTHORIZATION, bearer.header().unwrap());
-        headers
-    }
-
-    fn token(keys: &Keys, user: &str, role: Role) -> String {
-        let user = user.parse().unwrap();
-        keys.tokens.mint(&Claims { user, role, expires: 100, revision: 1 })
-    }
-
-    fn authenticator_at(now: u64) -> Gate {
-        Gate::new(&keys(1), Arc::new(move || Some(now)), Arc::new(|_| false))
-    }
-
-    fn error_kind(path: &str, credential: &HeaderMap, now: u64) -> Option<ErrorKind> {
-        authenticator_at(now).admit_call(path, credential).err().map(|error| error.kind)
-    }
-
-    #[test]
-    fn callers_are_admitted_according_to_their_role() {
-        let credential = |user, role| headers(&token(&keys(1), user, role));
-        let denied = Some(ErrorKind::Denied);
-        let table = [
-            (credential("a:u", Role::Reader), [None, denied, denied, denied, denied]),
-            (credential("a:u", Role::Writer), [None, None, denied, denied, denied]),
-            (credential("a:u", Role::Member), [denied; 5]),
-            (credential("a:u", Role::Service), [denied; 5]),
-            (credential("shop", Role::Reseller), [None, None, None, denied, denied]),
-            (credential("root", Role::Operator), [None, None, None, None, denied]),
-            (headers(&keys(1).daemon.reveal()), [None; 5]),
-        ];
-        let paths = [SHOW_ACCOUNT, PREPARE, LIST_ACCOUNTS, SET_POLICY, VOTE];
-        for (credential, expected) in table {
-            assert_eq!(paths.map(|path| error_kind(path, &credential, 0)), expected);
-            assert_eq!(error_kind("/cairn.v1.Metadata/Unknown", &credential, 0), denied);
-            assert_eq!(error_kind(LOGIN, &credential, 0), None);
-        }
-    }
-
-    #[test]
-    fn callers_without_valid_credentials_can_only_log_in() {
-        let valid = headers(&token(&keys(1), "a:u", Role::Reader));
-        let credential = [
-            (HeaderMap::new(), 0),
-            (headers(&keys(2).daemon.reveal()), 0),
-            (headers(&token(&keys(2), "a:u", Role::Reader)), 0),
-            (headers("nonsense"), 0),
-            (valid.clone(), 100),
-        ];
-        for (credential, now) in credential {
-            for path in [SHOW_ACCOUNT, VOTE, "/cairn.v1.Metadata/Unknown"] {
-                assert_eq!(error_kind(path, &credential, now), Some(ErrorKind::Unauthenticated));
-            }
-            assert_eq!(error_kind(LOGIN, &credential, now), None);
-        }
-        assert_eq!(error_kind(SHOW_ACCOUNT, &valid, 99), None);
-        // Chunk servers do not accept users' tokens.
-        let daemons = Gate::from(keys(1).daemon);
-        assert!(daemons.admit_call(VOTE, &valid).is_err());
-        assert!(daemons.admit_call(VOTE, &headers(&keys(1).daemon.reveal())).is_ok());
-    }
-
-    #[test]
-    fn tokens_are_not_verified_until_the_time_is_known() {
-        let gate = Gate::new(&keys(1), Arc::new(|| None), Arc::new(|_| false));
-        let kind = |credential: &str| gate.admit_call(SHOW_ACCOUNT, &headers(credential)).err();
-        let error = kind(&token(&keys(1), "a:u", Role::Reader)).unwrap();
-        assert_eq!(error.kind, ErrorKind::Unavailable);
-        assert_eq!(kind(&keys(1).daemon.reveal()), None, "daemons need no time");
-    }
-
-    #[test]
-    fn users_cannot_access_other_accounts() {
-        let admitted = |user: &str, role| {
-            authenticator_at(0)
-                .admit_call(SHOW_ACCOUNT, &headers(&token(&keys(1), user, role)))
-                .unwrap()
-        };
-        let (acme, other): (AccountName, AccountName) =
-            ("acme".parse().unwrap(), "other".parse().unwrap());
-        for role in [Role::Reader, Role::Writer, Role::Admin] {
-            let user = admitted("acme:u", role);
-            assert!(user.check(&acme).is_ok());
-            assert_eq!(user.check(&other).unwrap_err(), denied());
-            assert_eq!(user.has_right(Right::Manage), role == Role::Admin);
-            assert!(!user.has_right(Right::Accounts));
-            assert!(user.confine_to_account(|account| *account == acme));
-        }
-        for role in [Role::Reseller, Role::Operator] {
-            let user = admitted("root", role);
-            assert!(user.check(&acme).is_ok() && user.check(&other).is_ok());
-            assert!(user.has_right(Right::Manage) && !user.confine_to_account(|_| true));
-            assert_eq!(user.has_right(Right::Cluster), role == Role::Operator);
-            assert_eq!(
-                user.check(&SYSTEM_ACCOUNT.parse().unwrap()).is_ok(),
-                role == Role::Operator
-            );
-        }
-    }
-}
+mod tests;

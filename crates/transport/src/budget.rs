@@ -5,7 +5,7 @@
 
 mod tenant;
 
-pub use tenant::{ACCOUNT_HEADER, AccountTag, Tenant};
+pub use tenant::{ACCOUNT_HEADER, AccountTag, Tenant, network};
 
 use parking_lot::Mutex;
 use std::{

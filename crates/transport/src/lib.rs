@@ -33,8 +33,10 @@ mod trace;
 pub use app::{
     App, Body, BoxError, Health, HttpHandler, PeerAddress, PlaintextMarker, Warnings, full_body,
 };
-pub use authenticator::{AdmittedCall, Bearer, Caller, Gate, IsRevoked, Seconds, denied, revoked};
-pub use budget::{ACCOUNT_HEADER, AccountTag, Budget, Permit, Tenant};
+pub use authenticator::{
+    AdmittedCall, Bearer, Caller, Gate, Seconds, SupervisedCall, UserSupervisor, denied, revoked,
+};
+pub use budget::{ACCOUNT_HEADER, AccountTag, Budget, Permit, Tenant, network};
 pub use buffers::{BUFFERS, Buffer, BufferPool};
 pub use capability::{
     ANY_VOLUME, CAPABILITY, Capability, CapabilityKey, DESTINATION_CAPABILITY, Verbs,
@@ -52,4 +54,4 @@ pub use seal::SealingKey;
 pub use secret::Secret;
 pub use time::ClusterTime;
 pub use tls::{PublicKey, TlsConnector};
-pub use token::{Claims, TokenKey};
+pub use token::{Claims, Delegation, TokenKey};

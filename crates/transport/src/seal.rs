@@ -25,6 +25,11 @@ impl SealingKey {
         Self(key.into())
     }
 
+    /// The key's bytes, from which other keys are derived. Never log or store them.
+    pub fn reveal(&self) -> &[u8; 32] {
+        self.0.as_bytes()
+    }
+
     /// Seals bytes under a random nonce. The seal opens only with the same context.
     pub fn seal(&self, nonce: [u8; 12], context: &[u8], plaintext: &[u8]) -> Sealed {
         let mut bytes = plaintext.to_vec();

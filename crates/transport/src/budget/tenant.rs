@@ -104,7 +104,7 @@ impl Tenant {
 }
 
 /// Reduces an IPv6 address to its /64, because one client usually has the whole network.
-fn network(address: IpAddr) -> IpAddr {
+pub fn network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() & (u128::MAX << 64)).into(),
         address => address,
