@@ -8,12 +8,12 @@ use crate::{
     },
 };
 use boxed::boxed;
-use model::{AccountName, Role, User, UserKey, UserName};
+use model::{AccountName, Role, User, UserKey, UserName, iam::Protocol};
 use proto::{
     convert::role_to,
     v1::{self, users_client::UsersClient},
 };
-use std::sync::Arc;
+use std::{net::IpAddr, sync::Arc};
 
 /// Page size of the user listing.
 const PAGE_SIZE: u32 = 1000;
@@ -75,7 +75,33 @@ impl Users {
     /// [`Error::Denied`] if the key is wrong or the user does not exist. Message and timing are the same in both cases.
     #[boxed]
     pub async fn authenticate(&self, user: &UserName, key: &UserKey) -> Result<User, Error> {
-        let response = log_in(&self.metadata, user, key, self.metadata.call_deadline()).await?;
+        self.verify_key(user, key, None).await
+    }
+
+    /// Like [`Self::authenticate`], for gateways: the audit log and the limit on failed logins use this client address
+    /// and API. Both are ignored unless the caller has the cluster secret.
+    ///
+    /// # Errors
+    /// Also [`Error::Exhausted`], after too many failed logins.
+    #[boxed]
+    pub async fn authenticate_from(
+        &self,
+        user: &UserName,
+        key: &UserKey,
+        source: Option<IpAddr>,
+        protocol: Protocol,
+    ) -> Result<User, Error> {
+        self.verify_key(user, key, Some((source, protocol))).await
+    }
+
+    async fn verify_key(
+        &self,
+        user: &UserName,
+        key: &UserKey,
+        origin: Option<(Option<IpAddr>, Protocol)>,
+    ) -> Result<User, Error> {
+        let response =
+            log_in(&self.metadata, user, key, origin, self.metadata.call_deadline()).await?;
         let missing_user_error =
             || Error::internal("the login response does not identify the user");
         Ok(response.user.ok_or_else(missing_user_error)?.try_into()?)
@@ -111,7 +137,7 @@ impl Users {
         }
     }
 
-    /// Deletes a user. Tokens that were already issued stay valid until they expire.
+    /// Deletes a user with its access keys and its identity. Its tokens stop working within five seconds.
     #[boxed]
     pub async fn delete(&self, user: &UserName) -> Result<(), Error> {
         let request = v1::DeleteUserRequest {

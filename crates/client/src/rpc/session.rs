@@ -4,10 +4,10 @@
 //! renewed before it expires, and when a server rejects it.
 
 use crate::{Error, rpc::metadata::MetadataRpc};
-use model::{PartitionId, UserKey, UserName};
+use model::{PartitionId, UserKey, UserName, iam::Protocol};
 use parking_lot::Mutex;
 use proto::v1::{self, users_client::UsersClient};
-use std::time::Duration;
+use std::{net::IpAddr, time::Duration};
 use tokio::time::Instant;
 use transport::{AccessKey, Bearer};
 
@@ -97,7 +97,7 @@ impl AuthSession {
         }
         let number = latest_token.map_or(1, |token| token.number + 1);
         let sent_at = Instant::now();
-        match (Box::pin(log_in(metadata, user, key, deadline)).await, valid_token) {
+        match (Box::pin(log_in(metadata, user, key, None, deadline)).await, valid_token) {
             (Ok(response), _) => {
                 self.store_token(response, number, sent_at);
                 Ok(number)
@@ -130,15 +130,25 @@ impl AuthSession {
     }
 }
 
-/// Sends a user's key to the directory's leader, and retries until there is a definite response.
+/// Sends a user's key to the directory's leader, and retries until there is a definite response. A gateway passes its
+/// client's `origin`.
 pub(crate) async fn log_in(
     metadata: &MetadataRpc,
     user: &UserName,
     key: &UserKey,
+    origin: Option<(Option<IpAddr>, Protocol)>,
     deadline: Instant,
 ) -> Result<v1::LoginResponse, Error> {
     let try_server = |address: String| async move {
-        let request = v1::LoginRequest { user: user.to_string(), key: key.reveal().to_owned() };
+        let request = v1::LoginRequest {
+            user: user.to_string(),
+            key: key.reveal().to_owned(),
+            source: origin
+                .and_then(|(source, _)| source)
+                .map(|ip| ip.to_string())
+                .unwrap_or_default(),
+            protocol: origin.map_or("", |(_, protocol)| protocol.as_str()).to_owned(),
+        };
         let send = |channel| {
             let request = request.clone();
             async move { UsersClient::new(channel).login(request).await }

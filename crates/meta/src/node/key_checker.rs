@@ -143,6 +143,11 @@ impl KeyChecker {
         *hasher.finalize().as_bytes()
     }
 
+    /// Identifies an attempt with `key` until the user's key changes, without revealing `key`.
+    pub(crate) fn fingerprint(&self, key: &UserKey, stored: Option<&KeyHash>) -> [u8; HASH_BYTES] {
+        self.cache_key(key, &blake3::hash(stored.map_or(&[][..], KeyHash::as_bytes)))
+    }
+
     fn is_cached(&self, cache_key: &[u8; HASH_BYTES]) -> bool {
         let cache = self.cache.lock();
         cache.get(cache_key).is_some_and(|at| at.elapsed() < CACHE_LIFETIME)

@@ -7,6 +7,7 @@ pub(crate) mod backlog;
 pub(crate) mod chunk_rpc;
 pub(crate) mod downloads;
 mod key_checker;
+mod login_throttle;
 mod membership;
 mod open;
 pub(crate) mod packer;
@@ -89,6 +90,7 @@ pub struct NodeState {
     pub(crate) registry: ClusterRegistry,
     pub(crate) keys: Keys,
     pub(crate) key_checker: KeyChecker,
+    pub(crate) logins: login_throttle::LoginThrottle,
     pub(crate) packs: PackerSlot,
     pub(crate) downloads: ActiveDownloads,
     pub(crate) repairs: RepairState,

@@ -93,6 +93,7 @@ impl Node {
                 id: identity.id,
                 identity: Mutex::new(identity),
                 key_checker: KeyChecker::new(seams.random_bytes()),
+                logins: Default::default(),
                 keys,
                 packs: PackerSlot::default(),
                 downloads: Default::default(),

@@ -1,21 +1,43 @@
 //! Users: their records in the directory, and their tokens.
 
+use super::rights::is_daemon;
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, error_status, read_failed},
+    service::{Services, compat::predates, error_status, read_failed},
 };
-use model::{AccountName, Error, ErrorKind, KeyHash, Subject, UserKey, UserName};
+use model::{
+    AccountName, Error, ErrorKind, IdentityName, KeyHash, Protocol, Subject, UserKey, UserName,
+    level,
+};
 use proto::{convert::role_from, v1};
 use state::{Command, PutUser};
-use tonic::{Extensions, Request, Response, Status};
-use transport::{AdmittedCall, Caller, Claims};
+use std::{net::IpAddr, sync::Arc};
+use tonic::{Request, Response, Status};
+use transport::{Caller, Claims, SupervisedCall, denied};
 
 /// Maximum users per page.
 const MAX_PAGE: u32 = 1000;
 
+/// The address and the API of a client that logs in.
+type LoginOrigin = (Option<IpAddr>, Protocol);
+
+/// The client that a gateway logs in, or else the caller.
+pub(super) fn login_origin(call: &SupervisedCall, message: &v1::LoginRequest) -> LoginOrigin {
+    let mut protocols = [Protocol::S3, Protocol::Swift, Protocol::Console].into_iter();
+    match protocols.find(|protocol| protocol.as_str() == message.protocol) {
+        Some(protocol) if call.caller == Caller::Daemon => (message.source.parse().ok(), protocol),
+        _ => (call.origin.source, Protocol::Native),
+    }
+}
+
 impl Services {
     /// Issues a token to a caller who presents a user's key. An unknown user and a wrong key are indistinguishable.
-    async fn log_in(&self, message: v1::LoginRequest) -> Result<v1::LoginResponse, RequestError> {
+    async fn log_in(
+        &self,
+        request: Request<v1::LoginRequest>,
+    ) -> Result<v1::LoginResponse, RequestError> {
+        let (_, extensions, message) = request.into_parts();
+        let call = extensions.get::<Arc<SupervisedCall>>().ok_or_else(denied)?;
         let rejected = || {
             Error::new(ErrorKind::Unauthenticated, Subject::User, "the user or the key is wrong")
         };
@@ -31,7 +53,8 @@ impl Services {
         // The key checker tracks attempts by user name. An invalid name, whose length is unbounded, is replaced by the
         // empty string.
         let user_name = name.map(|name| name.to_string()).unwrap_or_default();
-        let is_valid = self.node.key_checker.check(&user_name, &key, key_hash).await?;
+        let is_valid =
+            self.check_key(user_name, &key, key_hash, login_origin(call, &message)).await?;
         let outcome = if is_valid { "ok" } else { "refused" };
         metrics::counter!("cairn_logins_total", "outcome" => outcome).increment(1);
         let (user, _) = record.filter(|_| is_valid).ok_or_else(rejected)?;
@@ -47,17 +70,34 @@ impl Services {
         Ok(v1::LoginResponse { token, seconds, user: Some(user.into()) })
     }
 
-    /// Rejects a caller whose user was changed or deleted, according to the directory's leader. The gate checks only
-    /// the local replica, which is not enough for calls that grant lasting access.
-    pub(crate) async fn confirm_caller(&self, extensions: &Extensions) -> Result<(), RequestError> {
-        let Some(AdmittedCall { caller: Caller::User(claims), .. }) = extensions.get() else {
-            return Ok(());
-        };
-        let view = self.node.directory().linearizable_view().await?;
-        match state::read::find_user(&*view, &claims.user).map_err(read_failed)? {
-            Some((user, _)) if user.revision == claims.revision => Ok(()),
-            _ => Err(transport::revoked().into()),
+    /// Whether `key` is the key of a user. Chosen keys can be guessed, so failures with those are throttled.
+    async fn check_key(
+        &self,
+        name: String,
+        key: &UserKey,
+        stored: Option<&KeyHash>,
+        (source, protocol): LoginOrigin,
+    ) -> Result<bool, Error> {
+        let (checker, logins) = (&self.node.key_checker, &self.node.logins);
+        if key.is_generated() {
+            return checker.check(&name, key, stored).await;
         }
+        let client = (name, source.map(transport::network));
+        let fingerprint = checker.fingerprint(key, stored);
+        if let Err(wait) = logins.begin(&client, fingerprint) {
+            metrics::counter!("cairn_logins_total", "outcome" => "throttled").increment(1);
+            // Applications, and gateways of earlier releases, take *exhausted* for a lack of space.
+            let kind = match protocol {
+                Protocol::Native => ErrorKind::Unauthenticated,
+                _ => ErrorKind::Exhausted,
+            };
+            let seconds = wait.as_secs_f32().ceil();
+            let message = format!("too many failed logins: try again in {seconds} s");
+            return Err(Error::new(kind, Subject::User, message));
+        }
+        let is_valid = checker.check(&client.0, key, stored).await?;
+        logins.end(&client, fingerprint, is_valid);
+        Ok(is_valid)
     }
 
     async fn write_user(&self, message: v1::PutUserRequest) -> Result<v1::Empty, RequestError> {
@@ -94,9 +134,18 @@ impl Services {
         Ok(self.node.key_checker.hash(name, key, self.node.seams.random_bytes()).await?)
     }
 
-    async fn find_user(&self, message: v1::UserRequest) -> Result<v1::User, RequestError> {
-        let name: UserName = message.name.parse()?;
+    async fn find_user(&self, request: Request<v1::UserRequest>) -> Result<v1::User, RequestError> {
+        let name: UserName = request.get_ref().name.parse()?;
         let view = self.node.directory().linearizable_view().await?;
+        // An older gateway would ignore the user's policies. It rejects the requests of a user whom it cannot find.
+        if is_daemon(&request) && predates(request.metadata(), level::IAM) {
+            let principal = state::read::resolve_principal(&*view, &IdentityName::of_user(&name));
+            if principal.map_err(read_failed)?.is_some_and(|user| !user.policies.is_empty()) {
+                let message =
+                    format!("this program is too old for the policies of user {name}: upgrade it");
+                return Err(Error::not_found(Subject::User, message).into());
+            }
+        }
         let record = state::read::find_user(&*view, &name).map_err(read_failed)?;
         let not_found = || Error::not_found(Subject::User, format!("there is no user {name}"));
         Ok(record.ok_or_else(not_found)?.0.into())
@@ -130,14 +179,13 @@ impl v1::users_server::Users for Services {
         &self,
         request: Request<v1::LoginRequest>,
     ) -> Result<Response<v1::LoginResponse>, Status> {
-        self.log_in(request.into_inner()).await.map(Response::new).map_err(error_status)
+        self.log_in(request).await.map(Response::new).map_err(error_status)
     }
 
     async fn put_user(
         &self,
         request: Request<v1::PutUserRequest>,
     ) -> Result<Response<v1::Empty>, Status> {
-        self.confirm_caller(request.extensions()).await.map_err(error_status)?;
         self.write_user(request.into_inner()).await.map(Response::new).map_err(error_status)
     }
 
@@ -145,7 +193,7 @@ impl v1::users_server::Users for Services {
         &self,
         request: Request<v1::UserRequest>,
     ) -> Result<Response<v1::User>, Status> {
-        self.find_user(request.into_inner()).await.map(Response::new).map_err(error_status)
+        self.find_user(request).await.map(Response::new).map_err(error_status)
     }
 
     async fn list_users(
@@ -159,7 +207,6 @@ impl v1::users_server::Users for Services {
         &self,
         request: Request<v1::DeleteUserRequest>,
     ) -> Result<Response<v1::Empty>, Status> {
-        self.confirm_caller(request.extensions()).await.map_err(error_status)?;
         self.remove_user(request.into_inner()).await.map(Response::new).map_err(error_status)
     }
 }

@@ -9,9 +9,7 @@ use state::read::{LocatedPart, PartRange};
 use tonic::Request;
 
 pub(crate) fn predates_reencoding<T>(request: &Request<T>) -> bool {
-    let header = request.metadata().get(proto::LEVEL_HEADER);
-    let known = header.and_then(|value| value.to_str().ok()?.parse::<u32>().ok());
-    known.is_none_or(|known| known < level::REENCODING)
+    super::predates(request.metadata(), level::REENCODING)
 }
 
 /// Rejects an older client's second lookup of a re-encoded part.
