@@ -14,7 +14,7 @@ const GRANT_PREFIXES: [&str; 4] = [
 ];
 
 /// Whether only admins may see and change a property. Case is ignored, as in HTTP headers.
-fn is_private(key: &str) -> bool {
+pub(super) fn is_private(key: &str) -> bool {
     let key = key.to_ascii_lowercase();
     TEMP_URL_KEYS.contains(&key.as_str())
         || GRANT_PREFIXES.iter().any(|prefix| key.starts_with(prefix))
@@ -34,14 +34,14 @@ impl PropertyOwner {
         if self == Self::Account { Quota::ACCOUNT_PROPERTIES } else { Quota::CONTAINER_PROPERTIES }
     }
 
-    /// The right that setting or removing a property needs.
-    fn required_right(self, key: &str) -> Right {
+    /// The right that setting or removing a property needs, besides the right to make the call.
+    pub(super) fn required_right(self, key: &str) -> Right {
         let is_quota = self.quota_keys().iter().any(|quota| quota.eq_ignore_ascii_case(key));
         match self {
             Self::Account if is_quota => Right::Accounts,
             Self::Container if is_quota => Right::Manage,
             _ if is_private(key) => Right::Manage,
-            _ => Right::Write,
+            _ => Right::Known,
         }
     }
 

@@ -1,0 +1,125 @@
+//! The policy actions that a request needs. Most requests need the action that their RPC declares, on the resource that
+//! they name. This module has the exceptions. Malformed fields are left to the handler, which rejects them.
+
+mod containers;
+mod objects;
+#[cfg(test)]
+mod tests;
+
+use model::{Encryption, Lock, Right, Rules, Tags, Which};
+use proto::{ResourceNames, Rpc, v1};
+
+pub(super) const GET: &str = "s3:GetObject";
+pub(super) const GET_VERSION: &str = "s3:GetObjectVersion";
+pub(super) const PUT_ACL: &str = "s3:PutBucketAcl";
+const PUT: &str = "s3:PutObject";
+const DELETE: &str = "s3:DeleteObject";
+const DELETE_VERSION: &str = "s3:DeleteObjectVersion";
+
+/// The part of a bucket that an action concerns.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Scope<'a> {
+    /// The bucket itself, or the account if the request names no bucket.
+    Bucket,
+    /// The listing of a prefix.
+    Listing(&'a str),
+    Object(&'a str, Which),
+    /// Every object with a prefix.
+    All(&'a str),
+    /// Some object. Another call of the same operation names the object.
+    Any,
+}
+
+/// One action of a request.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Need<'a> {
+    pub(super) action: &'static str,
+    pub(super) scope: Scope<'a>,
+    /// A base role with this right needs no Allow.
+    pub(super) right: Right,
+    /// Another bucket of the account, in place of the request's.
+    pub(super) bucket: Option<&'a str>,
+    /// The position in a bulk deletion.
+    pub(super) item: Option<usize>,
+}
+
+impl<'a> Need<'a> {
+    pub(super) fn new(action: &'static str, scope: Scope<'a>) -> Self {
+        let right = match action {
+            PUT_ACL
+            | "s3:GetBucketAcl"
+            | "s3:PutBucketObjectLockConfiguration"
+            | "s3:BypassGovernanceRetention" => Right::Manage,
+            _ if action.starts_with("s3:Get") || action.starts_with("s3:List") => Right::Read,
+            _ => Right::Write,
+        };
+        Self { action, scope, right, bucket: None, item: None }
+    }
+}
+
+/// The properties of a write that policy conditions can test.
+#[derive(Default)]
+pub(super) struct NewData {
+    pub(super) tags: Option<Tags>,
+    pub(super) lock: Option<Lock>,
+    pub(super) encryption: Option<Encryption>,
+}
+
+/// All that authorization depends on in a request.
+#[derive(Default)]
+pub(super) struct Needs<'a> {
+    /// The actions, the main one first.
+    pub(super) actions: Vec<Need<'a>>,
+    /// Whether the base role must include the RPC's right, whatever policies allow.
+    pub(super) base_role: bool,
+    pub(super) data: NewData,
+    /// The rules by which a read finds its version.
+    pub(super) rules: Option<Rules>,
+    /// The multipart upload that the request continues. Its record stands for `data`.
+    pub(super) continued_upload: Option<&'a v1::UploadRef>,
+    /// The completed upload whose version the request reads.
+    pub(super) read_upload: Option<&'a v1::UploadRef>,
+    /// The request's preconditions, as S3's headers.
+    pub(super) preconditions: Vec<(&'static str, &'a str)>,
+    /// Whether the bucket's encryption settings apply to `data`.
+    pub(super) stores_data: bool,
+    /// Whether the request opens the bucket to anonymous callers.
+    pub(super) publishes: bool,
+}
+
+impl<'a> Needs<'a> {
+    /// The needs of a request from a caller with this highest right.
+    pub(super) fn of(rpc: &Rpc, request: &'a dyn ResourceNames, highest_right: Right) -> Self {
+        let mut needs = Self::default();
+        let is_exception =
+            needs.add_for_objects(request) || needs.add_for_containers(request, highest_right);
+        if !is_exception && rpc.action.starts_with("s3:") {
+            let scope = match (rpc.name, request.object()) {
+                ("StagePage" | "Abort" | "GenerateDataKey" | "KeepContent" | "ReportDamage", _) => {
+                    Scope::Any
+                }
+                ("ResolveContent", _) => Scope::Listing(""),
+                (_, Some(object)) => Scope::Object(object, Which::Current),
+                (_, None) => Scope::Bucket,
+            };
+            needs.add(rpc.action, scope);
+        }
+        // The gate lets every role pass, so an action or the role must stand for the RPC's right.
+        needs.base_role |= needs.actions.iter().all(|need| need.right < rpc.right);
+        needs
+    }
+
+    fn add(&mut self, action: &'static str, scope: Scope<'a>) {
+        self.actions.push(Need::new(action, scope));
+    }
+
+    fn add_if(&mut self, applies: bool, actions: &[&'static str], scope: Scope<'a>) {
+        if applies {
+            self.add_all(actions, scope);
+        }
+    }
+
+    fn add_all(&mut self, actions: &[&'static str], scope: Scope<'a>) {
+        actions.iter().for_each(|action| self.add(action, scope));
+    }
+}

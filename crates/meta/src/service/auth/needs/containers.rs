@@ -1,0 +1,188 @@
+//! The needs of requests about accounts and whole containers.
+
+use super::{DELETE, DELETE_VERSION, GET, GET_VERSION, Need, Needs, PUT, PUT_ACL, Scope};
+use crate::service::auth::{
+    match_message,
+    properties::{PropertyOwner, is_private},
+};
+use model::{ContainerName, Right, Versioning};
+use proto::{
+    convert::versioning_from,
+    v1::{self, set_frozen_request::Frozen},
+};
+use std::any::Any;
+
+const PUT_TAGS: &str = "s3:PutBucketTagging";
+const PUT_VERSIONING: &str = "s3:PutBucketVersioning";
+const PUT_WEBSITE: &str = "s3:PutBucketWebsite";
+const PUT_CORS: &str = "s3:PutBucketCORS";
+const PROPERTY_ACTIONS: [&str; 4] = [PUT_TAGS, PUT_VERSIONING, PUT_WEBSITE, PUT_CORS];
+const DELETIONS: &[&str] = &[DELETE_VERSION, DELETE];
+
+/// The properties that name the container into which Swift moves old versions.
+const ARCHIVE_KEYS: [&str; 2] = ["swift:x-versions-location", "swift:x-history-location"];
+
+impl<'a> Needs<'a> {
+    /// Returns false if the request is none of these.
+    pub(super) fn add_for_containers(
+        &mut self,
+        message: &'a dyn Any,
+        highest_right: Right,
+    ) -> bool {
+        // For lower roles, the clearing of all properties spares the grants.
+        let changes_grants = |changes: &v1::PropertyChanges| {
+            (changes.clear && highest_right >= Right::Manage) || keys(changes).any(is_private)
+        };
+        // An operator looks a bucket up to replace its policy.
+        if message.is::<v1::ContainerRequest>() && highest_right >= Right::Cluster {
+            return true;
+        }
+        if message.is::<v1::FlushContainerRequest>() {
+            self.add_all(DELETIONS, Scope::All(""));
+            return true;
+        }
+        match_message!(message as m {
+            ListObjectsRequest => self.list(m.query.as_ref()),
+            ListUploadsRequest => {
+                self.add("s3:ListBucketMultipartUploads", Scope::Listing(&m.prefix));
+            },
+            PurgeContainerRequest => self.add_all(DELETIONS, Scope::All(m.object())),
+            SetFrozenRequest => {
+                let is_snapshot = matches!(m.frozen, Some(Frozen::Lease(_)));
+                self.add_if(is_snapshot, &[GET_VERSION, GET], Scope::All(""));
+            },
+            CreateAccountRequest => self.initial_grants(&m.properties),
+            UpdateAccountRequest => {
+                self.add_if(m.properties.iter().any(changes_grants), &[PUT_ACL], Scope::Bucket);
+            },
+            CreateContainerRequest => self.create(m.versioning, &m.properties),
+            CreateSnapshotRequest => match &m.source {
+                Some(source) => {
+                    let versioning = source.exact_versioning.unwrap_or(source.versioning);
+                    self.create(Some(versioning), &source.properties);
+                }
+                None => return false,
+            },
+            LockContainerRequest => {
+                m.create.iter().for_each(|new| self.create(new.versioning, &new.properties));
+                self.add("s3:PutBucketObjectLockConfiguration", Scope::Bucket);
+            },
+            UpdateContainerRequest => {
+                self.add_if(m.properties.iter().any(changes_grants), &[PUT_ACL], Scope::Bucket);
+                self.versioning(m.versioning);
+                m.properties.iter().for_each(|changes| self.change_properties(changes));
+                self.base_role = m.policy.is_some();
+            },
+            PutDocumentRequest => self.add(document_action(m), Scope::Bucket),
+            _ => return false,
+        });
+        true
+    }
+
+    fn list(&mut self, query: Option<&'a v1::ListQuery>) {
+        let Some(query) = query else { return self.add("s3:ListBucket", Scope::Listing("")) };
+        let versions = query.versions || query.deleted || query.with_deleted;
+        let action = if versions { "s3:ListBucketVersions" } else { "s3:ListBucket" };
+        self.add(action, Scope::Listing(&query.prefix));
+        let reads: &[_] = if versions { &[GET, GET_VERSION] } else { &[GET] };
+        self.add_if(query.properties || query.tags, reads, Scope::All(&query.prefix));
+    }
+
+    fn create(&mut self, versioning: Option<i64>, properties: &'a [v1::Property]) {
+        self.add("s3:CreateBucket", Scope::Bucket);
+        self.initial_grants(properties);
+        self.versioning(versioning.filter(|number| *number != Versioning::OFF.number()));
+        // CreateBucket covers the first plain properties.
+        for &action in &PROPERTY_ACTIONS[1..] {
+            let applies =
+                properties.iter().any(|property| action_of(&property.key) == Some(action));
+            self.add_if(applies, &[action], Scope::Bucket);
+        }
+        self.set_properties(properties);
+    }
+
+    fn initial_grants(&mut self, properties: &[v1::Property]) {
+        let grants = properties.iter().any(|property| is_private(&property.key));
+        self.add_if(grants, &[PUT_ACL], Scope::Bucket);
+    }
+
+    fn versioning(&mut self, number: Option<i64>) {
+        let Some(number) = number else { return };
+        self.add(PUT_VERSIONING, Scope::Bucket);
+        let deletes =
+            matches!(versioning_from(number), Ok(Versioning::Keep(_) | Versioning::Newest(_)));
+        self.add_if(deletes, DELETIONS, Scope::All(""));
+    }
+
+    fn change_properties(&mut self, changes: &'a v1::PropertyChanges) {
+        for action in PROPERTY_ACTIONS {
+            let applies = changes.clear || keys(changes).any(|key| action_of(key) == Some(action));
+            self.add_if(applies, &[action], Scope::Bucket);
+        }
+        self.set_properties(&changes.set);
+    }
+
+    fn set_properties(&mut self, properties: &'a [v1::Property]) {
+        self.publishes = properties.iter().any(is_public);
+        for key in ARCHIVE_KEYS {
+            let archive = properties.iter().rfind(|property| property.key == key);
+            let archive = archive.map(|property| property.value.as_str());
+            if archive.is_some_and(|name| name.parse::<ContainerName>().is_ok()) {
+                // Gateways move versions between the two containers with their own rights.
+                for action in [GET, GET_VERSION, PUT, DELETE, DELETE_VERSION] {
+                    let need = Need::new(action, Scope::All(""));
+                    self.actions.extend([need, Need { bucket: archive, ..need }]);
+                }
+            }
+        }
+    }
+}
+
+fn keys(changes: &v1::PropertyChanges) -> impl Iterator<Item = &str> {
+    let set = changes.set.iter().map(|property| &property.key);
+    set.chain(&changes.remove).map(String::as_str)
+}
+
+/// The action that changes a container's property; `None` for grants and quotas, which only admins change.
+fn action_of(key: &str) -> Option<&'static str> {
+    Some(match key.to_ascii_lowercase().as_str() {
+        key if PropertyOwner::Container.required_right(key) >= Right::Manage => return None,
+        key if key == state::VERSIONS_ENABLED || ARCHIVE_KEYS.contains(&key) => PUT_VERSIONING,
+        key if key.starts_with("web-") => PUT_WEBSITE,
+        key if key.starts_with("access-control-") => PUT_CORS,
+        _ => PUT_TAGS,
+    })
+}
+
+/// Whether a property opens a container to everybody, through Swift or the CDN.
+fn is_public(property: &v1::Property) -> bool {
+    let admits_all = |entry: &str| {
+        let decoded = entry.to_ascii_uppercase().replace("%2A", "*").replace("%3A", ":");
+        decoded == "*:*" || (entry.starts_with(".r:") && !entry.starts_with(".r:-"))
+    };
+    match property.key.as_str() {
+        "swift:x-container-read" | "swift:x-container-write" => {
+            property.value.split(',').any(admits_all)
+        }
+        "swift:cdn-enabled" => !property.value.eq_ignore_ascii_case("false"),
+        _ => false,
+    }
+}
+
+fn document_action(message: &v1::PutDocumentRequest) -> &'static str {
+    use v1::DocumentKind::*;
+    match (message.kind(), &message.document) {
+        (Policy | Unspecified, Some(_)) => "s3:PutBucketPolicy",
+        (Policy | Unspecified, None) => "s3:DeleteBucketPolicy",
+        (Website, Some(_)) => PUT_WEBSITE,
+        (Website, None) => "s3:DeleteBucketWebsite",
+        (Acl, _) => PUT_ACL,
+        (PublicAccess, _) => "s3:PutBucketPublicAccessBlock",
+        (Ownership, _) => "s3:PutBucketOwnershipControls",
+        (Cors, _) => PUT_CORS,
+        (Lifecycle, _) => "s3:PutLifecycleConfiguration",
+        (Notifications, _) => "s3:PutBucketNotification",
+        (Encryption, _) => "s3:PutEncryptionConfiguration",
+        (Tags, _) => PUT_TAGS,
+    }
+}

@@ -1,0 +1,210 @@
+//! The needs of requests about objects.
+
+use super::{DELETE, DELETE_VERSION, GET, GET_VERSION, Need, Needs, PUT, Scope};
+use crate::service::{auth::match_message, objects::delete::MAX_OBJECTS};
+use model::{Right, Version, Which};
+use proto::{
+    ResourceNames,
+    convert::{lock_from, rules_from, which_from},
+    v1::{self, condition::Kind, precondition::Condition},
+};
+use std::any::Any;
+
+const BYPASS: &str = "s3:BypassGovernanceRetention";
+const PUT_RETENTION: &str = "s3:PutObjectRetention";
+const PUT_HOLD: &str = "s3:PutObjectLegalHold";
+
+fn selected(name: &str, which: Option<v1::Which>) -> Scope<'_> {
+    Scope::Object(name, which_from(which).unwrap_or_default())
+}
+
+fn numbered(name: &str, version: Option<u64>) -> Scope<'_> {
+    Scope::Object(name, version.map(Version).into())
+}
+
+/// Chooses between the action on the current version and the action on a named one.
+fn by_version(scope: Scope<'_>, current: &'static str, named: &'static str) -> &'static str {
+    if matches!(scope, Scope::Object(_, Which::Current)) { current } else { named }
+}
+
+impl<'a> Needs<'a> {
+    /// Returns false if the request is none of these.
+    pub(super) fn add_for_objects(&mut self, request: &'a dyn ResourceNames) -> bool {
+        let (name, message): (_, &'a dyn Any) = (request.object().unwrap_or_default(), request);
+        let current = Scope::Object(name, Which::Current);
+        match_message!(message as m {
+            LocateRequest => {
+                let scope = selected(name, Some(v1::Which { version: m.version, null: m.null }));
+                self.add(by_version(scope, GET, GET_VERSION), scope);
+                self.rules = rules_from(m.rules).unwrap_or_default();
+            },
+            LocatePartsRequest => {
+                self.add(GET_VERSION, current);
+                self.read_upload = m.upload.as_ref();
+            },
+            PrepareRequest => {
+                self.add(PUT, Scope::Any);
+                // The commit decides. This only spares the client the writing of chunks.
+                self.stores_data = !m.encrypted && m.blob.is_empty() && m.blobs == 0 && !m.shrinks;
+            },
+            CommitRequest => {
+                self.put(current, m.delete_at.is_some());
+                self.precondition(m.precondition.as_ref());
+                self.stores_data = true;
+            },
+            StoreObjectRequest => self.store(m),
+            StoreSmallRequest => m.object.iter().for_each(|object| self.store(object)),
+            CreateUploadRequest => {
+                self.add(PUT, current);
+                self.new_object(current, m.description.as_ref(), m.lock, m.protection.as_ref());
+                self.stores_data = m.job.is_none();
+            },
+            StorePartRequest => {
+                self.add(PUT, current);
+                self.continued_upload = m.upload.as_ref();
+            },
+            CompleteUploadRequest => {
+                self.put(current, m.delete_at.is_some());
+                self.conditions(&m.conditions);
+                self.continued_upload = m.upload.as_ref();
+            },
+            ImportVersionRequest => self.import(m),
+            ImportSmallRequest => m.version.iter().for_each(|version| self.import(version)),
+            UpdateObjectRequest => self.put(numbered(name, m.version), m.delete_at > Some(0)),
+            DescribeObjectRequest => self.describe(m),
+            LockObjectRequest => self.lock(m),
+            MakeCurrentRequest => {
+                self.add(PUT, current);
+                // The call makes an old version readable with GetObject, as a copy of that version would.
+                self.add(GET_VERSION, numbered(name, Some(m.version)));
+                self.add_if(m.until.is_some(), &[DELETE], current);
+                self.conditions(&m.conditions);
+            },
+            TruncateObjectRequest => self.discard_data(numbered(name, m.version)),
+            DrainObjectRequest => self.discard_data(numbered(name, m.version)),
+            DeleteObjectRequest => {
+                self.remove(numbered(name, m.version), false, None);
+                self.precondition(m.precondition.as_ref());
+            },
+            RemoveObjectRequest => {
+                self.remove(selected(name, m.which), m.bypass, None);
+                self.conditions(&m.conditions);
+            },
+            // The handlers reject a longer list as a whole.
+            DeleteObjectsRequest => for (item, name) in (0..MAX_OBJECTS).zip(&m.objects) {
+                self.remove(numbered(name, None), false, Some(item));
+            },
+            RemoveObjectsRequest => for (item, named) in (0..MAX_OBJECTS).zip(&m.items) {
+                self.remove(selected(&named.object, named.which), m.bypass, Some(item));
+            },
+            _ => return false,
+        });
+        true
+    }
+
+    fn put(&mut self, scope: Scope<'a>, sets_expiry: bool) {
+        self.add(PUT, scope);
+        self.add_if(sets_expiry, &[DELETE, DELETE_VERSION], scope);
+    }
+
+    fn discard_data(&mut self, scope: Scope<'a>) {
+        self.add_all(&[DELETE_VERSION, DELETE, PUT], scope);
+    }
+
+    fn remove(&mut self, scope: Scope<'a>, bypass: bool, item: Option<usize>) {
+        let actions =
+            [by_version(scope, DELETE, DELETE_VERSION)].into_iter().chain(bypass.then_some(BYPASS));
+        self.actions.extend(actions.map(|action| Need { item, ..Need::new(action, scope) }));
+    }
+
+    fn store(&mut self, m: &'a v1::StoreObjectRequest) {
+        let scope = numbered(&m.object, None);
+        self.put(scope, m.delete_at.is_some());
+        self.new_object(scope, m.description.as_ref(), m.lock, m.protection.as_ref());
+        self.conditions(&m.conditions);
+        self.stores_data = true;
+    }
+
+    fn new_object(
+        &mut self,
+        scope: Scope<'a>,
+        description: Option<&v1::Description>,
+        lock: Option<v1::Lock>,
+        protection: Option<&v1::Protection>,
+    ) {
+        description.iter().for_each(|description| self.tags(scope, &description.tags));
+        let lock = lock_from(lock).unwrap_or_default();
+        self.add_if(lock.retention.is_some(), &[PUT_RETENTION], scope);
+        self.add_if(lock.hold, &[PUT_HOLD], scope);
+        self.data.lock = (!lock.is_empty()).then_some(lock);
+        if let Some(protection) = protection {
+            self.add_if(protection.grants.is_some(), &["s3:PutObjectAcl"], scope);
+            self.data.encryption = protection.encryption.clone().map(Into::into);
+        }
+    }
+
+    fn import(&mut self, m: &'a v1::ImportVersionRequest) {
+        let Some(entry) = &m.entry else { return };
+        let scope = numbered(&entry.name, None);
+        self.put(scope, entry.delete_at.is_some());
+        entry.tags.iter().for_each(|tags| self.tags(scope, &tags.list));
+        self.data.encryption = m.encryption.clone().map(Into::into);
+    }
+
+    fn tags(&mut self, scope: Scope<'a>, tags: &[v1::Property]) {
+        if !tags.is_empty() {
+            self.add(by_version(scope, "s3:PutObjectTagging", "s3:PutObjectVersionTagging"), scope);
+            self.data.tags =
+                Some(tags.iter().map(|tag| (tag.key.clone(), tag.value.clone())).collect());
+        }
+    }
+
+    fn describe(&mut self, m: &'a v1::DescribeObjectRequest) {
+        let scope = selected(&m.object, m.which);
+        let mut changes = m.changes.clone().unwrap_or_default();
+        let tags = changes.tags.take();
+        if tags.is_none() || m.delete_at.is_some() || changes != v1::DescriptionChanges::default() {
+            self.put(scope, m.delete_at > Some(0));
+        }
+        if let Some(tags) = tags {
+            let untag =
+                by_version(scope, "s3:DeleteObjectTagging", "s3:DeleteObjectVersionTagging");
+            self.add_if(tags.list.is_empty(), &[untag], scope);
+            self.tags(scope, &tags.list);
+        }
+        let put_acl = by_version(scope, "s3:PutObjectAcl", "s3:PutObjectVersionAcl");
+        self.add_if(m.grants.is_some(), &[put_acl], scope);
+        self.conditions(&m.conditions);
+    }
+
+    fn lock(&mut self, m: &'a v1::LockObjectRequest) {
+        let scope = selected(&m.object, m.which);
+        self.add_if(m.retention.is_some() || m.hold.is_none(), &[PUT_RETENTION], scope);
+        if let Some(hold) = m.hold {
+            let right = if hold { Right::Write } else { Right::Manage };
+            self.actions.push(Need { right, ..Need::new(PUT_HOLD, scope) });
+        }
+        self.add_if(m.bypass, &[BYPASS], scope);
+        let retention = m.retention.and_then(|change| change.to);
+        self.data.lock = lock_from(Some(v1::Lock { retention, hold: m.hold == Some(true) })).ok();
+    }
+
+    fn conditions(&mut self, conditions: &'a [v1::Condition]) {
+        for condition in conditions {
+            match &condition.kind {
+                Some(Kind::Absent(_)) => self.preconditions.push(("if-none-match", "*")),
+                Some(Kind::Etag(etag)) => self.preconditions.push(("if-match", etag)),
+                Some(Kind::Latest(precondition)) => self.precondition(Some(precondition)),
+                _ => {}
+            }
+        }
+    }
+
+    fn precondition(&mut self, precondition: Option<&'a v1::Precondition>) {
+        match precondition.and_then(|precondition| precondition.condition.as_ref()) {
+            Some(Condition::Absent(true)) => self.preconditions.push(("if-none-match", "*")),
+            Some(Condition::Etag(etag)) => self.preconditions.push(("if-match", etag)),
+            _ => {}
+        }
+    }
+}
