@@ -50,8 +50,10 @@ impl Services {
         let mut last_failure = None;
         for attempt in 0..=MAX_ATTEMPTS {
             let result = find_version(&*partition.linearizable_view().await?, &id, &name, &message);
-            let (object, source) = result.map_err(read_failed)?;
-            let Some(source) = source else { return Ok(self.response_with_chunks(object)?) };
+            let (object, source, overhead) = result.map_err(read_failed)?;
+            let Some(source) = source else {
+                return Ok(self.response_with_chunks(object, overhead)?);
+            };
             let place = source.place();
             // A failure counts only if the data is still at the location that failed.
             if let Some((_, error)) = last_failure.take().filter(|(at, _)| *at == place) {
@@ -66,8 +68,9 @@ impl Services {
                 continue;
             }
             let is_inline = matches!(source, SmallSource::Waiting { .. });
-            let response =
-                self.response_with_small_object(partition, object, source, &message).await?;
+            let response = self
+                .response_with_small_object(partition, (object, overhead), source, &message)
+                .await?;
             if is_inline || is_daemon || message.place_only {
                 return Ok(response);
             }
@@ -133,12 +136,17 @@ impl Services {
         Ok(object.into())
     }
 
-    fn response_with_chunks(&self, object: Object) -> Result<v1::LocateResponse, Error> {
+    fn response_with_chunks(
+        &self,
+        object: Object,
+        overhead: u64,
+    ) -> Result<v1::LocateResponse, Error> {
         let (volumes, capabilities) = self.read_access_to(object.extents().iter())?;
         Ok(v1::LocateResponse {
             object: Some(object.into()),
             volumes,
             small: None,
+            overhead,
             capabilities,
             capability_seconds: self.capability_seconds(),
         })
@@ -147,7 +155,7 @@ impl Services {
     async fn response_with_small_object(
         &self,
         partition: &Partition,
-        object: Object,
+        (object, overhead): (Object, u64),
         source: SmallSource,
         message: &v1::LocateRequest,
     ) -> Result<v1::LocateResponse, Error> {
@@ -174,19 +182,20 @@ impl Services {
             object: Some(self.object_to_proto(object)?),
             volumes,
             small: Some(small),
+            overhead,
             capabilities: Vec::new(),
             capability_seconds: self.capability_seconds(),
         })
     }
 }
 
-/// Finds the requested version, in a form that the caller understands.
+/// Finds the requested version, in a form that the caller understands, and the overhead of its encryption.
 fn find_version(
     view: &dyn kvstore::Read,
     container: &ContainerId,
     name: &ObjectName,
     message: &v1::LocateRequest,
-) -> Result<(Object, Option<SmallSource>), Failure> {
+) -> Result<(Object, Option<SmallSource>, u64), Failure> {
     let lookup = lookup_from(message)?;
     let (mut object, source) = read::locate_any(view, container, name, lookup)?;
     if object.encryption.is_some() && !message.cipher_text {
@@ -203,7 +212,8 @@ fn find_version(
         object.entry.mime_type = object.entry.media_type().to_owned();
         object.entry.notes = Notes::default();
     }
-    Ok((object, source))
+    let overhead = read::overhead(view, container, &object)?;
+    Ok((object, source, overhead))
 }
 
 /// Replaces the pack's chunks in a response with the object's bytes.

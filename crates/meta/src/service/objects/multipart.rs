@@ -186,11 +186,11 @@ impl Services {
         message: v1::LocatePartsRequest,
         predates_reencoding: bool,
     ) -> Result<v1::LocatePartsResponse, RequestError> {
-        let UploadTarget { partition, container, upload, .. } =
+        let UploadTarget { partition, container, object, upload } =
             self.upload_target(message.upload)?;
         let requested = part_range_from(message.wanted)?;
         let view = partition.linearizable_view().await?;
-        let mut parts = read::locate_parts(&*view, &container, &upload, requested.clone())
+        let mut parts = read::locate_parts(&*view, &container, &object, &upload, requested.clone())
             .map_err(read_failed)?;
         if !message.tables {
             parts.iter_mut().for_each(|located| located.extent = None);
@@ -202,6 +202,7 @@ impl Services {
             self.read_access_to(parts.iter().flat_map(|located| &located.extent))?;
         let parts = parts.into_iter().map(|located| v1::LocatedPart {
             offset: located.offset,
+            overhead_before: located.overhead_before,
             part: Some(located.part.into()),
             extent: located.extent.map(Into::into),
         });
@@ -219,6 +220,7 @@ fn part_range_from(message: Option<Wanted>) -> Result<PartRange, Error> {
     let ordinal = |index| u32::try_from(index).unwrap_or(u32::MAX).saturating_add(1);
     match message {
         Some(Wanted::Bytes(bytes)) => Ok(PartRange::Bytes(bytes.start..bytes.end)),
+        Some(Wanted::ClearBytes(bytes)) => Ok(PartRange::ClearBytes(bytes.start..bytes.end)),
         Some(Wanted::Positions(at)) => Ok(PartRange::Ordinals(ordinal(at.start)..ordinal(at.end))),
         None => {
             Err(Error::invalid("the request specifies neither a byte range nor part positions"))

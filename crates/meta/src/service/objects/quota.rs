@@ -79,7 +79,10 @@ impl Services {
         }
         let (freed, is_new) =
             replaced_usage(view, container, message, self.node.now()).map_err(read_failed)?;
-        let added = Usage { bytes: message.size.unwrap_or(0), objects: is_new.into() };
+        // An open multipart upload counts with its stored bytes.
+        let bytes =
+            counted_size(message.size.unwrap_or(0), message.encrypted && message.part_of.is_none());
+        let added = Usage { bytes, objects: is_new.into() };
         super::prepare::check_quota(container, freed, added.bytes)?;
         let check = |quota: Quota, subject, name: &dyn std::fmt::Display, used: Usage| {
             let after = used - Usage { bytes: freed, objects: 0 } + added;
@@ -104,6 +107,11 @@ impl Services {
         }
         Ok(())
     }
+}
+
+/// The size that quotas count: that of the clear text, if the data has authenticated encryption.
+pub(super) fn counted_size(stored: u64, is_authenticated: bool) -> u64 {
+    is_authenticated.then(|| cipher::clear_size(stored)).flatten().unwrap_or(stored)
 }
 
 /// The bytes that an upload replaces, and whether it adds an object.
