@@ -53,7 +53,7 @@ pub struct Config {
     pub large_partition_bytes: u64,
     /// Maximum preallocated size of a log segment; 1 KiB to 1 GiB.
     pub log_segment_bytes: u64,
-    /// Lifetime of a token. It bounds how long a deleted user or a replaced key keeps access.
+    /// Lifetime of a token.
     pub token_lifetime: Duration,
     /// Lifetime of a chunk capability.
     pub capability_lifetime: Duration,
@@ -64,6 +64,8 @@ pub struct Config {
     /// Maximum size of an object stored inline in its command, at most
     /// [`model::MAX_SMALL_BYTES`]. With 0, all new objects are written as chunks.
     pub small_bytes: u64,
+    /// The audit log of the process.
+    pub audit: audit::AuditLog,
 }
 
 impl Config {
@@ -111,6 +113,7 @@ impl Config {
             reserve_bytes: 256 * 1024 * 1024,
             keeps_ballast: false,
             small_bytes: Self::DEFAULT_SMALL_BYTES,
+            audit: audit::AuditLog::default(),
         }
     }
 

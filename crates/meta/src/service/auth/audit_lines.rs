@@ -1,0 +1,253 @@
+//! The lines of the audit log for one call.
+
+use super::{
+    match_message,
+    needs::{Need, Scope},
+    users::login_origin,
+};
+use audit::{AuditLog, Event, Kind, Outcome};
+use model::{Error, ErrorKind, IdentityName, Protocol, Right, UserName, Version, VersionId, Which};
+use proto::{
+    Effect, ResourceNames,
+    v1::{
+        self, delete_objects_response::outcome::Outcome as Deletion,
+        remove_objects_response::outcome::Outcome as Removal, small_response::Outcome as Small,
+    },
+};
+use std::any::Any;
+use transport::{Caller, SupervisedCall};
+
+/// A call whose result is still to be recorded.
+pub(super) struct AuditedCall<'a> {
+    log: &'a AuditLog,
+    call: &'a SupervisedCall,
+    request: &'a dyn ResourceNames,
+    needs: &'a [Need<'a>],
+    /// The user whom a single-use token has logged in.
+    redeemed_by: Option<UserName>,
+    is_running: bool,
+    has_lines: bool,
+}
+
+impl<'a> AuditedCall<'a> {
+    pub(super) fn new(
+        log: &'a AuditLog,
+        call: &'a SupervisedCall,
+        request: &'a dyn ResourceNames,
+        needs: &'a [Need<'a>],
+    ) -> Self {
+        Self { log, call, request, needs, redeemed_by: None, is_running: false, has_lines: false }
+    }
+
+    /// Runs the handler. If the caller disconnects meanwhile, a change may still be applied, and gets its line.
+    pub(super) async fn run<T>(
+        &mut self,
+        handler: tonic::codegen::BoxFuture<T, tonic::Status>,
+    ) -> tonic::Result<T> {
+        self.is_running = true;
+        let result = handler.await;
+        self.is_running = false;
+        result
+    }
+
+    pub(super) async fn written(&self) {
+        if self.has_lines {
+            self.log.written().await;
+        }
+    }
+
+    pub(super) fn record_denial(&mut self, error: &Error) {
+        self.record_all(Outcome::Denied, &error.message);
+    }
+
+    pub(super) fn record_error(&mut self, error: &Error) {
+        // Nothing has happened, and the client tries again, mostly at the leader.
+        if error.kind != ErrorKind::Unavailable {
+            self.record_all(self.outcome_of(error), &error.message);
+        }
+    }
+
+    pub(super) fn record_response(&mut self, response: &dyn Any) {
+        let removed = |removal: &v1::Removal| Some(removal.marker.or(removal.removed)?.version);
+        let results: Vec<Result<Option<u64>, &v1::Failure>> = match_message!(response as m {
+            CommitResponse => vec![Ok(Some(m.version))],
+            DeleteObjectResponse => vec![Ok(Some(m.version))],
+            Removal => vec![Ok(removed(m))],
+            SmallResponse => match &m.outcome {
+                Some(Small::Stored(stored)) => vec![Ok(Some(stored.version))],
+                Some(Small::Refused(failure)) => vec![Err(failure)],
+                _ => Vec::new(),
+            },
+            DeleteObjectsResponse => Vec::from_iter(m.outcomes.iter().map(|m| match &m.outcome {
+                Some(Deletion::Deleted(deleted)) => Ok(Some(deleted.version)),
+                Some(Deletion::Failed(failure)) => Err(failure),
+                None => Ok(None),
+            })),
+            RemoveObjectsResponse => Vec::from_iter(m.outcomes.iter().map(|m| match &m.outcome {
+                Some(Removal::Removed(removal)) => Ok(removed(removal)),
+                Some(Removal::Failed(failure)) => Err(failure),
+                None => Ok(None),
+            })),
+            RedeemTokenResponse => {
+                self.redeemed_by = m.user.parse().ok();
+                vec![Ok(None)]
+            },
+            _ => vec![Ok(None)],
+        });
+        for (need, result) in main_needs(self.needs).zip(results) {
+            match result.map_err(|failure| Error::from(failure.clone())) {
+                Ok(version) => self.record(need, Outcome::Ok, version, None),
+                Err(error) => {
+                    self.record(need, self.outcome_of(&error), None, Some(&error.message))
+                }
+            }
+        }
+    }
+
+    fn outcome_of(&self, error: &Error) -> Outcome {
+        match error.kind {
+            ErrorKind::Indeterminate | ErrorKind::Internal => Outcome::Unknown,
+            ErrorKind::Denied | ErrorKind::Unauthenticated => Outcome::Denied,
+            _ if self.call.rpc.effect == Effect::Login => Outcome::Denied,
+            _ => Outcome::Failed,
+        }
+    }
+
+    fn record_all(&mut self, outcome: Outcome, reason: &str) {
+        main_needs(self.needs).for_each(|need| self.record(need, outcome, None, Some(reason)));
+    }
+
+    /// The kind of the call's lines; `None` if this outcome gets no line.
+    fn kind(&self, outcome: Outcome) -> Option<Kind> {
+        let rpc = self.call.rpc;
+        Some(match rpc.effect {
+            Effect::Status | Effect::Step if outcome != Outcome::Denied => return None,
+            Effect::Status | Effect::Step | Effect::Read => Kind::Read,
+            Effect::Delete => Kind::Deletion,
+            Effect::Login => Kind::Login,
+            Effect::Rights => Kind::Rights,
+            _ if self.needs.iter().any(|need| Kind::of(need.action) == Kind::Rights) => {
+                Kind::Rights
+            }
+            // A gateway writes the line for its client.
+            _ if self.call.caller == Caller::Daemon && rpc.right < Right::Cluster => return None,
+            Effect::Write | Effect::Settings => Kind::Change,
+        })
+    }
+
+    fn record(
+        &mut self,
+        need: Option<&Need<'_>>,
+        outcome: Outcome,
+        version: Option<u64>,
+        reason: Option<&str>,
+    ) {
+        let Some(kind) = self.kind(outcome).filter(|kind| self.log.wants(*kind, outcome)) else {
+            return;
+        };
+        let SupervisedCall { rpc, caller, origin, trace } = self.call;
+        let (object, which) = match need.map(|need| need.scope) {
+            Some(Scope::Object(name, which)) => (Some(name), which),
+            Some(Scope::All(name)) => (Some(name), Which::Current),
+            _ => (self.request.object(), Which::Current),
+        };
+        let version = match which {
+            Which::Null => Some(VersionId::Null),
+            _ => version.map(Version).or(which.number()).map(VersionId::Number),
+        };
+        let (version, target) = (version.map(s3::version::text), target(self.request));
+        let (login_user, by_role): (Option<UserName>, String);
+        let mut event = Event {
+            kind,
+            outcome,
+            api: origin.protocol.as_str(),
+            action: rpc.action,
+            request: trace.as_ref().map(|trace| trace.as_str()),
+            user: self.redeemed_by.as_ref(),
+            subject: origin.session.as_ref().map(|session| session.subject.as_str()),
+            source: origin.source,
+            account: self.request.account(),
+            bucket: self.request.container(),
+            object,
+            version: version.as_deref(),
+            target: target.as_deref(),
+            reason,
+            ..Event::default()
+        };
+        match need {
+            Some(need) if rpc.action.starts_with("s3:") && !OWN_NAMES.contains(&rpc.name) => {
+                event.action = need.action
+            }
+            _ if rpc.action.starts_with("s3:") => {
+                by_role = format!("cairn:{}", rpc.name);
+                event.action = &by_role;
+            }
+            _ => {}
+        }
+        let request: &dyn Any = self.request;
+        match_message!(request as m {
+            LoginRequest => {
+                let (source, protocol) = login_origin(self.call, m);
+                login_user = m.user.parse().ok();
+                event = Event { user: login_user.as_ref(), source, api: protocol.as_str(), ..event };
+            },
+            RedeemTokenRequest => if m.console {
+                event.api = Protocol::Console.as_str();
+            },
+            _ => match caller {
+                Caller::User(claims) => event.user = Some(&claims.user),
+                Caller::Daemon => event.subject = Some("cluster secret"),
+                Caller::Anonymous => {}
+            },
+        });
+        self.log.record(&event);
+        self.has_lines = true;
+    }
+}
+
+impl Drop for AuditedCall<'_> {
+    fn drop(&mut self) {
+        if self.is_running {
+            self.record_all(Outcome::Unknown, "the caller disconnected");
+        }
+    }
+}
+
+/// The RPCs that the log calls by their names, because no action of S3 says what they did.
+const OWN_NAMES: [&str; 5] =
+    ["PurgeContainer", "FlushContainer", "TruncateObject", "DrainObject", "PublishSnapshot"];
+
+/// The action of each line: of each item in a bulk deletion, or else of the whole call.
+fn main_needs<'a>(needs: &'a [Need<'a>]) -> impl Iterator<Item = Option<&'a Need<'a>>> {
+    let items = needs.chunk_by(|a, b| a.item == b.item).map(<[_]>::first);
+    items.chain(needs.is_empty().then_some(None))
+}
+
+/// What a request changes, if that is not an account, a bucket or an object.
+fn target(request: &dyn Any) -> Option<String> {
+    let identity = |name: &Option<v1::IdentityName>| {
+        let name = IdentityName::try_from(name.clone()?).ok()?;
+        Some(format!("{} {name}", name.kind))
+    };
+    Some(match_message!(request as m {
+        PutUserRequest => m.name.clone(),
+        DeleteUserRequest => m.name.clone(),
+        CreateAccessKeyRequest => format!("{} of {}", m.id, m.user),
+        SetSecretKeyRequest => format!("{} of {}", m.id, m.user),
+        UpdateAccessKeyRequest => m.id.clone(),
+        DeleteAccessKeyRequest => m.id.clone(),
+        CreateTokenRequest => m.user.clone()?,
+        PutIdentityRequest => identity(&m.identity.as_ref()?.name)?,
+        DeleteIdentityRequest => identity(&m.name)?,
+        SetPoliciesBindRequest => String::from(if m.all { "all" } else { "s3" }),
+        PutKmsKeyRequest => m.key.as_ref().map(|key| format!("{}:{}", key.account, key.name))?,
+        SetVolumeRequest => format!("volume {}", m.id),
+        MarkVolumeRequest => format!("volume {}", m.volume),
+        SetPolicyRequest => m.policy.as_ref()?.name.clone(),
+        SetPolicyClassRequest => return target(m.policy.as_ref()?),
+        SetGoalRequest => m.goal.as_ref()?.policy.clone(),
+        SetWorkerRequest => m.worker.clone(),
+        ChangeMembersRequest => m.nodes.join(","),
+        _ => return None,
+    }))
+}
