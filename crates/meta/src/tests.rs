@@ -13,5 +13,6 @@ mod leaders;
 mod pre_upgrade_copy;
 mod released;
 mod restarts;
+mod revocation;
 mod small;
 mod snapshots;

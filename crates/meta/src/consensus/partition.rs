@@ -298,7 +298,7 @@ impl Partition {
         }
         let applied_state = &self.inner.replica.applied_state;
         let (time, level) = (applied_state.time.next(clock), applied_state.level());
-        if command.level() > level
+        if command.proposal_level() > level
             && self.inner.admission.awaits_upgrade.load(std::sync::atomic::Ordering::Relaxed)
         {
             // The automatic upgrade is pending. Clients retry this error, unlike the error for a feature level that an

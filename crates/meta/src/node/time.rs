@@ -2,8 +2,8 @@
 
 use super::Node;
 use crate::consensus::raft::applied_sequence;
-use std::{sync::Arc, time::Duration};
-use transport::{Claims, Gate};
+use std::time::Duration;
+use transport::Claims;
 
 impl Node {
     /// The clock, in microseconds since 1970.
@@ -31,25 +31,9 @@ impl Node {
         (self.time() / 1_000_000).saturating_add(lifetime.as_secs())
     }
 
-    /// The gate that authenticates this node's callers.
-    pub fn gate(&self) -> Gate {
-        let node = self.clone();
-        // A node that is not admitted must still accept tokens, so that an operator can ask for its status.
-        let time = move || match node.admission.is_admitted() {
-            true => node.cluster_time(),
-            false => Some(node.time()),
-        };
-        let node = self.clone();
-        Gate::new(
-            &self.keys,
-            Arc::new(move || Some(time()? / 1_000_000)),
-            Arc::new(move |claims| node.is_revoked(claims)),
-        )
-    }
-
-    /// Whether the local replica of the directory shows that a token's user was changed or deleted. No
-    /// call waits for the directory: a replica that is older than the token accepts it.
-    fn is_revoked(&self, claims: &Claims) -> bool {
+    /// Whether the local replica of the directory shows that a token's user was changed or deleted. A replica that is
+    /// older than the token cannot show that.
+    pub(crate) fn is_revoked(&self, claims: &Claims) -> bool {
         let view = self.directory().local_view();
         let Ok(user) = state::read::find_user(&*view, &claims.user) else { return false };
         // A revision is the sequence number of the command that changed the user.

@@ -3,7 +3,10 @@
 
 use super::{
     Services,
-    auth::rights::{admit, highest_right, is_daemon},
+    auth::{
+        caller::denied_items,
+        rights::{admit, highest_right, is_daemon, right_to_see},
+    },
     compat::{part_links::predates_reencoding, rejected_requests::LegacyRequest},
     error_status,
     objects::quota::quota_account,
@@ -71,7 +74,7 @@ macro_rules! calls {
 calls! {
     Metadata:
     create_account: CreateAccountRequest => CreatedResponse;
-    show_account: AccountRequest => Account with highest_right;
+    show_account: AccountRequest => Account with right_to_see;
     update_account: UpdateAccountRequest => Empty with highest_right;
     delete_account: DeleteAccountRequest => Empty;
     list_accounts: ListAccountsRequest => ListAccountsResponse;
@@ -80,7 +83,7 @@ calls! {
     refresh_account: AccountStepRequest => StepResponse;
     flush_account: AccountStepRequest => StepResponse;
     create_container: CreateContainerRequest => CreatedResponse;
-    show_container: ContainerRequest => Container with highest_right;
+    show_container: ContainerRequest => Container with right_to_see;
     update_container: UpdateContainerRequest => Empty with highest_right;
     delete_container: DeleteContainerRequest => Empty;
     delete_empty_container: DeleteEmptyContainerRequest => Empty;
@@ -90,7 +93,7 @@ calls! {
     flush_container: FlushContainerRequest => FlushResponse;
     refresh_container: RefreshContainerRequest => RefreshContainerResponse;
     set_frozen: SetFrozenRequest => Empty;
-    prepare: PrepareRequest => PrepareResponse with is_daemon, quota_account;
+    prepare: PrepareRequest => PrepareResponse with quota_account;
     stage_page: StagePageRequest => Empty;
     commit: CommitRequest => CommitResponse with quota_account;
     abort: AbortRequest => Empty with is_daemon;
@@ -101,12 +104,12 @@ calls! {
     truncate_object: TruncateObjectRequest => CommitResponse;
     drain_object: DrainObjectRequest => Empty;
     delete_object: DeleteObjectRequest => DeleteObjectResponse;
-    delete_objects: DeleteObjectsRequest => DeleteObjectsResponse;
+    delete_objects: DeleteObjectsRequest => DeleteObjectsResponse with denied_items;
     update_object: UpdateObjectRequest => Empty;
     store_object: StoreObjectRequest => CommitResponse with quota_account;
-    store_small: StoreSmallRequest => SmallResponse with is_daemon, quota_account;
+    store_small: StoreSmallRequest => SmallResponse with quota_account;
     remove_object: RemoveObjectRequest => Removal;
-    remove_objects: RemoveObjectsRequest => RemoveObjectsResponse;
+    remove_objects: RemoveObjectsRequest => RemoveObjectsResponse with denied_items;
     make_current: MakeCurrentRequest => CommitResponse with quota_account;
     describe_object: DescribeObjectRequest => CommitResponse;
     lock_object: LockObjectRequest => CommitResponse;

@@ -8,6 +8,7 @@ mod auth;
 mod cluster;
 mod compat;
 mod containers;
+mod iam;
 mod metadata;
 pub(crate) mod objects;
 
@@ -30,11 +31,11 @@ impl Services {
     /// The routes of all services of a node.
     pub fn routes(node: Node) -> tonic::service::Routes {
         use v1::{
-            buckets_server::BucketsServer, directory_server::DirectoryServer,
-            keys_server::KeysServer, membership_server::MembershipServer,
-            metadata_server::MetadataServer, peer_server::PeerServer,
-            recoveries_server::RecoveriesServer, upkeep_server::UpkeepServer,
-            uploads_server::UploadsServer, users_server::UsersServer,
+            buckets_server::BucketsServer, data_keys_server::DataKeysServer,
+            directory_server::DirectoryServer, iam_server::IamServer, keys_server::KeysServer,
+            membership_server::MembershipServer, metadata_server::MetadataServer,
+            peer_server::PeerServer, recoveries_server::RecoveriesServer,
+            upkeep_server::UpkeepServer, uploads_server::UploadsServer, users_server::UsersServer,
         };
         let services = Self { node };
         tonic::service::Routes::new(MetadataServer::new(services.clone()))
@@ -42,6 +43,8 @@ impl Services {
             .add_service(UploadsServer::new(services.clone()))
             .add_service(UsersServer::new(services.clone()))
             .add_service(KeysServer::new(services.clone()))
+            .add_service(IamServer::new(services.clone()))
+            .add_service(DataKeysServer::new(services.clone()))
             .add_service(UpkeepServer::new(services.clone()))
             .add_service(BucketsServer::new(services.clone()))
             .add_service(MembershipServer::new(services.clone()))
@@ -64,7 +67,7 @@ impl Services {
         // Redirect first: the leader may have the free space that this node lacks.
         partition.check_is_leader()?;
         self.node.admission.check_log()?;
-        if command.level() > partition.feature_level() {
+        if command.proposal_level() > partition.feature_level() {
             // A rejection for a low feature level is final, and a new leader may not have applied the upgrade yet.
             // This read waits until it has.
             drop(partition.linearizable_view().await?);

@@ -174,7 +174,7 @@ async fn a_container_can_be_frozen_for_a_while_and_thaws() {
             blobs: 1,
             ..Default::default()
         };
-        while let Err(rejection) = services.prepare(prepare(), false, None).await {
+        while let Err(rejection) = services.prepare(prepare(), None).await {
             let RequestError::Failed(error) = rejection else { panic!("{rejection:?}") };
             assert!(error.message.contains("is frozen"), "{error}");
             tokio::time::sleep(std::time::Duration::from_millis(20)).await;

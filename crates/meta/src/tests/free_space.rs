@@ -69,7 +69,6 @@ async fn a_nearly_full_disk_accepts_only_deletes_and_a_full_one_nothing() {
                 blobs: 1,
                 ..Default::default()
             },
-            false,
             None,
         )
     };

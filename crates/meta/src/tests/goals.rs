@@ -62,7 +62,7 @@ impl GoalFixture {
     async fn prepare(&self) -> v1::StoreObjectRequest {
         let request =
             v1::PrepareRequest { account: "a".into(), container: "c".into(), ..Default::default() };
-        let prepared = self.inner.services.prepare(request, true, None).await.unwrap();
+        let prepared = self.inner.services.prepare(request, None).await.unwrap();
         let Policy { name, method, chunk_blocks, .. } =
             prepared.policy.unwrap().try_into().unwrap();
         let metachunks = vec![Metachunk {

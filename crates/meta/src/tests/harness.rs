@@ -239,7 +239,7 @@ pub(super) fn allow_elections(nodes: &[RunningNode]) {
 }
 
 /// Repeats a request while it fails because of an election or a slow disk.
-async fn retry<T, F>(mut request: impl FnMut() -> F) -> T
+pub(super) async fn retry<T, F>(mut request: impl FnMut() -> F) -> T
 where
     F: Future<Output = Result<T, RequestError>>,
 {

@@ -10,29 +10,33 @@ use state::{AccessKeyRef, Command, CommandResponse, PutAccessKey, read};
 use tonic::{Request, Response, Status};
 use transport::{AdmittedCall, Caller, denied};
 
-impl Services {
-    /// Returns the message, and the user to whose keys the caller is restricted. Operators and daemons are
-    /// unrestricted.
-    async fn authorize_key_request<T>(
-        &self,
-        request: Request<T>,
-    ) -> Result<(T, Option<UserName>), RequestError> {
-        let (_, extensions, message) = request.into_parts();
-        let admitted = extensions.get::<AdmittedCall>().ok_or_else(denied)?;
-        let claims = match &admitted.caller {
-            Caller::Daemon => return Ok((message, None)),
-            Caller::Anonymous => return Err(denied().into()),
-            Caller::User(claims) => claims,
-        };
-        self.confirm_caller(&extensions).await?;
-        Ok((message, (!admitted.has_right(Right::Cluster)).then(|| claims.user.clone())))
+/// Returns the message, and the user to whose keys the caller is restricted. Operators and daemons are unrestricted.
+fn restrict<T>(request: Request<T>) -> Result<(T, Option<UserName>), Error> {
+    let (_, extensions, message) = request.into_parts();
+    let admitted = extensions.get::<AdmittedCall>().ok_or_else(denied)?;
+    match &admitted.caller {
+        _ if admitted.has_right(Right::Cluster) => Ok((message, None)),
+        Caller::User(claims) => Ok((message, Some(claims.user.clone()))),
+        _ => Err(denied()),
     }
+}
 
+/// The key that a request changes. An unrestricted caller may act for a user.
+fn key_ref(
+    id: &str,
+    restricted_to: Option<UserName>,
+    acting_user: Option<String>,
+) -> Result<AccessKeyRef, Error> {
+    let acting_user = acting_user.map(|user| user.parse()).transpose()?;
+    Ok(AccessKeyRef { id: id.parse()?, acting_user: restricted_to.or(acting_user) })
+}
+
+impl Services {
     async fn create_access_key(
         &self,
         request: Request<v1::CreateAccessKeyRequest>,
     ) -> Result<v1::AccessKey, RequestError> {
-        let (message, restricted_to) = self.authorize_key_request(request).await?;
+        let (message, restricted_to) = restrict(request)?;
         let is_own =
             restricted_to.is_some() && self.node.directory().feature_level() >= level::QUOTAS;
         let (id, user) = (message.id.parse()?, parse_permitted_user(&message.user, restricted_to)?);
@@ -57,9 +61,9 @@ impl Services {
         &self,
         request: Request<v1::UpdateAccessKeyRequest>,
     ) -> Result<v1::Empty, RequestError> {
-        let (message, restricted_to) = self.authorize_key_request(request).await?;
+        let (message, restricted_to) = restrict(request)?;
         let command = Command::PutAccessKey(PutAccessKey::Existing {
-            key: AccessKeyRef { id: message.id.parse()?, acting_user: restricted_to },
+            key: key_ref(&message.id, restricted_to, message.acting_user)?,
             enabled: message.enabled,
             policy: message.policy.map(|policy| policy.text),
         });
@@ -71,11 +75,9 @@ impl Services {
         &self,
         request: Request<v1::DeleteAccessKeyRequest>,
     ) -> Result<v1::Empty, RequestError> {
-        let (message, restricted_to) = self.authorize_key_request(request).await?;
-        let command = Command::DeleteAccessKey(AccessKeyRef {
-            id: message.id.parse()?,
-            acting_user: restricted_to,
-        });
+        let (message, restricted_to) = restrict(request)?;
+        let command =
+            Command::DeleteAccessKey(key_ref(&message.id, restricted_to, message.acting_user)?);
         self.propose(self.node.directory(), &message.request_id, command).await?;
         Ok(v1::Empty {})
     }
@@ -84,7 +86,7 @@ impl Services {
         &self,
         request: Request<v1::ListAccessKeysRequest>,
     ) -> Result<v1::ListAccessKeysResponse, RequestError> {
-        let (message, restricted_to) = self.authorize_key_request(request).await?;
+        let (message, restricted_to) = restrict(request)?;
         let user = match &message.user {
             Some(user) => Some(parse_permitted_user(user, restricted_to)?),
             None => restricted_to,
@@ -101,7 +103,7 @@ impl Services {
         &self,
         request: Request<v1::CheckSecretKeyRequest>,
     ) -> Result<v1::CheckSecretKeyResponse, RequestError> {
-        let (message, _) = self.authorize_key_request(request).await?;
+        let message = request.into_inner();
         let id = message.id.parse()?;
         let found = {
             let view = self.node.directory().linearizable_view().await?;
@@ -121,7 +123,7 @@ impl Services {
         &self,
         request: Request<v1::SetSecretKeyRequest>,
     ) -> Result<v1::Empty, RequestError> {
-        let (message, _) = self.authorize_key_request(request).await?;
+        let message = request.into_inner();
         let (id, user) = (message.id.parse()?, message.user.parse()?);
         let secret = message.secret.parse()?;
         let master = self.master_key().await?;

@@ -1,9 +1,28 @@
 //! Authentication and authorization: users, access keys, tokens, capabilities, and the rights that each call needs.
+//!
+//! The `supervisor` runs around every call of a user. It finds the request's actions (`needs`), decides them
+//! (`authorize`) from the local replicas (`rights_cache`), and writes the `audit_lines`.
 
 pub(crate) mod access_keys;
+mod audit_lines;
+mod authorize;
+pub(crate) mod caller;
 pub(crate) mod capabilities;
+mod encryption;
+mod limits;
 pub(crate) mod master_key;
+mod needs;
 pub(crate) mod properties;
 pub(crate) mod rights;
+mod rights_cache;
+mod supervisor;
 pub(crate) mod tokens;
 pub(crate) mod users;
+
+/// Runs the first arm whose message type `$message`, a `&dyn Any`, has.
+macro_rules! match_message {
+    ($message:ident as $name:ident { $($type:ident => $arm:expr,)+ _ => $other:expr, }) => {
+        $(if let Some($name) = $message.downcast_ref::<proto::v1::$type>() { $arm } else)+ { $other }
+    };
+}
+use match_message;

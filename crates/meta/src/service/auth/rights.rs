@@ -1,15 +1,14 @@
-//! Authorization of requests. The right that each method needs is in [`proto`]'s table, and the gate has already
-//! checked the caller's role against it. This module checks the account and the request's fields.
+//! The checks of a request that no policy overrides: its account, and the fields that need a higher base role.
 
-use super::properties;
+use super::{caller::AuthorizedUser, properties};
 use model::{AccountName, Error, Right, SYSTEM_ACCOUNT};
-use proto::{AccountField, v1};
+use proto::{ResourceNames, v1};
 use tonic::Request;
 use transport::{AdmittedCall, Caller, denied};
 
-/// Authorization checks that depend on a request's fields. The request's account comes from [`AccountField`];
+/// Authorization checks that depend on a request's fields. The request's account comes from [`ResourceNames`];
 /// without one, users of a single account are rejected.
-pub(crate) trait RequestChecks: AccountField {
+pub(crate) trait RequestChecks: ResourceNames {
     /// A right that the request needs in addition to its method's.
     fn extra_right(&self) -> Option<Right> {
         None
@@ -30,9 +29,9 @@ pub(crate) trait RequestChecks: AccountField {
 proto::impl_for_requests_without_extra_checks!(RequestChecks);
 
 /// Implements the checks of requests whose RPC has the option `extra_checks`. `by` gives the function that checks the
-/// request's properties. `needs` lists additional rights with their conditions, the highest right first.
+/// request's properties. `needs` gives an additional right and its condition.
 macro_rules! extra_checks {
-    ($($request:ident $(by $check:ident)? $(needs $($right:ident if $applies:expr);+)?,)*) => {
+    ($($request:ident $(by $check:ident)? $(needs $right:ident if $applies:expr)?,)*) => {
         $(
             impl RequestChecks for v1::$request {
                 $(fn check(&self, highest_right: Right) -> Result<(), Error> {
@@ -40,7 +39,7 @@ macro_rules! extra_checks {
                 })?
 
                 $(fn extra_right(&self) -> Option<Right> {
-                    None$(.or(Some(self).is_some_and($applies).then_some(Right::$right)))+
+                    Some(self).is_some_and($applies).then_some(Right::$right)
                 })?
             }
         )*
@@ -58,9 +57,8 @@ extra_checks! {
     CreateUploadRequest needs Cluster if |m| m.initiator.is_some() || m.protection.iter().any(grants_rights),
     StoreObjectRequest needs Cluster if |m| m.cause.is_some() || m.protection.iter().any(grants_rights),
     DescribeObjectRequest needs Cluster if |m| m.grants.is_some(),
-    RemoveObjectRequest needs Cluster if |m| m.cause.is_some(); Manage if |m| m.bypass,
-    RemoveObjectsRequest needs Cluster if |m| m.cause.is_some(); Manage if |m| m.bypass,
-    LockObjectRequest needs Manage if |request| request.bypass || request.hold == Some(false),
+    RemoveObjectRequest needs Cluster if |m| m.cause.is_some(),
+    RemoveObjectsRequest needs Cluster if |m| m.cause.is_some(),
 }
 
 /// Whether the request sets an owner or an ACL. Encryption grants no rights, and a writer's server-side copies must
@@ -111,8 +109,31 @@ pub(crate) fn highest_right<T>(request: &Request<T>) -> Right {
     }
 }
 
-/// Authorizes a request, and returns its message. Nothing is looked up before this, so a denial does not reveal what
-/// exists.
+/// The right that decides which properties the caller sees. A policy can hide the grants from an admin.
+pub(crate) fn right_to_see<T>(request: &Request<T>) -> Right {
+    match request.extensions().get::<AuthorizedUser>() {
+        Some(user) if !user.sees_grants => Right::Known,
+        _ => highest_right(request),
+    }
+}
+
+/// Rejects a caller who has no access to the account that a request names.
+pub(super) fn check_account(
+    admitted: &AdmittedCall,
+    highest_right: Right,
+    account: Option<&str>,
+) -> Result<(), Error> {
+    // The backups in the system account contain the users' key hashes and the encrypted S3 keys.
+    if account == Some(SYSTEM_ACCOUNT) {
+        properties::require(Right::Cluster, highest_right, "access to the system account")?;
+    }
+    if admitted.right.is_of_account() && highest_right < Right::Accounts {
+        admitted.check(&account.ok_or_else(denied)?.parse()?)?;
+    }
+    Ok(())
+}
+
+/// Checks a request, and returns its message.
 pub(crate) fn admit<T: RequestChecks>(request: Request<T>) -> Result<T, Error> {
     let highest_right = highest_right(&request);
     let (_, extensions, mut message) = request.into_parts();
@@ -120,16 +141,8 @@ pub(crate) fn admit<T: RequestChecks>(request: Request<T>) -> Result<T, Error> {
     if let Some(right) = message.extra_right() {
         properties::require(right, highest_right, "this request")?;
     }
-    // The backups in the system account contain the users' key hashes and the encrypted S3 keys.
-    if message.account() == Some(SYSTEM_ACCOUNT) {
-        properties::require(Right::Cluster, highest_right, "access to the system account")?;
-    }
-    let may_access_all_accounts = admitted.has_right(Right::Accounts);
-    let confined = admitted.confine_to_account(|account| message.confine(account));
-    if admitted.right.is_of_account() && !may_access_all_accounts && !confined {
-        let account: AccountName = message.account().ok_or_else(denied)?.parse()?;
-        admitted.check(&account)?;
-    }
+    admitted.confine_to_account(|account| message.confine(account));
+    check_account(admitted, highest_right, message.account())?;
     message.check(highest_right)?;
     Ok(message)
 }

@@ -3,7 +3,7 @@
 
 use crate::{
     consensus::partition::{Partition, RequestError},
-    service::{Services, parse_container, unexpected_result},
+    service::{Services, auth::caller::DeniedItems, parse_container, unexpected_result},
 };
 use futures::future::join_all;
 use model::{
@@ -17,7 +17,7 @@ use proto::{
 use state::{Command, CommandResponse, DeleteObject, RemoveObject};
 
 /// Maximum objects deleted per call.
-const MAX_OBJECTS: usize = 1000;
+pub(crate) const MAX_OBJECTS: usize = 1000;
 
 impl Services {
     pub(crate) async fn delete_object(
@@ -42,6 +42,7 @@ impl Services {
     pub(crate) async fn delete_objects(
         &self,
         message: v1::DeleteObjectsRequest,
+        denied: DeniedItems,
     ) -> Result<v1::DeleteObjectsResponse, RequestError> {
         let (_, _, container) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&container)?;
@@ -49,12 +50,13 @@ impl Services {
             let request_id = derived_id(&message.request_id, index);
             self.delete_named(partition, container, request_id, object)
         });
-        let outcomes = run_deletions(deletions).await?.into_iter().map(|reply| many::Outcome {
-            outcome: Some(match reply {
-                Ok(deleted) => many::outcome::Outcome::Deleted(deleted),
-                Err(error) => many::outcome::Outcome::Failed(error.into()),
-            }),
-        });
+        let outcomes =
+            run_deletions(deletions, denied).await?.into_iter().map(|reply| many::Outcome {
+                outcome: Some(match reply {
+                    Ok(deleted) => many::outcome::Outcome::Deleted(deleted),
+                    Err(error) => many::outcome::Outcome::Failed(error.into()),
+                }),
+            });
         Ok(v1::DeleteObjectsResponse { outcomes: outcomes.collect() })
     }
 
@@ -84,6 +86,7 @@ impl Services {
     pub(crate) async fn remove_objects(
         &self,
         message: v1::RemoveObjectsRequest,
+        denied: DeniedItems,
     ) -> Result<v1::RemoveObjectsResponse, RequestError> {
         use v1::remove_objects_response::{Outcome, outcome};
         parse_container(&message.account, &message.container)?;
@@ -101,7 +104,7 @@ impl Services {
                 bypass: message.bypass,
             })
         });
-        let outcomes = run_deletions(removals).await?.into_iter().map(|reply| Outcome {
+        let outcomes = run_deletions(removals, denied).await?.into_iter().map(|reply| Outcome {
             outcome: Some(match reply {
                 Ok(removal) => outcome::Outcome::Removed(removal),
                 Err(error) => outcome::Outcome::Failed(error.into()),
@@ -157,13 +160,20 @@ impl Services {
 /// affect the others.
 async fn run_deletions<T>(
     deletions: impl ExactSizeIterator<Item = impl Future<Output = Result<T, RequestError>>>,
+    denied: DeniedItems,
 ) -> Result<Vec<Result<T, Error>>, RequestError> {
     let count = deletions.len();
     if count > MAX_OBJECTS {
         let message = format!("a request can delete at most {MAX_OBJECTS} objects, not {count}");
         return Err(Error::invalid(message).into());
     }
-    let replies = join_all(deletions).await;
+    let mut allowed = Vec::with_capacity(count);
+    for (index, deletion) in deletions.enumerate() {
+        if !denied.contains_key(&index) {
+            allowed.push(deletion);
+        }
+    }
+    let replies = join_all(allowed).await;
     let may_be_applied = replies.iter().any(|reply| match reply {
         Ok(_) => true,
         Err(RequestError::Failed(error)) => error.kind == ErrorKind::Indeterminate,
@@ -180,7 +190,12 @@ async fn run_deletions<T>(
         .into()),
         Err(other) => Err(other),
     };
-    replies.into_iter().map(outcome).collect()
+    let mut outcomes =
+        replies.into_iter().map(outcome).collect::<Result<Vec<_>, RequestError>>()?;
+    for (index, error) in denied {
+        outcomes.insert(index, Err(error));
+    }
+    Ok(outcomes)
 }
 
 pub(super) fn object_error(error: Error) -> Error {

@@ -9,7 +9,8 @@ mod intake;
 
 use super::{
     commit::commit_response,
-    prepare::{check_encryption, check_frozen, check_quota, choose_policy},
+    prepare::{check_frozen, check_quota, choose_policy},
+    quota::counted_size,
 };
 use crate::{
     consensus::partition::{Partition, RequestError},
@@ -48,7 +49,6 @@ impl Services {
     pub(crate) async fn store_small(
         &self,
         message: v1::StoreSmallRequest,
-        is_daemon: bool,
         quota_account: Option<AccountName>,
     ) -> Result<v1::SmallResponse, RequestError> {
         let request_bytes = message.encoded_len();
@@ -70,7 +70,6 @@ impl Services {
             }
             let (container, policy) = target?;
             check_frozen(&container, now)?;
-            check_encryption(&container, is_daemon)?;
             self.check_container_quota(&*view, &container, &object)?;
             let offer = InlineOffer { map: &map, policy, size: object.size, request_bytes };
             Ok((self.admit_offer(partition, offer).await?, container.incarnation, policy))
@@ -158,7 +157,10 @@ impl Services {
         }
         let name = object.object.parse()?;
         let freed = read::replaced_bytes(view, &container.id, &name, self.node.now())?;
-        Ok(check_quota(container, freed, object.size)?)
+        let encryption =
+            object.protection.as_ref().and_then(|protection| protection.encryption.clone());
+        let is_authenticated = cipher::is_authenticated(encryption.map(Into::into).as_ref());
+        Ok(check_quota(container, freed, counted_size(object.size, is_authenticated))?)
     }
 
     fn decline(

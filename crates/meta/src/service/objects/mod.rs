@@ -2,6 +2,7 @@
 
 pub(crate) mod commit;
 pub(crate) mod data;
+mod data_keys;
 pub(crate) mod delete;
 pub(crate) mod downloads;
 pub(crate) mod inline;

@@ -7,8 +7,8 @@ use crate::{
     service::{Services, auth::capabilities::UploadTerms, parse_container, read_failed},
 };
 use model::{
-    AccountName, BlobId, Class, ClusterMap, ContainerId, DocumentKind, Error, ErrorKind, Goals,
-    JobId, Method, ObjectName, Policy, PolicyName, Subject, VolumeId, WriteId, level,
+    AccountName, BlobId, Class, ClusterMap, ContainerId, Error, ErrorKind, Goals, JobId, Method,
+    ObjectName, Policy, PolicyName, Subject, VolumeId, WriteId, level,
 };
 use placement::Placement;
 use proto::v1;
@@ -27,7 +27,6 @@ impl Services {
     pub(crate) async fn prepare(
         &self,
         message: v1::PrepareRequest,
-        is_daemon: bool,
         quota_account: Option<AccountName>,
     ) -> Result<v1::PrepareResponse, RequestError> {
         let (_, _, id) = parse_container(&message.account, &message.container)?;
@@ -57,7 +56,6 @@ impl Services {
         check_frozen(&container, log_time)?;
         // Truncations and snapshots add no new data.
         if !message.shrinks {
-            check_encryption(&container, is_daemon)?;
             self.check_quotas((partition, &*view), &container, &message, quota_account).await?;
         }
         let write =
@@ -255,18 +253,6 @@ fn policy_of_existing<'a>(
 /// Rejects an upload to a frozen container before its chunks are written.
 pub(crate) fn check_frozen(container: &model::Container, now: u64) -> Result<(), Error> {
     container.frozen.refusal(&container.name, now).map_or(Ok(()), Err)
-}
-
-/// Only gateways encrypt, so any other writer would store plaintext.
-pub(crate) fn check_encryption(container: &model::Container, is_daemon: bool) -> Result<(), Error> {
-    if is_daemon || !container.documents.contains_key(&DocumentKind::Encryption) {
-        return Ok(());
-    }
-    Err(Error::invalid(format!(
-        "bucket {} has default encryption, and only gateways encrypt: write through S3 or \
-         Swift, or remove the setting with DeleteBucketEncryption",
-        container.name
-    )))
 }
 
 pub(crate) fn check_quota(

@@ -1,0 +1,186 @@
+//! Decides a user's call. Policies are evaluated here and never in the state machine, whose replay must not depend on
+//! a parser.
+
+mod bucket;
+
+use super::{
+    caller::{AuthorizedUser, DeniedItems, denial},
+    encryption,
+    needs::{Need, Needs, PUT_ACL, Scope},
+    rights::check_account,
+    rights_cache::RightsCache,
+};
+use crate::{consensus::partition::RequestError, node::Node, service::read_failed};
+use bucket::{BucketDecider, BucketView};
+use model::{AccountName, ContainerId, ContainerName, PoliciesBind, Right};
+use proto::{ResourceNames, v1};
+use std::{any::Any, collections::BTreeMap, sync::Arc, time::Duration};
+use transport::{AdmittedCall, Claims, SupervisedCall, denied};
+
+/// The RPCs on a container that the directory's leader serves.
+const SERVED_BY_DIRECTORY: [&str; 2] = ["GetDataKey", "GenerateDataKey"];
+
+/// A user's call, with all that its authorization reads.
+pub(super) struct UserCall<'a> {
+    pub(super) node: &'a Node,
+    pub(super) cache: &'a RightsCache,
+    pub(super) call: &'a Arc<SupervisedCall>,
+    pub(super) claims: &'a Claims,
+    pub(super) request: &'a dyn ResourceNames,
+    pub(super) needs: &'a Needs<'a>,
+}
+
+impl UserCall<'_> {
+    /// Confines the caller to an account, and returns the account and the bucket that the call's actions concern.
+    /// Nothing of another account is looked up before this, so a denial does not reveal what exists.
+    pub(super) async fn resource(
+        &self,
+    ) -> Result<Option<(AccountName, Option<ContainerName>)>, RequestError> {
+        let (right, reach) = (self.call.rpc.right, self.claims.role.reach());
+        if self.needs.base_role && reach < right {
+            return Err(denied().into());
+        }
+        let admitted = AdmittedCall { caller: self.call.caller.clone(), right };
+        let message: &dyn Any = self.request;
+        if let Some(by_id) =
+            message.downcast_ref::<v1::ContainerRequest>().filter(|m| !m.id.is_empty())
+        {
+            let id = ContainerId::try_from(&by_id.id[..])?;
+            let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
+            let found = match state::read::show_container(&*view, &id) {
+                Err(state::Failure::Rejected(_)) if reach < Right::Accounts => {
+                    return Err(denied().into());
+                }
+                found => found.map_err(read_failed)?,
+            };
+            admitted.check(&found.account)?;
+            return Ok(Some((found.account, Some(found.name))));
+        }
+        check_account(&admitted, reach, self.request.account())?;
+        if self.needs.actions.is_empty() && !self.shows_properties() {
+            return Ok(None);
+        }
+        let account = self.request.account().unwrap_or_default().parse()?;
+        Ok(Some((account, self.request.container().map(str::parse).transpose()?)))
+    }
+
+    /// Decides the call from replicas that have all changes older than `max_age`.
+    pub(super) async fn authorize(
+        &self,
+        resource: Option<&(AccountName, Option<ContainerName>)>,
+        max_age: Duration,
+    ) -> Result<AuthorizedUser, RequestError> {
+        let Some((account, name)) = resource else { return self.user(max_age).await };
+        let must_lead = !SERVED_BY_DIRECTORY.contains(&self.call.rpc.name);
+        let bucket = self.bucket(account, name.clone(), must_lead, max_age).await?;
+        let mut others = BTreeMap::new();
+        for need in &self.needs.actions {
+            if let Some(other) = need.bucket.filter(|other| !others.contains_key(other)) {
+                others.insert(
+                    other,
+                    self.bucket(account, Some(other.parse()?), false, max_age).await?,
+                );
+            }
+        }
+        let mut user = self.user(max_age).await?;
+        let reach = self.claims.role.reach();
+        let decider = |bucket| BucketDecider {
+            node: self.node,
+            user: &user,
+            reach,
+            needs: self.needs,
+            account,
+            bucket,
+        };
+
+        // A policy may demand encryption too. This error comes first, because the library reacts to it.
+        if let (true, Some(name)) = (self.needs.stores_data, name) {
+            decider(&bucket).check(&Need::new(self.call.rpc.action, Scope::Any))?;
+            encryption::check_settings(
+                name.as_str(),
+                &bucket.settings,
+                self.needs.data.encryption.as_ref(),
+            )?;
+        }
+        let mut denied_items = DeniedItems::new();
+        for need in &self.needs.actions {
+            let bucket = need.bucket.map_or(&bucket, |other| &others[other]);
+            if let Err(error) = decider(bucket).check(need) {
+                let Some(item) = need.item else { return Err(error.into()) };
+                denied_items.entry(item).or_insert(error);
+            }
+        }
+        let is_denied =
+            |need: &Need<'_>| need.item.is_some_and(|item| denied_items.contains_key(&item));
+        if let Some(error) =
+            denied_items.values().next().filter(|_| self.needs.actions.iter().all(is_denied))
+        {
+            return Err(error.clone().into());
+        }
+        if self.needs.publishes
+            && user.resolved.bind == PoliciesBind::All
+            && bucket.settings.public_access_block().block_acls
+        {
+            return Err(denial(PUT_ACL, "the grant is public, and BlockPublicAcls is set").into());
+        }
+        if let (Some(encryption), Some(own)) =
+            (&self.needs.data.encryption, self.claims.user.account())
+        {
+            encryption::check_owner(encryption, own)?;
+        }
+        let sees_grants = self.shows_properties()
+            && decider(&bucket).check(&Need::new("s3:GetBucketAcl", Scope::Bucket)).is_ok();
+        user.depends_on_tags = s3::access::needs_object_tags(&user.context(), &bucket.settings);
+        Ok(AuthorizedUser { sees_grants, denied_items, ..user })
+    }
+
+    fn shows_properties(&self) -> bool {
+        matches!(self.call.rpc.name, "ShowAccount" | "ShowContainer")
+    }
+
+    /// Resolves the caller, and makes the checks that concern no bucket.
+    async fn user(&self, max_age: Duration) -> Result<AuthorizedUser, RequestError> {
+        let (rpc, session) = (self.call.rpc, self.call.origin.session.as_ref());
+        let user = AuthorizedUser {
+            resolved: self.cache.user(self.node, self.claims, session, max_age).await?,
+            call: self.call.clone(),
+            now: self.node.time() / 1_000_000,
+            sees_grants: false,
+            denied_items: DeniedItems::new(),
+            depends_on_tags: false,
+        };
+        if self.needs.base_role && user.resolved.caller.is_narrowed() {
+            return Err(denial(rpc.action, "the session's policy does not allow it").into());
+        }
+        if rpc.action.starts_with("iam:") && self.claims.role.reach() < Right::Cluster {
+            if session.is_some() {
+                return Err(denial(rpc.action, "a session has no access keys").into());
+            }
+            user.check_not_denied(rpc.action, self.claims.user.account(), &user.resolved.resource)?;
+        }
+        Ok(user)
+    }
+
+    /// Reads a bucket, or an account without one. With `must_lead`, redirects the call as its handler would.
+    async fn bucket(
+        &self,
+        account: &AccountName,
+        name: Option<ContainerName>,
+        must_lead: bool,
+        max_age: Duration,
+    ) -> Result<BucketView, RequestError> {
+        let name = name.map(|name| (ContainerId::of(account, &name), name));
+        let slot = name.as_ref().map_or_else(|| account.slot(), |(id, _)| id.slot());
+        let partition = self.node.partition_for_slot(slot)?;
+        if must_lead {
+            partition.check_is_leader()?;
+        }
+        self.cache.confirm(self.node, partition, max_age).await?;
+        let view = partition.local_view();
+        let settings = match &name {
+            Some((id, _)) => self.cache.bucket(&*view, id).map_err(read_failed)?,
+            None => self.cache.no_settings.clone(),
+        };
+        Ok(BucketView { name, settings, view })
+    }
+}

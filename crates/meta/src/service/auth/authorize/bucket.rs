@@ -1,0 +1,173 @@
+//! Decides one action in a bucket, and looks up the facts that policy conditions test.
+
+use crate::{
+    node::Node,
+    service::{
+        auth::{
+            caller::{AuthorizedUser, denial},
+            encryption,
+            needs::{GET, GET_VERSION, Need, Needs, NewData, Scope},
+            properties::require,
+        },
+        read_failed,
+    },
+};
+use http::{HeaderMap, HeaderValue};
+use kvstore::Read;
+use model::{
+    AccountName, ContainerId, ContainerName, Error, Lookup, Object, ObjectName, Right, UploadId,
+    Which,
+};
+use s3::{
+    access::{
+        AccessRequest, ApiGrant, Keys, ObjectFacts, explain, has_policies, needs_object_tags,
+    },
+    operation::Operation,
+    settings::BucketSettings,
+};
+use state::{Failure, read};
+use std::sync::Arc;
+
+/// A bucket in a snapshot of its local replica.
+pub(super) struct BucketView {
+    /// `None` for an action on the account.
+    pub(super) name: Option<(ContainerId, ContainerName)>,
+    pub(super) settings: Arc<BucketSettings>,
+    pub(super) view: Box<dyn Read>,
+}
+
+/// Decides the actions of a call in one bucket.
+pub(super) struct BucketDecider<'a> {
+    pub(super) node: &'a Node,
+    pub(super) user: &'a AuthorizedUser,
+    /// The highest right of the caller's base role.
+    pub(super) reach: Right,
+    pub(super) needs: &'a Needs<'a>,
+    pub(super) account: &'a AccountName,
+    pub(super) bucket: &'a BucketView,
+}
+
+impl BucketDecider<'_> {
+    pub(super) fn check(&self, need: &Need<'_>) -> Result<(), Error> {
+        if has_policies(&self.user.context(), &self.bucket.settings) {
+            self.evaluate(need).map_err(|failure| read_failed(failure).into())
+        } else if self.reach < self.user.call.rpc.right {
+            Err(transport::denied())
+        } else {
+            require(need.right, self.reach, "this request")
+        }
+    }
+
+    fn evaluate(&self, need: &Need<'_>) -> Result<(), Failure> {
+        let settings = &*self.bucket.settings;
+        let of_upload = self.upload_data()?;
+        let data = of_upload.as_ref().unwrap_or(&self.needs.data);
+        let headers = self.headers(data)?;
+        let (key, object): (ObjectName, Option<Object>);
+
+        let bucket = self.bucket.name.as_ref().map(|(_, name)| name);
+        let mut request =
+            AccessRequest::new(self.user.context(), need.action, self.account, bucket);
+        request.context.headers = &headers;
+        request.context.operation = match self.user.call.rpc.name {
+            "CreateUpload" => Operation::CreateMultipartUpload,
+            "StorePart" => Operation::UploadPart,
+            _ => request.context.operation,
+        };
+        request.grant = (self.reach >= need.right).into();
+        (request.tags, request.lock) = (data.tags.as_ref(), data.lock);
+        match need.scope {
+            // An account's grants open all its buckets.
+            Scope::Bucket if bucket.is_none() && need.action.ends_with("Acl") => {
+                request.keys = Keys::All("")
+            }
+            Scope::Bucket => {}
+            Scope::Listing(prefix) => request.prefix = Some(prefix),
+            Scope::All(prefix) => request.keys = Keys::All(prefix),
+            Scope::Any => request.keys = Keys::Any,
+            Scope::Object(name, which) => {
+                key = name.parse()?;
+                let which = self.version(&key, which)?;
+                (request.key, request.which) = (Some(&key), which.unwrap_or_default());
+                if let Some(which) = which.filter(|_| needs_object_tags(&request.context, settings))
+                {
+                    object = self.object(&key, which)?;
+                    request.facts = object.as_ref().map_or(ObjectFacts::missing(), Into::into);
+                }
+            }
+        }
+        let decision = explain(&request, settings);
+        if decision.is_allowed() || self.may_read_as_current(&request)? {
+            return Ok(());
+        }
+        Err(denial(need.action, decision).into())
+    }
+
+    /// The library names the current version by its number once a read has begun, and GetObject is enough for that.
+    fn may_read_as_current(&self, request: &AccessRequest<'_>) -> Result<bool, Failure> {
+        let (GET_VERSION, Some(key), Which::Number(version)) =
+            (request.action, request.key, request.which)
+        else {
+            return Ok(false);
+        };
+        let allows =
+            |request: AccessRequest<'_>| explain(&request, &self.bucket.settings).is_allowed();
+        // In the other calls the application may have named the version, so a Deny of GetObjectVersion holds.
+        let continues_read = matches!(self.user.call.rpc.name, "GetDataKey" | "LocateParts");
+        Ok((continues_read || allows(AccessRequest { grant: ApiGrant::Granted, ..*request }))
+            && allows(AccessRequest { action: GET, which: Which::Current, ..*request })
+            && self
+                .object(key, Which::Current)?
+                .is_some_and(|current| current.entry.version == version))
+    }
+
+    /// The version that the call concerns; `None` if the call reads the parts of a version that is gone.
+    fn version(&self, key: &ObjectName, named: Which) -> Result<Option<Which>, Failure> {
+        let (Some(upload), Some((id, _))) = (self.needs.read_upload, &self.bucket.name) else {
+            return Ok(Some(named));
+        };
+        let upload = UploadId::try_from(&upload.id[..])?;
+        Ok(read::completed_version(&*self.bucket.view, id, key, &upload)?.map(Which::Number))
+    }
+
+    fn object(&self, key: &ObjectName, which: Which) -> Result<Option<Object>, Failure> {
+        let Some((id, _)) = &self.bucket.name else { return Ok(None) };
+        let lookup = Lookup { which, rules: self.needs.rules, markers: false };
+        if_found(read::show_object(&*self.bucket.view, id, key, lookup))
+    }
+
+    fn upload_data(&self) -> Result<Option<NewData>, Failure> {
+        let (Some(upload), Some((id, _))) = (self.needs.continued_upload, &self.bucket.name) else {
+            return Ok(None);
+        };
+        let (key, upload) = (upload.object.parse()?, UploadId::try_from(&upload.id[..])?);
+        let page = if_found(read::list_parts(&*self.bucket.view, id, &key, &upload, 0, 0))?;
+        Ok(page.map(|page| NewData {
+            tags: Some(page.upload.description.tags),
+            lock: Some(page.upload.lock).filter(|lock| !lock.is_empty()),
+            encryption: page.upload.protection.encryption,
+        }))
+    }
+
+    /// The headers of an S3 request with the same effect.
+    fn headers(&self, data: &NewData) -> Result<HeaderMap, Failure> {
+        let mut headers = HeaderMap::new();
+        for &(name, value) in &self.needs.preconditions {
+            if let Ok(value) = HeaderValue::from_str(value) {
+                headers.insert(name, value);
+            }
+        }
+        if let Some(encryption) = &data.encryption {
+            let directory = self.node.directory().local_view();
+            encryption::add_headers(&mut headers, &*directory, self.account, encryption)?;
+        }
+        Ok(headers)
+    }
+}
+
+fn if_found<T>(result: Result<T, Failure>) -> Result<Option<T>, Failure> {
+    match result {
+        Err(Failure::Rejected(error)) if error.kind == model::ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
+    }
+}

@@ -1,0 +1,74 @@
+//! What the supervisor tells a handler about the user whose call it has authorized.
+
+use super::rights_cache::ResolvedUser;
+use model::{AccountName, Error, ErrorKind, Subject};
+use s3::access::{ConditionContext, ServiceRequest, explain_service};
+use std::{collections::BTreeMap, fmt::Display, sync::Arc};
+use tonic::{Extensions, Request};
+use transport::{AdmittedCall, Caller, Delegation, SupervisedCall, denied};
+
+/// The errors for those items of a bulk deletion that must be skipped, by position.
+pub(crate) type DeniedItems = BTreeMap<usize, Error>;
+
+/// A request extension with the calling user. Calls of daemons and status calls have none.
+#[derive(Clone)]
+pub(super) struct AuthorizedUser {
+    pub(super) call: Arc<SupervisedCall>,
+    pub(super) resolved: Arc<ResolvedUser>,
+    /// The cluster time, in seconds since 1970.
+    pub(super) now: u64,
+    /// False if a policy forbids reading ACLs.
+    pub(super) sees_grants: bool,
+    pub(super) denied_items: DeniedItems,
+    /// Whether the decision depends on the tags of an object.
+    pub(super) depends_on_tags: bool,
+}
+
+impl AuthorizedUser {
+    pub(super) fn context(&self) -> ConditionContext<'_> {
+        let Delegation { protocol, source, secure, .. } = self.call.origin;
+        let ResolvedUser { caller, bind, .. } = &*self.resolved;
+        ConditionContext::new(caller, protocol, *bind, source, secure, self.now)
+    }
+
+    /// Rejects an `iam:` or `kms:` action that a policy denies.
+    pub(super) fn check_not_denied(
+        &self,
+        action: &str,
+        account: Option<&AccountName>,
+        resource: &str,
+    ) -> Result<(), Error> {
+        let request =
+            ServiceRequest { context: self.context(), action, account, resource, granted: true };
+        let decision = explain_service(&request);
+        if decision.is_allowed() { Ok(()) } else { Err(denial(action, decision)) }
+    }
+}
+
+/// The error for a denied action. The caller is in the resource's account, or above all accounts, and so may learn why.
+pub(super) fn denial(action: &str, reason: impl Display) -> Error {
+    let message = format!("the user may not do this: {action}: {reason}");
+    Error::new(ErrorKind::Denied, Subject::Request, message)
+}
+
+/// Rejects a `kms:` action on the key of another account, or if a policy of the caller denies the action.
+pub(crate) fn check_kms(
+    extensions: &Extensions,
+    action: &str,
+    account: &AccountName,
+    key: &str,
+) -> Result<(), Error> {
+    if let Some(AdmittedCall { caller: Caller::Daemon, .. }) = extensions.get() {
+        return Ok(());
+    }
+    let user = extensions.get::<AuthorizedUser>().ok_or_else(denied)?;
+    if user.resolved.caller.account_in(account) != Some(account) {
+        return Err(denied());
+    }
+    user.check_not_denied(action, Some(account), &format!("key/{key}"))
+}
+
+pub(crate) fn denied_items<T>(request: &Request<T>) -> DeniedItems {
+    let user = request.extensions().get::<AuthorizedUser>();
+    user.map(|user| user.denied_items.clone()).unwrap_or_default()
+}

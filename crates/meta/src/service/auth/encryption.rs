@@ -1,0 +1,70 @@
+//! The encryption of a user's new data: what the bucket requires, and what policy conditions see.
+
+use cipher::KeyId;
+use http::{HeaderMap, HeaderValue};
+use kvstore::Read;
+use model::{
+    AccountName, AccountNumber, Encryption, Error, ErrorKind, KeyHolder, KmsKeyRef, Subject,
+};
+use s3::{
+    object::encryption::{ALGORITHM, KMS_ALGORITHM, KMS_KEY_HEADER, SSE_S3_HEADER},
+    settings::BucketSettings,
+};
+use state::{Failure, read};
+
+/// Rejects new data that the bucket's settings rule out.
+pub(super) fn check_settings(
+    bucket: &str,
+    settings: &BucketSettings,
+    encryption: Option<&Encryption>,
+) -> Result<(), Error> {
+    let rule = if settings.encrypts_by_default() && !cipher::is_authenticated(encryption) {
+        // The library looks for the first three words, and then repeats the write with a key.
+        "has default encryption, and this write is not encrypted: upload the object with a client \
+         of the cluster's release, or through S3 or Swift"
+    } else if settings.blocks_customer_keys()
+        && encryption.is_some_and(|encryption| encryption.by == KeyHolder::Customer)
+    {
+        "blocks encryption with customer keys"
+    } else {
+        return Ok(());
+    };
+    // An earlier attempt may have been committed before the setting. With this subject, clients of every release keep
+    // the chunks of such an attempt.
+    Err(Error::new(ErrorKind::Invalid, Subject::Policy, format!("bucket {bucket} {rule}")))
+}
+
+/// Rejects the sealed key of another account. Otherwise a user could have data from a stolen disk decrypted.
+pub(super) fn check_owner(encryption: &Encryption, account: &AccountName) -> Result<(), Error> {
+    if KeyId::of(encryption).account().is_none_or(|owner| owner == AccountNumber::of(account).get())
+    {
+        return Ok(());
+    }
+    let message = "the user may not do this: the data is encrypted with a key of another account";
+    Err(Error::new(ErrorKind::Denied, Subject::Request, message))
+}
+
+/// Adds the headers with which an S3 request would ask for this encryption.
+pub(super) fn add_headers(
+    headers: &mut HeaderMap,
+    directory: &dyn Read,
+    account: &AccountName,
+    encryption: &Encryption,
+) -> Result<(), Failure> {
+    let (header, algorithm) = match (KeyId::of(encryption), encryption.by) {
+        (_, KeyHolder::Customer) => ("x-amz-server-side-encryption-customer-algorithm", ALGORITHM),
+        (KeyId::Kms { number, .. }, _) => {
+            if check_owner(encryption, account).is_ok()
+                && let Some(key) =
+                    read::find_kms_key(directory, account, &KmsKeyRef::Number(number))?
+                && let Ok(name) = HeaderValue::try_from(key.name)
+            {
+                headers.insert(KMS_KEY_HEADER, name);
+            }
+            (SSE_S3_HEADER, KMS_ALGORITHM)
+        }
+        _ => (SSE_S3_HEADER, ALGORITHM),
+    };
+    headers.insert(header, HeaderValue::from_static(algorithm));
+    Ok(())
+}

@@ -1,0 +1,133 @@
+//! The one place where calls are authorized, limited and audited. The gate sends every call of a user here, and those
+//! calls of daemons that log in or change settings or rights.
+
+use super::{
+    audit_lines::AuditedCall,
+    authorize::UserCall,
+    limits::RequestLimits,
+    needs::Needs,
+    rights::highest_right,
+    rights_cache::{MAX_AGE, RightsCache},
+};
+use crate::{consensus::partition::RequestError, node::Node, service::error_status};
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use model::{Error, ErrorKind, Protocol};
+use proto::{Effect, RawHandler, RawResponse, Supervisor, v1};
+use std::{sync::Arc, time::Duration};
+use tonic::{Request, Status};
+use transport::{Caller, Claims, Gate, SupervisedCall, UserSupervisor, denied};
+
+impl Node {
+    /// The gate that authenticates this node's callers, and has their calls authorized.
+    pub fn gate(&self) -> Gate {
+        let node = self.clone();
+        // A node that is not admitted must still accept tokens, so that an operator can ask for its status.
+        let time = move || match node.admission.is_admitted() {
+            true => node.cluster_time(),
+            false => Some(node.time()),
+        };
+        let (cache, limits) = Default::default();
+        let supervisor = NodeSupervisor { node: self.clone(), cache, limits };
+        Gate::new(&self.keys, Arc::new(move || Some(time()? / 1_000_000)), Arc::new(supervisor))
+    }
+}
+
+struct NodeSupervisor {
+    node: Node,
+    cache: RightsCache,
+    limits: RequestLimits,
+}
+
+#[tonic::async_trait]
+impl Supervisor for NodeSupervisor {
+    async fn supervise(
+        &self,
+        request: Request<Bytes>,
+        handler: &RawHandler,
+    ) -> Result<RawResponse, Status> {
+        let call = request.extensions().get::<Arc<SupervisedCall>>().cloned();
+        let call = &call.ok_or_else(|| error_status(denied()))?;
+        if call.rpc.effect == Effect::Status {
+            return handler(request).await;
+        }
+        let message = (call.rpc.decode)(request.get_ref().clone())?;
+        let (node, cache, message) = (&self.node, &self.cache, &*message);
+        let needs = &Needs::of(call.rpc, message, highest_right(&request));
+        let mut audited = AuditedCall::new(&node.config.audit, call, message, &needs.actions);
+        let result = match &call.caller {
+            Caller::User(claims) => {
+                let user_call = UserCall { node, cache, call, claims, request: message, needs };
+                let served = self.serve_user(&user_call, &mut audited, request, handler).await;
+                served.unwrap_or_else(|rejection| Err(error_status(rejection)))
+            }
+            Caller::Daemon | Caller::Anonymous => audited.run(handler(request)).await,
+        };
+        match &result {
+            Ok(response) => audited.record_response(&**response.get_ref()),
+            Err(status) => audited.record_error(&proto::from_status(status)),
+        }
+        audited.written().await;
+        result
+    }
+}
+
+impl NodeSupervisor {
+    /// Returns the handler's result, unless the call is rejected.
+    async fn serve_user(
+        &self,
+        user_call: &UserCall<'_>,
+        audited: &mut AuditedCall<'_>,
+        mut request: Request<Bytes>,
+        handler: &RawHandler,
+    ) -> Result<Result<RawResponse, Status>, RequestError> {
+        let UserCall { call, claims, .. } = user_call;
+        let resource = user_call.resource().await?;
+        // Access that a call grants outlasts the call, so the caller's own rights must be current.
+        let mut max_age = if call.rpc.effect == Effect::Rights { Duration::ZERO } else { MAX_AGE };
+        let user = loop {
+            match user_call.authorize(resource.as_ref(), max_age).await {
+                // A replica may lack a new user or a new Allow.
+                Err(RequestError::Failed(Error {
+                    kind: ErrorKind::Denied | ErrorKind::Unauthenticated,
+                    ..
+                })) if !max_age.is_zero() => max_age = Duration::ZERO,
+                decision => break decision?,
+            }
+        };
+        // A gateway counts the requests that it delegates.
+        if let (Some(limit), Protocol::Native) =
+            (user.resolved.limits.requests, call.origin.protocol)
+        {
+            self.limits
+                .admit(&claims.user, limit)
+                .inspect_err(|error| audited.record_denial(error))?;
+        }
+        let decides_again = user.depends_on_tags && call.rpc.effect == Effect::Read;
+        request.extensions_mut().insert(user);
+        let result = audited.run(handler(request)).await;
+        if decides_again && result.is_ok() {
+            // The handler may have found a newer object than the decision did.
+            user_call.authorize(resource.as_ref(), MAX_AGE).await?;
+        }
+        Ok(result)
+    }
+}
+
+impl UserSupervisor for NodeSupervisor {
+    fn is_revoked(&self, claims: &Claims) -> bool {
+        self.node.is_revoked(claims)
+    }
+
+    fn record_rejection<'a>(
+        &'a self,
+        call: &'a SupervisedCall,
+        error: &'a Error,
+    ) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let mut audited = AuditedCall::new(&self.node.config.audit, call, &v1::Empty {}, &[]);
+            audited.record_error(error);
+            audited.written().await;
+        })
+    }
+}
