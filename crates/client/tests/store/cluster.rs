@@ -33,7 +33,7 @@ pub const VOLUMES: u32 = 7;
 /// Partitions that containers and accounts are spread over.
 const PARTITIONS: u32 = 4;
 
-type Channel =
+pub type Channel =
     tonic::service::interceptor::InterceptedService<transport::Channel, transport::AuthInterceptor>;
 
 /// A test cluster and a client for it.

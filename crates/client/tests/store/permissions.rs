@@ -1,5 +1,8 @@
 //! Permissions that depend on more than the method and the account.
 
+mod audit_log;
+mod policies;
+
 use crate::cluster::{StoreFixture, account, container};
 use cairn_client::{Error, Properties, Role, UserKey, UserName};
 
