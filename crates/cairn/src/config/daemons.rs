@@ -1,7 +1,8 @@
 //! The sections `[server]`, `[meta]` and `[chunk]`, and the complete settings of each daemon.
 
 use super::{
-    ByteSize, ClusterTls, ListenAddress, ListenAddresses, SettingsFile, Volume, VolumeSpec,
+    AuditSettings, ByteSize, ClusterTls, ListenAddress, ListenAddresses, SettingsFile, Volume,
+    VolumeSpec,
     gateway::{DEFAULT_ADMIN_LISTEN, DEFAULT_SWIFT_LISTEN},
     metadata::{DEFAULT_POLICY, MetadataSettings},
     policy::{fitting_cluster_policy, fitting_policy},
@@ -76,6 +77,7 @@ section! {
 /// The settings of `cairn server`.
 #[derive(Debug, Clone)]
 pub struct ServerSettings {
+    pub audit: Option<AuditSettings>,
     pub tls: ClusterTls,
     pub shutdown_timeout: Duration,
     pub data: PathBuf,
@@ -123,13 +125,14 @@ impl ServerSettings {
             shutdown_timeout: limits.shutdown_timeout(),
             data,
             address: ListenAddress::new(section.listen, section.advertise, DEFAULT_LISTEN),
+            audit: args.audit.over(file.audit).settings("server")?,
             peers: section.peers,
             secret: section.secret,
             apply: section.apply,
             chunk: chunk_config(volumes, metadata.reserve),
             metadata: MetadataSettings::new(metadata, policies?, policy, section.join, tls)?,
             listeners: ListenAddresses::new(swift, &gateway, &s3)?.with_console(),
-            gateway: gateway.config(&s3, &limits)?,
+            gateway: gateway.config(&s3, &limits, file.oidc, file.vault)?,
         })
     }
 }
@@ -167,6 +170,7 @@ fn check_peers(section: &ServerSection) -> anyhow::Result<()> {
 /// The settings of `cairn gateway`.
 #[derive(Debug, Clone)]
 pub struct GatewaySettings {
+    pub audit: Option<AuditSettings>,
     pub tls: ClusterTls,
     pub shutdown_timeout: Duration,
     pub listeners: ListenAddresses,
@@ -192,7 +196,8 @@ impl GatewaySettings {
         Ok(Self {
             tls: args.common.cluster.over(file.cluster).tls.unwrap_or_default(),
             shutdown_timeout: limits.shutdown_timeout(),
-            gateway: section.config(&s3, &limits)?,
+            audit: args.audit.over(file.audit).settings("gateway")?,
+            gateway: section.config(&s3, &limits, file.oidc, file.vault)?,
             listeners: ListenAddresses::new(swift, &section, &s3)?,
             admin: ListenAddress::new(section.admin_listen, None, DEFAULT_ADMIN_LISTEN),
             apply: section.apply,
@@ -235,6 +240,7 @@ section! {
 /// The settings of `cairn meta`.
 #[derive(Debug, Clone)]
 pub struct MetaSettings {
+    pub audit: Option<AuditSettings>,
     pub tls: ClusterTls,
     pub shutdown_timeout: Duration,
     pub data: PathBuf,
@@ -257,6 +263,7 @@ impl MetaSettings {
         Ok(Self {
             tls,
             shutdown_timeout: args.common.limits.over(file.limits).shutdown_timeout(),
+            audit: args.audit.over(file.audit).settings("meta")?,
             data: section.data.ok_or_else(|| usage!("a metadata node needs --data DIR"))?,
             address: ListenAddress::new(section.listen, section.advertise, DEFAULT_LISTEN),
             peers: section.peers,

@@ -1,14 +1,17 @@
 //! The settings file. Unknown keys are rejected, so that a misspelt setting is noticed.
 
 use super::{
+    audit::AuditSection,
     cluster::ClusterSection,
     daemons::{ChunkSection, MetaSection, ServerSection},
     gateway::GatewaySection,
     limits::LimitsSection,
     log::LogSection,
     metadata::MetadataSection,
+    oidc::OidcSection,
     policy::{self, PolicySection},
     s3::S3Section,
+    vault::VaultSection,
 };
 use crate::failure::usage;
 use model::Policy;
@@ -20,6 +23,7 @@ use std::path::Path;
 #[serde(deny_unknown_fields, default)]
 pub struct SettingsFile {
     pub log: LogSection,
+    pub audit: AuditSection,
     pub cluster: ClusterSection,
     pub limits: LimitsSection,
     pub server: ServerSection,
@@ -27,6 +31,8 @@ pub struct SettingsFile {
     pub chunk: ChunkSection,
     pub gateway: GatewaySection,
     pub s3: S3Section,
+    pub oidc: Vec<OidcSection>,
+    pub vault: Vec<VaultSection>,
     pub metadata: MetadataSection,
     #[serde(rename = "policy")]
     pub policies: Vec<PolicySection>,
@@ -48,9 +54,9 @@ impl SettingsFile {
     /// Parses settings. An error includes `path`, the line and the key.
     pub fn parse(text: &str, path: &Path) -> anyhow::Result<Self> {
         toml::from_str(text).map_err(|error| {
-            // The TOML parser's message quotes the line, which may hold a webhook's secret.
+            // The TOML parser's message quotes the line, which may hold a secret.
             let reason = match error.span().and_then(|span| text.get(..span.start)) {
-                Some(before) if text.lines().any(mentions_webhook) => {
+                Some(before) if text.lines().any(may_have_secrets) => {
                     format!("line {}: {}", before.split('\n').count(), error.message())
                 }
                 _ => error.to_string(),
@@ -71,6 +77,7 @@ impl SettingsFile {
     pub fn flags() -> Vec<(&'static str, Vec<(&'static str, clap::Arg)>)> {
         vec![
             ("log", LogSection::flags()),
+            ("audit", AuditSection::flags()),
             ("cluster", ClusterSection::flags()),
             ("limits", LimitsSection::flags()),
             ("server", ServerSection::flags()),
@@ -108,6 +115,6 @@ pub fn bare_duration_warnings(text: &str) -> Vec<String> {
     warnings
 }
 
-fn mentions_webhook(line: &str) -> bool {
-    !line.starts_with('#') && line.contains("webhook")
+fn may_have_secrets(line: &str) -> bool {
+    !line.starts_with('#') && ["webhook", "oidc", "vault"].iter().any(|name| line.contains(name))
 }

@@ -1,13 +1,17 @@
 //! The `[gateway]` section: `cairn gateway`, and the gateway inside `cairn server`.
 
 use super::{
-    TimeSpan, base_url,
+    ByteSize, TimeSpan, base_url,
     limits::LimitsSection,
+    oidc::{self, OidcSection},
     s3::S3Section,
     section::{ArgExt, section},
+    vault::{self, VaultSection},
 };
 use crate::failure::usage;
-use gateway::{CdnConfig, Config, RateLimits, TlsCertificate};
+use gateway::{CdnConfig, CidrRange, Config, RateLimits, TlsCertificate};
+use model::iam::Limits;
+use serde::Deserialize;
 use std::{num::NonZeroU32, path::PathBuf, time::Duration};
 
 /// The default address of the Swift API.
@@ -21,7 +25,9 @@ pub const DEFAULT_CONSOLE: &str = "127.0.0.1:9001";
 
 section! {
     /// `[gateway]`
-    pub struct GatewaySection {}
+    pub struct GatewaySection {
+        anonymous_limits: AnonymousLimits,
+    }
 
     /// The flags of `[gateway]` for `cairn gateway` alone.
     pub struct GatewayFlags {
@@ -55,6 +61,10 @@ section! {
         /// client logged in at]
         #[arg(long, value_name = "URL", variable = "CAIRN_PUBLIC_URL")]
         public_url: Option<String>,
+        /// Address or network of a proxy whose X-Forwarded-For header is believed; may be repeated
+        #[arg(long = "trusted-proxy", value_name = "CIDR", variable = "CAIRN_TRUSTED_PROXIES",
+              list())]
+        trusted_proxies: Vec<String>,
         /// Lifetime of a Swift token
         #[arg(long, value_name = "TIME", variable = "CAIRN_SWIFT_TOKEN_LIFETIME",
               help_default = TimeSpan(Config::default().token_lifetime))]
@@ -116,9 +126,37 @@ section! {
     }
 }
 
+/// What the anonymous callers of one address may use.
+#[derive(Debug, Clone, Default, PartialEq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AnonymousLimits {
+    requests: Option<NonZeroU32>,
+    bytes: Option<ByteSize>,
+    transfers: Option<NonZeroU32>,
+}
+
+impl AnonymousLimits {
+    fn limits(&self) -> anyhow::Result<Limits> {
+        let mut limits = Limits::default();
+        limits.requests = self.requests.map(NonZeroU32::get);
+        limits.bytes = self.bytes.map(|bytes| bytes.0);
+        limits.transfers = self.transfers.map(NonZeroU32::get);
+        if limits.bytes == Some(0) {
+            return Err(usage!("anonymous_limits has bytes = 0: leave it out for no limit"));
+        }
+        Ok(limits)
+    }
+}
+
 impl GatewaySection {
     /// The gateway's configuration: its defaults, overridden by the operator's settings.
-    pub fn config(&self, s3: &S3Section, limits: &LimitsSection) -> anyhow::Result<Config> {
+    pub fn config(
+        &self,
+        s3: &S3Section,
+        limits: &LimitsSection,
+        issuers: Vec<OidcSection>,
+        vaults: Vec<VaultSection>,
+    ) -> anyhow::Result<Config> {
         let default = Config::default();
         let url = |url: &Option<String>| url.as_deref().map(base_url).transpose();
         let tls = match (&self.tls_cert, &self.tls_key) {
@@ -128,6 +166,11 @@ impl GatewaySection {
         };
         // An idle timeout that the operator set covers responses too.
         let send_timeout = self.send_timeout.or(self.idle_timeout);
+        let proxies = self.trusted_proxies.iter().map(|text| {
+            CidrRange::parse(text).ok_or_else(|| {
+                usage!("the trusted proxy {text:?} is not an address or a network like 10.0.0.0/8")
+            })
+        });
         Ok(Config {
             public_url: url(&self.public_url)?,
             token_lifetime: at_least_a_second(
@@ -148,6 +191,12 @@ impl GatewaySection {
             rates: RateLimits { containers: self.container_rate, objects: self.object_rate },
             tls,
             s3: s3.config()?,
+            trusted_proxies: proxies.collect::<Result<_, _>>()?,
+            anonymous_limits: self.anonymous_limits.limits()?,
+            oidc: oidc::resolve(issuers)?,
+            vaults: vault::resolve(vaults)?,
+            // The daemon opens the file.
+            audit: default.audit,
             // Set later: the console needs the cluster's keys.
             console: None,
             // The port is filled in once the listener is bound.

@@ -83,7 +83,7 @@ section! {
         #[arg(long, value_name = "SIZE", variable = "CAIRN_SNAPSHOT_LOG",
               help_default = default(|config| ByteSize(config.snapshot_log_bytes)))]
         snapshot_log: Option<ByteSize>,
-        /// Lifetime of a login token, which limits how long a deleted user keeps access
+        /// Lifetime of a login token of the command line and the libraries
         #[arg(long, value_name = "TIME", variable = "CAIRN_TOKEN_LIFETIME",
               help_default = default(|config| TimeSpan(config.token_lifetime)))]
         token_lifetime: Option<TimeSpan>,

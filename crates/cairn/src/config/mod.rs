@@ -4,6 +4,7 @@
 //! macro in `section`, validates them, and converts them to the configuration of the crate that uses them.
 //! `file` reads the file, and `daemons` combines the sections for each daemon.
 
+mod audit;
 mod cluster;
 mod daemons;
 mod file;
@@ -12,14 +13,17 @@ mod limits;
 mod listeners;
 mod log;
 mod metadata;
+mod oidc;
 mod policy;
 mod remote_volume;
 mod s3;
 mod section;
 mod units;
 mod validate;
+mod vault;
 mod volume;
 
+pub use audit::{AuditFlags, AuditSettings};
 pub use cluster::{ClusterFlags, ClusterTls};
 pub use daemons::{
     ChunkFlags, ChunkSettings, DEFAULT_DATA, DEFAULT_LISTEN, GatewaySettings, MetaFlags,

@@ -17,7 +17,8 @@ fn readers(header: &str) -> &'static [&'static str] {
         Some("server") => &["server"],
         Some("meta") => &["meta"],
         Some("chunk") => &["chunk"],
-        Some("gateway" | "s3") => &["gateway", "server"],
+        Some("audit") => &["gateway", "meta", "server"],
+        Some("gateway" | "s3" | "oidc" | "vault") => &["gateway", "server"],
         Some("metadata" | "policy") => &["meta", "server"],
         _ => &DAEMONS,
     }
