@@ -1,6 +1,7 @@
 //! `cairn gateway`.
 
 use super::{
+    audit_log::DaemonAudit,
     declared::Declared,
     gateway_tasks::GatewayTasks,
     listen,
@@ -32,19 +33,21 @@ pub type LatestMap = Mutex<Option<Arc<ClusterMap>>>;
 
 /// Runs a gateway until it is stopped.
 pub async fn run(
-    config: GatewaySettings,
+    mut config: GatewaySettings,
     declared: Declared,
     output: Output,
 ) -> anyhow::Result<()> {
     let keys = Secret::read(&config.secret)?.keys();
     let (admin, admin_address) = listen::bind(&config.admin, "--admin-listen").await?;
+    let metrics = process::record_metrics()?;
+    let audit = DaemonAudit::open(config.audit)?;
+    config.gateway.audit = audit.log.clone();
     let memory = config.gateway.memory.clone();
     let listeners =
         GatewayTasks::bind(&config.listeners, "--listen", config.gateway.clone()).await?;
     if listeners.is_disabled() {
         return Err(usage!("all APIs of the gateway are disabled: set --listen or --s3-listen"));
     }
-    let metrics = process::record_metrics()?;
     process::watch_memory(memory);
     let connector = config.tls.connector(&keys.secret);
     let meta = config.meta.join(",");
@@ -69,11 +72,11 @@ pub async fn run(
         })
     };
     let warnings: Warnings = {
-        let latest_map = latest_map.clone();
+        let (latest_map, audit) = (latest_map.clone(), audit.log.clone());
         Arc::new(move || {
             let map = latest_map.lock().clone();
             let problems = map.map(|map| diagnosis::write_problems(&map)).unwrap_or_default();
-            problems.into_iter().map(|problem| problem.text).collect()
+            problems.into_iter().map(|problem| problem.text).chain(audit.problem()).collect()
         })
     };
     let routes = tonic::service::Routes::default();
@@ -104,6 +107,7 @@ pub async fn run(
         *latest_map.lock() = Some(map);
         gateway.wait_for_level().await;
         Box::pin(declared.apply(&client, &config.gateway, false)).await?;
+        audit.start_uploads(&client);
         started.get_or_init(|| ());
         let mut ready = ReadyReport::new("gateway", admin_address, PathBuf::new());
         ready.declared_key = declared.access_key().map(str::to_owned);
@@ -112,6 +116,7 @@ pub async fn run(
     };
     let outcome = process.run(start, poll_map(&client, &latest_map)).await;
     process.shutdown(async {}).await;
+    audit.close(Some(&client)).await;
     outcome
 }
 

@@ -1,6 +1,7 @@
 //! `cairn meta`: a metadata node.
 
 use super::{
+    audit_log::DaemonAudit,
     auto_upgrade, backups,
     data_dir::DataDir,
     listen,
@@ -43,6 +44,8 @@ pub async fn run(config: MetaSettings, output: Output) -> anyhow::Result<()> {
     let metrics = process::record_metrics()?;
 
     let settings = config.metadata.config(data.path().to_path_buf(), address.clone(), peers);
+    let audit = DaemonAudit::open(config.audit)?;
+    let settings = meta::Config { audit: audit.log.clone(), ..settings };
     let seams = seams(connector, settings.cache_bytes);
     let (node, failures) = Node::open(settings, seams, keys.clone()).await?;
     node.set_awaits_upgrade(node.is_bootstrapping());
@@ -71,6 +74,7 @@ pub async fn run(config: MetaSettings, output: Output) -> anyhow::Result<()> {
         ready.print(output).context("cannot write to standard output")?;
         tokio::time::sleep(FIRST_VOLUMES_TIMEOUT).await;
         node.set_awaits_volumes(false);
+        audit.start_uploads(&client);
         if !created {
             // The node that bootstrapped the cluster upgrades its feature level; give that node time.
             tokio::time::sleep(auto_upgrade::UPGRADE_TIMEOUT).await;
@@ -89,6 +93,7 @@ pub async fn run(config: MetaSettings, output: Output) -> anyhow::Result<()> {
             node.close().await;
         })
         .await;
+    audit.close(None).await;
     outcome
 }
 

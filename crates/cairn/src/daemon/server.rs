@@ -1,6 +1,7 @@
 //! `cairn server`: every role in one process, over one data directory.
 
 use super::{
+    audit_log::DaemonAudit,
     auto_upgrade,
     data_dir::DataDir,
     declared::Declared,
@@ -68,10 +69,12 @@ pub async fn run(
     }
     let keys = cluster_secret(&config, &data)?.keys();
     let key = keys.daemon.clone();
+    let metrics = process::record_metrics()?;
+    let audit = DaemonAudit::open(config.audit.clone())?;
+    config.gateway.audit = audit.log.clone();
     let memory = config.gateway.memory.clone();
     let gateway_tasks =
         GatewayTasks::bind(&config.listeners, "--swift-listen", config.gateway.clone()).await?;
-    let metrics = process::record_metrics()?;
     process::watch_memory(memory.clone());
 
     // Calls from this process to itself bypass the network, whichever of its addresses they use.
@@ -79,6 +82,7 @@ pub async fn run(
     let shared_connector: Arc<dyn Connect> = connector.clone();
     let (node, failures) = if has_node {
         let settings = config.metadata.config(meta_dir, address.clone(), vec![address.clone()]);
+        let settings = ::meta::Config { audit: audit.log.clone(), ..settings };
         auto_upgrade::copy_before_upgrade(&settings).await?;
         let seams = meta::seams(shared_connector.clone(), settings.cache_bytes);
         let (node, failures) = Node::open(settings, seams, keys.clone()).await?;
@@ -103,7 +107,11 @@ pub async fn run(
     let app = match node {
         Some(node) => App::new(node.gate(), routes, Some(handler), health, Some(metrics))
             .with_warnings(meta::warnings(node)),
-        None => App::new(key.clone(), routes, Some(handler), health, Some(metrics)),
+        None => {
+            let log = audit.log.clone();
+            App::new(key.clone(), routes, Some(handler), health, Some(metrics))
+                .with_warnings(Arc::new(move || Vec::from_iter(log.problem())))
+        }
     };
     let app = process::with_tls(app, &keys.secret, config.tls)?;
     connector.add(address.clone(), app.clone());
@@ -218,6 +226,7 @@ pub async fn run(
         }
         ready.created = Some(created);
         ready.endpoints = endpoints;
+        audit.start_uploads(&client);
         started.get_or_init(|| ());
         ready.print(output).context("cannot write to standard output")?;
         if has_peers {
@@ -251,6 +260,7 @@ pub async fn run(
             OptionFuture::from(node.map(Node::close)).await;
         })
         .await;
+    audit.close(None).await;
     outcome
 }
 
