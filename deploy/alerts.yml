@@ -46,3 +46,12 @@ groups:
         expr: cairn_pack_damaged_contents_total > 0
         labels: {severity: critical}
         annotations: {summary: "The inline data of a small object is corrupt: see the log of {{ $labels.instance }}"}
+      - alert: CairnAuditLinesLost
+        expr: increase(cairn_audit_lost_lines_total[10m]) > 0
+        labels: {severity: warning}
+        annotations: {summary: "The audit log cannot be written: see the log of {{ $labels.instance }}"}
+      - alert: CairnAuditUploadsFail
+        expr: increase(cairn_audit_failed_uploads_total[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "The audit log does not reach its bucket: see the log of {{ $labels.instance }}"}
