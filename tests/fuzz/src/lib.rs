@@ -1,16 +1,15 @@
-//! Fuzz targets for the parsers of S3 requests. `tests/fuzz/run` runs them.
+//! Fuzz targets for the parsers of S3, IAM and STS. `tests/fuzz/run` runs them.
 //!
 //! Each target has a file in `seeds/` with one valid input per line, where `\r\n` stands for CRLF. This file is also
 //! the gateway's test `fuzz`, which runs the targets on their seeds.
 
-// The gateway crate reaches the model's types through the client library.
-#[cfg(test)]
-extern crate client as model;
-
 mod chunks;
 mod form;
 mod head;
+mod iam;
 mod policy;
+mod token;
+mod trust;
 mod xml;
 
 // Two private files of the gateway, followed by stand-ins for the modules that `reader.rs` imports.
@@ -33,11 +32,14 @@ mod s3 {
 pub type Target = fn(&[u8]) -> bool;
 
 /// Every target, by its name.
-pub const TARGETS: [(&str, Target); 5] = [
+pub const TARGETS: [(&str, Target); 8] = [
     ("chunks", chunks::run),
     ("form", form::run),
     ("head", head::run),
+    ("iam", iam::run),
     ("policy", policy::run),
+    ("token", token::run),
+    ("trust", trust::run),
     ("xml", xml::run),
 ];
 

@@ -3,22 +3,21 @@
 
 use crate::{NOW, accepted, constant};
 use http::HeaderMap;
-use model::{Role, Tags};
+use model::{AccessKey, PoliciesBind, Protocol, Role, Tags};
 use s3::{
-    access::{AccessRequest, ConditionContext, KeyUser, Policy, S3Caller, decide},
+    access::{AccessRequest, ConditionContext, Policy, S3Caller, decide},
     operation::{BucketSetting, Operation},
     query::Query,
     settings::BucketSettings,
 };
-use std::sync::Arc;
 
 pub fn run(input: &[u8]) -> bool {
     let Ok(text) = str::from_utf8(input) else { return false };
-    let key_result = accepted(Policy::parse_for_key(text)).map(check_key_policy);
+    let key_result = accepted(Policy::parse_for_key(text)).map(|_| check_key_policy(text));
     accepted(Policy::parse_for_bucket(text)).map(check_bucket_policy).or(key_result).is_some()
 }
 
-fn check_key_policy(policy: Policy) {
+fn check_key_policy(policy: &str) {
     let reader = caller("main:reader", Role::Reader, Some(policy));
     is_allowed(&reader, Operation::GetObject, &BucketSettings::default());
     assert!(!is_allowed(&reader, Operation::PutObject, &BucketSettings::default()));
@@ -37,13 +36,9 @@ fn check_bucket_policy(policy: Policy) {
     assert!(is_allowed(&owner, Operation::DeleteSetting(BucketSetting::Policy), &settings));
 }
 
-fn caller(user: &str, role: Role, policy: Option<Policy>) -> S3Caller {
-    S3Caller::Signed(Arc::new(KeyUser {
-        key: constant("access"),
-        user: constant(user),
-        role,
-        policy,
-    }))
+fn caller(user: &str, role: Role, policy: Option<&str>) -> S3Caller {
+    let (id, user, policy) = (constant("access"), constant(user), policy.map(str::to_owned));
+    S3Caller::signed(&AccessKey { id, user, created: 0, enabled: true, policy }, role)
 }
 
 fn is_allowed(caller: &S3Caller, operation: Operation, settings: &BucketSettings) -> bool {
@@ -52,8 +47,8 @@ fn is_allowed(caller: &S3Caller, operation: Operation, settings: &BucketSettings
     headers.insert("x-amz-tagging", constant("a=1&b=2"));
     let (headers, source) = (&headers, Some(constant("192.0.2.1")));
     let query = &Query::parse("prefix=home/&max-keys=10").unwrap_or_default();
-    let context =
-        ConditionContext { caller, operation, headers, query, source, secure: true, now: NOW };
+    let context = ConditionContext::new(caller, Protocol::S3, PoliciesBind::All, source, true, NOW);
+    let context = ConditionContext { operation, headers, query, ..context };
     let (account, bucket, key) =
         (constant("main"), constant("bucket"), constant("home/admin/é.txt"));
     let tags = Tags::from([(constant("a"), constant("1"))]);
