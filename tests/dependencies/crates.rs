@@ -2,8 +2,17 @@
 
 use std::{collections::BTreeMap, path::Path, process::Command};
 
-const PURE: [&str; 8] =
-    ["model", "multimd5", "erasure", "stripe", "placement", "diagnosis", "s3", "state"];
+const PURE: [&str; 9] = [
+    "model",
+    "multimd5",
+    "cairn-cipher",
+    "erasure",
+    "stripe",
+    "placement",
+    "diagnosis",
+    "s3",
+    "state",
+];
 const RUNTIMES: [&str; 6] = ["tokio", "hyper", "tonic", "openraft", "disk", "transport"];
 
 /// The dependencies of each crate of the workspace, without those of its tests and build script.
