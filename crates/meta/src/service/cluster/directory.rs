@@ -2,7 +2,7 @@
 
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, error_status, feature_level_error, unexpected_result},
+    service::{Services, error_status, feature_level_error, read_failed, unexpected_result},
     worker::status::status_to_proto,
 };
 use model::{
@@ -305,10 +305,17 @@ impl Directory for Services {
         let goals = Some(Arc::unwrap_or_clone(goals).into());
         let time = self.node.cluster_time().unwrap_or(0);
         let small_bytes = self.announced_inline_limit();
+        // Read after the map, so that the setting is never older than the epoch.
+        let view = self.node.directory().local_view();
+        let failed = |failure| error_status(read_failed(failure));
+        let level = state::read::status(&*view).map_err(failed)?.feature_level;
+        let bind = state::read::policies_bind(&*view).map_err(failed)?;
         Ok(Response::new(v1::ClusterMap {
             time,
             small_bytes,
             goals,
+            level,
+            policies_bind_all: bind == model::PoliciesBind::All,
             ..ClusterMap::clone(&map).into()
         }))
     }
@@ -360,7 +367,7 @@ impl Directory for Services {
         _: Request<v1::GetStatusRequest>,
     ) -> Result<Response<v1::NodeStatus>, Status> {
         let status = self.node.status().map_err(error_status)?;
-        Ok(Response::new(status_to_proto(status)))
+        Ok(Response::new(status_to_proto(status, self.node.config.audit.problem())))
     }
 
     async fn list_lost_objects(

@@ -138,7 +138,6 @@ impl Membership for Services {
         &self,
         request: Request<v1::CreateTokenRequest>,
     ) -> Result<Response<v1::CreateTokenResponse>, Status> {
-        self.confirm_caller(request.extensions()).await.map_err(error_status)?;
         self.put_token(request.into_inner()).await.map(Response::new).map_err(error_status)
     }
 

@@ -3,7 +3,7 @@
 use diagnosis::{NodeStatus, RepairStatus, ReplicaStatus, SearchStatus, WaitingStatus};
 use proto::v1::{self, node_status};
 
-pub(crate) fn status_to_proto(status: NodeStatus) -> v1::NodeStatus {
+pub(crate) fn status_to_proto(status: NodeStatus, audit_trouble: Option<String>) -> v1::NodeStatus {
     let disk = status.disk.map(|disk| node_status::Disk {
         free: disk.free,
         reserve: disk.reserve,
@@ -19,6 +19,7 @@ pub(crate) fn status_to_proto(status: NodeStatus) -> v1::NodeStatus {
         left_out: status.left_out,
         highest_level: status.highest_level,
         recovering: status.recovering,
+        audit_trouble: audit_trouble.unwrap_or_default(),
         trouble: status.trouble.unwrap_or_default(),
     }
 }

@@ -1,0 +1,192 @@
+//! The `Iam` service: identities, account numbers, KMS keys and the reach of bucket policies.
+
+use crate::{
+    consensus::partition::RequestError,
+    service::{Services, error_status, read_failed, unexpected_result},
+};
+use kvstore::Read;
+use model::{AccountName, Error, Identity, IdentityName, KmsKey, KmsKeyRef, PoliciesBind, UserKey};
+use proto::{Message, v1};
+use state::{Command, CommandResponse, Failure, PutIdentity, read};
+use tonic::{Request, Response, Status};
+
+/// A page of names ends once it has this many, or once the records behind them have this size.
+const PAGE_NAMES: usize = 500;
+const PAGE_BYTES: usize = 1 << 20;
+
+fn get_identity(view: &dyn Read, name: v1::IdentityName) -> Result<v1::IdentityPage, Failure> {
+    let identity = read::find_identity(view, &name.try_into()?)?;
+    Ok(v1::IdentityPage { identities: convert(identity), truncated: false })
+}
+
+fn list_identities(view: &dyn Read, after: v1::IdentityName) -> Result<v1::IdentityPage, Failure> {
+    let (identities, truncated) = read::list_identities(view, &after.try_into()?)?;
+    Ok(v1::IdentityPage { identities: convert(identities), truncated })
+}
+
+fn list_identity_names(
+    view: &dyn Read,
+    mut after: v1::IdentityName,
+) -> Result<v1::IdentityPage, Failure> {
+    let (mut identities, mut bytes) = (Vec::new(), 0);
+    loop {
+        let (page, truncated) = read::list_identities(view, &after.clone().try_into()?)?;
+        for identity in page {
+            after.name.clone_from(&identity.name.name);
+            let path = identity.path.clone();
+            bytes += v1::Identity::from(identity).encoded_len();
+            identities.push(v1::Identity { name: Some(after.clone()), path, ..Default::default() });
+        }
+        if !truncated || identities.len() >= PAGE_NAMES || bytes >= PAGE_BYTES {
+            return Ok(v1::IdentityPage { identities, truncated });
+        }
+    }
+}
+
+fn list_holders(view: &dyn Read, name: v1::IdentityName) -> Result<v1::IdentityNames, Failure> {
+    Ok(v1::IdentityNames { names: convert(read::holders(view, &name.try_into()?)?) })
+}
+
+fn resolve_principal(
+    view: &dyn Read,
+    name: v1::IdentityName,
+) -> Result<v1::ResolvePrincipalResponse, Failure> {
+    let principal = read::resolve_principal(view, &name.try_into()?)?;
+    Ok(v1::ResolvePrincipalResponse { principal: principal.map(Into::into) })
+}
+
+fn list_numbered_accounts(
+    view: &dyn Read,
+    message: v1::ListNumberedAccountsRequest,
+) -> Result<v1::ListAccountsResponse, Failure> {
+    let (accounts, truncated) = read::numbered_accounts(view, message.first, message.limit)?;
+    let accounts = accounts.iter().map(ToString::to_string).collect();
+    Ok(v1::ListAccountsResponse { accounts, truncated })
+}
+
+fn get_kms_key(view: &dyn Read, message: v1::GetKmsKeyRequest) -> Result<v1::KmsKeyPage, Failure> {
+    let which = message.name.map_or(KmsKeyRef::Number(message.number), KmsKeyRef::Name);
+    let key = read::find_kms_key(view, &message.account.parse()?, &which)?;
+    Ok(v1::KmsKeyPage { keys: convert(key), truncated: false })
+}
+
+fn list_kms_keys(
+    view: &dyn Read,
+    message: v1::ListKmsKeysRequest,
+) -> Result<v1::KmsKeyPage, Failure> {
+    let account = message.account.map(|account| account.parse::<AccountName>()).transpose()?;
+    let after = message.after.map(KmsKey::try_from).transpose()?;
+    let (keys, truncated) = read::list_kms_keys(view, account.as_ref(), after.as_ref())?;
+    Ok(v1::KmsKeyPage { keys: convert(keys), truncated })
+}
+
+fn convert<T>(items: impl IntoIterator<Item: Into<T>>) -> Vec<T> {
+    items.into_iter().map(Into::into).collect()
+}
+
+impl Services {
+    async fn put_identity(
+        &self,
+        message: v1::PutIdentityRequest,
+    ) -> Result<v1::Identity, RequestError> {
+        let sent = message.identity.unwrap_or_default();
+        let identity = Identity::try_from(sent.clone())?;
+        // The state machine repeats this check, but its rejection does not name the field.
+        identity.check()?;
+        let mut new_user = None;
+        if message.create_user {
+            let not_a_user = || Error::invalid("only the identity of a user can create a user");
+            let user = identity.name.user_name().ok_or_else(not_a_user)?;
+            user.check_new()?;
+            let seams = &self.node.seams;
+            let key = UserKey::generate(seams.random_bytes());
+            new_user = Some(self.node.key_checker.hash(&user, &key, seams.random_bytes()).await?);
+        }
+        let command =
+            Command::PutIdentity(Box::new(PutIdentity { identity, new_user, reserved: None }));
+        match self.propose(self.node.directory(), &message.request_id, command).await? {
+            CommandResponse::Written { id, revision, created } => {
+                Ok(v1::Identity { id, revision, created, ..sent })
+            }
+            other => Err(unexpected_result(other)),
+        }
+    }
+
+    async fn delete_identity(
+        &self,
+        message: v1::DeleteIdentityRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        let name = IdentityName::try_from(message.name.unwrap_or_default())?;
+        name.check()?;
+        let command = Command::DeleteIdentity { name, revision: message.revision };
+        self.propose(self.node.directory(), &message.request_id, command).await?;
+        Ok(v1::Empty {})
+    }
+
+    async fn set_policies_bind(
+        &self,
+        message: v1::SetPoliciesBindRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        let bind = if message.all { PoliciesBind::All } else { PoliciesBind::S3 };
+        let command = Command::SetPoliciesBind(bind);
+        self.propose(self.node.directory(), &message.request_id, command).await?;
+        Ok(v1::Empty {})
+    }
+
+    async fn put_kms_key(&self, message: v1::PutKmsKeyRequest) -> Result<v1::KmsKey, RequestError> {
+        let sent = message.key.unwrap_or_default();
+        let key = KmsKey::try_from(sent.clone())?;
+        key.check()?;
+        let command = Command::PutKmsKey(Box::new(key), None);
+        match self.propose(self.node.directory(), &message.request_id, command).await? {
+            CommandResponse::Written { id, revision, created } => {
+                Ok(v1::KmsKey { number: id as u32, revision, created, ..sent })
+            }
+            other => Err(unexpected_result(other)),
+        }
+    }
+}
+
+macro_rules! calls {
+    (reads { $($read:ident: $query:ident => $result:ident;)* }
+     writes { $($write:ident: $request:ident => $response:ident;)* }) => {
+        #[tonic::async_trait]
+        impl v1::iam_server::Iam for Services {
+            $(async fn $read(
+                &self,
+                request: Request<v1::$query>,
+            ) -> Result<Response<v1::$result>, Status> {
+                let view = self.node.directory().linearizable_view().await.map_err(error_status)?;
+                let result = $read(&*view, request.into_inner()).map_err(read_failed);
+                result.map(Response::new).map_err(error_status)
+            })*
+
+            $(async fn $write(
+                &self,
+                request: Request<v1::$request>,
+            ) -> Result<Response<v1::$response>, Status> {
+                let result = Services::$write(self, request.into_inner()).await;
+                result.map(Response::new).map_err(error_status)
+            })*
+        }
+    };
+}
+
+calls! {
+    reads {
+        get_identity: IdentityName => IdentityPage;
+        list_identities: IdentityName => IdentityPage;
+        list_identity_names: IdentityName => IdentityPage;
+        list_holders: IdentityName => IdentityNames;
+        resolve_principal: IdentityName => ResolvePrincipalResponse;
+        list_numbered_accounts: ListNumberedAccountsRequest => ListAccountsResponse;
+        get_kms_key: GetKmsKeyRequest => KmsKeyPage;
+        list_kms_keys: ListKmsKeysRequest => KmsKeyPage;
+    }
+    writes {
+        put_identity: PutIdentityRequest => Identity;
+        delete_identity: DeleteIdentityRequest => Empty;
+        set_policies_bind: SetPoliciesBindRequest => Empty;
+        put_kms_key: PutKmsKeyRequest => KmsKey;
+    }
+}
