@@ -8,7 +8,7 @@ use crate::{
     consensus::partition::{Partition, RequestError},
     node::Node,
 };
-use model::{ContainerId, Error, ObjectName, Subject, Version};
+use model::{Container, ContainerId, Error, ObjectName, Subject, Version};
 use state::{Command, CommandResponse, Expire, MAX_EXPIRED, read::ExpiryCursor};
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
@@ -91,10 +91,14 @@ async fn expire(
 ) -> Result<bool, RequestError> {
     let count = versions.len();
     let delete_grace = node.config.delete_grace.as_micros() as u64;
-    let command = Command::Expire(Expire { container, versions, delete_grace });
+    let names = state::read::find_container(&*partition.local_view(), &container).ok().flatten();
+    let command = Command::Expire(Expire { container, versions: versions.clone(), delete_grace });
     match partition.propose(node.now(), None, command).await {
-        Ok(CommandResponse::Expired { versions, looked_at }) => {
-            metrics::counter!("cairn_expired_versions_total").increment(versions.into());
+        Ok(CommandResponse::Expired { versions: expired, looked_at }) => {
+            metrics::counter!("cairn_expired_versions_total").increment(expired.into());
+            if let Some(container) = names.filter(|_| expired > 0) {
+                audit_expired(node, partition, &container, &versions[..looked_at as usize]);
+            }
             Ok(looked_at as usize == count)
         }
         Ok(other) => {
@@ -104,5 +108,36 @@ async fn expire(
         // The container was frozen or deleted meanwhile.
         Err(RequestError::Failed(error)) if error.subject == Subject::Container => Ok(true),
         Err(other_error) => Err(other_error),
+    }
+}
+
+/// Writes an audit line for each version that is gone, or whose object has no current version left. The command
+/// reports only their number.
+fn audit_expired(
+    node: &Node,
+    partition: &Partition,
+    container: &Container,
+    versions: &[(ObjectName, Version)],
+) {
+    let view = partition.local_view();
+    for (object, version) in versions {
+        let is_gone = |version: Option<Version>| {
+            state::read::show_object(&*view, &container.id, object, version).is_err()
+        };
+        let action = match is_gone(Some(*version)) {
+            true => "s3:DeleteObjectVersion",
+            false if is_gone(None) => "s3:DeleteObject",
+            false => continue,
+        };
+        node.config.audit.record(&audit::Event {
+            kind: audit::Kind::Deletion,
+            api: "expiry",
+            action,
+            account: Some(container.account.as_str()),
+            bucket: Some(container.name.as_str()),
+            object: Some(object.as_str()),
+            version: Some(&s3::version::text(model::VersionId::Number(*version))),
+            ..Default::default()
+        });
     }
 }
