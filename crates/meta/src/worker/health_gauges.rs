@@ -50,7 +50,10 @@ async fn assess(node: &Node) -> Result<(Health, Vec<Warning>), Error> {
     let mut survey = node.survey().await?;
     survey.problems = known_problems(&node.status()?, &survey.map);
     let health = survey.health();
-    let warnings = survey.warnings(&health);
+    let mut warnings = survey.warnings(&health);
+    if let Some(reason) = node.config.audit.problem() {
+        warnings.push(Warning::AuditLogFailing { node: node.id.to_string(), reason });
+    }
     Ok((health, warnings))
 }
 
