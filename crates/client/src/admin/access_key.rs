@@ -1,7 +1,7 @@
 //! S3 access keys, and the master key that encrypts (seals) their secrets.
 
 use crate::{
-    Client, Error,
+    Client, Cluster, Error,
     rpc::metadata::{DIRECTORY, MetadataRpc, call},
 };
 use boxed::boxed;
@@ -91,7 +91,42 @@ impl AccessKeys {
         enabled: Option<bool>,
         policy: Option<Option<String>>,
     ) -> Result<(), Error> {
+        self.update_as(None, id, enabled, policy).await
+    }
+
+    /// Enables or disables a key as its user would: the key must be that user's, and an operator's restrictions hold.
+    /// Needs feature level 12.
+    #[boxed]
+    pub async fn set_enabled_for(
+        &self,
+        user: &UserName,
+        id: &AccessKeyId,
+        enabled: bool,
+    ) -> Result<(), Error> {
+        self.update_as(Some(user), id, Some(enabled), None).await
+    }
+
+    /// Encodes the acting user. Older metadata nodes would ignore the field, and act with the caller's rights.
+    async fn acting_user(&self, user: Option<&UserName>) -> Result<Option<String>, Error> {
+        let Some(user) = user else { return Ok(None) };
+        if (Cluster { metadata: self.metadata.clone() }).features().await?.level < level::IAM {
+            let (prefix, level) = (proto::NEEDS_LEVEL, level::IAM);
+            return Err(Error::unavailable(format!(
+                "{prefix} {level}: run `cairn cluster upgrade`"
+            )));
+        }
+        Ok(Some(user.to_string()))
+    }
+
+    async fn update_as(
+        &self,
+        user: Option<&UserName>,
+        id: &AccessKeyId,
+        enabled: Option<bool>,
+        policy: Option<Option<String>>,
+    ) -> Result<(), Error> {
         let request = v1::UpdateAccessKeyRequest {
+            acting_user: self.acting_user(user).await?,
             request_id: self.metadata.request_id(),
             id: id.to_string(),
             enabled,
@@ -159,8 +194,21 @@ impl AccessKeys {
     /// Deletes a key. Gateways may cache it for a few more seconds.
     #[boxed]
     pub async fn delete(&self, id: &AccessKeyId) -> Result<(), Error> {
-        let request_id = self.metadata.request_id();
-        let request = v1::DeleteAccessKeyRequest { request_id, id: id.to_string() };
+        self.delete_as(None, id).await
+    }
+
+    /// Deletes a key as its user would, like [`Self::set_enabled_for`].
+    #[boxed]
+    pub async fn delete_for(&self, user: &UserName, id: &AccessKeyId) -> Result<(), Error> {
+        self.delete_as(Some(user), id).await
+    }
+
+    async fn delete_as(&self, user: Option<&UserName>, id: &AccessKeyId) -> Result<(), Error> {
+        let request = v1::DeleteAccessKeyRequest {
+            acting_user: self.acting_user(user).await?,
+            request_id: self.metadata.request_id(),
+            id: id.to_string(),
+        };
         call!(
             self.metadata,
             DIRECTORY,
