@@ -12,6 +12,8 @@ mod containers;
 mod deadlines;
 mod deletes;
 mod descriptions;
+mod identities;
+mod encryption;
 mod levels;
 mod links;
 mod locks;

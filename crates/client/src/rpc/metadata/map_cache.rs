@@ -2,7 +2,7 @@
 
 use super::{MAX_MESSAGE_BYTES, MetadataRpc, inline_limits::InlineLimits};
 use crate::Error;
-use model::{ClusterMap, Goals};
+use model::{ClusterFeatures, ClusterMap, Goals, PoliciesBind};
 use proto::v1;
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
@@ -18,6 +18,7 @@ pub(super) struct CachedMap {
     map: Option<(Arc<ClusterMap>, Instant)>,
     /// The goals of the map's epoch.
     goals: Arc<Goals>,
+    features: ClusterFeatures,
     refreshing: bool,
     pub(super) inline_limits: InlineLimits,
 }
@@ -72,6 +73,11 @@ impl MetadataRpc {
         cached.map.as_ref().map(|(map, _)| (map.clone(), cached.goals.clone()))
     }
 
+    /// The features that came with the cached map.
+    pub(crate) fn known_features(&self) -> ClusterFeatures {
+        self.map.lock().features
+    }
+
     /// Caches a map that was requested at `sent_at`, unless the cached map is newer. Returns the newer of the two.
     pub(crate) fn cache_map(
         &self,
@@ -79,7 +85,7 @@ impl MetadataRpc {
         sent_at: Instant,
     ) -> Result<Arc<ClusterMap>, Error> {
         self.time.update(response.time, sent_at);
-        let small_bytes = response.small_bytes;
+        let v1::ClusterMap { small_bytes, level, policies_bind_all, .. } = response;
         let goals = Goals::try_from(response.goals.take().unwrap_or_default())?;
         let map: Arc<ClusterMap> = Arc::new(response.try_into()?);
         let mut cached = self.map.lock();
@@ -88,6 +94,13 @@ impl MetadataRpc {
         {
             *fetched_at = Instant::now();
             return Ok(newer.clone());
+        }
+        // An upgrade keeps the epoch, so a lagging replica may send the same epoch with a lower feature level.
+        let is_same_epoch = cached.map.as_ref().is_some_and(|(known, _)| known.epoch == map.epoch);
+        if !is_same_epoch || level >= cached.features.level {
+            cached.features.level = level;
+            cached.features.policies_bind =
+                if policies_bind_all { PoliciesBind::All } else { PoliciesBind::S3 };
         }
         cached.inline_limits.map_limit = small_bytes.into();
         cached.goals = Arc::new(goals);
