@@ -75,7 +75,9 @@ fn lost_metadata_is_reported_and_recovery_salvages_what_a_key_opens() {
     let copies = run("object list found --json".into()).lines();
     assert_eq!(copies.len(), 8);
     assert!(copies.iter().all(|entry| !entry["name"].as_str().unwrap().contains("/sealed-")));
-    assert!(claim.stderr.contains("default/c/cut: the encrypted data"), "{}", claim.stderr);
+    assert!(claimed["incomplete"].as_u64().unwrap() >= 1, "{claimed}");
+    let lost = claimed["encrypted"].as_array().unwrap();
+    assert!(lost.iter().all(|name| name.as_str().unwrap().contains("/sealed-")), "{claimed}");
     assert!(run("object get c before -".into()).stdout == clear);
     for (layout, size) in [("packed", 20), ("chunks", CHUNKED_BYTES), ("parts", CHUNKED_BYTES)] {
         let copy = format!("found default/c/cluster-{layout}");
