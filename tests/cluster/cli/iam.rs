@@ -7,8 +7,8 @@ const WRITE_LOGS: &str = r#"{"Version": "2012-10-17", "Statement": [
     {"Effect": "Allow", "Action": "s3:*", "Resource": "arn:aws:s3:::logs/*"},
     {"Effect": "Deny", "Action": "s3:DeleteObject", "Resource": "*"}]}"#;
 
-const NO_SECRETS: &str = r#"{"Statement": {"Effect": "Deny", "Principal": "*",
-    "Action": "s3:GetObject", "Resource": "arn:aws:s3:::logs/secret"}}"#;
+const DENY_ALL: &str = r#"{"Statement": {"Effect": "Deny", "Principal": "*",
+    "Action": "s3:*", "Resource": "arn:aws:s3:::logs*"}}"#;
 
 const DECLARATIONS: &str = r#"
 [account.acme]
@@ -124,7 +124,7 @@ fn commands_and_declarations_make_the_same_identities() {
 fn health_advises_binding_every_api_until_the_operator_switches() {
     let scene = Scene::new();
     let (_server, shell) = TestShell::start(&scene);
-    file(&scene, "logs.json", NO_SECRETS);
+    file(&scene, "logs.json", DENY_ALL);
     apply(&scene, &shell, "[account.default.bucket]\nlogs.policy_file = 'logs.json'\nplain = {}");
     let is_advised = || shell.text("cluster health").contains("--policies-bind all");
     let read = "operator s3:GetObject logs/secret --protocol native";
@@ -141,4 +141,7 @@ fn health_advises_binding_every_api_until_the_operator_switches() {
     shell.assert_prints("cluster set --policies-bind all", "logs");
     assert!(!is_advised());
     assert_decision(&shell, read, "denied by statement 1 of the bucket policy");
+
+    // The Deny binds the operator, who can still remove it.
+    assert_eq!(apply(&scene, &shell, "account.default.bucket.logs.policy_file = false"), 1);
 }

@@ -6,7 +6,7 @@ use crate::{
     output::{Output, Table, printable},
 };
 use client::{Client, Error};
-use model::{AccountName, ContainerName, DocumentKind, PoliciesBind};
+use model::{AccountName, ContainerName, DocumentKind, ErrorKind, PoliciesBind};
 use serde::Serialize;
 
 #[derive(Serialize)]
@@ -50,7 +50,7 @@ async fn affected_buckets(client: &Client) -> Result<Vec<AffectedBucket>, Error>
             next = page.next.map(|(marker, _)| marker);
             for entry in page.items.into_iter().filter_map(|item| item.entry()) {
                 let documents = match client.show_container(&account, &entry.name).await {
-                    Err(Error::NotFound(_)) => continue,
+                    Err(error) if error.kind() == ErrorKind::NotFound => continue,
                     container => container?.documents,
                 };
                 let [policy, public_access_block] =

@@ -10,8 +10,8 @@ use crate::{
 use anyhow::Result;
 use client::{Client, Error};
 use model::{
-    AccountName, Container, ContainerName, IdentityKind, IdentityName, ObjectName, Principal,
-    Protocol, Session,
+    AccountName, Container, ContainerName, ErrorKind, IdentityKind, IdentityName, ObjectName,
+    Principal, Protocol, Session,
 };
 use s3::{
     access::{
@@ -123,7 +123,21 @@ async fn check_s3(
         // As in the gateway, these actions are decided without the existing object.
         object = match action {
             "s3:PutObject" | "s3:DeleteObject" | "s3:DeleteObjectVersion" => None,
-            _ => if_found(client.show_object(account, &bucket, &key).await)?,
+            _ => {
+                match client.show_object(account, &bucket, &key).await {
+                    // A bucket's Deny binds operators too.
+                    Err(Error::Denied(_)) if access::needs_object_tags(&context, &settings) => {
+                        anyhow::bail!(
+                            "the decision may depend on the object's tags, which a policy denies you: repeat with --secret-file"
+                        )
+                    }
+                    Err(Error::Denied(_)) => {
+                        output.note("note: a policy denies you the object, so its owner and ACL are ignored");
+                        None
+                    }
+                    shown => if_found(shown)?,
+                }
+            }
         };
         request.key = Some(&key);
         request.facts = object.as_ref().map_or(ObjectFacts::missing(), ObjectFacts::from);
@@ -182,7 +196,7 @@ async fn check_service(
 
 fn if_found<T>(result: Result<T, Error>) -> Result<Option<T>> {
     match result {
-        Err(Error::NotFound(_)) => Ok(None),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         other => Ok(Some(other?)),
     }
 }
