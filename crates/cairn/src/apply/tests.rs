@@ -137,13 +137,11 @@ fn invalid_fields_are_reported_with_their_lines() {
         ("[account.other.bucket.logs]", ":2: bucket logs is already declared"),
         ("[account.a.bucket.Logs]", ":2: bucket \"Logs\""),
         ("[account.a.bucket.www.example]", "a name with a dot needs quotes"),
-        ("[account.a.group.g]", ":2: unknown field `group`"),
-        ("[account.a.policy.p]", ":2: unknown field `policy`"),
-        ("[account.a.role.r]", ":2: unknown field `role`"),
+        ("[account.a.groups.g]", ":2: unknown field `groups`"),
     ] {
         assert_rejected(bucket(fields), expected);
     }
-    assert_rejected(user("groups = ['g']"), ":2: unknown field `groups`");
+    assert_rejected(user("group = ['g']"), ":2: unknown field `group`");
     assert_rejected(user("base_role = 'operator'"), "as [user.NAME]");
     assert_rejected(user("password.env = 'EMPTY'"), ":2: password: EMPTY: the variable is empty");
     assert_rejected(user("absent = true\nbase_role = 'admin'"), "cannot have other fields");
