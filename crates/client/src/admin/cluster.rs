@@ -6,7 +6,8 @@ use crate::{
 };
 use boxed::boxed;
 use diagnosis::{
-    DiskStatus, NodeStatus, Problem, RepairStatus, ReplicaStatus, SearchStatus, Survey, WaitingStatus, Warning,
+    DiskStatus, NodeStatus, Problem, RepairStatus, ReplicaStatus, SearchStatus, Survey,
+    WaitingStatus, Warning,
 };
 use futures::{StreamExt, stream};
 use model::{
