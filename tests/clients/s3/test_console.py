@@ -27,12 +27,12 @@ def server():
 class ConsoleSession(requests.Session):
     """A user who is logged in, in a container of account `a`."""
 
-    def __init__(self, server, user, container):
+    def __init__(self, server, user, container, key="a key"):
         super().__init__()
         self.url, self.params = server.ready["console"], {"account": "a", "container": container}
         self.headers.update(SAME_ORIGIN)
         if user:
-            self.post("login", {"user": user, "key": "a key"})
+            self.post("login", {"user": user, "key": key})
         else:
             self.post("enter", {"link": server.json("console")["link"]})
         assert self.cookies
