@@ -49,6 +49,8 @@ class ControlPlane:
         self.home, self.config = home, home / "kubeconfig"
         self.token = secrets.token_hex()
         subject = ["-subj", "/CN=test", "-addext", "subjectAltName=IP:127.0.0.1"]
+        # Cairn rejects an authority's certificate as a server's.
+        subject += ["-addext", "basicConstraints=CA:FALSE"]
         run("openssl", "req", "-x509", "-nodes", *subject, "-keyout", home / "key", "-out", home / "cert")
         (home / "tokens").write_text(f"{self.token},test,test,system:masters\n")
         config = {
