@@ -60,7 +60,8 @@ pub async fn handle(
         outcome: match error.map(|error| error.code) {
             None => Outcome::Ok,
             Some(Code::InvalidIdentityToken | Code::ExpiredTokenException) => Outcome::Denied,
-            Some(_) if !is_admitted => Outcome::Denied,
+            // Only denials are capped in the log, so strangers must cause no other lines.
+            Some(_) if !is_admitted || call.caller.is_anonymous() => Outcome::Denied,
             Some(code) => outcome_of(code.status()),
         },
         target: call.target.as_deref(),
