@@ -2,9 +2,11 @@
 
   tests/clients/s3-tests                  the main selection
   tests/clients/s3-tests -k multipart     some of it
-  tests/clients/s3-tests encryption       the tests of SSE-C and SSE-S3, over TLS
+  tests/clients/s3-tests encryption       the tests of SSE-C, SSE-S3 and SSE-KMS, over TLS
   tests/clients/s3-tests lifecycle        those of lifecycle passes, with days of some seconds
   tests/clients/s3-tests transition       those of lifecycle transitions, with three storage classes, over TLS
+  tests/clients/s3-tests iam              those of the IAM API and of identity policies
+  tests/clients/s3-tests sts              those of temporary keys
 
 Every test must pass, except those in s3/known-SELECTION.txt, and those must not. CAIRN_BIN names the binary, or cargo
 builds it. S3_TESTS names a clone of ceph/s3-tests, or the commit is fetched. Concurrent runs are safe.
@@ -12,11 +14,14 @@ builds it. S3_TESTS names a clone of ceph/s3-tests, or the commit is fetched. Co
 
 import argparse
 import configparser
+import contextlib
 import fcntl
+import importlib
 import os
 import signal
 import subprocess
 import sys
+import tempfile
 import time
 from pathlib import Path
 
@@ -27,8 +32,8 @@ from wire import REGION
 
 ORIGIN, COMMIT = "https://github.com/ceph/s3-tests", "8f0ae7b404a3a2fcf7038bf1e6bf29544fe9b6a3"
 
-# Marks of tests that never run: other services of AWS, extensions of Ceph's gateway and tests that it fails itself,
-# signatures of version 2 in headers, and access logs.
+# Marks that the selections of S3 leave out: other services of AWS, extensions of Ceph's gateway and tests that it fails
+# itself, signatures of version 2 in headers, and access logs.
 LEFT_OUT = " or ".join("""
     auth_aws2 cloud_transition cloud_restore target_by_bucket iam_account iam_cross_account iam_role iam_tenant iam_user
     group group_policy role_policy session_policy user_policy abac_test webidentity_test test_of_sts sns s3select
@@ -38,6 +43,15 @@ ENCRYPTION = "encryption or sse_s3 or bucket_encryption"
 SELECTIONS = {"main": f"not ({ENCRYPTION} or lifecycle_expiration or lifecycle_transition)",
               "encryption": f"({ENCRYPTION}) and not lifecycle_transition",
               "lifecycle": "lifecycle_expiration and not lifecycle_transition", "transition": "lifecycle_transition"}
+
+# The selections that run a whole file.
+FILES = {"iam": "test_iam.py", "sts": "test_sts.py"}
+
+# The module with a selection's own set-up. It may define:
+#   server_options(directory)    a context manager around the server's life, which yields more options for it
+#   configure(store, settings)   changes the tests' configuration
+#   PLUGINS                      more plug-ins of pytest
+SET_UPS = {"iam": "ceph_iam", "sts": "ceph_sts", "encryption": "ceph_encryption", "transition": "ceph_encryption"}
 
 # The storage classes besides STANDARD. The tests move objects in every direction, which AWS's names would not allow.
 CLASSES = "EC22, TWOCOPIES"
@@ -70,7 +84,7 @@ def source():
     return directory
 
 
-def configure(store, selection):
+def configure(store, selection, set_up):
     """Creates the users, and returns the path of the tests' configuration."""
     settings = configparser.RawConfigParser({"host": "127.0.0.1", "port": store.port, "ssl_verify": False,
                                              "is_secure": bool(store.certificate)})
@@ -84,22 +98,29 @@ def configure(store, selection):
         settings["s3 main"]["storage_classes"] = CLASSES
     # Two tests name this account in a policy, and a principal must exist.
     store.user("s3tenant1:admin")
+    if hasattr(set_up, "configure"):
+        set_up.configure(store, settings)
     path = os.path.join(store.directory, "s3-tests.conf")
     with open(path, "w") as file:
         settings.write(file)
     return path
 
 
-def run(store, selection, only):
+def run(store, selection, set_up, only):
     """Runs the tests, and returns their outcomes."""
-    environment = dict(os.environ, S3TEST_CONF=configure(store, selection), S3_USE_SIGV4="1",
+    environment = dict(os.environ, S3TEST_CONF=configure(store, selection, set_up), S3_USE_SIGV4="1",
                        CAIRN_FUNCTIONAL=store.directory)
     # Some tests of forms verify the server's certificate in spite of `ssl_verify`.
     environment["CAIRN_TEST_AUTHORITY"] = store.certificate or ""
     command = [sys.executable, "-m", "pytest", "-p", "loopback", "-p", "functional_plugin", "-p", "no:cacheprovider",
-               "-q", "-W", "ignore", "--tb=short", "--no-summary", f"--timeout={TEST_SECONDS}", "-k", only,
-               "-m", f"({SELECTIONS[selection]}) and not ({LEFT_OUT})",
-               "s3tests/functional/test_s3.py", "s3tests/functional/test_headers.py"]
+               "-q", "-W", "ignore", "--tb=short", "--no-summary", f"--timeout={TEST_SECONDS}", "-k", only]
+    for plugin in getattr(set_up, "PLUGINS", []):
+        command += ["-p", plugin]
+    if selection in FILES:
+        command.append(f"s3tests/functional/{FILES[selection]}")
+    else:
+        command += ["-m", f"({SELECTIONS[selection]}) and not ({LEFT_OUT})",
+                    "s3tests/functional/test_s3.py", "s3tests/functional/test_headers.py"]
     code = subprocess.run(command, cwd=source(), env=environment, stdin=subprocess.DEVNULL).returncode
     if code not in (0, 1):
         sys.exit(f"pytest ended with {code}")
@@ -109,7 +130,7 @@ def run(store, selection, only):
 def main():
     parser = argparse.ArgumentParser(prog="tests/clients/s3-tests", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("selection", nargs="?", default="main", choices=SELECTIONS)
+    parser.add_argument("selection", nargs="?", default="main", choices=[*SELECTIONS, *FILES])
     parser.add_argument("-k", dest="only", default="", metavar="EXPRESSION", help="only these tests, as for pytest")
     parser.add_argument("--outcomes", metavar="FILE", help="write a line for each test")
     parser.add_argument("--log", metavar="FILE", type=Path, help="keep the server's log")
@@ -119,15 +140,18 @@ def main():
     began, selection = time.monotonic(), arguments.selection
     # Some tests wait two days for a rule of one. Rounding up to midnight can take all of that, so days are shorter.
     options = ["--lifecycle-day", f"{DAY_SECONDS - 1}s"] if selection in ("lifecycle", "transition") else []
-    with Store(*options, tls=selection in ("encryption", "transition")) as store:
-        outcomes = run(store, selection, arguments.only)
+    set_up = importlib.import_module(SET_UPS[selection]) if selection in SET_UPS else None
+    with contextlib.ExitStack() as stack:
+        if hasattr(set_up, "server_options"):
+            scratch = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="cairn-s3-tests-")))
+            options += stack.enter_context(set_up.server_options(scratch))
+        store = stack.enter_context(Store(*options, tls=selection in ("encryption", "transition")))
+        outcomes = run(store, selection, set_up, arguments.only)
     if arguments.outcomes:
         known.write_outcomes(outcomes, arguments.outcomes)
     if arguments.log:
         arguments.log.write_text(store.final_log)
-    # Each test ends with a call of IAM, which gets 501.
-    log = "\n".join(line for line in store.final_log.splitlines() if " path=/ status=501 " not in line)
-    print(log_errors(log), *store.faults(), sep="\n")
+    print(log_errors(store.final_log), *store.faults(), sep="\n")
     listed = Path(__file__).parent / f"known-{selection}.txt"
     as_known = known.compare("s3-tests", outcomes, listed, not arguments.only, time.monotonic() - began)
     sys.exit(0 if as_known and not store.faults() else 1)
