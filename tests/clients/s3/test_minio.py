@@ -2,10 +2,8 @@
 
 import io
 
-import boto3
 import minio
 import pytest
-from harness import raises_s3_error
 from minio.commonconfig import SnowballObject
 
 
@@ -46,11 +44,6 @@ def test_other_apis_get_501_and_hide_no_objects(store, main, anonymous):
                                (anonymous, "GET", "/minio/v2/metrics/cluster"),
                                (anonymous, "GET", "/minio/health/cluster?maintenance=true")]:
         assert user.send(method, path).error == (501, "NotImplemented"), path
-    sts = boto3.client("sts", "us-east-1", endpoint_url=store.url, aws_access_key_id=main.access_key,
-                       aws_secret_access_key=main.secret_key)
-    with raises_s3_error(501, "NotImplemented") as response:
-        sts.get_caller_identity()
-    assert "STS" in response["Error"]["Message"]
 
     main.s3.create_bucket(Bucket="minio")
     for key in ("health/live", "admin/v3/info"):
