@@ -8,7 +8,7 @@ import pathlib
 import pytest
 from conftest import over_tls
 from harness import md5, raises_s3_error, unique
-from objects import BY_CLUSTER, LARGE, Key, by_customer, encrypt_by_default, etag
+from objects import BY_CLUSTER, LARGE, Key, by_customer, crc32, encrypt_by_default, etag
 from swiftclient import ClientException
 
 
@@ -100,6 +100,41 @@ def test_copies_go_from_every_kind_of_encryption_to_every_other(store, s3, bucke
         assert (got["ETag"] == f'"{md5(b"abc")}"') == (not read)
 
 
+@over_tls
+def test_a_copy_shares_stored_bytes_only_under_the_same_key(store, s3, bucket, key):
+    def stored_hash(name):
+        return store.json("object", "show", bucket, name, "--account", "main")["hash"]
+
+    tag = key.put_object(Body=b"abc", **by_customer("a"))["ETag"]
+    for letter in "ab":
+        keys = by_customer("a", "CopySource") | by_customer(letter)
+        copy = key.copy_object(Key=letter, CopySource=key.names, **keys)["CopyObjectResult"]
+        assert (stored_hash(letter) == stored_hash("key")) == (copy["ETag"] == tag) == (letter == "a")
+
+
+@pytest.mark.parametrize("size", [0, 1, 65536, 65537, 300_000])
+def test_sizes_and_ranges_are_those_of_the_clear_text(main, s3, bucket, key, size):
+    data = LARGE[:size]
+    assert key.put_object(Body=data, **BY_CLUSTER)["ETag"] == f'"{md5(data)}"'
+    assert key.head_object()["ContentLength"] == s3.list_objects_v2(Bucket=bucket)["Contents"][0]["Size"] == size
+    assert main.swift.get_container(bucket)[1][0]["bytes"] == size
+    assert key.read(ChecksumMode="ENABLED") == data
+    for first in range(0, size, 65535):
+        assert key.read(Range=f"bytes={first}-{first + 2}") == data[first:first + 3]
+
+
+def test_parts_have_the_sizes_of_their_clear_text(key):
+    short = key.upload(LARGE[:-8], b"x", **BY_CLUSTER)
+    with raises_s3_error(400, "EntityTooSmall"):
+        short.complete()
+    upload = key.upload(LARGE, b"the end", ChecksumAlgorithm="CRC32", ChecksumType="FULL_OBJECT", **BY_CLUSTER)
+    listed = key.list_parts(UploadId=upload.id)["Parts"]
+    upload.complete(MpuObjectSize=len(LARGE) + 7, ChecksumCRC32=crc32(LARGE + b"the end"))
+    for parts in listed, key.get_object_attributes(ObjectAttributes=["ObjectParts"])["ObjectParts"]["Parts"]:
+        assert [part["Size"] for part in parts] == [len(LARGE), 7]
+    assert key.read(PartNumber=2) == b"the end"
+
+
 def test_swift_applies_the_buckets_default_encryption(main, s3, bucket):
     swift = main.swift
     swift.put_object(bucket, "before", b"abc")
@@ -130,8 +165,10 @@ def test_the_command_line_stores_no_clear_text_in_an_encrypted_bucket(store, mai
     s3.put_object(Bucket=bucket, Key="clear", Body=b"x")
     encrypt_by_default(s3, bucket)
     put = "put", bucket, "clear", "-"
-    for line in put, (*put, "--append"), ("link", bucket, "clear", bucket, "new"):
-        assert b"through S3 or Swift" in store.cairn("object", *line, "--account", "main", input=b"y", code=2)
+    for line in (*put, "--append"), ("link", bucket, "clear", bucket, "new"):
+        assert b"encrypt" in store.cairn("object", *line, "--account", "main", input=b"y", code=2)
+    store.cairn("object", "put", bucket, "native", "-", "--account", "main", input=b"y")
+    assert s3.head_object(Bucket=bucket, Key="native")["ServerSideEncryption"] == "AES256"
     Key(s3, bucket, "parts").upload(b"z").complete()
     store.cairn("container", "snapshot", bucket, copy := bucket + "-copy", "--account", "main")
-    assert [main.read(copy, name) for name in main.keys(copy)] == [b"x", b"z"]
+    assert [main.read(copy, name) for name in main.keys(copy)] == [b"x", b"y", b"z"]
