@@ -18,6 +18,10 @@ def by_customer(letter, prefix=""):
     return {f"{prefix}SSECustomerAlgorithm": "AES256", f"{prefix}SSECustomerKey": letter * 32}
 
 
+def by_kms(name):
+    return {"ServerSideEncryption": "aws:kms", "SSEKMSKeyId": name}
+
+
 def crc32(data):
     return base64.b64encode(zlib.crc32(data).to_bytes(4)).decode()
 
@@ -31,8 +35,9 @@ def set_versioning(s3, bucket, status="Enabled"):
     s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": status})
 
 
-def encrypt_by_default(s3, bucket):
-    rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}
+def encrypt_by_default(s3, bucket, kms_key=None):
+    default = {"SSEAlgorithm": "aws:kms", "KMSMasterKeyID": kms_key} if kms_key else {"SSEAlgorithm": "AES256"}
+    rule = {"ApplyServerSideEncryptionByDefault": default}
     s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration={"Rules": [rule]})
 
 

@@ -153,7 +153,7 @@ def test_unsupported_and_malformed_settings_are_rejected(main, s3, bucket):
     with raises_s3_error(501):
         s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled", "MFADelete": "Enabled"})
     with raises_s3_error(501):
-        rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms"}}
+        rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms:dsse"}}
         s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration={"Rules": [rule]})
     for setting in ["acl", "policy", "versioning", "tagging", "encryption", "publicAccessBlock", "ownershipControls"]:
         for body in [b"", b"<a/>", b"\xff"]:

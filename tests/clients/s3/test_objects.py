@@ -33,7 +33,7 @@ def test_an_object_keeps_its_metadata_and_has_an_md5(key):
     ({"x-amz-storage-class": "GLACIER"}, (400, "InvalidStorageClass")),
     ({"x-amz-object-lock-legal-hold": "ON"}, (400, "InvalidRequest")),
     ({"x-amz-object-lock-mode": "GOVERNANCE"}, (400, "InvalidArgument")),
-    ({"x-amz-server-side-encryption": "aws:kms"}, (501, "NotImplemented")),
+    ({"x-amz-server-side-encryption": "aws:kms:dsse"}, (501, "NotImplemented")),
     ({"x-amz-copy-source": "only-a-bucket"}, (400, "InvalidArgument")),
     ({"x-amz-copy-source": "arn:aws:s3:us-east-1:1:accesspoint/a/object/k"}, (501, "NotImplemented")),
     ({"if-match": "*"}, (404, "NoSuchKey")),
