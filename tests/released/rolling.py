@@ -9,6 +9,7 @@ import tempfile
 from pathlib import Path
 
 import cluster
+import encryption
 import reencoding
 import second
 import single
@@ -28,6 +29,7 @@ RELEASES = {
         "cluster": second.upgrade,
         "back": second.back,
         "s3": second.s3,
+        "encryption": encryption.formats,
         "restore": reencoding.restore,
         "reencoding": reencoding.old_clients,
     },

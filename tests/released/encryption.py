@@ -1,0 +1,60 @@
+"""Encrypted objects during an upgrade from ba7f173. Needs boto3."""
+
+import contextlib
+from typing import Any
+
+import boto3  # type: ignore
+import s3_store
+from cluster import ROOT, USER, Cluster
+from load import ACCOUNT
+from processes import eventually, expect
+from store import content
+
+DATA = content("encrypted", 200_000)
+
+
+def formats(old: str, new: str, scratch: str) -> None:
+    """a new gateway writes the release's cipher until the cluster is raised, and then reads both"""
+    with contextlib.ExitStack() as stack:
+        cluster = Cluster(old, new, scratch, stack)
+        key = cluster.old.cli("key", "create", USER)
+        cluster.replace(cluster.gateways[1])
+        s3 = boto3.client(
+            "s3",
+            endpoint_url=cluster.gateways[1].ready()["s3"],
+            region_name="us-east-1",
+            aws_access_key_id=key["access_key"],
+            aws_secret_access_key=key["secret_key"],
+        )
+        s3.create_bucket(Bucket="box")
+        rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}
+        s3.put_bucket_encryption(Bucket="box", ServerSideEncryptionConfiguration={"Rules": [rule]})
+        cluster.old.swift.ok("PUT", f"{ROOT}/box/source", cluster.token, DATA)
+
+        written = write(s3, "old-nodes")
+        for meta in cluster.metas:
+            cluster.replace(meta)
+        written |= write(s3, "new-nodes")
+        cluster.expect_refusal(f"kms create {ACCOUNT}:early", "cluster upgrade")
+        upload = {"Bucket": "box", "Key": "open"}
+        upload["UploadId"] = s3.create_multipart_upload(**upload)["UploadId"]
+        cluster.new.cli("cluster", "upgrade")
+
+        def old_gateway_fails(name: str) -> bool:
+            return cluster.old.swift.ask("GET", f"{ROOT}/box/{name}", cluster.token).status == 500
+
+        eventually("the old gateway rejects the new cipher", lambda: all(map(old_gateway_fails, write(s3, "raised"))))
+        part = {"PartNumber": 1, "ETag": s3.upload_part(**upload, PartNumber=1, Body=DATA)["ETag"]}
+        s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [part]})
+        written |= {"source": DATA, "open": DATA}
+        for store, objects in ((cluster.old, written), (cluster.new, written | write(s3, "raised"))):
+            for name, data in objects.items():
+                read = store.swift.ok("GET", f"{ROOT}/box/{name}", cluster.token)[1]
+                expect(read == data, f"{store.binary} misreads {name}")
+
+
+def write(s3: Any, name: str) -> dict[str, bytes]:
+    s3.put_object(Bucket="box", Key=name, Body=DATA)
+    s3.copy_object(Bucket="box", Key=f"{name}-copy", CopySource="box/source")
+    s3_store.upload_parts(s3, "box", f"{name}-parts", [1000])
+    return {name: DATA, f"{name}-copy": DATA, f"{name}-parts": content(f"{name}-parts1", 1000)}
