@@ -28,6 +28,7 @@ pub mod replicas;
 pub mod responses;
 pub mod self_healing;
 pub mod small_data;
+pub mod timely_denial;
 pub mod uninterrupted_reads;
 
 use std::fmt;
@@ -81,6 +82,8 @@ pub enum Invariant {
     UninterruptedReads = 22,
     /// 23: a redundancy goal that is reported as met is met, and each goal is reached when faults stop.
     GoalMet = 23,
+    /// 24: no request that starts five seconds after an acknowledged Deny succeeds.
+    TimelyDenial = 24,
 }
 
 impl fmt::Display for Invariant {

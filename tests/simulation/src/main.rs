@@ -26,11 +26,12 @@ const USAGE: &str = "usage: tests/simulate COUNT [--from SEED] [--threads N]   r
        --years with either: three years with a dead disk each month
        --members with either: metadata nodes join and leave, and all are restored from a backup
        --steps with either: a metadata node crashes at each step of a replacement
-       --reencode with either: short runs in which versions change their policy and follow redundancy goals";
+       --reencode with either: short runs in which versions change their policy and follow redundancy goals
+       --rights with either: an operator denies what a user keeps requesting";
 
 /// The flags that select a scenario other than the default.
-const SCENARIOS: [&str; 6] =
-    ["--small", "--health", "--years", "--members", "--steps", "--reencode"];
+const SCENARIOS: [&str; 7] =
+    ["--small", "--health", "--years", "--members", "--steps", "--reencode", "--rights"];
 
 /// The flag of a scenario.
 type Scenario = Option<&'static str>;
@@ -45,6 +46,7 @@ fn main() -> ExitCode {
         Some("--members") => Options::members(),
         Some("--steps") => Options::steps(),
         Some("--reencode") => Options::reencode(),
+        Some("--rights") => Options::rights(),
         Some(_) => Options::years(),
     };
     match Request::parse(&arguments) {

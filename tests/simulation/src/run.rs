@@ -38,6 +38,8 @@ pub struct Options {
     pub health: bool,
     /// Whether this is the re-encoding scenario. With all faults enabled, a quarter of its seeds still get none.
     pub reencode: bool,
+    /// Whether an operator denies what a user keeps requesting.
+    pub rights: bool,
     /// The number of clients.
     pub clients: u32,
     /// The number of operations per client. In the health scenario, the maximum number of fault rounds.
@@ -88,6 +90,7 @@ impl Default for Options {
             steps: false,
             health: false,
             reencode: false,
+            rights: false,
             clients: 3,
             operations: 25,
             owners: 2,
@@ -123,6 +126,12 @@ impl Options {
     /// The [re-encoding](Self::reencode) scenario.
     pub fn reencode() -> Self {
         Self { reencode: true, clients: 1, operations: 3, owners: 0, ..Self::small() }
+    }
+
+    /// The scenario of [rights](Self::rights).
+    pub fn rights() -> Self {
+        let enabled_faults = FaultSet { losses: false, ..FaultSet::ALL };
+        Self { rights: true, enabled_faults, ..Self::default() }
     }
 
     /// Whether any fault may be injected.
@@ -266,6 +275,10 @@ fn run_here(seed: u64, options: &Options) -> RunResult {
 fn upgrade_delay(seed: u64, options: &Options) -> Option<Duration> {
     let mut rng = Rng::new(seed).fork("raise");
     let (seeds, millis) = if options.small_scenario { (10, 0..500) } else { (3, 500..5000) };
-    (!options.fast_maintenance() && !options.health && !options.reencode && rng.one_in(seeds))
-        .then(|| Duration::from_millis(rng.within(millis)))
+    (!options.fast_maintenance()
+        && !options.health
+        && !options.reencode
+        && !options.rights
+        && rng.one_in(seeds))
+    .then(|| Duration::from_millis(rng.within(millis)))
 }

@@ -11,7 +11,7 @@ pub mod owner;
 pub mod request;
 pub mod rules;
 mod s3_client;
-mod swift;
+pub(crate) mod swift;
 
 use crate::random::Rng;
 use bytes::Bytes;

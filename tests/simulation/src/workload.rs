@@ -5,6 +5,7 @@ mod members;
 mod operator;
 mod reads;
 mod reencode;
+mod rights;
 pub mod samples;
 mod writes;
 
@@ -102,6 +103,8 @@ pub struct ClientBugs {
     pub ignores_condition: bool,
     /// Makes delayed PUTs claim to be new.
     pub hides_age: bool,
+    /// Names the wrong bucket in a Deny.
+    pub denies_another_bucket: bool,
 }
 
 /// A client that runs the workload.

@@ -4,6 +4,7 @@
 mod health;
 mod members;
 mod reencode;
+mod rights;
 mod steps;
 mod years;
 
@@ -124,6 +125,9 @@ pub(super) fn run_scenario(
     }
     if options.reencode {
         return runner.reencode();
+    }
+    if options.rights {
+        return runner.deny_under_faults();
     }
     if options.steps {
         return runner.crash_at_each_step(seed);

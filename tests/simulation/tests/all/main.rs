@@ -8,5 +8,6 @@ mod linearizability;
 mod reencode;
 mod regressions;
 mod responses;
+mod rights;
 mod seeds;
 mod small;
