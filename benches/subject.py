@@ -28,6 +28,8 @@ class Subject:
         self.data, self.s3 = Path(server.daemon.name), server.daemon.ready().get("s3", "")
         server.cli("account", "create", "bench")
         server.cli("user", "create", USER, "--role", "admin", "--key", KEY)
+        # More headers for PUTs through S3.
+        self.put_headers: dict[str, str] = {}
         self.token = server.swift.login(USER, KEY)
         self.key = server.cli("key", "create", USER) if self.s3 else None
 
@@ -41,7 +43,8 @@ class Subject:
     def sign(self, method: str, path: str, payload: str) -> Request:
         if not self.key:
             raise Failed(f"{self.server.binary} does not serve S3")
-        request = Request(self.s3, None, method, path, headers={"x-amz-content-sha256": payload})
+        headers = {"x-amz-content-sha256": payload} | (self.put_headers if method == "PUT" else {})
+        request = Request(self.s3, None, method, path, headers=headers)
         return request.sign(self.key["access_key"], self.key["secret_key"])
 
     def send(self, protocol: str, calls: Iterable[traffic.Call], at_once: int = 0) -> list[float]:
