@@ -88,3 +88,18 @@ def test_an_admin_removes_the_policy_that_denies_everything(store, main, bucket)
     assert browser.get("folder").status_code == 200
     assert audit(store, bucket) == [("s3:PutLifecycleConfiguration", None, "denied"),
                                     ("s3:DeleteBucketPolicy", None, "ok")]
+
+
+def test_naming_a_version_passes_no_deny_on_the_object(store, main, bucket):
+    for key in ("kept", "other"):
+        main.s3.put_object(Bucket=bucket, Key=key)
+    deny = {"Effect": "Deny"}
+    browser = member(store, bucket, ("*", "*"), ("DeleteObject DeleteObjectTagging", "/kept", deny),
+                     ("PutObjectTagging", "/*", deny | {"Condition": {"StringLike": {"s3:RequestObjectTag/k": "no"}}}))
+    version = store.json("object", "show", "-a", "a", bucket, "kept")["version"]
+    for form, status in ("tags&tag=k&value=yes", 303), ("tags&tag=k&value=no", 403), ("tags", 403), ("remove", 403):
+        assert browser.post(f"object?name=kept&version={version}&do={form}").status_code == status, form
+    assert "s3:DeleteObject" in browser.post(f"delete?whole&sure&typed={bucket}").text
+    assert main.keys(bucket) == ["kept"]
+    assert main.s3.get_object_tagging(Bucket=bucket, Key="kept")["TagSet"] == [{"Key": "k", "Value": "yes"}]
+    assert audit(store, bucket).count(("s3:DeleteObject", "kept", "denied")) == 2

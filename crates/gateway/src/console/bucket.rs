@@ -18,11 +18,11 @@ use crate::{
     },
 };
 use audit::{Event, Outcome};
-use client::{Container, ErrorKind, ObjectName, SYSTEM_ACCOUNT, Which};
+use client::{Container, ErrorKind, Object, ObjectName, SYSTEM_ACCOUNT, Tags, Versioning, Which};
 use http::HeaderMap;
 use model::Right;
 use s3::{
-    access::{AccessRequest, ConditionContext, Keys, ObjectFacts, S3Caller, decide},
+    access::{AccessRequest, ApiGrant, ConditionContext, Keys, ObjectFacts, S3Caller, decide},
     object::encryption::{ALGORITHM, KMS_ALGORITHM, KMS_KEY_HEADER, SSE_S3_HEADER},
     settings::BucketSettings,
 };
@@ -102,6 +102,38 @@ impl<'a> UserBucket<'a> {
         let decision =
             self.evaluate(action, scope, &|request| gateway.decide(request, &self.settings));
         Ok(decision.inspect_err(|_| gateway.audit_denial())?)
+    }
+
+    /// Rejects deleting a version of an unversioned bucket if a policy denies deleting the object.
+    pub fn check_version_deletion(&self, name: &ObjectName) -> Result<()> {
+        if !matches!(self.versioning, Versioning::Disabled | Versioning::Suspended) {
+            return Ok(());
+        }
+        self.check_not_denied("s3:DeleteObject", name, ObjectFacts::missing(), None)
+    }
+
+    /// Rejects replacing the tags of the `current` version if a policy denies that for the object.
+    pub fn check_tagging(&self, current: &Object, tags: &Tags) -> Result<()> {
+        let tags = (!tags.is_empty()).then_some(tags);
+        let action = if tags.is_some() { "s3:PutObjectTagging" } else { "s3:DeleteObjectTagging" };
+        self.check_not_denied(action, &current.entry.name, current.into(), tags)
+    }
+
+    /// Like `require`, but needs no Allow. The forms name a version even where an S3 client would name none, so the
+    /// metadata nodes decide only the action on the version.
+    fn check_not_denied(
+        &self,
+        action: &'static str,
+        name: &ObjectName,
+        facts: ObjectFacts<'_>,
+        tags: Option<&Tags>,
+    ) -> Result<()> {
+        let gateway = &self.request.gateway;
+        let context = ConditionContext { caller: &self.caller, ..self.request.context() };
+        let request = AccessRequest::new(context, action, &self.account, Some(&self.name));
+        let request =
+            AccessRequest { key: Some(name), facts, tags, grant: ApiGrant::Granted, ..request };
+        Ok(gateway.decide(&request, &self.settings).inspect_err(|_| gateway.audit_denial())?)
     }
 
     fn evaluate(

@@ -214,6 +214,13 @@ impl DeleteProgress<'_> {
             }
             self.after = page.next.unwrap_or_default();
         }
+        if self.deletes_container {
+            batch.retain(|(name, _)| {
+                let Err(error) = self.container.check_version_deletion(name) else { return true };
+                (self.failed, self.last_error) = (self.failed.saturating_add(1), error.text);
+                false
+            });
+        }
         if batch.is_empty() {
             return Ok(());
         }

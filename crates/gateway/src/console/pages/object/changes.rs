@@ -44,6 +44,7 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
     match request.text("do") {
         "current" => drop(client.make_current(account, container, &object, version).await?),
         "remove" => {
+            bucket.check_version_deletion(&object)?;
             Box::pin(delete(&request.access, &bucket, address, None)).await?;
             let list =
                 client.list_objects(account, container).versions(true).prefix(object.as_str());
@@ -60,10 +61,14 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
             }
         }
         "tags" => {
-            let changes = DescriptionChanges {
-                tags: Some(form_tags(request)?),
-                ..DescriptionChanges::default()
-            };
+            let (tags, access) = (form_tags(request)?, request.access.as_gateway());
+            let current = VersionAddress { which: Which::Current, ..address };
+            if let Some(current) = Box::pin(access.reader.head_if_exists(current)).await?
+                && current.entry.version == version
+            {
+                bucket.check_tagging(&current, &tags)?;
+            }
+            let changes = DescriptionChanges { tags: Some(tags), ..DescriptionChanges::default() };
             client.describe_object(account, container, &object, changes).version(version).await?;
         }
         "hold" => drop(lock_request(request, address).await?.hold(true).await?),
