@@ -5,7 +5,7 @@
 
 use crate::objects::{
     gateway::Gateway,
-    shared::request_scope::{AuditTrail, PendingLine, RequestScope},
+    shared::request_scope::{AuditTrail, KeyRefusal, PendingLine, RequestScope},
 };
 use audit::{Event, Kind, Outcome};
 use client::{AccessKeyId, AccountName, ContainerName, ObjectName, Removal, VersionId, Which};
@@ -82,11 +82,13 @@ impl Gateway {
             });
         } else if let Some((_, mut trail)) = self.trail() {
             trail.was_allowed = true;
+            // The reads of segments belong to the action before them.
+            trail.key_refusal.take_if(|_| Kind::of(request.action) != Kind::Read);
         }
         decision
     }
 
-    /// Like `decide`, for an action of IAM, STS or KMS.
+    /// Like `decide`, for an action of IAM or STS.
     pub(crate) fn decide_service(&self, request: &ServiceRequest<'_>) -> s3::Result<()> {
         access::decide_service(request).inspect_err(|_| {
             let reason = access::explain_service(request).to_string();
@@ -101,8 +103,26 @@ impl Gateway {
 
     fn note_denial(&self, event: &Event<'_>) {
         if let Some((_, mut trail)) = self.trail() {
+            trail.key_refusal = None;
             let is_wanted = self.config.audit.wants(event.kind, Outcome::Denied);
             trail.denial = is_wanted.then(|| Box::new(PendingLine::of(event)));
+        }
+    }
+
+    /// Writes the line of a denied KMS key at once, because the response may not show the denial.
+    pub(super) fn audit_key_denial(&self, event: Event<'_>) {
+        if let Some((scope, mut trail)) = self.trail()
+            && self.config.audit.wants(event.kind, Outcome::Denied)
+        {
+            scope.record(&mut trail, Event { outcome: Outcome::Denied, ..event });
+            trail.key_refusal = Some(KeyRefusal::Logged);
+        }
+    }
+
+    /// Notes that the present action fails for lack of its KMS key.
+    pub(super) fn note_unavailable_key(&self, reason: &str) {
+        if let Some((_, mut trail)) = self.trail() {
+            trail.key_refusal.get_or_insert_with(|| KeyRefusal::Unavailable(reason.to_owned()));
         }
     }
 
@@ -143,6 +163,7 @@ impl Gateway {
     pub(crate) fn open_audit(&self, event: Event<'_>, which: Which) {
         let Some((_, mut trail)) = self.trail() else { return };
         (trail.has_actions, trail.ends_with_rejection, trail.denial) = (true, false, None);
+        trail.key_refusal = None;
         if self.config.audit.wants(event.kind, Outcome::Ok) {
             let version = selected_version(which);
             trail.open.push_back(PendingLine::of(&Event { version: version.as_deref(), ..event }));

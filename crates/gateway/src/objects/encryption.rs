@@ -7,7 +7,7 @@ use crate::{
     env::GatewayEnv,
     objects::{error::Error, gateway::Gateway, kms::KeyUse, shared::level::NotReadyError},
 };
-use client::{AccountName, Container, DataKey, Encryption, KeyHolder, KeyId, WrappingKey};
+use client::{Container, DataKey, Encryption, KeyHolder, KeyId, ObjectName, WrappingKey};
 use model::iam::AccountNumber;
 use sha2::{Digest, Sha256};
 
@@ -81,16 +81,16 @@ impl Gateway {
         Ok(ObjectKey { wrapping: WrappingKey::new(id, key.0), customer: Some(key) })
     }
 
-    /// The key for a new object of `account`: the named KMS key, or else that of SSE-S3.
+    /// The key for a new object: the named KMS key, or else that of SSE-S3.
     pub(crate) async fn managed_key(
         &self,
-        account: &AccountName,
         kms_key: Option<&str>,
+        key_use: KeyUse<'_>,
     ) -> Result<ObjectKey, Error> {
         if let Some(name) = kms_key {
-            return Ok(Box::pin(self.newest_kms_version(account, name)).await?.into());
+            return Ok(Box::pin(self.newest_kms_version(name, key_use)).await?.into());
         }
-        let id = KeyId::Account(AccountNumber::of(account).get());
+        let id = KeyId::Account(AccountNumber::of(key_use.account).get());
         let id = self.id_for_level(id, KeyHolder::Cluster).await?;
         Ok(WrappingKey::new(id, *self.master_key().await?.reveal()).into())
     }
@@ -99,12 +99,14 @@ impl Gateway {
     pub(crate) async fn default_key(
         &self,
         container: &Container,
+        object: Option<&ObjectName>,
     ) -> Result<Option<ObjectKey>, Error> {
         let settings = self.settings(container).await?;
         if !settings.encrypts_by_default() {
             return Ok(None);
         }
-        Box::pin(self.managed_key(&container.account, settings.default_kms_key())).await.map(Some)
+        let key_use = KeyUse::encrypt(&container.account, &container.name, object);
+        Box::pin(self.managed_key(settings.default_kms_key(), key_use)).await.map(Some)
     }
 
     /// The key for a copy whose request cannot name one. Without a default, the copy of an encrypted object stays
@@ -113,19 +115,21 @@ impl Gateway {
         &self,
         source: Option<&Encryption>,
         destination: &Container,
+        object: Option<&ObjectName>,
     ) -> Result<Option<ObjectKey>, Error> {
-        let default = self.default_key(destination).await?;
+        let default = self.default_key(destination, object).await?;
         let Some(sealed) = source.filter(|_| default.is_none()) else { return Ok(default) };
         let account = &destination.account;
         let key = self.kms_key_of(KeyId::of(sealed)).await?.filter(|key| key.account == *account);
-        self.managed_key(account, key.as_ref().map(|key| key.name.as_str())).await.map(Some)
+        let key_use = KeyUse::encrypt(account, &destination.name, object);
+        self.managed_key(key.as_ref().map(|key| key.name.as_str()), key_use).await.map(Some)
     }
 
     /// Unseals a data key of SSE-S3 or SSE-KMS for the request's sender.
     pub(crate) async fn open_data_key(
         &self,
         sealed: &Encryption,
-        key_use: KeyUse,
+        key_use: KeyUse<'_>,
     ) -> Result<OpenKey, Error> {
         let wrapping = match KeyId::of(sealed) {
             _ if sealed.by == KeyHolder::Customer => return Err(Error::NeedsKey),

@@ -3,10 +3,17 @@
 //! A built-in key's versions are derived from the master key. A Vault key's versions are random, and are stored as
 //! Vault wrapped them. The command line does not reach Vault, so it adds an empty version, which the next write fills.
 
-use crate::objects::{error::Error, gateway::Gateway, shared::vault::TransitKey};
-use client::{AccountName, ErrorKind, KeyId, KmsKey, KmsKeyRef, Subject, WrappingKey};
+use crate::objects::{
+    address::FullObjectName, audit_trail::event_on, error::Error, gateway::Gateway,
+    shared::vault::TransitKey,
+};
+use audit::Event;
+use client::{
+    AccountName, ContainerName, ErrorKind, KeyId, KmsKey, KmsKeyRef, ObjectName, Subject,
+    WrappingKey,
+};
 use model::{AccountNumber, PoliciesBind};
-use s3::access::ServiceRequest;
+use s3::access::{ServiceRequest, decide_service, explain_service};
 use std::sync::Arc;
 
 /// The maximum number of times that a write reads a key whose newest version is empty.
@@ -14,11 +21,29 @@ const MAX_ATTEMPTS: u32 = 4;
 
 /// What a key is needed for.
 #[derive(Debug, Clone, Copy)]
-pub enum KeyUse {
+pub struct KeyUse<'a> {
+    action: &'static str,
+    /// The account of the bucket.
+    pub(super) account: &'a AccountName,
+    bucket: &'a ContainerName,
+    object: Option<&'a ObjectName>,
+}
+
+impl<'a> KeyUse<'a> {
     /// Storing an object or a part.
-    Encrypt,
-    /// Reading data.
-    Decrypt,
+    pub fn encrypt(
+        account: &'a AccountName,
+        bucket: &'a ContainerName,
+        object: Option<&'a ObjectName>,
+    ) -> Self {
+        Self { action: "kms:GenerateDataKey", account, bucket, object }
+    }
+
+    /// Reading an object's data.
+    pub fn decrypt(name: &'a FullObjectName) -> Self {
+        let FullObjectName { account, container: bucket, object } = name;
+        Self { action: "kms:Decrypt", account, bucket, object: Some(object) }
+    }
 }
 
 impl Gateway {
@@ -33,7 +58,7 @@ impl Gateway {
         if let Some(key) = cache.get(&cache_key) {
             return Ok(key);
         }
-        let too_old = |error| Error::KeyUnavailable(format!("cannot use KMS keys: {error}"));
+        let too_old = |error| self.key_unavailable(format!("cannot use KMS keys: {error}"));
         self.check_iam_level().await.map_err(too_old)?;
         let start = cache.begin();
         let found = self.client.iam().kms_key(account, &KmsKeyRef::Name(name.to_owned())).await?;
@@ -66,13 +91,14 @@ impl Gateway {
     /// The wrapping key for the sender's new object.
     pub(super) async fn newest_kms_version(
         &self,
-        account: &AccountName,
         name: &str,
+        key_use: KeyUse<'_>,
     ) -> Result<WrappingKey, Error> {
-        self.authorize_kms(account, name, KeyUse::Encrypt)?;
+        let account = key_use.account;
+        self.authorize_kms(account, name, key_use)?;
         for _ in 0..MAX_ATTEMPTS {
             let key = self.kms_key(account, name).await?;
-            check_enabled(&key)?;
+            self.check_enabled(&key, key_use)?;
             let version = key.versions.len() as u32;
             if has_version(&key, version) {
                 return self.wrapping_key(&key, version).await;
@@ -81,7 +107,7 @@ impl Gateway {
             self.caches.kms_keys_by_name.remove(&(account.clone(), name.to_owned()));
             filled?;
         }
-        Err(Error::KeyUnavailable(format!("KMS key {account}:{name} is being changed: try again")))
+        Err(self.key_unavailable(format!("KMS key {account}:{name} is being changed: try again")))
     }
 
     /// The wrapping key of an existing object or upload, if the sender may use it.
@@ -89,11 +115,11 @@ impl Gateway {
         &self,
         id: KeyId,
         version: u32,
-        key_use: KeyUse,
+        key_use: KeyUse<'_>,
     ) -> Result<WrappingKey, Error> {
         let key = self.kms_key_of(id).await?.ok_or(Error::Unreadable("its KMS key is missing"))?;
         self.authorize_kms(&key.account, &key.name, key_use)?;
-        check_enabled(&key)?;
+        self.check_enabled(&key, key_use)?;
         self.wrapping_key(&key, version).await
     }
 
@@ -103,33 +129,58 @@ impl Gateway {
         &self,
         account: &AccountName,
         name: &str,
-        key_use: KeyUse,
+        key_use: KeyUse<'_>,
     ) -> Result<(), Error> {
         let user = self.sender().user();
         if user.is_none_or(|user| user.account().is_some_and(|own| own != account)) {
-            let text = "Access Denied: only users of the same account can use a KMS key.";
-            return Err(rejection(ErrorKind::Denied, text.to_owned()));
+            let reason = "only users of the same account can use a KMS key";
+            return Err(self.deny_key(name, key_use, reason, format!("Access Denied: {reason}.")));
         }
         let request = ServiceRequest {
             context: self.condition_context(PoliciesBind::All),
-            action: match key_use {
-                KeyUse::Encrypt => "kms:GenerateDataKey",
-                KeyUse::Decrypt => "kms:Decrypt",
-            },
+            action: key_use.action,
             account: Some(account),
             resource: &format!("key/{name}"),
             granted: true,
         };
-        self.decide_service(&request)
-            .map_err(|error| rejection(ErrorKind::Denied, error.message.into_owned()))
+        decide_service(&request).map_err(|error| {
+            let reason = explain_service(&request).to_string();
+            self.deny_key(name, key_use, &reason, error.message.into_owned())
+        })
+    }
+
+    fn check_enabled(&self, key: &KmsKey, key_use: KeyUse<'_>) -> Result<(), Error> {
+        if key.enabled {
+            return Ok(());
+        }
+        let reason = format!("KMS key {}:{} is disabled", key.account, key.name);
+        Err(self.deny_key(&key.name, key_use, &reason, reason.clone()))
+    }
+
+    /// Writes a denial's `reason` to the audit log, and returns the error with the `message` for the caller.
+    fn deny_key(&self, name: &str, key_use: KeyUse<'_>, reason: &str, message: String) -> Error {
+        let KeyUse { action, account, bucket, object } = key_use;
+        self.audit_key_denial(Event {
+            target: Some(&format!("key/{name}")),
+            reason: Some(reason),
+            ..event_on(action, Some(account), Some(bucket), object)
+        });
+        rejection(ErrorKind::Denied, message)
+    }
+
+    fn key_unavailable(&self, reason: String) -> Error {
+        self.note_unavailable_key(&reason);
+        Error::KeyUnavailable(reason)
     }
 
     async fn wrapping_key(&self, key: &KmsKey, version: u32) -> Result<WrappingKey, Error> {
         let secret = match (&key.vault, key.version(version)) {
             (None, _) => *self.master_key().await?.reveal(),
-            (Some(_), Some(wrapped)) if !wrapped.0.is_empty() => {
-                self.transit_key(key)?.unwrap_key(wrapped).await.map_err(Error::KeyUnavailable)?
-            }
+            (Some(_), Some(wrapped)) if !wrapped.0.is_empty() => self
+                .transit_key(key)?
+                .unwrap_key(wrapped)
+                .await
+                .map_err(|reason| self.key_unavailable(reason))?,
             (Some(_), _) => return Err(Error::Unreadable("its version of the KMS key is missing")),
         };
         let account = AccountNumber::of(&key.account).get();
@@ -140,7 +191,7 @@ impl Gateway {
     /// one win. No version is used before it was read back from the store.
     async fn fill_newest_version(&self, key: &KmsKey) -> Result<(), Error> {
         let (transit, mut filled) = (self.transit_key(key)?, key.clone());
-        let newest = transit.generate().await.map_err(Error::KeyUnavailable)?;
+        let newest = transit.generate().await.map_err(|reason| self.key_unavailable(reason))?;
         filled.versions.pop();
         for version in filled.versions.iter_mut().rev().filter(|version| !version.0.is_empty()) {
             // A version that Vault has retired must not block new objects. `cairn kms list` shows that it is left.
@@ -155,20 +206,13 @@ impl Gateway {
     }
 
     fn transit_key<'a>(&'a self, key: &'a KmsKey) -> Result<TransitKey<'a>, Error> {
-        self.vaults.transit_key(key).map_err(Error::KeyUnavailable)
+        self.vaults.transit_key(key).map_err(|reason| self.key_unavailable(reason))
     }
 }
 
 /// Whether the record suffices to open this version.
 fn has_version(key: &KmsKey, version: u32) -> bool {
     key.vault.is_none() || key.version(version).is_some_and(|wrapped| !wrapped.0.is_empty())
-}
-
-fn check_enabled(key: &KmsKey) -> Result<(), Error> {
-    if key.enabled {
-        return Ok(());
-    }
-    Err(rejection(ErrorKind::Denied, format!("KMS key {}:{} is disabled", key.account, key.name)))
 }
 
 fn rejection(kind: ErrorKind, message: String) -> Error {

@@ -69,7 +69,8 @@ async fn compute(
     if object.entry.modified != modified {
         return Err(Error::Changed);
     }
-    let mut stream = access.reader.plaintext(opened.into()).await?.read(0..object.entry.size)?;
+    let mut stream =
+        access.reader.plaintext(full_name, opened.into()).await?.read(0..object.entry.size)?;
     let mut md5 = access.client().hashers().md5();
     while let Some(bytes) = stream.try_next().await? {
         md5.update(bytes).await;

@@ -124,12 +124,13 @@ impl ResolvingReader {
     /// The plaintext of an object. The key is opened now, so that a rejection precedes any response or hard link.
     pub(super) async fn plaintext(
         &self,
+        full_name: &FullObjectName,
         opened: Arc<OpenObject>,
     ) -> Result<Box<dyn DataSource>, Error> {
         let (Some(gateway), Some(sealed)) = (&self.gateway, &opened.object().encryption) else {
             return Ok(Box::new(opened));
         };
-        match Box::pin(gateway.open_data_key(sealed, KeyUse::Decrypt)).await {
+        match Box::pin(gateway.open_data_key(sealed, KeyUse::decrypt(full_name))).await {
             Err(Error::NeedsKey) => Ok(Box::new(WithoutKey)),
             key => Ok(decrypted(&opened, key?.data)),
         }
@@ -245,7 +246,7 @@ impl ResolvingReader {
                         .map(|opened| Arc::new(Arc::unwrap_or_clone(opened).without_hash_check()));
                 }
                 let source = match opened.clone() {
-                    Some(opened) => Some(self.plaintext(opened).await?),
+                    Some(opened) => Some(self.plaintext(&full_name, opened).await?),
                     None => None,
                 };
                 let source = source.map(|source| match reserving {

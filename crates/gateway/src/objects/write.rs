@@ -67,7 +67,7 @@ pub async fn store(
     let ObjectUpload { source, length, etag, description, delete_at, condition } = upload;
     let context =
         ChangeContext { conditions: Vec::from_iter(condition), ..ChangeContext::default() };
-    let key = access.gateway.default_key(container).await?;
+    let key = access.gateway.default_key(container, Some(address.object)).await?;
     let draft = VersionDraft { description, delete_at, key, context, ..VersionDraft::default() };
     write(access, container, address, draft, (source, length), data_stream::expect_md5(etag)).await
 }

@@ -230,7 +230,8 @@ async fn store(
     let same_policy = (destination.policy.as_ref())
         .is_none_or(|policy| goals.resolve(policy) == goals.resolve(&entry.policy));
     let sealed = resolved.object.encryption.as_ref();
-    let key = Box::pin(call.gateway.key_for_copy(sealed, destination)).await?;
+    let key = Box::pin(call.gateway.key_for_copy(sealed, destination, call.target.object.as_ref()))
+        .await?;
     let same_key = encryption::can_link(sealed, key.as_ref());
     let draft = VersionDraft { description, delete_at, key, ..VersionDraft::default() };
     let same_bytes = resolved.is_plain() && byte_range.is_none() && same_policy && same_key;

@@ -64,7 +64,7 @@ pub async fn begin(request: &UserRequest) -> HandlerResult {
         None => {
             let mut description = new_metadata(&name);
             description.properties.insert(properties::internal_key(FILE_PROPERTY), file);
-            let key = request.gateway.default_key(&container).await?;
+            let key = request.gateway.default_key(&container, Some(&name)).await?;
             let encryption = key.map(|key| key.generate(&request.gateway.env));
             let protection = Protection { encryption, ..Protection::default() };
             let create = request.client().create_upload(&folder.account, &folder.container, &name);
@@ -274,8 +274,9 @@ pub async fn part(request: &mut UserRequest) -> HandlerResult {
     let start = start
         .filter(|start| *start < size)
         .ok_or_else(|| ConsoleError::invalid("the file has no such part"))?;
+    let key_use = KeyUse::encrypt(&container.account, &container.name, Some(&upload.object));
     let key = match &upload.protection.encryption {
-        Some(sealed) => Some(request.gateway.open_data_key(sealed, KeyUse::Encrypt).await?),
+        Some(sealed) => Some(request.gateway.open_data_key(sealed, key_use).await?),
         None => None,
     };
     let (payload, verify) =

@@ -146,7 +146,8 @@ pub async fn resolve_data(
         source: None,
     };
     if let Some(opened) = opened {
-        let entries = read_entries(&own_data(object, Some(reader.plaintext(opened).await?))).await?;
+        let source = reader.plaintext(full_name, opened).await?;
+        let entries = read_entries(&own_data(object, Some(source))).await?;
         let segments = entries.iter().map(|entry| segment(entry, full_name));
         let options = ResolveOptions { depth: options.depth + 1, ..ResolveOptions::default() };
         let segments =

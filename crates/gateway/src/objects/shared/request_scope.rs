@@ -44,6 +44,8 @@ pub struct AuditTrail {
     pub open: VecDeque<PendingLine>,
     /// The last denial, which a handler may still recover from.
     pub denial: Option<Box<PendingLine>>,
+    /// Why the present action did not get its KMS key.
+    pub key_refusal: Option<KeyRefusal>,
     /// Whether the handler reports its actions itself.
     pub has_actions: bool,
     /// Whether any action was allowed.
@@ -52,6 +54,14 @@ pub struct AuditTrail {
     pub ends_with_rejection: bool,
     /// Whether a line was queued that the response must wait for.
     pub has_queued: bool,
+}
+
+/// How the refusal of a KMS key affects the lines of the action that needed the key.
+pub enum KeyRefusal {
+    /// The denial has a line, which replaces those about the action's failure.
+    Logged,
+    /// The key is unavailable for this reason, so the action was certainly not done.
+    Unavailable(String),
 }
 
 /// An audit line without its outcome.
@@ -121,6 +131,13 @@ impl RequestScope {
 
     /// Queues an audit line, with the request's API, ID and sender where the event has none.
     pub fn record(&self, trail: &mut AuditTrail, event: Event<'_>) {
+        let event = match (&trail.key_refusal, event.outcome) {
+            (Some(KeyRefusal::Logged), Outcome::Denied | Outcome::Failed) => return,
+            (Some(KeyRefusal::Unavailable(reason)), Outcome::Unknown) => {
+                Event { outcome: Outcome::Failed, reason: Some(reason), ..event }
+            }
+            _ => event,
+        };
         trail.has_actions = true;
         trail.ends_with_rejection = event.outcome == Outcome::Denied;
         if !self.log.wants(event.kind, event.outcome) {

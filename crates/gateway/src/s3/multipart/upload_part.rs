@@ -86,7 +86,9 @@ impl PartSlot {
             sealed,
         ) {
             (None, Some(sealed)) => {
-                Some(call.gateway.open_data_key(sealed, KeyUse::Encrypt).await?)
+                let key_use =
+                    KeyUse::encrypt(bucket.account(), bucket.name(), call.route.key.as_ref());
+                Some(call.gateway.open_data_key(sealed, key_use).await?)
             }
             (key, _) => key,
         };

@@ -5,6 +5,7 @@ use crate::{
     objects::{
         encryption::{CustomerKey, ObjectKey, OpenKey},
         error::Error,
+        kms::KeyUse,
         readable_data::decrypted,
         reader::ResolvedObject,
         write::VersionDraft,
@@ -50,7 +51,8 @@ pub async fn choose(call: &S3Call, bucket: &S3Bucket) -> Result<Option<ObjectKey
             Some(name.or(settings.default_kms_key()).ok_or_else(encryption::no_kms_key)?)
         }
     };
-    let key = Box::pin(gateway.managed_key(bucket.account(), kms_key)).await?;
+    let key_use = KeyUse::encrypt(bucket.account(), bucket.name(), call.route.key.as_ref());
+    let key = Box::pin(gateway.managed_key(kms_key, key_use)).await?;
     if let Some(name) = kms_key {
         let record = Box::pin(gateway.kms_key(bucket.account(), name)).await?;
         encryption::check_bucket_key(&record, encryption::bucket_key(&call.headers)?)?;

@@ -1,0 +1,88 @@
+"""What a gateway's audit lines say about KMS keys and credentials."""
+
+import contextlib
+import json
+
+import pytest
+import requests
+from harness import unique
+from objects import encrypt_by_default
+from test_console import ConsoleSession
+
+# A refusal after the start of a response breaks the connection.
+BROKEN = (requests.ConnectionError, requests.exceptions.ChunkedEncodingError)
+
+
+@pytest.fixture(scope="module")
+def store(start):
+    return start("--audit-file", "audit.jsonl", "--audit-reads", "--log", "debug")
+
+
+@pytest.fixture
+def main(store):
+    return store.user("a:admin")
+
+
+@contextlib.contextmanager
+def one_line(store, **fields):
+    """Expects one new line that has these fields, and no other rejection or failure. None stands for no field."""
+    with open(f"{store.directory}/audit.jsonl") as audit:
+        audit.seek(0, 2)
+        yield
+        # The response to a change waits for all earlier lines.
+        store.user("a:admin").bucket()
+        lines = [json.loads(line) for line in audit if line.endswith("\n")]
+    lines = [line for line in lines if line["result"] != "ok" or line["action"] == fields.get("action")]
+    assert [{name: line.get(name) for name in fields} for line in lines] == [fields], lines
+
+
+def swift(store, token, method, path):
+    requests.request(method, f"{store.ready['swift']}/v1/AUTH_a/{path}", headers={"x-auth-token": token}, timeout=120)
+
+
+@pytest.mark.parametrize("cause", ["policy", "disabled"])
+def test_a_denied_kms_key_has_one_line(store, main, bucket, cause):
+    name = unique("key")
+    user = store.user(f"a:{name}")
+    store.cairn("kms", "create", user.name)
+    main.swift.put_object(bucket, "large", b"", headers={"x-object-manifest": f"{bucket}/part/"})
+    main.swift.put_object(bucket, "part/1", b"plain")
+    store.cairn("object", "put", "-a", "a", "--kms-key", name, bucket, "part/2.txt", "-", input=b"text")
+    if cause == "policy":
+        text = json.dumps({"Statement": [{"Effect": "Deny", "Action": "kms:*", "Resource": "*"}]})
+        store.cairn("iam", "policy", "put", user.name, "-", input=text.encode())
+        store.cairn("iam", "user", "set", user.name, "--attach", name)
+        reason = f"denied by statement 1 of policy {name}"
+    else:
+        store.cairn("kms", "disable", user.name)
+        reason = f"KMS key a:{name} is disabled"
+    encrypt_by_default(main.s3, bucket, name)
+    browser = ConsoleSession(store, user.name, bucket, user.password)
+    token, path = user.swift.get_auth()[1], f"{bucket}/part/2.txt"
+    line = {"result": "denied", "bucket": bucket, "object": "part/2.txt", "target": f"key/{name}"}
+    for action, send in [
+        ("Decrypt", lambda: user.send("GET", f"/{path}")),
+        ("Decrypt", lambda: swift(store, token, "GET", path)),
+        ("Decrypt", lambda: swift(store, token, "GET", f"{bucket}/large")),
+        ("Decrypt", lambda: browser.get("object?name=part/2.txt")),
+        ("Decrypt", lambda: browser.get("download?name=part/2.txt")),
+        ("Decrypt", lambda: browser.post("tar?chosen=fpart/")),
+        ("GenerateDataKey", lambda: user.send("PUT", f"/{path}")),
+        ("GenerateDataKey", lambda: swift(store, token, "PUT", path)),
+        ("GenerateDataKey", lambda: browser.upload("whole", name="part/2.txt", size=0, taken="replace")),
+    ]:
+        with one_line(store, action=f"kms:{action}", reason=reason, **line), contextlib.suppress(*BROKEN):
+            send()
+    main.swift.post_container(bucket, {"x-container-read": "b:admin"})
+    token = store.user("b:admin").swift.get_auth()[1]
+    with one_line(store, reason="only users of the same account can use a KMS key", **line):
+        swift(store, token, "GET", path)
+
+
+def test_a_write_without_its_vault_has_failed(store, main, bucket):
+    store.cairn("kms", "create", "a:remote", "--vault", "missing/key")
+    encrypt_by_default(main.s3, bucket, "remote")
+    token = main.swift.get_auth()[1]
+    for send in (lambda: main.send("PUT", f"/{bucket}/key"), lambda: swift(store, token, "PUT", f"{bucket}/key")):
+        with one_line(store, action="s3:PutObject", result="failed"):
+            send()
