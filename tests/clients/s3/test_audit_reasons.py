@@ -86,3 +86,10 @@ def test_a_write_without_its_vault_has_failed(store, main, bucket):
     for send in (lambda: main.send("PUT", f"/{bucket}/key"), lambda: swift(store, token, "PUT", f"{bucket}/key")):
         with one_line(store, action="s3:PutObject", result="failed"):
             send()
+
+
+def test_a_share_link_has_a_line(store, main, bucket):
+    main.s3.put_object(Bucket=bucket, Key="key")
+    browser = ConsoleSession(store, main.name, bucket, main.password)
+    with one_line(store, action="cairn:CreateShareLink", user=main.name, key=main.access_key, object="key"):
+        browser.post(f"share?name=key&host={store.url}&seconds=60")

@@ -11,10 +11,11 @@ use crate::{
         reply::{self, HandlerResult, Section},
         request::UserRequest,
     },
-    objects::{address::VersionAddress, cluster_access::ClusterAccess},
+    objects::{address::VersionAddress, audit_trail::event_on, cluster_access::ClusterAccess},
     sts::assume,
 };
 use askama::Template;
+use audit::Event;
 use client::{AccessKeyId, Container, ErrorKind, ObjectName, SecretKey, Which};
 use http::Uri;
 use s3::{
@@ -111,6 +112,8 @@ pub async fn sign(request: &UserRequest) -> HandlerResult {
         }
     };
     let link = presign_session((&origin, &path), (&key, &secret), token.as_deref(), now, lifetime)?;
+    let event = event_on("cairn:CreateShareLink", Some(account), Some(container), Some(&object));
+    request.gateway.audit(Event { key: Some(key.as_str()), ..event });
     let (until, key) = (timestamp_seconds(now + lifetime), token.is_none().then_some(key));
     page(request, origin, true, Some(PresignedLink { link, until, key }))
 }
