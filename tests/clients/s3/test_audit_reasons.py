@@ -2,10 +2,13 @@
 
 import contextlib
 import json
+from pathlib import Path
 
 import pytest
 import requests
-from harness import unique
+from botocore.exceptions import ClientError
+from harness import User, unique
+from issuer import client
 from objects import encrypt_by_default
 from test_console import ConsoleSession
 
@@ -93,3 +96,14 @@ def test_a_share_link_has_a_line(store, main, bucket):
     browser = ConsoleSession(store, main.name, bucket, main.password)
     with one_line(store, action="cairn:CreateShareLink", user=main.name, key=main.access_key, object="key"):
         browser.post(f"share?name=key&host={store.url}&seconds=60")
+
+
+@pytest.mark.parametrize("token", [{}, {"SessionToken": "stale"}])
+def test_a_secret_in_place_of_the_id_is_not_logged(store, main, token):
+    swapped = {"AccessKeyId": main.secret_key, "SecretAccessKey": main.access_key} | token
+    for call in client(store.url, "s3", swapped).list_buckets, client(store.url, "sts", swapped).get_caller_identity:
+        with one_line(store, result="denied", key=None), pytest.raises(ClientError):
+            call()
+    with one_line(store, result="denied", key=main.access_key):
+        User(store, "", None, main.access_key, "a wrong secret").send("GET", "/")
+    assert main.secret_key not in store.log() + Path(store.directory, "audit.jsonl").read_text()

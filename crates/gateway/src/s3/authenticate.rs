@@ -34,19 +34,26 @@ pub async fn verify(
 ) -> Result<(S3Caller, Option<SignatureChain>)> {
     let Some(signature) = signature else { return Ok((S3Caller::Anonymous, None)) };
     let id = signature.key().clone();
+    // Only for an ID that exists: any other may be a secret in the wrong field.
     let reject = |error| {
         gateway.note_claimed_key(&id);
         count_rejection(error)
     };
     let Some(token) = signature.session_token() else {
+        let key = gateway.access_key(&id).await?.ok_or_else(|| count_rejection(unknown_key()))?;
         let unknown = || reject(unknown_key());
-        let key =
-            gateway.access_key(&id).await?.filter(|key| key.info.enabled).ok_or_else(unknown)?;
+        if !key.info.enabled {
+            return Err(unknown().into());
+        }
         let chain = signature.verify_with(&key.verifier).map_err(reject)?;
         return Ok((gateway.identify_key(&key).await?.ok_or_else(unknown)?, chain));
     };
     let opened = gateway.session_tokens.open(gateway.master_key().await?, &id, token);
-    let opened = opened.ok_or_else(|| reject(Code::InvalidToken.because(FOREIGN_TOKEN)))?;
+    let Some(opened) = opened else {
+        let exists = matches!(gateway.access_key(&id).await, Ok(Some(_)));
+        let error = Code::InvalidToken.because(FOREIGN_TOKEN);
+        return Err(if exists { reject(error) } else { count_rejection(error) }.into());
+    };
     let chain = signature.verify_with(&opened.verifier).map_err(reject)?;
     let caller = Box::pin(gateway.identify_session(&opened.session)).await?;
     let ended = || match opened.session.expires <= gateway.env.now_seconds() {
