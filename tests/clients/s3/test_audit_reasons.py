@@ -107,3 +107,20 @@ def test_a_secret_in_place_of_the_id_is_not_logged(store, main, token):
     with one_line(store, result="denied", key=main.access_key):
         User(store, "", None, main.access_key, "a wrong secret").send("GET", "/")
     assert main.secret_key not in store.log() + Path(store.directory, "audit.jsonl").read_text()
+
+
+def test_an_invalid_credential_is_the_reason(store, bucket):
+    for token in ("wrong", "AUTH_tkwrong"):
+        with one_line(store, reason="the token is invalid, expired or revoked"):
+            swift(store, token, "GET", bucket)
+    user = store.user("a:leaver")
+    key = {"AccessKeyId": user.access_key, "SecretAccessKey": user.secret_key}
+    session = client(store.url, "s3", client(store.url, "sts", key).get_session_token()["Credentials"])
+    # Unlike the command line, the IAM API clears the gateway's caches.
+    admin = store.user("a:manager")
+    store.cairn("iam", "user", "set", admin.name, "--attach", "IAMFullAccess")
+    iam = client(store.url, "iam", {"AccessKeyId": admin.access_key, "SecretAccessKey": admin.secret_key})
+    iam.update_access_key(UserName="leaver", AccessKeyId=user.access_key, Status="Inactive")
+    for s3, reason in (user.s3, "the access key is disabled"), (session, "the session was revoked"):
+        with one_line(store, user=user.name, reason=reason), pytest.raises(ClientError):
+            s3.list_buckets()

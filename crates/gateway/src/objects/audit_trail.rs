@@ -8,7 +8,9 @@ use crate::objects::{
     shared::request_scope::{AuditTrail, KeyRefusal, PendingLine, RequestScope},
 };
 use audit::{Event, Kind, Outcome};
-use client::{AccessKeyId, AccountName, ContainerName, ObjectName, Removal, VersionId, Which};
+use client::{
+    AccessKeyId, AccountName, ContainerName, ObjectName, Removal, UserName, VersionId, Which,
+};
 use http::StatusCode;
 use parking_lot::MutexGuard;
 use s3::{
@@ -130,6 +132,13 @@ impl Gateway {
     pub(crate) fn note_claimed_key(&self, key: &AccessKeyId) {
         if let Some(scope) = &self.scope {
             scope.claimed_key.get_or_init(|| key.clone());
+        }
+    }
+
+    /// Makes an invalid credential the reason of this request's rejections.
+    pub(crate) fn note_invalid_credential(&self, reason: &'static str, user: Option<UserName>) {
+        if let Some(scope) = &self.scope {
+            scope.invalid_credential.get_or_init(|| (reason, user));
         }
     }
 

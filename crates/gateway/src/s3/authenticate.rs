@@ -43,6 +43,8 @@ pub async fn verify(
         let key = gateway.access_key(&id).await?.ok_or_else(|| count_rejection(unknown_key()))?;
         let unknown = || reject(unknown_key());
         if !key.info.enabled {
+            gateway
+                .note_invalid_credential("the access key is disabled", Some(key.info.user.clone()));
             return Err(unknown().into());
         }
         let chain = signature.verify_with(&key.verifier).map_err(reject)?;
@@ -56,9 +58,15 @@ pub async fn verify(
     };
     let chain = signature.verify_with(&opened.verifier).map_err(reject)?;
     let caller = Box::pin(gateway.identify_session(&opened.session)).await?;
-    let ended = || match opened.session.expires <= gateway.env.now_seconds() {
-        true => reject(Code::ExpiredToken.because("The provided token has expired.")),
-        false => reject(Code::InvalidToken.because("The session was revoked.")),
+    let ended = || {
+        let (code, message, reason) = match opened.session.expires <= gateway.env.now_seconds() {
+            true => {
+                (Code::ExpiredToken, "The provided token has expired.", "the session has expired")
+            }
+            false => (Code::InvalidToken, "The session was revoked.", "the session was revoked"),
+        };
+        gateway.note_invalid_credential(reason, Some(opened.session.user_name()));
+        reject(code.because(message))
     };
     Ok((caller.ok_or_else(ended)?, chain))
 }

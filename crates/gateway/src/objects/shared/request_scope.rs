@@ -5,7 +5,7 @@ use crate::{
     objects::shared::{caller_limits::UsageMeter, principal::CachedPrincipal},
 };
 use audit::{AuditLog, Event, Kind, Outcome};
-use client::AccessKeyId;
+use client::{AccessKeyId, UserName};
 use model::Protocol;
 use parking_lot::Mutex;
 use s3::access::S3Caller;
@@ -30,6 +30,8 @@ pub struct RequestScope {
     pub sender: OnceLock<(S3Caller, Arc<CachedPrincipal>)>,
     /// The access key of a rejected signature.
     pub claimed_key: OnceLock<AccessKeyId>,
+    /// Why the request's credential is invalid, and its user if that is known.
+    pub invalid_credential: OnceLock<(&'static str, Option<UserName>)>,
     /// The meters of the sender's key and identity, once the request is admitted.
     pub meters: OnceLock<[Option<Arc<UsageMeter>>; 2]>,
     /// The progress of the request's audit lines.
@@ -108,6 +110,7 @@ impl RequestScope {
             protocol,
             sender: OnceLock::new(),
             claimed_key: OnceLock::new(),
+            invalid_credential: OnceLock::new(),
             meters: OnceLock::new(),
             trail: Mutex::default(),
             log: log.clone(),
@@ -147,13 +150,16 @@ impl RequestScope {
         let caller = self.caller();
         let key = caller.and_then(S3Caller::key).or(self.claimed_key.get());
         let session = caller.and_then(S3Caller::session);
+        let invalid = self.invalid_credential.get().filter(|_| event.outcome == Outcome::Denied);
+        let claimed_user = invalid.and_then(|(_, user)| user.as_ref());
         self.log.record(&Event {
             api: if event.api.is_empty() { self.protocol.as_str() } else { event.api },
             request: Some(&self.id),
             source: Some(self.source),
-            user: event.user.or(caller.and_then(S3Caller::user)),
+            user: event.user.or(caller.and_then(S3Caller::user)).or(claimed_user),
             key: event.key.or(key.map(AccessKeyId::as_str)),
             subject: event.subject.or(session.map(|session| session.subject.as_str())),
+            reason: invalid.map(|(reason, _)| *reason).or(event.reason),
             ..event
         });
     }

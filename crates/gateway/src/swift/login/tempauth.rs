@@ -135,13 +135,14 @@ impl Gateway {
     ) -> Result<Option<AuthenticatedUser>, SwiftError> {
         let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
         let token = text("x-auth-token").or_else(|| text("x-storage-token"));
-        let Some(token) = token.filter(|token| token.starts_with(PREFIX)) else {
-            return Ok(None);
+        let Some(token) = token.filter(|token| !token.is_empty()) else { return Ok(None) };
+        let Some((claims, principal)) = self.resolve_token(token).await? else {
+            self.note_invalid_credential("the token is invalid, expired or revoked", None);
+            return match token.starts_with(PREFIX) {
+                true => Err(SwiftError::new(StatusCode::UNAUTHORIZED)),
+                false => Ok(None),
+            };
         };
-        let (claims, principal) = self
-            .resolve_token(token)
-            .await?
-            .ok_or_else(|| SwiftError::new(StatusCode::UNAUTHORIZED))?;
         self.set_sender(principal.caller(), principal);
         let with_service = match text("x-service-token") {
             Some(token) => {
