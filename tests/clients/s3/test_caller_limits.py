@@ -99,3 +99,21 @@ def test_only_failed_swift_logins_are_throttled(store):
     assert {log_in("main:seller", "a chosen password").status for _ in range(7)} == {200}
     assert '"main:seller"' not in pathlib.Path(store.directory, "audit.jsonl").read_text()
     assert first_rejection(lambda: log_in("main:seller", "a stale password")).status == 429
+
+
+@pytest.mark.parametrize("name", ["present", "absent"])
+def test_the_login_throttle_does_not_reveal_a_user(store, name):
+    if name == "present":
+        store.cairn("user", "create", name, "--role", "reseller")
+    url, names = store.ready["swift"], (f"account{number}:{name}" for number in range(200))
+
+    def tempauth():
+        return store.fetch("GET", f"{url}/auth/v1.0", headers={"x-auth-user": next(names), "x-auth-key": "a guess"})
+
+    def keystone():
+        body = {"auth": {"passwordCredentials": {"username": next(names), "password": "a guess"}}}
+        return store.fetch("POST", f"{url}/v2.0/tokens", json.dumps(body).encode())
+
+    for response in map(first_rejection, (tempauth, keystone)):
+        assert response.status == 429
+        assert f"try again in {response.headers['retry-after']} s" in response.body.decode()

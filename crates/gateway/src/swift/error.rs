@@ -16,7 +16,7 @@ pub struct SwiftError {
     /// The message; `None` for the status's default text.
     text: Option<Cow<'static, str>>,
     /// Further headers.
-    headers: Vec<(HeaderName, HeaderValue)>,
+    pub(super) headers: Vec<(HeaderName, HeaderValue)>,
 }
 
 /// A result with an error response.

@@ -49,6 +49,7 @@ fn error_response(failure: &SwiftError, base: &str) -> Response<Body> {
         "code": failure.status.as_u16(), "title": title, "message": failure.text(),
     });
     let mut response = json_response(failure.status, &json!({ "error": error }));
+    response.headers_mut().extend(failure.headers.iter().cloned());
     if failure.status == StatusCode::UNAUTHORIZED {
         let challenge = format!("Keystone uri=\"{base}\"");
         headers::set(response.headers_mut(), "www-authenticate", &challenge);

@@ -11,7 +11,7 @@ use crate::{
     },
 };
 use client::{AccountName, Error, Role, User, UserKey, UserName};
-use http::{HeaderMap, Method, Response, StatusCode};
+use http::{HeaderMap, Method, Response, StatusCode, header};
 use model::IdentityName;
 use std::sync::Arc;
 use transport::{Claims, full_body};
@@ -59,30 +59,34 @@ impl Gateway {
             }
         };
         let user_name = user_name.map_err(|_| unauthorized())?;
-        // A name that cannot succeed is not tried, because each failure is logged and throttled.
-        let (mut first, mut second) = (user_name, None);
-        if let (Some(_), Ok(global)) = (first.account(), UserName::new(None, user))
-            && self.user(&global).await?.is_some()
+        // A failure counts for both names, so that the throttle does not reveal which exist. A name that cannot
+        // succeed comes last, so that a valid login counts as no failure.
+        let mut second = user_name.account().and_then(|_| UserName::new(None, user).ok());
+        let mut first = user_name;
+        if let Some(second) = &mut second
+            && self.user(second).await?.is_some()
+            && self.user(&first).await?.is_none()
         {
-            match self.user(&first).await? {
-                Some(_) => second = Some(global),
-                None => first = global,
-            }
+            std::mem::swap(&mut first, second);
         }
         let mut authenticated = self.authenticate(&first, &key).await;
         if let (Err(Error::Denied(_) | Error::Exhausted(_)), Some(second)) =
             (&authenticated, &second)
         {
-            authenticated = self.authenticate(second, &key).await;
+            authenticated = match (authenticated, self.authenticate(second, &key).await) {
+                (Err(earlier), Err(later @ (Error::Denied(_) | Error::Exhausted(_)))) => {
+                    Err(std::cmp::max_by_key(earlier, later, seconds_to_wait))
+                }
+                (_, later) => later,
+            };
         }
         let user = match authenticated {
             Ok(user) => user,
             Err(Error::Denied(_)) => return Err(unauthorized()),
             Err(error @ Error::Exhausted(_)) => {
-                return Err(SwiftError::with_message(
-                    StatusCode::TOO_MANY_REQUESTS,
-                    error.to_string(),
-                ));
+                let response =
+                    SwiftError::with_message(StatusCode::TOO_MANY_REQUESTS, error.to_string());
+                return Err(response.header(header::RETRY_AFTER, seconds_to_wait(&error)));
             }
             Err(error) => return Err(error.into()),
         };
@@ -159,6 +163,12 @@ impl Gateway {
             by_keystone,
         }))
     }
+}
+
+/// The delay that the message of a throttled login names; 0 for other errors.
+fn seconds_to_wait(error: &Error) -> u32 {
+    let Error::Exhausted(cause) = error else { return 0 };
+    cause.to_string().rsplit(' ').find_map(|word| word.parse().ok()).unwrap_or(1)
 }
 
 /// Handles a TempAuth login. `account` is the user's account, if the path has it.
