@@ -148,10 +148,18 @@ impl PolicyPattern {
 
     /// Whether the pattern, as a resource, can match a bucket.
     pub fn can_be_bucket(&self) -> bool {
-        !self
-            .0
+        !self.has_literal(b'/')
+    }
+
+    /// Whether the pattern, as a resource, can match `key/NAME`.
+    pub fn can_be_kms_key(&self) -> bool {
+        self.can_start_like("key/") && self.can_be_object() && !self.has_literal(b':')
+    }
+
+    fn has_literal(&self, byte: u8) -> bool {
+        self.0
             .iter()
-            .any(|piece| matches!(piece, PatternPiece::Bytes(bytes) if bytes.contains(&b'/')))
+            .any(|piece| matches!(piece, PatternPiece::Bytes(bytes) if bytes.contains(&byte)))
     }
 
     /// Whether the pattern, as a resource, can match an object.

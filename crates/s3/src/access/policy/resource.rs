@@ -88,6 +88,18 @@ impl ResourcePattern {
         }
     }
 
+    /// Rejects a resource of KMS that matches no key.
+    pub fn check_kms_key(&self) -> Result<()> {
+        let is_kms = matches!(&self.scope, ArnScope::Service { service, .. } if service == "kms");
+        if is_kms && !self.name.can_be_kms_key() {
+            return Err(malformed(
+                "a resource of KMS can never match; write the key ACCOUNT:NAME as \
+                 arn:aws:kms:*:ACCOUNT:key/NAME",
+            ));
+        }
+        Ok(())
+    }
+
     /// Whether the request's resource matches. The request may stand for many keys, or lack the value of a variable:
     /// `certainly` then asks for a match in all cases, and otherwise one case suffices.
     pub fn matches(&self, evaluation: &PolicyEvaluation<'_>, certainly: bool) -> bool {

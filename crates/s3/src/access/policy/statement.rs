@@ -168,10 +168,16 @@ impl PolicyStatement {
         &self.principals.listed
     }
 
-    /// Rejects an `Action` that the statement can never apply to, and a Deny's condition value that never matches.
+    /// Rejects an `Action` that the statement can never apply to, and a Deny's condition value or KMS key that never
+    /// matches.
     pub fn check(&self, kind: PolicyKind) -> Result<()> {
         if self.denies() {
             self.conditions.iter().try_for_each(PolicyCondition::check_values)?;
+            let uses_keys =
+                |action: &ActionPattern| action.known().any(|known| known.name.starts_with("kms:"));
+            if self.actions.inverted || self.actions.listed.iter().any(uses_keys) {
+                self.resources.listed.iter().try_for_each(ResourcePattern::check_kms_key)?;
+            }
         }
         if self.actions.inverted {
             return Ok(());

@@ -147,6 +147,22 @@ fn conditions_hold_as_in_iam() {
 }
 
 #[test]
+fn a_new_deny_must_spell_kms_keys_as_requests_do() {
+    let deny = |name: &str| {
+        let resources = ["key/other", name].map(|name| format!("arn:aws:kms:*:*:{name}"));
+        policy_json(&json!({"Effect": "Deny", "Action": "kms:Decrypt", "Resource": resources}))
+    };
+    for name in ["key/k", "key/a/b", "*", "k*", "key/${aws:username}"] {
+        Policy::check_identity(&deny(name)).unwrap();
+    }
+    for name in ["key/acme:k", "key/*:k", "alias/k", "alias/*", "k", "key/"] {
+        let error = Policy::check_identity(&deny(name)).unwrap_err();
+        assert!(error.message.contains("ACCOUNT:key/NAME"), "{name}");
+        Policy::parse_for_identity(&deny(name)).unwrap();
+    }
+}
+
+#[test]
 fn resources_have_wildcards_and_variables() {
     for (resource, key, applies) in [
         ("b", "k", false),
