@@ -30,8 +30,8 @@ impl WebTrust {
     /// The trust policy for a role of `account`, as JSON.
     ///
     /// # Errors
-    /// `MalformedPolicy` if the issuer is no URL, the audience or a claim is empty, or a role without an account
-    /// requires no claim.
+    /// `MalformedPolicy` if the issuer is no URL or that of a discovery document, the audience or a claim is empty, or
+    /// a role without an account requires no claim.
     pub fn policy(&self, account: Option<&AccountName>) -> Result<String> {
         self.check(account)?;
         let issuer = issuer_name(&self.issuer);
@@ -61,7 +61,9 @@ impl WebTrust {
         };
         Err(Code::MalformedPolicy.because(if !is_url {
             "The issuer must be a URL like https://sso.example."
-        } else if self.audience.is_empty() {
+        } else if issuer_name(&self.issuer).ends_with("/.well-known/openid-configuration") {
+"Remove /.well-known/openid-configuration from the issuer: use the URL that tokens have as iss."
+} else if self.audience.is_empty() {
             "The audience is empty. Use the client ID that the provider writes into its tokens."
         } else if self.claims.iter().any(is_incomplete) {
             "Each claim needs a name and at least one value, and no value may be empty."

@@ -101,6 +101,7 @@ fn a_trust_policy_without_effect_is_rejected() {
     assert!(TrustPolicy::check(&everybody, None).is_err());
     for trust in [
         WebTrust { issuer: "sso.example".into(), ..web_trust() },
+        WebTrust { issuer: "https://sso/.well-known/openid-configuration".into(), ..web_trust() },
         WebTrust { audience: String::new(), ..web_trust() },
         WebTrust { claims: [("groups".into(), vec![])].into(), ..web_trust() },
     ] {
