@@ -38,7 +38,7 @@ def dead_issuer():
 @pytest.fixture(scope="module")
 def store(issuer, dead_issuer, tmp_path_factory):
     files = tmp_path_factory.mktemp("sts")
-    (files / "secret").write_text(CLIENT_SECRET + "\n")
+    (files / "secret").write_text(CLIENT_SECRET + "\r\n", encoding="utf-16")
     (files / "home.json").write_text(policy({"Action": "s3:*", "Resource": "arn:aws:s3:::homes/${jwt:sub}/*"}))
     trust = f'issuer = "{issuer.url}", audience = "cairn"'
     (files / "store.toml").write_text(f"""

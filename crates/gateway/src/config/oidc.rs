@@ -63,10 +63,12 @@ impl OidcConfig {
             return Err("issuer and discovery_url must look like https://sso.example".to_owned());
         }
         let read = |path: &PathBuf| {
-            std::fs::read(path).map_err(|error| format!("cannot read {}: {error}", path.display()))
+            std::fs::read(path)
+                .and_then(|bytes| model::text::decode(&bytes))
+                .map_err(|error| format!("cannot read {}: {error}", path.display()))
         };
         if let Some(path) = &self.jwks_file {
-            KeySet::parse(&read(path)?).ok_or("jwks_file must be a JSON Web Key Set")?;
+            KeySet::parse(read(path)?.as_bytes()).ok_or("jwks_file must be a JSON Web Key Set")?;
         }
         if let Some(path) = &self.ca_file {
             tls::connector(Some(path)).map_err(|error| error.to_string())?;

@@ -250,6 +250,6 @@ fn encode_form(fields: &[(&str, &str)]) -> String {
 
 /// Files are read at each use, because Kubernetes replaces them.
 async fn read_text(path: &Path) -> CallResult<String> {
-    let text = tokio::fs::read_to_string(path).await;
+    let text = tokio::fs::read(path).await.and_then(|bytes| model::text::decode(&bytes));
     Ok(text.map_err(|error| format!("cannot read {}: {error}", path.display()))?.trim().to_owned())
 }

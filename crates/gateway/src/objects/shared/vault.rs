@@ -130,8 +130,9 @@ impl TransitKey<'_> {
         let url: Uri =
             format!("{}/v1/{mount}/{operation}/{}", base.trim_end_matches('/'), self.name)
                 .parse()?;
-        let token = tokio::fs::read_to_string(token_file)
+        let token = tokio::fs::read(token_file)
             .await
+            .and_then(|bytes| model::text::decode(&bytes))
             .map_err(|error| format!("cannot read {}: {error}", token_file.display()))?;
         let token = HeaderValue::from_str(token.trim())
             .map_err(|_| format!("{} must have only the token", token_file.display()))?;
