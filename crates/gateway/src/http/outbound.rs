@@ -7,9 +7,12 @@ use http::{HeaderMap, Method, Request, StatusCode, Uri, header};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
-use std::{fmt, path::PathBuf, sync::Arc, time::Duration};
+use std::{fmt, io, path::PathBuf, sync::Arc, time::Duration};
 use tokio::{sync::OnceCell, time::timeout};
-use tokio_rustls::{TlsConnector, rustls::pki_types::ServerName};
+use tokio_rustls::{
+    TlsConnector,
+    rustls::{self, InvalidMessage, pki_types::ServerName},
+};
 use tokio_util::task::AbortOnDropHandle;
 use transport::{BoxError, Connect, TcpConnector};
 
@@ -70,7 +73,7 @@ impl OutboundNetwork {
             let load = || async { tls::connector(self.ca_file.as_deref()) };
             let tls = self.tls.get_or_try_init(load).await?;
             let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned())?;
-            io = Box::new(tls.connect(name, io).await?);
+            io = Box::new(tls.connect(name, io).await.map_err(explain_handshake)?);
         }
         let (sender, driver) = http1::handshake(TokioIo::new(io)).await?;
         Ok(OutboundConnection { sender, _driver: AbortOnDropHandle::new(tokio::spawn(driver)) })
@@ -86,6 +89,15 @@ impl Default for OutboundNetwork {
 impl fmt::Debug for OutboundNetwork {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("OutboundNetwork(..)")
+    }
+}
+
+fn explain_handshake(error: io::Error) -> BoxError {
+    match error.get_ref().and_then(|cause| cause.downcast_ref::<rustls::Error>()) {
+        Some(rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType)) => {
+            "the server does not use TLS at this port: correct the port, or use http://".into()
+        }
+        _ => error.into(),
     }
 }
 

@@ -48,6 +48,15 @@ async fn knows(provider: &OidcProvider, id: &str) -> Option<bool> {
     (error.code != Code::IDPCommunicationError).then(|| error.message.contains("wrong signature"))
 }
 
+#[tokio::test]
+async fn https_at_a_port_without_tls_is_explained() {
+    let fake = FakeProvider { key: Mutex::new(Some("a")), ..FakeProvider::default() };
+    let (network, url) =
+        (OutboundNetwork::new(Arc::new(fake)), "https://sso.test".parse().unwrap());
+    let response = network.fetch(Method::GET, &url, HeaderMap::new(), "".into()).await;
+    assert!(response.unwrap_err().to_string().contains("does not use TLS"));
+}
+
 #[tokio::test(start_paused = true)]
 async fn keys_outlast_an_outage_and_are_fetched_once_a_minute() {
     let (fake, provider) = provider(OidcConfig::default());
