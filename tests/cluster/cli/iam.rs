@@ -2,6 +2,7 @@
 
 use crate::harness::{Scene, TestShell};
 use serde_json::json;
+use std::time::{Duration, UNIX_EPOCH};
 
 const WRITE_LOGS: &str = r#"{"Version": "2012-10-17", "Statement": [
     {"Effect": "Allow", "Action": "s3:*", "Resource": "arn:aws:s3:::logs/*"},
@@ -144,4 +145,34 @@ fn health_advises_binding_every_api_until_the_operator_switches() {
 
     // The Deny binds the operator, who can still remove it.
     assert_eq!(apply(&scene, &shell, "account.default.bucket.logs.policy_file = false"), 1);
+}
+
+#[test]
+fn commands_consider_kms_keys() {
+    let scene = Scene::new();
+    let (_server, shell) = TestShell::start(&scene);
+    let writer = shell.with_role("writer");
+    shell.text("kms create default:old");
+    shell.text("kms create default:new");
+    let tree = scene.path("tree");
+    std::fs::create_dir(&tree).unwrap();
+    for name in ["a", "b"] {
+        // A recent modification time would not be trusted.
+        let time = UNIX_EPOCH + Duration::from_secs(1_000_000_000);
+        std::fs::write(tree.join(name), name).unwrap();
+        std::fs::File::open(tree.join(name)).unwrap().set_modified(time).unwrap();
+    }
+    let mut before = Vec::new();
+    for (user, key, uploads) in [
+        (&shell, "old", 2),
+        (&shell, "alias/old", 0),
+        (&shell, "new", 2),
+        (&writer, "old", 2),
+        (&writer, "old", 1),
+    ] {
+        user.text(&format!("object put -r logs {} --jobs 1 --kms-key {key}", tree.display()));
+        let after = shell.versions("logs");
+        assert_eq!(after.iter().filter(|&version| !before.contains(version)).count(), uploads);
+        before = after;
+    }
 }

@@ -20,14 +20,19 @@ use crate::{
     output::{BatchProgress, FileProgress},
 };
 use anyhow::Context;
+use cipher::KeyId;
 use client::{Client, Error, PutObject, Source};
 use gateway::media_type;
-use model::{AccountName, ContainerName, ObjectEntry, ObjectName, PolicyName, Properties};
+use model::{
+    AccountName, AccountNumber, ContainerName, KmsKeyRef, Object, ObjectEntry, ObjectName,
+    PolicyName, Properties,
+};
+use s3::object::encryption::kms_key_name;
 use std::{
     fs::{File, Metadata},
     os::unix::fs::{MetadataExt, OpenOptionsExt},
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, OnceLock},
 };
 use tokio::sync::mpsc;
 
@@ -45,6 +50,8 @@ struct TreeUpload {
     md5: bool,
     encrypt: bool,
     kms_key: Option<String>,
+    /// The number by which objects name `kms_key`. Only operators can look it up; others learn it from an upload.
+    kms_key_number: OnceLock<u32>,
     autocreate: bool,
     checksum: bool,
     follow_links: bool,
@@ -77,10 +84,18 @@ pub async fn run(context: &ObjectContext, args: PutArgs) -> anyhow::Result<()> {
         md5: !args.no_md5,
         encrypt: args.encrypt,
         kms_key: args.kms_key,
+        kms_key_number: OnceLock::new(),
         autocreate: !args.no_autocreate,
         checksum: args.tree.checksum,
         follow_links: args.follow_links,
     });
+    if let Some(id) = &upload.kms_key
+        && let Ok(name) = kms_key_name(id, &upload.account)
+        && let Ok(Some(key)) =
+            upload.client.iam().kms_key(&upload.account, &KmsKeyRef::Name(name.to_owned())).await
+    {
+        upload.kms_key_number.get_or_init(|| key.number);
+    }
     let tree = TreeTransfer {
         direction: TransferDirection::Upload,
         account: &context.account,
@@ -201,7 +216,31 @@ impl TreeUpload {
         let guessed = || media_type::guess(object.as_str()).to_owned();
         let put = self.put(object, source).properties(properties);
         let put = put.mime_type(self.mime_type.clone().unwrap_or_else(guessed));
-        Ok(FileOutcome::Transferred(put.await?.size))
+        let stored = put.await?;
+        if self.kms_key.is_some() && self.kms_key_number.get().is_none() {
+            let show = self.client.show_object(&self.account, &self.container, object);
+            if let Ok(shown) = show.version(stored.version).await
+                && let Some(number) = self.kms_key_number_of(&shown)
+            {
+                self.kms_key_number.get_or_init(|| number);
+            }
+        }
+        Ok(FileOutcome::Transferred(stored.size))
+    }
+
+    /// The number of an object's KMS key, if that key belongs to the account.
+    fn kms_key_number_of(&self, object: &Object) -> Option<u32> {
+        let KeyId::Kms { account, number, .. } = KeyId::of(object.encryption.as_ref()?) else {
+            return None;
+        };
+        (account == AccountNumber::of(&self.account).get()).then_some(number)
+    }
+
+    fn is_encrypted_as_requested(&self, object: &Object) -> bool {
+        match self.kms_key_number.get() {
+            Some(&number) => self.kms_key_number_of(object) == Some(number),
+            None => self.kms_key.is_none() && object.encryption.is_some(),
+        }
     }
 
     /// Stores a directory marker for an empty directory.
@@ -247,8 +286,8 @@ impl TreeUpload {
         Ok((file, metadata))
     }
 
-    /// Whether an object has a file's data: by size and mtime, else by size and hash. Plaintext does not count if
-    /// encryption was requested.
+    /// Whether an object has a file's data: by size and mtime, else by size and hash. An object without the
+    /// requested encryption does not count.
     async fn is_same(
         &self,
         object: &ObjectName,
@@ -258,7 +297,7 @@ impl TreeUpload {
     ) -> anyhow::Result<bool> {
         if self.encrypt || self.kms_key.is_some() {
             let shown = self.client.show_object(&self.account, &self.container, object).await;
-            if !shown.is_ok_and(|shown| shown.encryption.is_some()) {
+            if !shown.is_ok_and(|shown| self.is_encrypted_as_requested(&shown)) {
                 return Ok(false);
             }
         }
