@@ -25,15 +25,27 @@ use serde::Serialize;
 /// The `RoleSessionName` that conditions see.
 const SESSION_NAME: &str = "check";
 
+const OBJECT_DENIED: &str = "a policy denies you the object, so the decision ignores its tags, owner, ACL \
+                             and KMS key: repeat with --secret-file";
+
 #[derive(Serialize)]
 struct CheckResult {
     allowed: bool,
     reason: String,
+    /// What could not be looked up, and may change the decision.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    incomplete: Option<&'static str>,
+}
+
+impl CheckResult {
+    fn denied(cause: &str) -> Self {
+        Self { allowed: false, reason: format!("denied because {cause}"), incomplete: None }
+    }
 }
 
 impl From<Decision<'_>> for CheckResult {
     fn from(decision: Decision<'_>) -> Self {
-        Self { allowed: decision.is_allowed(), reason: decision.to_string() }
+        Self { allowed: decision.is_allowed(), reason: decision.to_string(), incomplete: None }
     }
 }
 
@@ -54,7 +66,7 @@ pub async fn run(client: &Client, args: CheckArgs, output: Output) -> Result<Exi
     let context =
         ConditionContext::new(&caller, protocol, bind, args.source_ip, !args.plain_http, now);
     let result = if key.is_some_and(|key| !key.enabled) {
-        CheckResult { allowed: false, reason: "denied because the access key is disabled".into() }
+        CheckResult::denied("the access key is disabled")
     } else if action.starts_with("s3:") {
         check_s3(client, context, action, &args, output).await?
     } else {
@@ -62,6 +74,9 @@ pub async fn run(client: &Client, args: CheckArgs, output: Output) -> Result<Exi
         check_service(client, context, action, account, args.resource.as_deref()).await?
     };
     output.show(&result, |result| result.reason.clone())?;
+    if let Some(text) = result.incomplete {
+        output.note(&format!("note: {text}"));
+    }
     Ok(if result.allowed { Exit::Ok } else { Exit::Failure })
 }
 
@@ -112,7 +127,8 @@ async fn check_s3(
         settings.load(kind, stored.as_ref().map(|(_, bytes)| &bytes[..]));
     }
     let mut request = AccessRequest::new(context, action, account, Some(&bucket));
-    let (key, object);
+    let key;
+    let (mut object, mut incomplete) = (None, None);
     if !access::is_on_object(action) {
         request.prefix = action.starts_with("s3:ListBucket").then_some(rest);
     } else if rest.is_empty() {
@@ -121,28 +137,18 @@ async fn check_s3(
     } else {
         key = rest.parse::<ObjectName>()?;
         // As in the gateway, these actions are decided without the existing object.
-        object = match action {
-            "s3:PutObject" | "s3:DeleteObject" | "s3:DeleteObjectVersion" => None,
-            _ => {
-                match client.show_object(account, &bucket, &key).await {
-                    // A bucket's Deny binds operators too.
-                    Err(Error::Denied(_)) if access::needs_object_tags(&context, &settings) => {
-                        anyhow::bail!(
-                            "the decision may depend on the object's tags, which a policy denies you: repeat with --secret-file"
-                        )
-                    }
-                    Err(Error::Denied(_)) => {
-                        output.note("note: a policy denies you the object, so its owner and ACL are ignored");
-                        None
-                    }
-                    shown => if_found(shown)?,
-                }
+        if !matches!(action, "s3:PutObject" | "s3:DeleteObject" | "s3:DeleteObjectVersion") {
+            match client.show_object(account, &bucket, &key).await {
+                // A bucket's Deny binds operators too.
+                Err(Error::Denied(_)) => incomplete = Some(OBJECT_DENIED),
+                shown => object = if_found(shown)?,
             }
-        };
+        }
         request.key = Some(&key);
         request.facts = object.as_ref().map_or(ObjectFacts::missing(), ObjectFacts::from);
     }
-    Ok(access::explain(&request, &settings).into())
+    let result = CheckResult::from(access::explain(&request, &settings));
+    Ok(CheckResult { incomplete, ..result })
 }
 
 /// The account's own bucket or else, if `anywhere`, the bucket that holds the name.
