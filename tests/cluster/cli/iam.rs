@@ -1,6 +1,7 @@
 //! `cairn iam`, the same identities in `cairn apply`, and `cairn cluster set`.
 
 use crate::harness::{Scene, TestShell};
+use model::DocumentKind;
 use serde_json::json;
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -178,4 +179,23 @@ fn commands_consider_kms_keys() {
         assert_eq!(after.iter().filter(|&version| !before.contains(version)).count(), uploads);
         before = after;
     }
+
+    let client = shell.store.client(Duration::from_secs(120));
+    scene.run(async {
+        let (account, name) = ("default".parse().unwrap(), "logs".parse().unwrap());
+        let bucket = client.show_container(&account, &name).await.unwrap();
+        let stored = b"\x02{\"by_default\":true,\"kms_key_id\":\"new\"}".to_vec();
+        client.put_document(&bucket, DocumentKind::Encryption, Some(stored)).await.unwrap();
+    });
+    let (read, write) =
+        ("default:writer s3:GetObject logs/a", "default:writer s3:PutObject logs/a");
+    assert_decision(&shell, read, "allowed");
+    shell.text("kms disable default:old");
+    assert_decision(&shell, read, "denied because KMS key default:old is disabled");
+    assert_decision(&shell, write, "allowed");
+    let deny = r#"{"Statement": {"Effect": "Deny", "Action": "kms:*", "Resource": "*"}}"#;
+    shell.text(&format!("iam policy put default:no-keys {}", file(&scene, "deny.json", deny)));
+    shell.text("iam user set default:writer --attach no-keys");
+    assert_decision(&shell, read, "denied because kms:Decrypt on KMS key default:old");
+    assert_decision(&shell, write, "denied because kms:GenerateDataKey on KMS key default:new");
 }

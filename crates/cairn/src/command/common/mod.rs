@@ -2,6 +2,7 @@
 
 pub mod batch;
 pub mod confirm;
+pub mod encryption;
 pub mod input;
 pub mod jobs;
 pub mod listing;

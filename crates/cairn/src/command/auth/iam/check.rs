@@ -3,15 +3,17 @@
 use super::lookup;
 use crate::{
     arguments::CheckArgs,
+    command::common::encryption::kms_key_of,
     failure::{Exit, usage},
     identity::now_micros,
     output::Output,
 };
 use anyhow::Result;
+use cipher::KeyId;
 use client::{Client, Error};
 use model::{
-    AccountName, Container, ContainerName, ErrorKind, IdentityKind, IdentityName, ObjectName,
-    Principal, Protocol, Session,
+    AccountName, Container, ContainerName, ErrorKind, IdentityKind, IdentityName, KmsKey,
+    KmsKeyRef, Object, ObjectName, Principal, Protocol, Session,
 };
 use s3::{
     access::{
@@ -148,7 +150,49 @@ async fn check_s3(
         request.facts = object.as_ref().map_or(ObjectFacts::missing(), ObjectFacts::from);
     }
     let result = CheckResult::from(access::explain(&request, &settings));
-    Ok(CheckResult { incomplete, ..result })
+    let key_use = match (action, &object, settings.default_kms_key()) {
+        _ if !result.allowed => None,
+        ("s3:GetObject" | "s3:GetObjectVersion", Some(object), _) if has_kms_key(object) => {
+            Some(("kms:Decrypt", kms_key_of(client, object).await?))
+        }
+        ("s3:PutObject", _, Some(name)) => {
+            let name = KmsKeyRef::Name(name.to_owned());
+            Some(("kms:GenerateDataKey", client.iam().kms_key(account, &name).await?))
+        }
+        _ => None,
+    };
+    let is_native = args.protocol == "native";
+    let obstacle = key_use.and_then(|(action, key)| kms_obstacle(context, action, key, is_native));
+    Ok(obstacle.map_or(CheckResult { incomplete, ..result }, |cause| CheckResult::denied(&cause)))
+}
+
+fn has_kms_key(object: &Object) -> bool {
+    matches!(object.encryption.as_ref().map(KeyId::of), Some(KeyId::Kms { .. }))
+}
+
+/// Why the caller cannot use a KMS key.
+fn kms_obstacle(
+    context: ConditionContext<'_>,
+    action: &str,
+    key: Option<KmsKey>,
+    is_native: bool,
+) -> Option<String> {
+    let Some(key) = key else { return Some("the KMS key does not exist".to_owned()) };
+    let (account, resource) = (Some(&key.account), format!("key/{}", key.name));
+    let request = ServiceRequest { context, action, account, resource: &resource, granted: true };
+    let decision = access::explain_service(&request);
+    let name = format!("KMS key {}:{}", key.account, key.name);
+    Some(if context.caller.account_in(&key.account) != account {
+        format!("{name} belongs to another account")
+    } else if !decision.is_allowed() {
+        format!("{action} on {name} is {decision}")
+    } else if !key.enabled {
+        format!("{name} is disabled")
+    } else if is_native && key.vault.is_some() {
+        format!("{name} is in Vault, which only gateways reach")
+    } else {
+        return None;
+    })
 }
 
 /// The account's own bucket or else, if `anywhere`, the bucket that holds the name.
