@@ -198,4 +198,9 @@ fn commands_consider_kms_keys() {
     shell.text("iam user set default:writer --attach no-keys");
     assert_decision(&shell, read, "denied because kms:Decrypt on KMS key default:old");
     assert_decision(&shell, write, "denied because kms:GenerateDataKey on KMS key default:new");
+
+    shell.assert_prints("object show logs a", "SSE-KMS (AES-256-GCM), key default:old\n");
+    writer.assert_prints("object show logs a", "SSE-KMS (AES-256-GCM)\n");
+    shell.assert_prints("bucket show logs", "encryption  SSE-KMS, key default:new\n");
+    assert!(!writer.text("bucket show logs").contains("encryption"));
 }

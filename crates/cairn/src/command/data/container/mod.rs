@@ -6,7 +6,10 @@ mod settings;
 use super::account::properties_text;
 use crate::{
     arguments::{ContainerAction, ContainerCommand, ListArgs},
-    command::common::{batch::BatchResults, input, jobs::JobTotals, listing, locks, session},
+    command::common::{
+        batch::BatchResults, encryption::DefaultEncryption, input, jobs::JobTotals, listing, locks,
+        session,
+    },
     failure::{Exit, usage},
     output::{Output, printable, time, words},
 };
@@ -42,6 +45,8 @@ struct ContainerView<'a> {
     keep_newest: Option<u32>,
     /// Null: object lock is off.
     lock: Option<ContainerLock>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    encryption: Option<DefaultEncryption>,
     quota: Option<u64>,
     /// Bytes in the parts of incomplete multipart uploads. The quota counts them.
     uploading: u64,
@@ -149,7 +154,8 @@ async fn show(
 ) -> anyhow::Result<()> {
     let details = client.show_container(account, container).await?;
     let jobs = JobTotals::fetch_for_container(client, &details).await?;
-    Ok(output.show(&ContainerView::of(&details, jobs), ContainerView::text)?)
+    let encryption = DefaultEncryption::fetch(client, &details).await;
+    Ok(output.show(&ContainerView::of(&details, jobs, encryption), ContainerView::text)?)
 }
 
 async fn list(
@@ -195,7 +201,11 @@ async fn list(
 }
 
 impl<'a> ContainerView<'a> {
-    fn of(container: &'a Container, jobs: Option<JobTotals>) -> Self {
+    fn of(
+        container: &'a Container,
+        jobs: Option<JobTotals>,
+        encryption: Option<DefaultEncryption>,
+    ) -> Self {
         Self {
             id: container.id.to_string(),
             account: container.account.as_str(),
@@ -208,6 +218,7 @@ impl<'a> ContainerView<'a> {
                 _ => None,
             },
             lock: container.lock,
+            encryption,
             quota: container.quota,
             uploading: container.uploading,
             objects: container.objects,
@@ -247,9 +258,10 @@ impl<'a> ContainerView<'a> {
             }
         };
         let lock = self.lock.map_or("off".to_owned(), locks::container_text);
+        let encryption = self.encryption.as_ref().map(DefaultEncryption::text).unwrap_or_default();
         format!(
             "bucket      {}\naccount     {}\nid          {}\npolicy      {policy}\n\
-             versioning  {versioning}\nlock        {lock}\nquota       {quota}\n\
+             versioning  {versioning}\nlock        {lock}\n{encryption}quota       {quota}\n\
              frozen      {}\nobjects     {}\n\
              bytes       {} ({})\nlive        {} ({})\n{uploading}\
              created     {}\nmodified    {}\n{}{}",

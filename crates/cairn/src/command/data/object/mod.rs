@@ -23,7 +23,7 @@ mod view;
 
 use crate::{
     arguments::{DeleteArgs, ObjectAction, ObjectArgs, ObjectBatchArgs, ObjectCommand},
-    command::common::{input, session},
+    command::common::{encryption, input, session},
     failure::{Exit, usage},
     output::{Output, printable},
 };
@@ -184,8 +184,10 @@ impl ObjectContext {
                 }
             }
         }
-        let view =
-            ObjectView::of(&self.account, &container, &current).with_resolved_etag(kind, etag);
+        let kms_key = encryption::kms_key_of(&self.client, &current).await.ok().flatten();
+        let view = ObjectView::of(&self.account, &container, &current)
+            .with_resolved_etag(kind, etag)
+            .with_kms_key(kms_key);
         Ok(self.output.show(&view, ObjectView::text)?)
     }
 

@@ -7,8 +7,8 @@ use crate::{
 use cipher::KeyId;
 use gateway::resolve::{self, IndirectKind};
 use model::{
-    AccountName, ContainerName, Encryption, KeyHolder, Method, Object, ObjectEntry, Properties,
-    VersionId,
+    AccountName, ContainerName, Encryption, KeyHolder, KmsKey, Method, Object, ObjectEntry,
+    Properties, VersionId,
 };
 use serde::Serialize;
 
@@ -30,10 +30,13 @@ pub struct ObjectView<'a> {
     properties: &'a Properties,
 }
 
-#[derive(Clone, Copy, Serialize)]
+#[derive(Serialize)]
 struct EncryptionView {
     kind: &'static str,
     cipher: &'static str,
+    /// `ACCOUNT:NAME`, if the caller may look it up.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    kms_key: Option<String>,
 }
 
 impl EncryptionView {
@@ -46,6 +49,7 @@ impl EncryptionView {
         Self {
             kind,
             cipher: if cipher::is_authenticated(Some(sealed)) { "AES-256-GCM" } else { "ChaCha20" },
+            kms_key: None,
         }
     }
 }
@@ -121,6 +125,14 @@ impl<'a> ObjectView<'a> {
         self
     }
 
+    /// Names the object's KMS key.
+    pub fn with_kms_key(mut self, key: Option<KmsKey>) -> Self {
+        if let Some(encryption) = &mut self.encryption {
+            encryption.kms_key = key.map(|key| format!("{}:{}", key.account, key.name));
+        }
+        self
+    }
+
     /// Formats the version as text.
     pub fn text(&self) -> String {
         let ObjectEntryView { entry, etag, null_version } = &self.entry;
@@ -132,10 +144,10 @@ impl<'a> ObjectView<'a> {
         let null = if *null_version { ", the null version" } else { "" };
         let kind = self.kind.map_or(String::new(), |kind| format!(", a {kind}"));
         let method = self.method.map_or(String::new(), |method| format!(" ({method})"));
-        let encryption =
-            self.encryption.map_or(String::new(), |EncryptionView { kind, cipher }| {
-                format!("encryption  {kind} ({cipher})\n")
-            });
+        let encryption = self.encryption.as_ref().map_or(String::new(), |view| {
+            let key = view.kms_key.as_ref().map(|key| format!(", key {}", printable(key)));
+            format!("encryption  {} ({}){}\n", view.kind, view.cipher, key.unwrap_or_default())
+        });
         let drained = if entry.drained { " (drained: its data is deleted)" } else { "" };
         format!(
             "object      {}{kind}\nbucket      {}\naccount     {}\nversion     {}{state}{null}\n\
