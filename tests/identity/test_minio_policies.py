@@ -127,7 +127,4 @@ def test_imported_policies_decide_as_in_minio(minio, export):
             store.json("iam", "user", "set", user.name, "--attach", name)
             new[name] = allowed_calls(new_admin, user.s3, name)
     assert len(new["consoleAdmin"]) == 8 and len(new["home"]) == 3
-    # In MinIO `docs/*` also covers the bucket itself, but not at AWS or here.
-    for folder in "objects-only", "other":
-        old["objects-only"].remove(("list_objects_v2", folder))
     assert new == old

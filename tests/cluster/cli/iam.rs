@@ -120,6 +120,10 @@ fn commands_and_declarations_make_the_same_identities() {
     assert_eq!(shown["version"], 6);
     assert_eq!(shown["holders"], json!([{"kind": "group", "name": "acme:loggers"}]));
     assert_eq!(shell.run("iam role list --json").lines().len(), 2);
+
+    file(&scene, "export.json", &format!(r#"{{"write-logs": {WRITE_LOGS}}}"#));
+    shell.assert_prints(&format!("iam policy import acme {export}"), "added arn:aws:s3:::logs to");
+    assert_decision(&shell, "acme:loki s3:ListBucket logs", "allowed by statement 1");
 }
 
 #[test]

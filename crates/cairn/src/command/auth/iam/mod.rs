@@ -3,6 +3,7 @@
 mod change;
 mod check;
 mod lookup;
+mod minio;
 mod policies;
 mod view;
 

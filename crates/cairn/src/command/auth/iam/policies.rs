@@ -1,6 +1,6 @@
 //! `cairn iam policy put` and `import`.
 
-use super::view;
+use super::{minio, view};
 use crate::{
     arguments::IdentityArg,
     command::auth::key::read_policy_file,
@@ -38,12 +38,15 @@ pub async fn import(
     let export: BTreeMap<String, serde_json::Map<_, _>> = serde_json::from_str(&text)
         .map_err(|error| usage!("{EXPECTED}; the file differs in line {}", error.line()))?;
     let (mut policies, mut skipped, mut problems) = (Vec::new(), Vec::new(), Vec::new());
-    for (name, json) in export {
+    let mut notes = Vec::new();
+    for (name, mut json) in export {
         if built_in_policy(&name).is_some() {
             skipped.push(name);
             continue;
         }
         let name = IdentityName::new(Some(account.clone()), IdentityKind::Policy, &name);
+        notes
+            .extend(minio::add_bucket_arns(&mut json).iter().map(|note| format!("{name}: {note}")));
         let document = serde_json::to_string(&json)?;
         // MinIO accepts repeated Sids and Allows without effect, so only the Denies are checked.
         let checked =
@@ -59,12 +62,13 @@ pub async fn import(
     for (name, document) in policies {
         imported.push(store(client, name, &document).await?.0.name.name);
     }
-    Ok(output.show(&serde_json::json!({"imported": imported, "skipped": skipped}), |_| {
+    let json = serde_json::json!({"imported": imported, "skipped": skipped, "notes": notes});
+    Ok(output.show(&json, |_| {
         let imported = imported.iter().map(|name| format!("imported policy {account}:{name}\n"));
         let skipped = skipped.iter().map(|name| {
             format!("skipped {name}, which is built in; if you changed it in MinIO, rename it\n")
         });
-        imported.chain(skipped).collect()
+        imported.chain(skipped).chain(notes.iter().map(|note| format!("{note}\n"))).collect()
     })?)
 }
 
