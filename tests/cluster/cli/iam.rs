@@ -124,6 +124,11 @@ fn commands_and_declarations_make_the_same_identities() {
     file(&scene, "export.json", &format!(r#"{{"write-logs": {WRITE_LOGS}}}"#));
     shell.assert_prints(&format!("iam policy import acme {export}"), "added arn:aws:s3:::logs to");
     assert_decision(&shell, "acme:loki s3:ListBucket logs", "allowed by statement 1");
+
+    for (account, is_unused) in [("acme", false), ("acmee", true)] {
+        let notes = shell.run(&format!("iam policy put {account}:p {policy}")).ok().stderr;
+        assert_eq!(notes.contains("has no users or buckets"), is_unused, "{notes}");
+    }
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use crate::{
     arguments::{KmsAction, KmsCommand, KmsKeySelector},
-    command::common::session,
+    command::common::{session, unused_account},
     failure::usage,
     output::{Output, Table, printable, time},
 };
@@ -67,7 +67,8 @@ pub async fn run(command: KmsCommand, output: Output) -> anyhow::Result<()> {
     if command.connection.secret_file.is_none() {
         session::wait_for_credentials(&command.connection.access).await;
     }
-    let iam = session::open_for_users(&command.connection)?.client.iam();
+    let client = &session::open_for_users(&command.connection)?.client;
+    let iam = client.iam();
     let (verb, key) = match command.action {
         KmsAction::List { owner } => {
             let keys = iam.kms_keys(owner.as_ref()).await?;
@@ -78,7 +79,9 @@ pub async fn run(command: KmsCommand, output: Output) -> anyhow::Result<()> {
             let mut key = KmsKey::new(account, name);
             key.vault = vault;
             add_version(&mut key);
-            ("created", iam.put_kms_key(&key).await?)
+            let stored = iam.put_kms_key(&key).await?;
+            unused_account::warn(client, Some(&key.account), output).await;
+            ("created", stored)
         }
         KmsAction::Rotate(key) => ("rotated", update(&iam, &key, add_version).await?),
         KmsAction::Disable(key) => {

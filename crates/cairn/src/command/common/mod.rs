@@ -10,4 +10,5 @@ pub mod locks;
 pub mod session;
 pub mod swift_properties;
 pub mod timestamp;
+pub mod unused_account;
 pub mod waiting;

@@ -3,7 +3,7 @@
 use super::{minio, view};
 use crate::{
     arguments::IdentityArg,
-    command::auth::key::read_policy_file,
+    command::{auth::key::read_policy_file, common::unused_account},
     failure::usage,
     identity::{now_micros, set_document},
     output::Output,
@@ -24,6 +24,7 @@ pub async fn put(
     let document = read_policy_file(file).await?;
     Policy::check_identity(&document).map_err(|error| usage!("{}", error.message))?;
     let (stored, is_new) = store(client, name, &document).await?;
+    unused_account::warn(client, stored.name.account.as_ref(), output).await;
     view::written(&stored, is_new, output)
 }
 
@@ -62,6 +63,7 @@ pub async fn import(
     for (name, document) in policies {
         imported.push(store(client, name, &document).await?.0.name.name);
     }
+    unused_account::warn(client, Some(&account), output).await;
     let json = serde_json::json!({"imported": imported, "skipped": skipped, "notes": notes});
     Ok(output.show(&json, |_| {
         let imported = imported.iter().map(|name| format!("imported policy {account}:{name}\n"));
