@@ -105,6 +105,7 @@ fn commands_and_declarations_make_the_same_identities() {
         (&format!("role create acme:r {trust} --base-role operator"), 2, "operator"),
         ("limit acme:loki --requests 0", 2, "limit"),
         ("limit acme:loki --key OTHER --requests 1", 5, "OTHER"),
+        ("revoke acme:analyst", 5, "--role"),
         ("check loki s3:GetObject logs/a", 5, "account:name"),
     ] {
         shell.run(&format!("iam {line}")).assert_error(code, &[words]);

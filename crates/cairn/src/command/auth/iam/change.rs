@@ -77,7 +77,7 @@ pub async fn role(client: &Client, args: RoleArgs, is_new: bool, output: Output)
 }
 
 pub async fn limit(client: &Client, args: LimitArgs, output: Output) -> Result<()> {
-    let name = lookup::principal_name(&args.principal)?;
+    let name = lookup::principal_name(client, &args.principal).await?;
     let mut identity = lookup::identity(client, &name).await?;
     let limits = match &args.key {
         Some(id) => {

@@ -54,7 +54,7 @@ impl From<Decision<'_>> for CheckResult {
 pub async fn run(client: &Client, args: CheckArgs, output: Output) -> Result<Exit> {
     let action = access::known_action(&args.action)
         .ok_or_else(|| usage!("unknown action {:?}; write one like s3:GetObject", args.action))?;
-    let name = lookup::principal_name(&args.principal)?;
+    let name = lookup::principal_name(client, &args.principal).await?;
     let principal = client.iam().resolve(&name).await?.ok_or_else(|| lookup::not_found(&name))?;
     let key = match &args.key {
         Some(id) => Some(lookup::access_key(client, &name, id).await?),

@@ -6,9 +6,18 @@ use client::Client;
 use model::{AccessKey, AccessKeyId, Error, Identity, IdentityKind, IdentityName, Subject};
 use std::collections::BTreeMap;
 
-pub fn principal_name(args: &PrincipalArgs) -> Result<IdentityName> {
+pub async fn principal_name(client: &Client, args: &PrincipalArgs) -> Result<IdentityName> {
     let kind = if args.role { IdentityKind::Role } else { IdentityKind::User };
-    Ok(IdentityName::parse(kind, &args.identity.name)?)
+    let name = IdentityName::parse(kind, &args.identity.name)?;
+    let role = IdentityName::new(name.account.clone(), IdentityKind::Role, &name.name);
+    if !args.role
+        && client.iam().resolve(&name).await?.is_none()
+        && matches!(client.iam().get(&role).await, Ok(Some(_)))
+    {
+        let message = format!("there is no user {name}; for the IAM role of that name, add --role");
+        return Err(Error::not_found(Subject::User, message).into());
+    }
+    Ok(name)
 }
 
 pub fn not_found(name: &IdentityName) -> Error {

@@ -60,7 +60,7 @@ pub async fn run(command: IamCommand, output: Output) -> anyhow::Result<Exit> {
         IamAction::Limit(args) => change::limit(client, args, output).await,
         IamAction::Check(args) => return check::run(client, args, output).await,
         IamAction::Revoke(args) => {
-            let name = lookup::principal_name(&args)?;
+            let name = lookup::principal_name(client, &args).await?;
             client.iam().revoke_sessions(&name).await?;
             view::report("revoked", "the sessions of ", &name, output)
         }
