@@ -103,7 +103,7 @@ fn commands_and_declarations_make_the_same_identities() {
         ("user set acme:loki --detach write-logs", 2, "does not have"),
         ("role create acme:r", 2, "--trust-file"),
         (&format!("role create acme:r {trust} --base-role operator"), 2, "operator"),
-        ("limit acme:loki --requests 0", 2, "limit"),
+        ("limit acme:loki --requests 0", 2, "`none`"),
         ("limit acme:loki --key OTHER --requests 1", 5, "OTHER"),
         ("revoke acme:analyst", 5, "--role"),
         ("check loki s3:GetObject logs/a", 5, "account:name"),

@@ -92,7 +92,7 @@ pub async fn limit(client: &Client, args: LimitArgs, output: Output) -> Result<(
     view::written(&client.iam().put(&identity).await?, false, output)
 }
 
-fn set_limit<T>(
+fn set_limit<T: Default + PartialEq>(
     limit: &mut Option<T>,
     flag: &str,
     text: Option<String>,
@@ -100,7 +100,8 @@ fn set_limit<T>(
 ) -> Result<()> {
     if let Some(text) = text {
         let invalid = || usage!("--{flag} {text}: expected a number above 0, or `none`");
-        *limit = (text != "none").then(|| parse(&text).ok_or_else(invalid)).transpose()?;
+        let number = parse(&text).filter(|number| *number != T::default());
+        *limit = (text != "none").then(|| number.ok_or_else(invalid)).transpose()?;
     }
     Ok(())
 }
