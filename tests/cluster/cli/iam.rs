@@ -213,4 +213,7 @@ fn commands_consider_kms_keys() {
     writer.assert_prints("object show logs a", "SSE-KMS (AES-256-GCM)\n");
     shell.assert_prints("bucket show logs", "encryption  SSE-KMS, key default:new\n");
     assert!(!writer.text("bucket show logs").contains("encryption"));
+
+    let notes = shell.run("kms create default:remote --vault crop/key").ok().stderr;
+    assert!(notes.contains("checked at the first upload"), "{notes}");
 }

@@ -13,6 +13,9 @@ use serde::Serialize;
 /// The maximum number of retries if a gateway or another operator changes the key at the same time.
 const MAX_RETRIES: u32 = 8;
 
+const VAULT_NOTE: &str = "note: --vault is checked at the first upload through a gateway, and cannot be \
+                          changed. If it is misspelt, disable this key and create one with another name";
+
 /// A KMS key, for `--json`.
 #[derive(Serialize)]
 struct KmsKeyView<'a> {
@@ -81,6 +84,9 @@ pub async fn run(command: KmsCommand, output: Output) -> anyhow::Result<()> {
             add_version(&mut key);
             let stored = iam.put_kms_key(&key).await?;
             unused_account::warn(client, Some(&key.account), output).await;
+            if key.vault.is_some() {
+                output.note(VAULT_NOTE);
+            }
             ("created", stored)
         }
         KmsAction::Rotate(key) => ("rotated", update(&iam, &key, add_version).await?),
