@@ -56,6 +56,7 @@ fn commands_and_declarations_make_the_same_identities() {
     let scene = Scene::new();
     let (_server, shell) = TestShell::start(&scene);
     let policy = file(&scene, "write-logs.json", WRITE_LOGS);
+    shell.assert_prints("user create --help", "policies and ACLs");
     let trust = "--issuer https://sso.example --audience cairn";
     for line in [
         "account create acme",

@@ -39,9 +39,9 @@ pub enum UserAction {
     /// Create a user; unless you supply a key (password), a random 256-bit key is shown once
     #[command(after_help = "\
 Roles: operator (everything), reseller (all accounts), admin (one account), writer (buckets and
-objects of one account), reader (read-only access to one account). Two more roles work only
-through gateways: member (only what ACLs grant) and service (like member, but its token also gives
-access to service accounts).
+objects of one account), reader (read-only access to one account). A member may do only what
+policies and ACLs grant. The role service is like member, but its Swift token also gives access to
+service accounts.
 
 Examples:
   cairn user create acme:alice --role writer
