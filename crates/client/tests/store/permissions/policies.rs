@@ -198,6 +198,17 @@ async fn bucket_settings_bind_native_calls_once_the_cluster_says_so() {
 }
 
 #[tokio::test]
+async fn default_encryption_accepts_the_legacy_key_of_a_console_upload() {
+    let (cluster, user) = start(Role::Writer).await;
+    configure(&cluster, DocumentKind::Encryption, json!({"by_default": true})).await;
+    let key = model::Encryption { by: model::KeyHolder::Cluster, key: model::Sealed(vec![1; 60]) };
+    let protection = model::Protection { encryption: Some(key), ..Default::default() };
+    let create = user.create_upload(&account("acme"), &container("stones"), &object("o"));
+    create.protection(protection).await.unwrap();
+    cluster.stop().await;
+}
+
+#[tokio::test]
 async fn a_commit_needs_a_key_of_its_own_account_under_default_encryption() {
     let (cluster, _) = start(Role::Writer).await;
     configure(&cluster, DocumentKind::Encryption, json!({"by_default": true})).await;

@@ -18,7 +18,8 @@ pub(super) fn check_settings(
     settings: &BucketSettings,
     encryption: Option<&Encryption>,
 ) -> Result<(), Error> {
-    let rule = if settings.encrypts_by_default() && !cipher::is_authenticated(encryption) {
+    // The legacy format counts: the console sends it below feature level 12, and that of an older gateway always.
+    let rule = if settings.encrypts_by_default() && encryption.is_none() {
         // The library looks for the first three words, and then repeats the write with a key.
         "has default encryption, and this write is not encrypted: upload the object with a client \
          of the cluster's release, or through S3 or Swift"
