@@ -12,6 +12,11 @@ use s3::{
 };
 use state::{Failure, read};
 
+/// The library looks for the first three words, and then repeats an upload with a key.
+const NEEDS_ENCRYPTION: &str = "has default encryption, and this write is not encrypted. A link or an \
+    append cannot encrypt: upload the whole object. An upload needs S3, Swift, or a current client and \
+    feature level 12";
+
 /// Rejects new data that the bucket's settings rule out.
 pub(super) fn check_settings(
     bucket: &str,
@@ -20,9 +25,7 @@ pub(super) fn check_settings(
 ) -> Result<(), Error> {
     // The legacy format counts: the console sends it below feature level 12, and that of an older gateway always.
     let rule = if settings.encrypts_by_default() && encryption.is_none() {
-        // The library looks for the first three words, and then repeats the write with a key.
-        "has default encryption, and this write is not encrypted: upload the object with a client \
-         of the cluster's release, or through S3 or Swift"
+        NEEDS_ENCRYPTION
     } else if settings.blocks_customer_keys()
         && encryption.is_some_and(|encryption| encryption.by == KeyHolder::Customer)
     {
