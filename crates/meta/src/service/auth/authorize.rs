@@ -123,10 +123,11 @@ impl UserCall<'_> {
         {
             return Err(denial(PUT_ACL, "the grant is public, and BlockPublicAcls is set").into());
         }
-        if let (Some(encryption), Some(own)) =
-            (&self.needs.data.encryption, self.claims.user.account())
-        {
-            encryption::check_owner(encryption, own)?;
+        if let Some(encryption) = &self.needs.data.encryption {
+            if let Some(own) = self.claims.user.account() {
+                encryption::check_owner(encryption, own)?;
+            }
+            encryption::check_readable(encryption, account)?;
         }
         let sees_grants = self.shows_properties()
             && decider(&bucket).check(&Need::new("s3:GetBucketAcl", Scope::Bucket)).is_ok();

@@ -44,8 +44,22 @@ pub(super) fn check_owner(encryption: &Encryption, account: &AccountName) -> Res
     {
         return Ok(());
     }
-    let message = "the user may not do this: the data is encrypted with a key of another account";
+    let message = "the user may not do this: the data is encrypted with a key of another account: \
+        first copy the source object onto itself through S3, with `--sse AES256`";
     Err(Error::new(ErrorKind::Denied, Subject::Request, message))
+}
+
+/// Rejects a KMS key that the bucket's account cannot use, as in an operator's link or snapshot into that account.
+pub(super) fn check_readable(encryption: &Encryption, account: &AccountName) -> Result<(), Error> {
+    match KeyId::of(encryption) {
+        KeyId::Kms { account: owner, .. } if owner != AccountNumber::of(account).get() => {
+            Err(Error::invalid(format!(
+                "the data is encrypted with a KMS key of another account, so account {account} \
+                 could not read it: download it and upload it again"
+            )))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Adds the headers with which an S3 request would ask for this encryption.
