@@ -20,6 +20,12 @@ const MAX_GUESSES: usize = 16;
 
 const MAX_CLIENTS: usize = 4096;
 
+/// Maximum number of names that count separately at an address, so that one address cannot fill the table.
+const MAX_NAMES: usize = 64;
+
+/// A network and a user name. The entry without a name counts all names beyond [`MAX_NAMES`].
+type EntryKey = (Option<IpAddr>, Option<String>);
+
 /// A user name and the network of a client.
 type LoginClient = (String, Option<IpAddr>);
 
@@ -28,14 +34,21 @@ type Fingerprint = [u8; 32];
 
 /// The recent failed logins at this node.
 #[derive(Default)]
-pub(crate) struct LoginThrottle(Mutex<BTreeMap<LoginClient, Vec<Guess>>>);
+pub(crate) struct LoginThrottle(Mutex<BTreeMap<EntryKey, Vec<Guess>>>);
 
 /// A password that is wrong, or is still being checked.
 struct Guess {
+    name: String,
     password: Fingerprint,
     first: Instant,
     last: Instant,
     failures: usize,
+}
+
+impl Guess {
+    fn is(&self, name: &str, password: Fingerprint) -> bool {
+        self.name == name && self.password == password
+    }
 }
 
 impl LoginThrottle {
@@ -43,12 +56,21 @@ impl LoginThrottle {
     /// otherwise, so concurrent and cancelled attempts count too.
     pub(crate) fn begin(
         &self,
-        client: &LoginClient,
+        (name, network): &LoginClient,
         password: Fingerprint,
     ) -> Result<(), Duration> {
         let (mut clients, now) = (self.0.lock(), Instant::now());
         let is_recent = |guess: &Guess| now < guess.last + MEMORY;
-        if clients.len() >= MAX_CLIENTS && !clients.contains_key(client) {
+        let mut key = (*network, Some(name.clone()));
+        let other_names = clients
+            .range((*network, Some(String::new()))..)
+            .take_while(|(other, _)| other.0 == *network)
+            .filter(|(other, guesses)| **other != key && guesses.iter().any(is_recent))
+            .count();
+        if other_names >= MAX_NAMES {
+            key.1 = None;
+        }
+        if clients.len() >= MAX_CLIENTS && !clients.contains_key(&key) {
             // Attempts with many other names must not displace a blocked client.
             let least = clients
                 .iter()
@@ -57,9 +79,9 @@ impl LoginThrottle {
                 clients.remove(&least);
             }
         }
-        let guesses = clients.entry(client.clone()).or_default();
+        let guesses = clients.entry(key).or_default();
         guesses.retain(is_recent);
-        if let Some(repeated) = guesses.iter().find(|guess| guess.password == password) {
+        if let Some(repeated) = guesses.iter().find(|guess| guess.is(name, password)) {
             return check_delay(repeated.failures, repeated.last);
         }
         if let Some(newest) = guesses.last() {
@@ -68,21 +90,23 @@ impl LoginThrottle {
         if guesses.len() == MAX_GUESSES {
             guesses.remove(0);
         }
-        guesses.push(Guess { password, first: now, last: now, failures: 0 });
+        guesses.push(Guess { name: name.clone(), password, first: now, last: now, failures: 0 });
         Ok(())
     }
 
     /// Records the result of an attempt. A success forgives no other password: several people can share an address.
-    pub(crate) fn end(&self, client: &LoginClient, password: Fingerprint, is_valid: bool) {
+    pub(crate) fn end(&self, (name, network): &LoginClient, password: Fingerprint, is_valid: bool) {
         let mut clients = self.0.lock();
-        let Some(guesses) = clients.get_mut(client) else { return };
-        if is_valid {
-            guesses.retain(|guess| guess.password != password);
-        } else if let Some(guess) = guesses.iter_mut().find(|guess| guess.password == password) {
-            (guess.failures, guess.last) = (guess.failures + 1, Instant::now());
-        }
-        if guesses.is_empty() {
-            clients.remove(client);
+        for key in [(*network, Some(name.clone())), (*network, None)] {
+            let Some(guesses) = clients.get_mut(&key) else { continue };
+            if is_valid {
+                guesses.retain(|guess| !guess.is(name, password));
+            } else if let Some(guess) = guesses.iter_mut().find(|guess| guess.is(name, password)) {
+                (guess.failures, guess.last) = (guess.failures + 1, Instant::now());
+            }
+            if guesses.is_empty() {
+                clients.remove(&key);
+            }
         }
     }
 }
@@ -136,13 +160,30 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn the_further_names_of_an_address_count_together() {
+        let throttle = LoginThrottle::default();
+        for number in 0..2 * MAX_NAMES {
+            let wait = attempt(&throttle, &format!("user{number}"), 1, 1);
+            assert_eq!(wait == 0, number < MAX_NAMES + FREE_FAILURES);
+        }
+        assert_eq!(throttle.0.lock().len(), MAX_NAMES + 1);
+        assert_eq!(attempt(&throttle, "alice", 1, 2), 1);
+        assert_eq!(attempt(&throttle, "alice", 2, RIGHT), 0);
+        assert_eq!(attempt(&throttle, "user0", 1, RIGHT), 0);
+        tokio::time::advance(MEMORY).await;
+        for number in 0..MAX_NAMES {
+            assert_eq!(attempt(&throttle, &format!("later{number}"), 1, 1), 0);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn unfinished_attempts_count_and_other_names_do_not_displace_them() {
         let (throttle, alice) = (LoginThrottle::default(), ("alice".to_owned(), None));
         for password in [1, 1, 1, 1, 1, 1, 2, 3, 4, 5] {
             throttle.begin(&alice, [password; 32]).unwrap();
         }
         for number in 0..MAX_CLIENTS + 10 {
-            attempt(&throttle, &format!("user{number}"), 1, 1);
+            attempt(&throttle, &format!("user{number}"), number as u8, 1);
         }
         assert!(throttle.begin(&alice, [6; 32]).is_err());
         assert_eq!(throttle.0.lock().len(), MAX_CLIENTS);
