@@ -38,9 +38,9 @@ async fn each_change_and_each_rejection_has_one_line() {
     assert_eq!(
         new_lines("user subject action bucket object target result"),
         [
-            "cluster secret cairn:PutUser acme:u ok",
+            "cluster secret cairn:PutUser acme:u: create, role writer ok",
             "acme:u cairn:Login ok",
-            "cluster secret cairn:PutIdentity user acme:u ok",
+            "cluster secret cairn:PutIdentity user acme:u: put inline policy p ok",
             "acme:u s3:PutObject stones new ok",
             "acme:u s3:DeleteObject stones kept denied",
             "acme:u s3:DeleteObject stones new ok",

@@ -23,6 +23,8 @@ pub(super) struct AuditedCall<'a> {
     call: &'a SupervisedCall,
     request: &'a dyn ResourceNames,
     needs: &'a [Need<'a>],
+    /// What the request changes in its target.
+    pub(super) changes: Option<String>,
     /// The user whom a single-use token has logged in.
     redeemed_by: Option<UserName>,
     is_running: bool,
@@ -36,7 +38,16 @@ impl<'a> AuditedCall<'a> {
         request: &'a dyn ResourceNames,
         needs: &'a [Need<'a>],
     ) -> Self {
-        Self { log, call, request, needs, redeemed_by: None, is_running: false, has_lines: false }
+        Self {
+            log,
+            call,
+            request,
+            needs,
+            changes: None,
+            redeemed_by: None,
+            is_running: false,
+            has_lines: false,
+        }
     }
 
     /// Runs the handler. If the caller disconnects meanwhile, a change may still be applied, and gets its line.
@@ -155,7 +166,11 @@ impl<'a> AuditedCall<'a> {
             Which::Null => Some(VersionId::Null),
             _ => version.map(Version).or(which.number()).map(VersionId::Number),
         };
-        let (version, target) = (version.map(s3::version::text), target(self.request));
+        let version = version.map(s3::version::text);
+        let target = target(self.request).map(|target| match &self.changes {
+            Some(changes) => format!("{target}: {changes}"),
+            None => target,
+        });
         let (login_user, by_role): (Option<UserName>, String);
         let mut event = Event {
             kind,

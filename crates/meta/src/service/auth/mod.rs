@@ -4,6 +4,7 @@
 //! (`authorize`) from the local replicas (`rights_cache`), and writes the `audit_lines`.
 
 pub(crate) mod access_keys;
+mod audit_changes;
 mod audit_lines;
 mod authorize;
 pub(crate) mod caller;

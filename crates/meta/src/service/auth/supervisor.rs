@@ -2,6 +2,7 @@
 //! calls of daemons that log in or change settings or rights.
 
 use super::{
+    audit_changes,
     audit_lines::AuditedCall,
     authorize::UserCall,
     limits::RequestLimits,
@@ -55,6 +56,7 @@ impl Supervisor for NodeSupervisor {
         let (node, cache, message) = (&self.node, &self.cache, &*message);
         let needs = &Needs::of(call.rpc, message, highest_right(&request));
         let mut audited = AuditedCall::new(&node.config.audit, call, message, &needs.actions);
+        audited.changes = audit_changes::describe(node, message);
         let result = match &call.caller {
             Caller::User(claims) => {
                 let user_call = UserCall { node, cache, call, claims, request: message, needs };
