@@ -1,6 +1,7 @@
 //! The lines of the audit log for one call.
 
 use super::{
+    encryption::asks_for_encryption,
     match_message,
     needs::{Need, Scope},
     users::login_origin,
@@ -72,8 +73,8 @@ impl<'a> AuditedCall<'a> {
     }
 
     pub(super) fn record_error(&mut self, error: &Error) {
-        // Nothing has happened, and the client tries again, mostly at the leader.
-        if error.kind != ErrorKind::Unavailable {
+        // Nothing has happened, and the client tries again: at the leader, or with a key.
+        if error.kind != ErrorKind::Unavailable && !asks_for_encryption(error) {
             self.record_all(self.outcome_of(error), &error.message);
         }
     }
@@ -132,6 +133,8 @@ impl<'a> AuditedCall<'a> {
     fn kind(&self, outcome: Outcome) -> Option<Kind> {
         let rpc = self.call.rpc;
         Some(match rpc.effect {
+            // The upload ends here, so no commit will have a line.
+            _ if outcome == Outcome::Failed && rpc.name == "GenerateDataKey" => Kind::Change,
             Effect::Status | Effect::Step if outcome != Outcome::Denied => return None,
             Effect::Status | Effect::Step | Effect::Read => Kind::Read,
             Effect::Delete => Kind::Deletion,

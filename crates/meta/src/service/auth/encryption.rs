@@ -38,6 +38,11 @@ pub(super) fn check_settings(
     Err(Error::new(ErrorKind::Invalid, Subject::Policy, format!("bucket {bucket} {rule}")))
 }
 
+/// Whether this is the error by which a writer learns of default encryption.
+pub(super) fn asks_for_encryption(error: &Error) -> bool {
+    error.subject == Subject::Policy && error.message.ends_with(NEEDS_ENCRYPTION)
+}
+
 /// Rejects the sealed key of another account. Otherwise a user could have data from a stolen disk decrypted.
 pub(super) fn check_owner(encryption: &Encryption, account: &AccountName) -> Result<(), Error> {
     if KeyId::of(encryption).account().is_none_or(|owner| owner == AccountNumber::of(account).get())
