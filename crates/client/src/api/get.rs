@@ -83,7 +83,10 @@ impl GetObject {
         let mut opened = self.locate(timer).await?;
         // A gateway, which sets a protocol's rules, opens the key by itself.
         if opened.decryption.is_some() && self.handle.rules.is_none() {
-            Box::pin(self.attach_key(&mut opened)).await.ok();
+            let attached = Box::pin(self.attach_key(&mut opened)).await;
+            if let (Err(Error::Denied(denial)), Some(decryption)) = (attached, &opened.decryption) {
+                *decryption.denial.lock() = Some(denial);
+            }
         }
         Ok(opened)
     }

@@ -15,6 +15,7 @@ use bytes::Bytes;
 use cipher::{DataKey, Decryptor, Format, StreamId, StreamRange};
 use futures::{Stream, StreamExt, TryFutureExt, TryStreamExt, stream};
 use model::{Encryption, KeyHolder, Object, Part, Which, level};
+use parking_lot::Mutex;
 use proto::v1::{self, data_keys_client::DataKeysClient};
 use std::{ops::Range, sync::Arc};
 use tokio::sync::OnceCell;
@@ -25,6 +26,8 @@ pub(super) struct Decryption {
     /// The version with the size of its plaintext.
     pub(super) object: Arc<Object>,
     pub(super) key: Arc<OnceCell<DataKey>>,
+    /// Why `open` got no key. The first read reports this, so that the audit log has one denial.
+    pub(super) denial: Arc<Mutex<Option<model::Error>>>,
     format: Format,
 }
 
@@ -33,7 +36,7 @@ impl Decryption {
         let format = Format::of(located.object.encryption.as_ref()?);
         let mut object = located.object.clone();
         object.entry.size = located.clear_size();
-        Some(Self { object: Arc::new(object), key: Arc::default(), format })
+        Some(Self { object: Arc::new(object), key: Arc::default(), denial: Arc::default(), format })
     }
 
     /// Rejects a read that certainly lacks the right key.
@@ -56,6 +59,11 @@ impl Decryption {
 impl OpenObject {
     /// Returns the version's key, which is fetched once. `None` if the version no longer exists.
     pub(super) async fn data_key(&self, decryption: &Decryption) -> Result<Option<DataKey>, Error> {
+        if let Some(denial) = decryption.denial.lock().take()
+            && !decryption.key.initialized()
+        {
+            return Err(Error::Denied(denial));
+        }
         // Ask as the caller did first: a request by number needs another right.
         for which in [self.which, Which::Number(self.object().entry.version)] {
             if !decryption.key.initialized()
