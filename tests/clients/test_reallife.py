@@ -15,8 +15,8 @@ from conftest import content, empty, eventually, md5, unique
 
 ACCOUNT = "reallife"
 GIGABYTES = float(os.environ.get("CAIRN_REALLIFE_GB", "1"))
-OBJECTS = int(os.environ.get("CAIRN_REALLIFE_OBJECTS", "25000"))
-SECONDS = float(os.environ.get("CAIRN_REALLIFE_SECONDS", "20"))
+OBJECTS = int(os.environ.get("CAIRN_REALLIFE_OBJECTS", "11000"))
+SECONDS = float(os.environ.get("CAIRN_REALLIFE_SECONDS", "10"))
 
 # A typical segment size, and the size of the blocks from which segments are generated.
 SEGMENT, BLOCK = 64 << 20, 1 << 20

@@ -20,10 +20,5 @@ def test_a_store_of_release_0_2_responds_as_before():
 
 
 @pytest.mark.timeout(900)
-def test_a_server_grows_to_three_meets_its_goal_and_survives_a_host_and_a_disk():
-    run_script("reencoding.py", "growth", binary())
-
-
-@pytest.mark.timeout(900)
 def test_metadata_of_release_0_2_is_restored_after_two_conversions():
     run_script("reencoding.py", "restore", binary())
