@@ -8,7 +8,7 @@ use std::{fmt, str::FromStr};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct AccountNumber(u64);
 
-/// The kind of an [`Identity`].
+/// The kind of an [`Identity`](super::Identity).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]
@@ -25,7 +25,7 @@ pub enum IdentityKind {
     Provider,
 }
 
-/// The key of an [`Identity`].
+/// The key of an [`Identity`](super::Identity).
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct IdentityName {
     /// The account. Operators, resellers and their IAM roles have none.
