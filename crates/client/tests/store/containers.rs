@@ -35,6 +35,8 @@ async fn refresh_restores_the_counters_of_a_flushed_account() {
     // Refreshing all accounts also finds the containers that are missing from the accounts' listings.
     let other = account("other");
     client.put_object(&other, &names[0], &object("o"), test_data(10)).await.unwrap();
+    // Otherwise the new counters could reach the account after the flush.
+    client.refresh_container(&other, &names[0]).await.unwrap();
     for account in [&acme, &other] {
         client.flush_account(account).await.unwrap();
     }
