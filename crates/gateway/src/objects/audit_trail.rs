@@ -128,7 +128,7 @@ impl Gateway {
         }
     }
 
-    /// Names the key of a rejected signature in the request's audit line.
+    /// Names a temporary key, or the key of a rejected signature, in the request's audit line.
     pub(crate) fn note_claimed_key(&self, key: &AccessKeyId) {
         if let Some(scope) = &self.scope {
             scope.claimed_key.get_or_init(|| key.clone());

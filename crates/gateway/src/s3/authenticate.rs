@@ -57,13 +57,18 @@ pub async fn verify(
         return Err(if exists { reject(error) } else { count_rejection(error) }.into());
     };
     let chain = signature.verify_with(&opened.verifier).map_err(reject)?;
+    gateway.note_claimed_key(&id);
     let caller = Box::pin(gateway.identify_session(&opened.session)).await?;
     let ended = || {
         let (code, message, reason) = match opened.session.expires <= gateway.env.now_seconds() {
             true => {
                 (Code::ExpiredToken, "The provided token has expired.", "the session has expired")
             }
-            false => (Code::InvalidToken, "The session was revoked.", "the session was revoked"),
+            false => (
+                Code::InvalidToken,
+                "The session was revoked, or the key that requested it is disabled.",
+                "the session was revoked",
+            ),
         };
         gateway.note_invalid_credential(reason, Some(opened.session.user_name()));
         reject(code.because(message))

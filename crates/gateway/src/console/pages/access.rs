@@ -155,7 +155,12 @@ pub async fn temporary_key(request: &UserRequest) -> HandlerResult {
     let session = request.user.caller.session();
     let session = session.ok_or_else(|| ConsoleError::invalid("this needs a single sign-on"))?;
     let key = assume::temporary_key(&request.gateway, session).await?;
-    request.gateway.audit(Event { action: "sts:GetSessionToken", ..Event::default() });
+    let reason = format!("issued the temporary key {}", key.id);
+    request.gateway.audit(Event {
+        action: "sts:GetSessionToken",
+        reason: Some(&reason),
+        ..Event::default()
+    });
     let page =
         TemporaryKeyPage { key, url: s3_url(request), until: timestamp_seconds(session.expires) };
     reply::page(Section::Access, "Temporary key", &page)

@@ -28,7 +28,7 @@ pub struct RequestScope {
     pub protocol: Protocol,
     /// The authenticated sender.
     pub sender: OnceLock<(S3Caller, Arc<CachedPrincipal>)>,
-    /// The access key of a rejected signature.
+    /// A temporary key, or the access key of a rejected signature.
     pub claimed_key: OnceLock<AccessKeyId>,
     /// Why the request's credential is invalid, and its user if that is known.
     pub invalid_credential: OnceLock<(&'static str, Option<UserName>)>,
@@ -148,7 +148,7 @@ impl RequestScope {
         }
         trail.has_queued = true;
         let caller = self.caller();
-        let key = caller.and_then(S3Caller::key).or(self.claimed_key.get());
+        let key = self.claimed_key.get().or(caller.and_then(S3Caller::key));
         let session = caller.and_then(S3Caller::session);
         let invalid = self.invalid_credential.get().filter(|_| event.outcome == Outcome::Denied);
         let claimed_user = invalid.and_then(|(_, user)| user.as_ref());
