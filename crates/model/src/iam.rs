@@ -132,6 +132,8 @@ pub struct Session {
     pub cluster_generation: u64,
     /// The access key that requested the session.
     pub parent_key: Option<AccessKeyId>,
+    /// The session generation of that key's user, whose revocation also ends the IAM roles that the user assumed.
+    pub parent_generation: u64,
     /// The `RoleSessionName`.
     pub name: String,
     /// Who requested the session: a user, or the `sub` of a web identity token.

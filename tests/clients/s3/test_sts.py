@@ -92,6 +92,7 @@ def create_role(main, name, user, **statement):
 def test_a_token_works_in_headers_presigned_urls_and_forms(store, main, bucket, version):
     key = key_of(store, service(main).get_session_token())
     client(store.url, "s3", key).put_object(Bucket=bucket, Key="header", Body=b"data")
+    assert audit(store)[-1]["key"] == key["AccessKeyId"]
     good = key["SessionToken"]
     for token, statuses in ((good, (200, 204)), (good[:40] + good[:39:-1], (400, 400)), (None, (403, 403))):
         s3 = client(store.url, "s3", key | {"SessionToken": token}, signature_version=version)
@@ -154,7 +155,7 @@ def test_assume_role_checks_the_trust_and_its_parameters(store, main, other, rea
             service(other).assume_role(**good | {name: value})
 
 
-@pytest.mark.parametrize("end", ["revoke", "disable the key", "recreate the role"])
+@pytest.mark.parametrize("end", ["revoke", "revoke the user", "disable the key", "recreate the role"])
 def test_sessions_end(store, main, writer, end):
     name, user, iam = unique("role"), writer.with_new_key(), service(main, "iam")
     response = service(user).assume_role(RoleArn=create_role(main, name, user), RoleSessionName="job")
@@ -162,6 +163,8 @@ def test_sessions_end(store, main, writer, end):
     sts.get_caller_identity()
     if end == "revoke":
         store.cairn("iam", "revoke", f"main:{name}", "--role")
+    elif end == "revoke the user":
+        store.cairn("iam", "revoke", user.name)
     elif end == "disable the key":
         iam.update_access_key(UserName="writer", AccessKeyId=user.access_key, Status="Inactive")
     else:

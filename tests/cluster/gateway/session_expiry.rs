@@ -33,6 +33,7 @@ fn a_presigned_url_ends_with_its_session_and_with_a_restore() {
             session_generation: user.identity.session_generation,
             cluster_generation: user.cluster_generation ^ restores,
             parent_key: None,
+            parent_generation: 0,
             name: String::new(),
             subject: String::new(),
             issuer: None,

@@ -81,7 +81,11 @@ impl Gateway {
                 key.info.enabled && key.info.created / 1_000_000 <= session.issued
             };
             parent_key = self.access_key(id).await?.filter(is_parent);
-            if parent_key.is_none() {
+            let Some(key) = &parent_key else { return Ok(None) };
+            // The cached user may be older than the session.
+            let user = self.principal(&key.identity).await?;
+            if user.is_none_or(|user| user.identity.session_generation > session.parent_generation)
+            {
                 return Ok(None);
             }
         }

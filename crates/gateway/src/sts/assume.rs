@@ -73,8 +73,11 @@ impl SessionRequest {
         if role.is_some() {
             self.check_trust(context, &principal, None)?;
         }
+        let user = gateway.principal_uncached(&key.identity).await?;
+        let user = user.ok_or_else(|| self.deny("the user was deleted"))?;
         Ok(Session {
             parent_key: Some(id.clone()),
+            parent_generation: user.identity.session_generation,
             // A session that seems older than its key is invalid.
             issued: context.now.max(s3::time::seconds(key.info.created)),
             ..self.session(&principal, key.info.user.to_string(), context.now)?
@@ -150,6 +153,7 @@ impl SessionRequest {
             session_generation: identity.session_generation,
             cluster_generation: principal.cluster_generation,
             parent_key: None,
+            parent_generation: 0,
             name: self.name.clone(),
             subject,
             issuer: None,

@@ -60,6 +60,7 @@ fn a_session_belongs_to_one_identity_and_generation() {
         session_generation: 0,
         cluster_generation: 0,
         parent_key: None,
+        parent_generation: 0,
         name: "a:é".repeat(100),
         subject: String::new(),
         issuer: None,

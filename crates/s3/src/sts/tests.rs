@@ -103,6 +103,7 @@ fn session(subject: String, policy: Option<String>) -> Session {
         session_generation: 2,
         cluster_generation: 3,
         parent_key: "PARENT".parse().ok(),
+        parent_generation: 0,
         name: "job".to_owned(),
         issuer: None,
         claims: [("sub".to_owned(), vec![subject.clone()])].into(),

@@ -247,6 +247,7 @@ async fn a_delegated_token_carries_its_address_and_ends_with_its_session() {
         session_generation: role.session_generation,
         cluster_generation: iam.resolve(&name).await.unwrap().unwrap().cluster_generation,
         parent_key: None,
+        parent_generation: 0,
         name: "ann".into(),
         subject: "ann".into(),
         issuer: None,

@@ -165,6 +165,12 @@ fn resolve(
             },
             None => None,
         };
+    if let Some((key, session)) = parent_key.as_ref().zip(session) {
+        let user = read::resolve_principal(&*view, &IdentityName::of_user(&key.user))?;
+        if user.is_none_or(|user| user.identity.session_generation > session.parent_generation) {
+            return Ok(None);
+        }
+    }
     let is_live = |session: &Session| {
         session.is_valid_for(&principal) && node.time() / 1_000_000 < session.expires
     };

@@ -72,6 +72,7 @@ fn session(principal: &model::Principal, policy: Option<&str>) -> Session {
         session_generation: 0,
         cluster_generation: 0,
         parent_key: None,
+        parent_generation: 0,
         name: "job".into(),
         subject: "someone".into(),
         issuer: None,

@@ -89,6 +89,7 @@ fn session(role: &Principal, claims: &[String]) -> Result<Session> {
         session_generation: role.identity.session_generation,
         cluster_generation: role.cluster_generation,
         parent_key: None,
+        parent_generation: 0,
         name: SESSION_NAME.to_owned(),
         subject: SESSION_NAME.to_owned(),
         issuer: None,
