@@ -45,7 +45,7 @@ fn assign_number(cx: &mut ApplyContext, key: &KmsKey) -> Result<u32, ApplyError>
     Ok(number)
 }
 
-/// Whether the objects under `before` stay readable. Only Vault wraps a version anew.
+/// Whether the objects under `before` stay readable. Only Vault rewraps a version.
 fn keeps_versions(before: &KmsKey, after: &KmsKey) -> bool {
     let is_kept =
         |(old, new): (&Sealed, &Sealed)| old == new || (after.vault.is_some() && !new.0.is_empty());
