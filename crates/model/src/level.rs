@@ -61,3 +61,6 @@ pub const IAM: u32 = 12;
 
 /// The feature level of authenticated encryption and KMS keys.
 pub const AUTHENTICATED_ENCRYPTION: u32 = 12;
+
+/// The feature level of replication, replicas and the aliases of imported versions.
+pub const REPLICATION: u32 = 12;

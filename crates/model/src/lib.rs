@@ -41,6 +41,7 @@ pub use data::chunk::{ChunkName, Extent, Metachunk};
 pub use data::description::{
     Checksum, ChecksumAlgorithm, Description, DescriptionChanges, Header, Headers, Notes, Tags,
 };
+pub use data::details::{DetailsPage, DetailsQuery, MAX_DETAILS, VersionDetails, VersionPosition};
 pub use data::event::{Cause, Event, EventId, EventKind, Via};
 pub use data::job::{Job, JobCounts, JobKind, JobStep, Pass};
 pub use data::lock::{ContainerLock, DefaultRetention, Lock, LockMode, Period, Retention};
@@ -52,6 +53,14 @@ pub use data::protection::{
     Encryption, Grant, Grantee, KeyHolder, MAX_GRANTS, Permission, Protection,
 };
 pub use data::quota::{Quota, Usage};
+pub use data::replica::{
+    CurrentVersion, Foreign, Peer, ReplicaAction, ReplicaRefusal, ReplicaStatus, VersionAttributes,
+};
+pub use data::replication::{
+    Change, ChangeOutcome, ChangesQuery, ComparedRange, Comparison, ContainerRole, FailureReason,
+    MAX_STEP_NAMES, PauseReason, ReplicationAction, ReplicationFailure, ReplicationMode,
+    ReplicationRule, ReplicationState, ReplicationStatus, ReplicationStep,
+};
 pub use data::revision::{
     Condition, Lookup, MAX_CONDITIONS, Precondition, Removal, Revision, Rules, VersionId, Which,
 };

@@ -26,7 +26,8 @@ pub struct Job {
     pub document: u64,
     /// The gateway that holds the lease, until the job is due again.
     pub holder: Option<JobId>,
-    /// Raft log time from which the job can be leased, in microseconds since 1970. `None` if no event is queued.
+    /// Raft log time from which the job can be leased, in microseconds since 1970. `None` if no event is queued,
+    /// and for the lifecycle rules of a replica.
     pub due: Option<u64>,
     /// Where the pass resumes, in a format that only gateways parse. Empty at the start; at most 4 KiB.
     pub cursor: Vec<u8>,
