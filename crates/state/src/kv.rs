@@ -14,6 +14,7 @@ pub(crate) mod objects;
 pub(crate) mod packs;
 pub(crate) mod partition;
 pub(crate) mod properties;
+pub(crate) mod replication;
 pub(crate) mod request;
 
 use crate::{Fatal, txn::Txn};
@@ -155,6 +156,17 @@ kinds! {
     KmsKeyName = 0x7A,
     /// The APIs that bucket policies bind.
     PoliciesBind = 0x7B,
+    /// The target of a source, and the state of its job.
+    Replication = 0x7C,
+    ReplicationRule = 0x7D,
+    /// The counts of a source's queue.
+    ChangeQueue = 0x7E,
+    /// Index of a source's changed names by time.
+    Change = 0x7F,
+    ChangePointer = 0x80,
+    Replica = 0x81,
+    /// Index of imported revisions by their foreign version id.
+    VersionAlias = 0x82,
 }
 
 /// A type that is stored as the value of a key.

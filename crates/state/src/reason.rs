@@ -4,6 +4,7 @@
 //! [`Reason`]: a code with arguments, and no wording. So the messages here can change freely, except that:
 //!
 //! - clients recognize a frozen container by the end of the message ([`model::Frozen::refused`]);
+//! - gateways recognize the rejections of a replica in the same way ([`ReplicaRefusal`]);
 //! - scripts recognize a missing container by "no container", as `tests/released/cluster.py` does;
 //! - gateways recognize a quota in properties by the start of the message ([`Quota::is_exceeded_error`]).
 //!
@@ -17,9 +18,9 @@ use model::{
     AccessKeyId, AccountName, AccountNumber, BlobId, ChunkName, Class, ClusterId, ContainerId,
     ContainerName, ContentId, Error, ErrorKind, Failures, IdentityName, KmsKey, LockMode,
     MAX_ACCESS_KEYS, MAX_CHUNK_BLOCKS, MAX_CONDITIONS, MAX_DOCUMENT_BYTES, MAX_GRANTS, MAX_PARTS,
-    MAX_SMALL_BYTES, MAX_WIDTH, Method, NodeId, ObjectName, PolicyName, Quota, Role, Subject,
-    UploadId, Usage, UserName, Version, VolumeId, Which, Worker, WorkerChange, WorkerId, WriteId,
-    iam::MAX_IDENTITIES,
+    MAX_SMALL_BYTES, MAX_STEP_NAMES, MAX_WIDTH, Method, NodeId, ObjectName, PolicyName, Quota,
+    ReplicaRefusal, Role, Subject, UploadId, Usage, UserName, Version, VolumeId, Which, Worker,
+    WorkerChange, WorkerId, WriteId, iam::MAX_IDENTITIES,
 };
 use serde::{Deserialize, Serialize};
 use std::fmt::Display;
@@ -615,6 +616,51 @@ reasons! {
             "the {size} bytes are not encrypted as their key requires: write them with a client or \
              gateway of the cluster's release"
         );
+
+    // Replication
+    ReplicaReadOnly { container: ContainerName } => Conflict, Container,
+        ReplicaRefusal::ReadOnly.error(container).message;
+    NotReplica { container: ContainerName } => Conflict, Container,
+        ReplicaRefusal::NotReplica.error(container).message;
+    SessionEnded { container: ContainerName } => Conflict, Container,
+        ReplicaRefusal::SessionEnded.error(container).message;
+    OtherSource { container: ContainerName } => Conflict, Container,
+        ReplicaRefusal::OtherSource.error(container).message;
+    SourceRestored { container: ContainerName } => Conflict, Container,
+        ReplicaRefusal::SourceRestored.error(container).message;
+    ReplicaNotEmpty { container: ContainerName } => Conflict, Container,
+        format!(
+            "bucket {container} has objects that a source would remove: use an empty bucket, or give \
+             them up with `cairn replication accept --discard`"
+        );
+    UnsentChanges { container: ContainerName, names: u64 } => Conflict, Container,
+        format!(
+            "bucket {container} has unsent changes of {}: save them, and then run \
+             `cairn replication accept --discard`",
+            count(names, "object")
+        );
+    NoReplicationRule { container: ContainerName } => NotFound, Request,
+        format!("bucket {container} has no replication rule: `cairn replication start` sets one");
+    InvalidReplicationTarget => Invalid, Request,
+        "the names of the remote and of its bucket must have 1 to 256 bytes each";
+    ResumeNeedsDiscard { container: ContainerName } => Conflict, Container,
+        format!(
+            "the target of bucket {container} may have the only copy of newer data: promote the \
+             target, or give that data up with `cairn replication resume --discard`"
+        );
+    InvalidReplicationStep => Invalid, Request,
+        format!(
+            "a replication job must connect first, lease for at most five minutes, and record at \
+             most {MAX_STEP_NAMES} names in a step"
+        );
+    TooManySyncedRemovals => Invalid, Request,
+        format!("one command can remove at most {MAX_REMOVED} versions from a replica");
+    InvalidForeignId { max: usize } => Invalid, Object,
+        format!("a foreign version id or ETag must have 1 to {max} bytes, and no id can be `null`");
+    DuplicateAlias { object: ObjectName, version: Version } => AlreadyExists, Object,
+        format!("version {version} of object {object} already has this foreign version id");
+    VersionZero => Invalid, Object,
+        "a version cannot have the number 0";
 }
 
 impl Reason {

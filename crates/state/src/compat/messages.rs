@@ -550,7 +550,22 @@ pub(crate) fn error(reason: &Reason) -> Option<Error> {
         | Reason::KmsKeyChanged { .. }
         | Reason::InvalidKmsKey
         | Reason::TooManyKmsKeys { .. }
-        | Reason::InvalidCiphertext { .. } => return None,
+        | Reason::InvalidCiphertext { .. }
+        | Reason::ReplicaReadOnly { .. }
+        | Reason::NotReplica { .. }
+        | Reason::SessionEnded { .. }
+        | Reason::OtherSource { .. }
+        | Reason::SourceRestored { .. }
+        | Reason::ReplicaNotEmpty { .. }
+        | Reason::UnsentChanges { .. }
+        | Reason::NoReplicationRule { .. }
+        | Reason::InvalidReplicationTarget
+        | Reason::ResumeNeedsDiscard { .. }
+        | Reason::InvalidReplicationStep
+        | Reason::TooManySyncedRemovals
+        | Reason::InvalidForeignId { .. }
+        | Reason::DuplicateAlias { .. }
+        | Reason::VersionZero => return None,
     };
     Some(Error { message, ..reason.to_error() })
 }

@@ -1,15 +1,16 @@
 //! Containers: settings and counters.
 
 use crate::{
-    Fatal, Reserved,
+    Fatal,
+    added::AddedField,
     error::ApplyError,
     kv::{Record, RecordKey, RecordKind, get},
     reason::Reason,
 };
 use kvstore::Read;
 use model::{
-    AccountName, ContainerId, ContainerLock, ContainerName, Documents, Frozen, JobId, PolicyName,
-    Properties, Usage, Version, VersionId, Versioning,
+    AccountName, ContainerId, ContainerLock, ContainerName, ContainerRole, Documents, Frozen,
+    JobId, PolicyName, Properties, Usage, Version, VersionId, Versioning,
 };
 use serde::{Deserialize, Serialize};
 
@@ -46,10 +47,12 @@ pub(crate) struct ContainerRecord {
     pub(crate) uploading: u64,
     #[serde(skip)]
     pub(crate) configurations: Documents,
+    #[serde(skip)]
+    pub(crate) role: ContainerRole,
 }
 
-/// The end of format 2, if a container has uploaded parts or bucket configurations.
-type ContainerExtension = (u64, Documents, Option<Reserved>);
+/// The end of format 2, if a container has uploaded parts, bucket configurations or a role.
+type ContainerExtension = (u64, Documents, AddedField<ContainerRole>);
 
 /// How to read the newest version of an object if its version record is of format 1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,8 +79,9 @@ impl Record for ContainerRecord {
 
     fn encode(&self) -> postcard::Result<Vec<u8>> {
         let extension: Option<ContainerExtension> = (self.uploading > 0
-            || !self.configurations.is_empty())
-        .then(|| (self.uploading, self.configurations.clone(), None));
+            || !self.configurations.is_empty()
+            || self.role != ContainerRole::default())
+        .then(|| (self.uploading, self.configurations.clone(), AddedField(self.role)));
         match self.format1_ids {
             Some(old) => postcard::to_extend(&(self, old, self.lock, extension), vec![2]),
             None => postcard::to_extend(self, vec![1]),
@@ -91,7 +95,8 @@ impl Record for ContainerRecord {
         let ((format1_ids, lock, extension), rest) =
             postcard::take_from_bytes::<(_, _, Option<ContainerExtension>)>(bytes)?;
         (self.format1_ids, self.lock) = (Some(format1_ids), lock);
-        (self.uploading, self.configurations, _) = extension.unwrap_or_default();
+        (self.uploading, self.configurations, AddedField(self.role)) =
+            extension.unwrap_or_default();
         Ok(rest)
     }
 }
@@ -119,7 +124,7 @@ pub(crate) fn existing(view: &dyn Read, id: &ContainerId) -> Result<ContainerRec
 }
 
 /// The container. Fails if it is missing or frozen.
-pub(crate) fn writable(
+pub(crate) fn unfrozen(
     view: &dyn Read,
     id: &ContainerId,
     now: u64,

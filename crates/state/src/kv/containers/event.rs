@@ -2,7 +2,7 @@
 
 use super::job::JobRecord;
 use crate::{
-    Fatal,
+    Fatal, added,
     kv::{Record, RecordKey, RecordKind, between, key::KeyParser, malformed_key},
 };
 use kvstore::{Pairs, Read};
@@ -18,9 +18,22 @@ pub(crate) struct EventRecord {
     pub(crate) size: u64,
     pub(crate) etag: Option<String>,
     pub(crate) cause: Cause,
+    /// The alias of the revision; added in format 2.
+    #[serde(skip)]
+    pub(crate) alias: Option<String>,
 }
 
-impl Record for EventRecord {}
+impl Record for EventRecord {
+    const FORMAT: u8 = 2;
+
+    fn encode(&self) -> postcard::Result<Vec<u8>> {
+        added::encode(self, self.alias.as_ref())
+    }
+
+    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
+        added::read_rest(&mut self.alias, format, bytes)
+    }
+}
 
 fn all(container: &ContainerId) -> RecordKey {
     RecordKey::new(RecordKind::Event).bytes(&container.0)

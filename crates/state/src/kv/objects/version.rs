@@ -8,8 +8,9 @@ use crate::{
 };
 use kvstore::Read;
 use model::{
-    AccountName, Assembly, BlobId, Checksum, ContainerId, ContentId, Hash, Lock, Metachunk, Method,
-    Notes, ObjectName, PolicyName, Retention, Rules, SmallPlace, UploadId, Version,
+    AccountName, Assembly, BlobId, Checksum, ContainerId, ContentId, Foreign, Hash, Lock,
+    Metachunk, Method, Notes, ObjectName, PolicyName, Retention, Rules, SmallPlace, UploadId,
+    Version,
 };
 use serde::{Deserialize, Serialize};
 
@@ -50,6 +51,9 @@ pub(crate) struct VersionRecord {
     /// The bytes that authenticated encryption adds.
     #[serde(skip)]
     pub(crate) overhead: u64,
+    /// Its id and ETag in the store from which it was imported.
+    #[serde(skip)]
+    pub(crate) foreign: Foreign,
 }
 
 /// The links from a version record to revisions of its object.
@@ -120,9 +124,10 @@ impl Record for VersionRecord {
             return postcard::to_extend(&(flat, UNUSED), vec![1]);
         };
         let rest = (links, self.lock, &self.notes, &self.checksum, self.copied_pointer);
-        // The owner is an added field, and the overhead is in the reserved option after it.
-        let is_added = self.owner.is_some() || self.overhead > 0;
-        let added = is_added.then_some((&self.owner, AddedField(self.overhead)));
+        // The owner, the overhead and the foreign attributes are each in the reserved option after the previous one.
+        let has_more = self.overhead > 0 || self.foreign != Foreign::default();
+        let more = has_more.then(|| (self.overhead, AddedField(self.foreign.clone())));
+        let added = (self.owner.is_some() || has_more).then_some((&self.owner, more));
         postcard::to_extend(&(self, rest, added), vec![2])
     }
 
@@ -136,8 +141,9 @@ impl Record for VersionRecord {
         let ((links, lock, notes, checksum, copied_pointer, added), rest) =
             postcard::take_from_bytes(bytes)?;
         (self.links, self.lock, self.notes, self.checksum) = (Some(links), lock, notes, checksum);
-        let (owner, AddedField(overhead)) = Option::unwrap_or_default(added);
-        (self.copied_pointer, self.owner, self.overhead) = (copied_pointer, owner, overhead);
+        let (owner, more) = Option::unwrap_or_default(added);
+        (self.overhead, AddedField(self.foreign)) = Option::unwrap_or_default(more);
+        (self.copied_pointer, self.owner) = (copied_pointer, owner);
         Ok(rest)
     }
 }
@@ -274,6 +280,7 @@ impl VersionRecord {
             copied_pointer: false,
             owner: None,
             overhead: 0,
+            foreign: Foreign::default(),
         }
     }
 

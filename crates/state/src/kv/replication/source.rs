@@ -1,0 +1,140 @@
+//! The rule of a source, and the state of its job. Writes of objects touch only the queue, never this record.
+
+use super::queue::{self, Queue};
+use crate::{
+    Fatal, MAX_REMOVED, Reserved,
+    error::ApplyError,
+    kv::{
+        self, Record, RecordKey, RecordKind,
+        containers::container::{self, ContainerRecord},
+    },
+    reason::Reason,
+    txn::Txn,
+};
+use kvstore::Read;
+use model::{
+    Comparison, ContainerId, JobId, PauseReason, Peer, ReplicationFailure, ReplicationMode,
+};
+use serde::{Deserialize, Serialize};
+
+/// Fields without a comment are as in [`model::ReplicationStatus`].
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct SourceRecord {
+    pub(crate) remote: String,
+    pub(crate) bucket: String,
+    pub(crate) revision: u64,
+    pub(crate) started: u64,
+    /// The cluster's generation. The job is paused in any other.
+    pub(crate) generation: u64,
+    pub(crate) discard: bool,
+    pub(crate) target: Option<(ReplicationMode, Peer)>,
+    pub(crate) connected: Option<u64>,
+    pub(crate) confirmed: u64,
+    pub(crate) error: Option<ReplicationFailure>,
+    pub(crate) paused: Option<PauseReason>,
+    pub(crate) holder: Option<JobId>,
+    /// When the job is due if it has work.
+    pub(crate) busy_due: u64,
+    /// When the job is due otherwise.
+    pub(crate) idle_due: u64,
+    /// When the target's contents last became unknown. Earlier transfers prove nothing.
+    pub(crate) reset: u64,
+    /// A name that has been queued since this time or longer may also lack changes from before it was queued.
+    pub(crate) unproven: u64,
+    pub(crate) comparison: Option<Comparison>,
+    pub(crate) compared: Option<Comparison>,
+    pub(crate) reserved: Option<Reserved>,
+}
+
+impl Record for SourceRecord {}
+
+/// The rule's `ReplicationConfiguration`.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct RuleDocument(pub(crate) String);
+
+impl Record for RuleDocument {}
+
+impl SourceRecord {
+    /// Why the job is paused in this generation of the cluster.
+    pub(crate) fn pause(&self, generation: u64) -> Option<PauseReason> {
+        if generation != self.generation && self.paused != Some(PauseReason::Stopping) {
+            return Some(PauseReason::SourceRestored);
+        }
+        self.paused
+    }
+
+    /// When the job is due, unless it is paused.
+    pub(crate) fn due(&self, queue: &Queue) -> u64 {
+        if queue.pending.length > 0 || self.comparison.is_some() {
+            self.busy_due
+        } else {
+            self.idle_due
+        }
+    }
+
+    /// Sets the holder, and the time from which any gateway can take the job.
+    pub(crate) fn lease(&mut self, holder: Option<JobId>, due: u64) {
+        (self.holder, self.busy_due, self.idle_due) = (holder, due, due);
+    }
+
+    /// The initial comparison, until it ends.
+    pub(crate) fn initial(&self) -> Option<&Comparison> {
+        self.comparison.as_ref().filter(|comparison| comparison.initial)
+    }
+}
+
+pub(crate) fn key(id: &ContainerId) -> RecordKey {
+    RecordKey::new(RecordKind::Replication).bytes(&id.0)
+}
+
+pub(crate) fn document_key(id: &ContainerId) -> RecordKey {
+    RecordKey::new(RecordKind::ReplicationRule).bytes(&id.0)
+}
+
+pub(crate) fn read(view: &dyn Read, id: &ContainerId) -> Result<Option<SourceRecord>, Fatal> {
+    kv::get(view, key(id).as_bytes())
+}
+
+pub(crate) fn document(view: &dyn Read, id: &ContainerId) -> Result<String, Fatal> {
+    Ok(kv::required::<RuleDocument>(view, &document_key(id))?.0)
+}
+
+/// The record of a job that is not paused, and that `holder` holds if one is given.
+pub(crate) fn running(
+    view: &dyn Read,
+    id: &ContainerId,
+    holder: Option<JobId>,
+) -> Result<SourceRecord, ApplyError> {
+    let generation = super::generation(view)?;
+    let record = read(view, id)?.filter(|record| {
+        record.pause(generation).is_none() && (holder.is_none() || record.holder == holder)
+    });
+    Ok(record.ok_or(Reason::JobNotAvailable)?)
+}
+
+/// Ends the lease and makes the job due, so that a new session brings the container's settings to the replica.
+pub(crate) fn interrupt(txn: &mut Txn, id: &ContainerId, now: u64) -> Result<(), Fatal> {
+    let Some(mut record) = read(txn, id)? else { return Ok(()) };
+    record.lease(None, now);
+    kv::put(txn, key(id), &record)
+}
+
+/// One bounded step of removing a rule and its queue. Returns whether both are gone. The job is paused in between,
+/// because a partial queue would make the target look complete.
+pub(crate) fn remove(
+    txn: &mut Txn,
+    (id, container): (&ContainerId, &mut ContainerRecord),
+) -> Result<bool, Fatal> {
+    let Some(mut record) = read(txn, id)? else { return Ok(true) };
+    container.role.rule = None;
+    kv::put(txn, container::key(id), container)?;
+    let complete = queue::clear(txn, id, MAX_REMOVED as usize)?;
+    if complete {
+        txn.delete(key(id).into_bytes());
+        txn.delete(document_key(id).into_bytes());
+    } else {
+        (record.paused, record.holder) = (Some(PauseReason::Stopping), None);
+        kv::put(txn, key(id), &record)?;
+    }
+    Ok(complete)
+}
