@@ -69,7 +69,7 @@ pub fn events(view: &dyn Read, id: &ContainerId, limit: usize) -> Result<Vec<Eve
     pairs
         .map(|pair| {
             let (key, value) = pair?;
-            let event::EventRecord { kind, time, object, version, size, etag, cause } =
+            let event::EventRecord { kind, time, object, version, size, etag, cause, .. } =
                 kv::decode(&key, &value)?;
             Ok(Event { id: event::id(&key)?, kind, time, object, version, size, etag, cause })
         })

@@ -28,10 +28,11 @@ pub(crate) fn page(
 ) -> Result<CommandResponse, ApplyError> {
     let id = &command.container;
     // A hidden container accepts pages too: only the job that makes the snapshot knows its incarnation.
+    // So does a replica, where only the session can commit them.
     match container::read_including_hidden(&cx.txn, id)?.filter(|container| container.is_hidden()) {
         Some(hidden) => hidden.check_incarnation(command.incarnation)?,
         None => {
-            container::writable(&cx.txn, id, cx.now())?.check_incarnation(command.incarnation)?;
+            container::unfrozen(&cx.txn, id, cx.now())?.check_incarnation(command.incarnation)?;
         }
     }
     let blob = &command.blob;

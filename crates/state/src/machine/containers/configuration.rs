@@ -18,7 +18,7 @@ pub(crate) fn put(
     command: &PutDocument,
 ) -> Result<CommandResponse, ApplyError> {
     let (id, kind) = (&command.container, command.kind);
-    let mut container = container::writable(cx, id)?;
+    let mut container = container::configurable(cx, id)?;
     container.check_incarnation(command.incarnation)?;
     if let Some(bytes) = &command.bytes {
         if bytes.len() > MAX_DOCUMENT_BYTES {

@@ -9,6 +9,7 @@ use crate::{
         self,
         containers::container::{self, ContainerRecord, Format1Ids},
         properties,
+        replication::{replica, source},
     },
     machine::{
         ApplyContext,
@@ -19,7 +20,7 @@ use crate::{
     },
     reason::Reason,
 };
-use model::{AccountName, ContainerId, ContainerName, Frozen, Versioning};
+use model::{AccountName, ContainerId, ContainerName, Frozen, JobId, Versioning};
 
 /// Maximum number of delete markers that one command removes.
 pub(crate) const MAX_REMOVED_MARKERS: usize = 1000;
@@ -65,6 +66,7 @@ pub(crate) fn create(
         uploading: 0,
         configurations: Default::default(),
         lock: None,
+        role: Default::default(),
     };
     let properties = command.properties.clone();
     properties::write(&mut cx.txn, properties::container_key(&id), properties)?;
@@ -72,9 +74,32 @@ pub(crate) fn create(
     Ok(CommandResponse::Created { created: true })
 }
 
-/// The container that a command changes. Fails if it is missing or frozen.
+/// The container whose objects a client changes. Fails if it is missing, frozen or a replica.
 pub(crate) fn writable(cx: &ApplyContext, id: &ContainerId) -> Result<ContainerRecord, ApplyError> {
-    let mut container = container::writable(&cx.txn, id, cx.now())?;
+    let container = configurable(cx, id)?;
+    if container.role.replica {
+        return Err(Reason::ReplicaReadOnly { container: container.name }.into());
+    }
+    Ok(container)
+}
+
+/// The replica that a session writes. Fails if it is missing or frozen, or if the session has ended.
+pub(crate) fn in_session(
+    cx: &ApplyContext,
+    id: &ContainerId,
+    session: JobId,
+) -> Result<ContainerRecord, ApplyError> {
+    let container = configurable(cx, id)?;
+    replica::existing(&cx.txn, (id, &container), Some(session))?;
+    Ok(container)
+}
+
+/// The container whose settings a command changes. Fails if it is missing or frozen.
+pub(crate) fn configurable(
+    cx: &ApplyContext,
+    id: &ContainerId,
+) -> Result<ContainerRecord, ApplyError> {
+    let mut container = container::unfrozen(&cx.txn, id, cx.now())?;
     if cx.has_links() {
         format1::upgrade_container(&cx.txn, id, &mut container)?;
     }
@@ -91,7 +116,7 @@ pub(crate) fn update(
         || command.versioning.is_some()
         || command.quota.is_some();
     let mut container = match changes {
-        true => writable(cx, id)?,
+        true => configurable(cx, id)?,
         false => container::existing(&cx.txn, id)?,
     };
     let before = container.clone();
@@ -109,6 +134,13 @@ pub(crate) fn update(
     }
     if let Some(versioning) = command.versioning {
         check_versioning(versioning)?;
+        if versioning != container.versioning {
+            // A replica has the versioning of its source.
+            if container.role.replica {
+                return Err(Reason::ReplicaReadOnly { container: container.name }.into());
+            }
+            source::interrupt(&mut cx.txn, id, cx.partition.log_time)?;
+        }
         container.versioning = versioning;
         lock::check_versioning(&container)?;
     }
@@ -138,6 +170,10 @@ pub(crate) fn delete(
         return Err(
             Reason::ContainerHasVersions { container: name.clone(), versions: objects }.into()
         );
+    }
+    // The markers are removed without queueing their names, so the rule must go first.
+    if !source::remove(&mut cx.txn, (id, &mut container))? {
+        return Ok(CommandResponse::ContainerDeleted { complete: false });
     }
     let (aborted, next) = orphan_parts::abort_some(cx, (id, &mut container))?;
     if aborted > 0 {

@@ -18,7 +18,7 @@ use crate::{
 use model::{ContainerId, DocumentKind, EventId, Job, JobCounts, JobKind, JobStep, Pass};
 
 /// The maximum duration of a lease, in microseconds.
-const MAX_JOB_LEASE: u64 = 5 * 60 * 1_000_000;
+pub(crate) const MAX_JOB_LEASE: u64 = 5 * 60 * 1_000_000;
 
 const MAX_CURSOR_BYTES: usize = 4096;
 
@@ -58,7 +58,20 @@ pub(crate) fn start(
             JobRecord { job: Job { due, cursor, last, waiting, dropped, ..job }, ..before }
         }
     };
-    save(cx, id, &mut record, cx.now())
+    save(cx, id, &mut record, cx.now())?;
+    if container.role.replica { reschedule_lifecycle(cx, id, container) } else { Ok(()) }
+}
+
+/// Ends the running lifecycle pass. The next one is due now, but never at a replica.
+pub(crate) fn reschedule_lifecycle(
+    cx: &mut ApplyContext,
+    id: &ContainerId,
+    container: &ContainerRecord,
+) -> Result<(), Fatal> {
+    let Some(mut record) = job::read(&cx.txn, id, JobKind::Lifecycle)? else { return Ok(()) };
+    (record.job.holder, record.job.cursor, record.job.counts) = Default::default();
+    schedule(cx, id, &mut record.job, (!container.role.replica).then_some(cx.now()))?;
+    kv::put(&mut cx.txn, job::key(id, JobKind::Lifecycle), &record)
 }
 
 pub(crate) fn record(

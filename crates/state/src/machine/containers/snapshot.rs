@@ -29,7 +29,7 @@ use crate::{
 use model::{BlobId, ContainerId, Frozen, JobId, Version, VersionId};
 
 /// How far the versions of other partitions may be ahead of log time, in microseconds.
-const MAX_VERSION_LEAD: u64 = 24 * 3600 * 1_000_000;
+pub(crate) const MAX_VERSION_LEAD: u64 = 24 * 3600 * 1_000_000;
 
 /// Creates a hidden target, or takes over one that another job abandoned.
 pub(crate) fn create(
@@ -77,6 +77,7 @@ pub(crate) fn create(
         uploading: 0,
         configurations: Default::default(),
         lock: None,
+        role: Default::default(),
     };
     let container = ContainerRecord {
         policy: command.policy.clone(),

@@ -33,7 +33,7 @@ use crate::{
     },
     reason::Reason,
 };
-use model::{BlobId, ContainerId, Description, JobId, MAX_PARTS, UploadId};
+use model::{BlobId, ContainerId, Description, JobId, MAX_PARTS, UploadId, level};
 
 /// The length of the longest ETag that S3 gives a multipart object.
 const ETAG_BYTES: usize = 32 + "-10000".len();
@@ -79,14 +79,19 @@ fn mint(cx: &ApplyContext, command: &CreateUpload) -> Result<UploadId, ApplyErro
     Ok(UploadId(blob.0))
 }
 
-/// The container of an upload: a writable one, or the hidden target of this job.
+/// The container of an upload: a writable one, the replica of this session, or the hidden target of this job.
 fn upload_container(
     cx: &ApplyContext,
     id: &ContainerId,
     job: Option<JobId>,
 ) -> Result<ContainerRecord, ApplyError> {
-    if job.is_none() {
-        return container::writable(cx, id);
+    let Some(session) = job else { return container::writable(cx, id) };
+    // A promoted replica takes this path too, so that its session learns of the promotion.
+    if cx.partition.feature_level >= level::REPLICATION
+        && containers::read(&cx.txn, id)?
+            .is_some_and(|found| found.role.replica || found.snapshot.is_none())
+    {
+        return container::in_session(cx, id, session);
     }
     let mut target = snapshot::target(cx, id, job)?;
     format1::upgrade_container(&cx.txn, id, &mut target)?;
@@ -119,7 +124,7 @@ pub(crate) fn store_part(
         layout.parts += 1;
     }
     // A snapshot copies all of its source, even if the source is over its quota.
-    if command.job.is_none() {
+    if !container.is_hidden() {
         commit::check_quota(&container, size, before)?;
     }
     layout.bytes = layout.bytes.saturating_add(size);

@@ -25,6 +25,7 @@ pub(crate) fn record_write(
         event.version = revisions.revision(&revision).id;
         event.size = revision.1.clear_size();
         event.etag = revisions.description(cx, &revision)?.notes.etag.or(revision.1.content_etag());
+        event.alias = revision.1.foreign.id;
     }
     job::enqueue(cx, revisions.object.container, &event)
 }
@@ -36,7 +37,8 @@ pub(crate) fn record_removal(
     revision: &StoredRevision,
     cause: Option<&Cause>,
 ) -> Result<(), Fatal> {
-    enqueue_removal(cx, revisions, EventKind::Removed, revisions.revision(revision).id, cause)
+    let ids = (revisions.revision(revision).id, revision.1.foreign.id.clone());
+    enqueue_removal(cx, revisions, EventKind::Removed, ids, cause)
 }
 
 /// Records a deletion. A marker that replaces the null revision is one event, as on AWS.
@@ -47,12 +49,15 @@ pub(crate) fn record_deletion(
     cause: Option<&Cause>,
 ) -> Result<(), Fatal> {
     match (removed, marker) {
-        (_, Some(marker)) => enqueue_removal(cx, revisions, EventKind::Marked, marker.id, cause),
+        (_, Some(marker)) => {
+            enqueue_removal(cx, revisions, EventKind::Marked, (marker.id, None), cause)
+        }
         (Some(removed), None) => {
-            enqueue_removal(cx, revisions, EventKind::Removed, removed.id, cause)
+            let ids = (removed.id, revisions.removed_alias.clone());
+            enqueue_removal(cx, revisions, EventKind::Removed, ids, cause)
         }
         // By Swift's rules, an object can lose its current version without a removal or a marker.
-        (None, None) => enqueue_removal(cx, revisions, EventKind::Marked, None, cause),
+        (None, None) => enqueue_removal(cx, revisions, EventKind::Marked, (None, None), cause),
     }
 }
 
@@ -60,11 +65,11 @@ fn enqueue_removal(
     cx: &mut ApplyContext,
     revisions: &ObjectRevisions,
     kind: EventKind,
-    version: Option<VersionId>,
+    (version, alias): (Option<VersionId>, Option<String>),
     cause: Option<&Cause>,
 ) -> Result<(), Fatal> {
     let Some(event) = new_event(cx, revisions, kind, cause) else { return Ok(()) };
-    job::enqueue(cx, revisions.object.container, &EventRecord { version, ..event })
+    job::enqueue(cx, revisions.object.container, &EventRecord { version, alias, ..event })
 }
 
 fn new_event(
@@ -82,6 +87,7 @@ fn new_event(
             size: 0,
             etag: None,
             cause: cause.cloned().unwrap_or_default(),
+            alias: None,
         }
     })
 }

@@ -7,11 +7,14 @@ use super::{
 use crate::{
     CommandResponse, LockContainer, LockObject,
     error::ApplyError,
-    kv::{containers::container::ContainerRecord, objects::version::VersionRecord},
+    kv::{
+        containers::container::ContainerRecord, objects::version::VersionRecord,
+        replication::source,
+    },
     machine::{ApplyContext, containers::container},
     reason::Reason,
 };
-use model::{ContainerId, Lock, LockMode, ObjectName, Retention, Rules, Version};
+use model::{ContainerId, ContainerLock, Lock, LockMode, ObjectName, Retention, Rules, Version};
 
 /// Rejects removing or changing a locked version. `bypass` overrides a governance retention.
 pub(crate) fn permit(
@@ -26,7 +29,8 @@ pub(crate) fn permit(
     permit_retention(cx, (name, version), record, bypass)
 }
 
-fn permit_retention(
+/// As [`permit`], but ignores a legal hold.
+pub(crate) fn permit_retention(
     cx: &ApplyContext,
     (name, version): (&ObjectName, Version),
     record: &VersionRecord,
@@ -77,6 +81,27 @@ fn check_requested(
     Ok(())
 }
 
+/// Checks a lock that a replica takes over from its source. The retention may have ended.
+pub(crate) fn check_copied(container: &ContainerRecord, lock: Lock) -> Result<(), Reason> {
+    if container.lock.is_none() && !lock.is_empty() {
+        return Err(Reason::ObjectLockOff { container: container.name.clone() });
+    }
+    if lock.retention.is_some_and(|retention| retention.until > MAX_RETAIN_UNTIL) {
+        return Err(Reason::InvalidRetentionEnd);
+    }
+    Ok(())
+}
+
+/// Whether a new retention has the mode of the old one, and lasts at least as long.
+pub(crate) fn extends(old: Option<Retention>, new: Option<Retention>) -> bool {
+    old.zip(new).is_some_and(|(old, new)| new.mode == old.mode && new.until >= old.until)
+}
+
+pub(crate) fn check_default(lock: ContainerLock) -> Result<(), Reason> {
+    let checked = lock.default.map_or(Ok(()), |default| default.period.check());
+    checked.map_err(|_| Reason::InvalidDefaultRetention)
+}
+
 /// Rejects object lock in a container that keeps no versions.
 pub(crate) fn check_versioning(container: &ContainerRecord) -> Result<(), Reason> {
     if container.lock.is_none() || container.versioning.keeps_versions() {
@@ -90,9 +115,7 @@ pub(crate) fn lock_container(
     command: &LockContainer,
 ) -> Result<CommandResponse, ApplyError> {
     let (LockContainer::Existing(_, lock) | LockContainer::New(_, lock)) = command;
-    if lock.default.is_some_and(|default| default.period.check().is_err()) {
-        return Err(Reason::InvalidDefaultRetention.into());
-    }
+    check_default(*lock)?;
     let (id, created) = match command {
         LockContainer::Existing(id, _) => (*id, false),
         LockContainer::New(new, _) => match container::create(cx, new)? {
@@ -102,7 +125,10 @@ pub(crate) fn lock_container(
             exists => return Ok(exists),
         },
     };
-    let mut container = container::writable(cx, &id)?;
+    let mut container = container::configurable(cx, &id)?;
+    if container.lock != Some(*lock) {
+        source::interrupt(&mut cx.txn, &id, cx.partition.log_time)?;
+    }
     (container.lock, container.modified) = (Some(*lock), cx.now());
     check_versioning(&container)?;
     container::save(cx, &id, &container)?;
@@ -119,9 +145,7 @@ pub(crate) fn lock_object(
         condition::check(cx, revisions, command.which, &command.conditions)?;
         let (version, mut record) = revisions.unexpired(cx, command.which)?;
         if let Some(requested) = command.retention {
-            let old_and_new = record.lock.retention.zip(requested);
-            if !old_and_new.is_some_and(|(old, new)| new.mode == old.mode && new.until >= old.until)
-            {
+            if !extends(record.lock.retention, requested) {
                 permit_retention(cx, (object.name, version), &record, command.bypass)?;
             }
             record.lock.retention = requested;

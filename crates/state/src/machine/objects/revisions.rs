@@ -1,5 +1,6 @@
 //! The revisions of an object: its versions and delete markers. Nothing else creates or removes version records, so the
-//! counters, the expiry index, the blob owners and the content ids always match them.
+//! counters, the expiry index, the blob owners, the content ids, the aliases and the replication queue always
+//! match them.
 //!
 //! From feature level 2 on, the newest revision records which version is current and which revision is the null
 //! revision ([`RevisionLinks`]). Below that feature level, the newest revision is current, and there is no null
@@ -7,6 +8,7 @@
 
 mod access;
 mod find;
+mod indexes;
 mod links;
 
 pub(crate) use find::stored;
@@ -16,17 +18,18 @@ use crate::{
     Fatal,
     error::ApplyError,
     kv::{
-        self, IndexEntry,
+        self,
         chunks::{chunk_map, owner},
         containers::container::ContainerRecord,
         objects::{
             content::{self, ContentIndexEntry},
-            expiry, metadata,
+            metadata,
             version::{
                 self, CurrentLink, RevisionLinks, StoredRevision, VersionBody, VersionRecord,
             },
         },
         properties,
+        replication::alias,
     },
     machine::{
         ApplyContext,
@@ -75,7 +78,10 @@ pub(crate) fn remove_markers(
     let all = kv::scan(&cx.txn, &version::all(container)).take(limit + 1);
     let markers: Vec<_> = all.collect::<Result<_, _>>()?;
     let complete = markers.len() <= limit;
-    for (key, _) in markers.into_iter().take(limit) {
+    for (key, value) in markers.into_iter().take(limit) {
+        if let Some(id) = kv::decode::<VersionRecord>(&key, &value)?.foreign.id {
+            cx.txn.delete(alias::key(container, &version::parse(&key)?.1, &id).into_bytes());
+        }
         cx.txn.delete(key);
     }
     Ok(complete)
@@ -116,6 +122,10 @@ pub(crate) struct ObjectRevisions<'a> {
     /// The release 0.1 pointer that was the newest revision, and was removed when the revisions were opened. Callers
     /// may have seen it as the latest version.
     pub(crate) pointer: Option<Version>,
+    /// The alias of the revision that was removed last, for its event.
+    pub(crate) removed_alias: Option<String>,
+    /// Whether this command has queued the name for replication.
+    is_queued: bool,
     newest: Option<StoredRevision>,
     /// False only if the newest revision is the only one, so that removing it needs no second scan.
     may_have_older: bool,
@@ -141,6 +151,8 @@ impl<'a> ObjectRevisions<'a> {
             bypass: false,
             modifies: false,
             pointer: None,
+            removed_alias: None,
+            is_queued: false,
             newest,
             may_have_older,
             last,
@@ -222,6 +234,7 @@ impl<'a> ObjectRevisions<'a> {
             }
         }
         self.schedule(cx, version, None, record.due())?;
+        self.index_alias(cx, version, None, record.foreign.id.as_deref())?;
         self.write(cx, version, record)
     }
 
@@ -240,11 +253,13 @@ impl<'a> ObjectRevisions<'a> {
             let (_, access) = metadata::read_all(&cx.txn, &key, &record)?;
             metadata::write(&mut cx.txn, key, &mut record, (description, access))?;
         }
-        let before = self.find(cx, version)?.map(|(_, record)| (record.clear_size(), record.due()));
-        let (size, due) = before.unwrap_or_default();
+        let before =
+            self.find(cx, version)?.map(|(_, old)| (old.clear_size(), old.due(), old.foreign.id));
+        let (size, due, alias) = before.unwrap_or_default();
         self.container.bytes =
             self.container.bytes.saturating_add(record.clear_size()).saturating_sub(size);
         self.schedule(cx, version, due, record.due())?;
+        self.index_alias(cx, version, alias.as_deref(), record.foreign.id.as_deref())?;
         self.write(cx, version, record)
     }
 
@@ -264,6 +279,7 @@ impl<'a> ObjectRevisions<'a> {
             NextCurrent::Newest => None,
         };
         let null_revision = self.null(cx)?.map(|(null, _)| null).filter(|null| *null != version);
+        self.removed_alias.clone_from(&revision.1.foreign.id);
         self.erase(cx, revision, grace)?;
         self.upgrade_format(cx, true)?;
         self.link(cx, RevisionLinks { null_revision, current })?;
@@ -282,6 +298,8 @@ impl<'a> ObjectRevisions<'a> {
         cx.txn.delete(version::key(container, name.as_str(), version).into_bytes());
         cx.txn.delete(properties::object_key(container, name, version).into_bytes());
         self.schedule(cx, version, record.due(), None)?;
+        self.index_alias(cx, version, record.foreign.id.as_deref(), None)?;
+        self.queue_change(cx)?;
         if self.newest_version() == Some(version) {
             self.newest = match self.may_have_older {
                 true => version::latest(&cx.txn, container, name)?,
@@ -345,26 +363,11 @@ impl<'a> ObjectRevisions<'a> {
         record: VersionRecord,
     ) -> Result<(), Fatal> {
         extents::write_version(cx, self.object.at(version), &record)?;
+        self.queue_change(cx)?;
         if self.newest_version().is_none_or(|newest| newest <= version) {
             self.newest = Some((version, record));
         }
         self.count(cx)
-    }
-
-    /// Moves the entry of a revision in the expiry index.
-    fn schedule(
-        &self,
-        cx: &mut ApplyContext,
-        version: Version,
-        before: Option<u64>,
-        after: Option<u64>,
-    ) -> Result<(), Fatal> {
-        let ObjectAddress { container, name } = self.object;
-        let key = |at| expiry::key(at, container, name.as_str(), version);
-        if let Some(before) = before {
-            cx.txn.delete(key(before).into_bytes());
-        }
-        after.map_or(Ok(()), |after| kv::put(&mut cx.txn, key(after), &IndexEntry))
     }
 
     /// The number and size of the current version, unless it is a delete marker.

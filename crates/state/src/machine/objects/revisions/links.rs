@@ -6,8 +6,9 @@ use crate::{
     compat::format1,
     error::ApplyError,
     kv::objects::version::{CurrentLink, RevisionLinks, StoredRevision},
+    reason::Reason,
 };
-use model::{Description, Version};
+use model::{CurrentVersion, Description, Version};
 
 impl ObjectRevisions<'_> {
     /// Makes a version current, permanently or until a time in seconds since 1970; with `None`, no version is current.
@@ -37,8 +38,47 @@ impl ObjectRevisions<'_> {
         self.link(cx, RevisionLinks { current, ..self.links() })
     }
 
-    /// Inserts a revision of a snapshot. No version is current until one arrives with `current`, so the order of
-    /// imports does not matter.
+    /// Sets the current version of a replica's object. No id changes.
+    pub(crate) fn set_current(
+        &mut self,
+        cx: &mut ApplyContext,
+        current: CurrentVersion,
+    ) -> Result<(), ApplyError> {
+        let current = match current {
+            CurrentVersion::Unchanged => return Ok(()),
+            CurrentVersion::Newest => None,
+            CurrentVersion::None => {
+                Some(CurrentLink { version: None, until: None, since: cx.now() })
+            }
+            CurrentVersion::Version { version, since, until } => {
+                let missing =
+                    || Reason::NoSuchVersion { object: self.object.name.clone(), version };
+                let created = self.find(cx, version)?.ok_or_else(missing)?.1.created;
+                Some(CurrentLink { version: Some(version), until, since: since.unwrap_or(created) })
+            }
+        };
+        Ok(self.link(cx, RevisionLinks { current, ..self.links() })?)
+    }
+
+    /// Makes a revision of a replica the null revision, or gives it its number as id.
+    pub(crate) fn set_null(
+        &mut self,
+        cx: &mut ApplyContext,
+        version: Version,
+        is_null: bool,
+    ) -> Result<(), Fatal> {
+        let changed =
+            self.find(cx, version)?.filter(|(_, record)| record.is_null(version) != is_null);
+        let Some((_, mut record)) = changed else { return Ok(()) };
+        self.number_null(cx)?;
+        let null_revision = is_null.then_some(version);
+        record.links = Some(RevisionLinks { null_revision, current: record.current() });
+        self.change(cx, (version, record), None)?;
+        self.link(cx, RevisionLinks { null_revision, ..self.links() })
+    }
+
+    /// Inserts a revision of a snapshot or a replica. No version is current until one arrives with `current`, so the
+    /// order of imports does not matter.
     pub(crate) fn import(
         &mut self,
         cx: &mut ApplyContext,

@@ -1,0 +1,56 @@
+//! The indexes that follow an object's revisions: expiry times, aliases and the replication queue.
+
+use super::{ApplyContext, ObjectAddress, ObjectRevisions};
+use crate::{
+    Fatal,
+    kv::{
+        self, IndexEntry,
+        objects::expiry,
+        replication::{alias, queue},
+    },
+};
+use model::Version;
+
+impl ObjectRevisions<'_> {
+    /// Moves the entry of a revision in the expiry index.
+    pub(super) fn schedule(
+        &self,
+        cx: &mut ApplyContext,
+        version: Version,
+        before: Option<u64>,
+        after: Option<u64>,
+    ) -> Result<(), Fatal> {
+        let ObjectAddress { container, name } = self.object;
+        let key = |at| expiry::key(at, container, name.as_str(), version);
+        if let Some(before) = before {
+            cx.txn.delete(key(before).into_bytes());
+        }
+        after.map_or(Ok(()), |after| kv::put(&mut cx.txn, key(after), &IndexEntry))
+    }
+
+    /// Moves the entry of a revision in the index of aliases.
+    pub(super) fn index_alias(
+        &mut self,
+        cx: &mut ApplyContext,
+        version: Version,
+        before: Option<&str>,
+        after: Option<&str>,
+    ) -> Result<(), Fatal> {
+        let ObjectAddress { container, name } = self.object;
+        if let Some(before) = before {
+            cx.txn.delete(alias::key(container, name, before).into_bytes());
+        }
+        let Some(after) = after else { return Ok(()) };
+        self.container.role.aliases = true;
+        kv::put(&mut cx.txn, alias::key(container, name, after), &version)
+    }
+
+    /// Queues the object's name, if its container has a replication rule.
+    pub(super) fn queue_change(&mut self, cx: &mut ApplyContext) -> Result<(), Fatal> {
+        if self.container.role.rule.is_none() || std::mem::replace(&mut self.is_queued, true) {
+            return Ok(());
+        }
+        let now = cx.now();
+        queue::push(&mut cx.txn, (self.object.container, self.object.name), now, cx.index)
+    }
+}
