@@ -1,7 +1,9 @@
 //! Responses to commands.
 
 use crate::PurgeCursor;
-use model::{BlobId, Claim, ContentId, Job, Removal, UploadId, Version, VersionId, VolumeId};
+use model::{
+    BlobId, Claim, ContentId, Job, JobId, Peer, Removal, UploadId, Version, VersionId, VolumeId,
+};
 use serde::{Deserialize, Serialize};
 
 /// The response to a command, or the reason for its rejection. Stored under the request id.
@@ -160,6 +162,18 @@ pub enum CommandResponse {
         revision: u64,
         /// Log time of the creation.
         created: u64,
+    },
+    /// Response to the commands of replication that work in bounded steps.
+    Progress {
+        /// False if work is left: the command must be repeated under another request id.
+        complete: bool,
+    },
+    /// Response to opening a session at a replica.
+    Session {
+        /// The session.
+        session: JobId,
+        /// The replica's identity.
+        identity: Peer,
     },
 }
 

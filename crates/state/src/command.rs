@@ -15,6 +15,7 @@ mod pack;
 mod queue;
 mod quota;
 mod reencode;
+mod replication;
 mod revision;
 mod snapshot;
 mod upload;
@@ -48,6 +49,7 @@ pub use queue::{
 };
 pub use quota::WithinQuota;
 pub use reencode::{FinishTransition, QueueTransition, ReplaceExtent, SetGoal, VersionKey};
+pub use replication::{RecordReplication, SetReplica, SetReplication, SyncObject, SyncedVersion};
 pub use revision::{
     DescribeObject, ImportObject, MakeCurrent, RemoveObject, Reserved, StoreExtras, StoreObject,
     VersionPayload,
@@ -400,6 +402,14 @@ pub enum Command {
     PutKmsKey(Box<KmsKey>, Option<Reserved>),
     /// Sets the APIs that bucket policies bind. Returns `Done`.
     SetPoliciesBind(PoliciesBind),
+    /// Changes the replication of a container. Returns `Progress`.
+    SetReplication(SetReplication),
+    /// Records a step of a replication job. Returns `Done`.
+    RecordReplication(RecordReplication),
+    /// Changes the state of a replica. Returns `Session` if it opens one, and otherwise `Progress`.
+    SetReplica(SetReplica),
+    /// Changes an object of a replica. Returns `Progress`.
+    SyncObject(Box<SyncObject>),
 }
 
 /// Changes of properties, applied in this order: `clear`, `remove`, `set`.

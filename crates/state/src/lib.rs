@@ -50,10 +50,11 @@ pub use command::{
     MAX_LOST, MAX_METACHUNKS, MAX_MOVES, MAX_PACK_CONTENTS, MAX_PACK_METACHUNKS, MAX_REMOVED,
     METACHUNKS_PER_PAGE, MakeCurrent, OpenVolume, PackCursor, PackMove, PartCursor, PartId,
     PostponedDeletion, PropertyChanges, PublishSnapshot, Purge, PurgeCursor, PutAccessKey,
-    PutDocument, PutIdentity, PutMasterKey, PutUser, QueueTransition, RecordJob, RecordScan,
-    RegisterVolume, RemoveObject, RemoveParts, RepairKey, ReplaceExtent, Reserved, ScanCursor,
-    ScanStep, SelectedParts, SetFrozen, SetGoal, SetMembers, SetWorker, SmallVersion, StagePage,
-    StoreExtras, StoreObject, StorePack, StorePart, SwapChunk, Truncate, Unpack, UpdateContainer,
+    PutDocument, PutIdentity, PutMasterKey, PutUser, QueueTransition, RecordJob, RecordReplication,
+    RecordScan, RegisterVolume, RemoveObject, RemoveParts, RepairKey, ReplaceExtent, Reserved,
+    ScanCursor, ScanStep, SelectedParts, SetFrozen, SetGoal, SetMembers, SetReplica,
+    SetReplication, SetWorker, SmallVersion, StagePage, StoreExtras, StoreObject, StorePack,
+    StorePart, SwapChunk, SyncObject, SyncedVersion, Truncate, Unpack, UpdateContainer,
     UpdateObject, VersionKey, VersionPayload, VolumeMark, WithinQuota,
 };
 pub use compat::format1::{VERSIONS_ENABLED, pointed_version};

@@ -10,6 +10,7 @@ pub(crate) mod multipart;
 pub(crate) mod objects;
 pub(crate) mod packs;
 mod reencode;
+mod replication;
 pub(crate) mod request;
 pub(crate) mod validate;
 
@@ -276,6 +277,10 @@ fn execute(cx: &mut ApplyContext, command: &Command) -> Result<CommandResponse, 
         Command::DeleteIdentity { name, revision } => identity::delete(cx, name, *revision),
         Command::PutKmsKey(key, _) => kms_key::put(cx, key),
         Command::SetPoliciesBind(bind) => identity::set_policies_bind(cx, *bind),
+        Command::SetReplication(command) => replication::rule::set(cx, command),
+        Command::RecordReplication(command) => replication::job::record(cx, command),
+        Command::SetReplica(command) => replication::replica::set(cx, command),
+        Command::SyncObject(command) => replication::sync::sync(cx, command),
     }
 }
 

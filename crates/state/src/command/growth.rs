@@ -1,13 +1,17 @@
 //! The commands that a node rejects while its disk is nearly full.
 
 use super::{Command, PutDocument};
+use model::ReplicationAction;
 
 impl Command {
     /// Whether the command adds to the data that users store. The other commands stay available on a nearly full
     /// disk, so that operators can re-register, add and drain volumes, replace leaked keys and release legal holds.
     pub fn grows(&self) -> bool {
-        if let Self::PutIdentity(put) = self {
-            return put.creates();
+        match self {
+            Self::PutIdentity(put) => return put.creates(),
+            Self::SetReplication(set) => return matches!(set.action, ReplicationAction::Start(_)),
+            Self::SyncObject(_) => return self.growth().is_some(),
+            _ => {}
         }
         !matches!(
             self,
@@ -38,6 +42,8 @@ impl Command {
                 | Self::PutDocument(PutDocument { bytes: None, .. })
                 | Self::EventsDone { .. }
                 | Self::RecordJob(_)
+                | Self::RecordReplication(_)
+                | Self::SetReplica(_)
                 | Self::RaiseFeatureLevel { .. }
                 | Self::RegisterVolume(_)
                 | Self::OpenVolume(_)

@@ -171,6 +171,40 @@ impl Command {
             Self::DeleteIdentity { .. }
             | Self::SetPoliciesBind(PoliciesBind::S3 | PoliciesBind::All) => level::IAM,
             Self::PutKmsKey(_, later) => level::AUTHENTICATED_ENCRYPTION.max(reserved(*later)),
+            Self::SetReplication(command) => {
+                use model::ReplicationAction::*;
+                let (Start(_) | Stop | Verify | Resume { .. }) = command.action;
+                level::REPLICATION
+            }
+            Self::RecordReplication(command) => {
+                use model::ReplicationStep::*;
+                let (Take { .. }
+                | Renew { .. }
+                | Connected { .. }
+                | Settle(_)
+                | Compare
+                | Compared(_)
+                | Pause(_)
+                | Release { .. }) = command.step;
+                level::REPLICATION
+            }
+            Self::SetReplica(command) => {
+                use model::ReplicaAction::*;
+                level::REPLICATION.max(match command.action {
+                    Open { versioning: mode, lock, .. } => {
+                        versioning(mode).max(lock.map_or(0, container_lock))
+                    }
+                    Accept { .. } | Progress { .. } | AbortUpload { .. } | Promote => 0,
+                })
+            }
+            Self::SyncObject(command) => {
+                let attributes = command.write.as_ref().map(|write| &write.attributes);
+                level::REPLICATION
+                    .max(command.body().map_or(0, body))
+                    .max(attributes.map_or(0, |new| description(&new.description)))
+                    .max(attributes.map_or(0, |new| protection(&new.protection)))
+                    .max(reserved(command.reserved))
+            }
             Self::RecordJob(command) => {
                 let (JobKind::Lifecycle | JobKind::Notifications) = command.kind;
                 let (JobStep::Hold { .. } | JobStep::End { .. }) = command.step;

@@ -32,6 +32,9 @@ impl Command {
             Self::CompleteUpload(_) | Self::MakeCurrent(_) => (0, 1),
             Self::ImportVersion(command) => (imported(&command.body), 1),
             Self::ImportObject(command) => (imported(&command.body), 1),
+            Self::SyncObject(command) => {
+                (imported(command.body().filter(|body| **body != ImportBody::Marker)?), 1)
+            }
             Self::WithinQuota(within) => return within.command.growth(),
             _ => return None,
         };

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 pub struct CreateUpload {
     /// The container.
     pub container: ContainerId,
-    /// The job that makes a snapshot, if the container is its hidden target.
+    /// The job that makes a snapshot, if the container is its hidden target; or a replica's session.
     pub job: Option<JobId>,
     /// The object's name.
     pub object: ObjectName,
@@ -37,7 +37,7 @@ pub struct CreateUpload {
 pub struct StorePart {
     /// The container.
     pub container: ContainerId,
-    /// The job that makes a snapshot, if the container is its hidden target.
+    /// The job that makes a snapshot, if the container is its hidden target; or a replica's session.
     pub job: Option<JobId>,
     /// The object's name.
     pub object: ObjectName,
@@ -153,6 +153,10 @@ impl Command {
                 ImportBody::Marker | ImportBody::Content { .. } | ImportBody::Bytes { .. } => {
                     return 0;
                 }
+            },
+            Self::SyncObject(command) => match command.body() {
+                Some(ImportBody::Parts { parts, .. }) => parts,
+                _ => return 0,
             },
             Self::WithinQuota(within) => return within.command.assembled_parts(),
             _ => return 0,

@@ -1,0 +1,26 @@
+//! Commands of replication: `rule` and `job` at a source, `replica` and `sync` at a replica.
+
+pub(crate) mod job;
+pub(crate) mod replica;
+pub(crate) mod rule;
+pub(crate) mod sync;
+
+use super::ApplyContext;
+use crate::{
+    compat::format1,
+    error::ApplyError,
+    kv::containers::container::{self, ContainerRecord},
+};
+use model::ContainerId;
+
+/// The container, even if it is frozen, in the format that can store its role.
+fn addressed(
+    cx: &ApplyContext,
+    id: &ContainerId,
+    incarnation: u64,
+) -> Result<ContainerRecord, ApplyError> {
+    let mut container = container::existing(&cx.txn, id)?;
+    container.check_incarnation(incarnation)?;
+    format1::upgrade_container(&cx.txn, id, &mut container)?;
+    Ok(container)
+}
