@@ -23,8 +23,8 @@ mod reconcile;
 mod recount;
 mod recovery;
 mod reencode;
-mod referenced;
 mod repair;
+mod replication;
 mod revisions;
 mod scan;
 mod status;
@@ -62,7 +62,6 @@ pub use object::{
 pub use reconcile::{
     ChunkVerdict, ListedChunks, ReconcileResult, StrayChunk, judge, judge_queued, reconcile_chunks,
 };
-pub use referenced::referenced_chunks;
 pub use repair::{
     RepairMetachunk, entry_for, least_tolerance, lost_volumes, metachunk_of_repair, queued_chunks,
     queued_positions, queued_repair, rebuilds, repaired_version,
@@ -70,6 +69,7 @@ pub use repair::{
 
 pub use chunk_maps::{
     ChunkMapCursor, ChunkMapPage, chunk_maps, chunk_maps_of_records, has_chunk_maps,
+    referenced_chunks,
 };
 pub use inline::{
     SmallObjectInfo, SmallSource, UnpackedObject, inline_object, inline_objects, oldest_unpacked,
@@ -87,6 +87,10 @@ pub(crate) use reencode::OwnedExtent;
 pub use reencode::{
     Adoptable, ExtentSource, Transition, VersionContent, adoptable, blob_extent, extent_source,
     transition, transitions, version_content,
+};
+pub use replication::{
+    alias, audit_replication, changes, container_role, event_alias, replica, replica_session,
+    replicas, replication, replication_state, replications, resolve_alias, version_details,
 };
 pub use revisions::replaced_bytes;
 pub use scan::{ScanPage, scan_packs, scan_parts, scan_volume, volume_scan, volume_scans};

@@ -15,7 +15,7 @@ use crate::{
     },
 };
 use kvstore::{Pair, Read};
-use model::{DataKind, Extent, ExtentUse, PolicyName, UploadId};
+use model::{ChunkName, DataKind, Extent, ExtentUse, PolicyName, UploadId, VolumeId};
 use std::ops::Bound;
 
 /// The kinds of records that have chunk maps, in the order of their keys.
@@ -172,4 +172,11 @@ impl<'a> PageBuilder<'a> {
         self.page.uses.push(usage);
         Ok(())
     }
+}
+
+/// Every chunk that a version, a part or a pack references, with its volume. Reads the whole partition, so it is only
+/// for verification.
+pub fn referenced_chunks(view: &dyn Read) -> Result<Vec<(VolumeId, ChunkName)>, Failure> {
+    let all = chunk_maps(view, &ChunkMapCursor::default(), usize::MAX)?;
+    Ok(all.extents.iter().flat_map(Extent::chunks).collect())
 }

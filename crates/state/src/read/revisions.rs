@@ -89,14 +89,27 @@ impl<'a> RevisionReader<'a> {
         version: Version,
         record: &VersionRecord,
     ) -> Result<bool, Fatal> {
-        if record.links.is_some() || version != top.newest {
-            return Ok(record.is_null(version));
-        }
         // The next write replaces it in any case, so listings need not read its properties.
-        if !self.container.versioning.has_ids()
+        if record.links.is_none()
+            && version == top.newest
+            && !self.container.versioning.has_ids()
             && self.container.format1_ids == Some(Format1Ids::Null)
         {
             return Ok(!record.is_marker());
+        }
+        self.is_stored_null(name, top, version, record)
+    }
+
+    /// Whether a revision is the null revision, whatever the container's versioning.
+    pub(super) fn is_stored_null(
+        &self,
+        name: &ObjectName,
+        top: NewestRevision,
+        version: Version,
+        record: &VersionRecord,
+    ) -> Result<bool, Fatal> {
+        if record.links.is_some() || version != top.newest {
+            return Ok(record.is_null(version));
         }
         format1::is_null(self.view, (self.id, &self.container), name, (version, record))
     }
