@@ -32,6 +32,7 @@ mod random;
 mod recovery;
 mod reencoding;
 mod rejections;
+mod replication;
 mod requests;
 mod revisions;
 mod samples;

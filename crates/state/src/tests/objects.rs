@@ -5,7 +5,7 @@ use crate::{
     AbortUpload, Command, CommandResponse, Commit, CompleteUpload, CreateUpload, DescribeObject,
     Drain, Expire, FinishTransition, Flush, LockContainer, LockObject, MakeCurrent,
     PropertyChanges, Purge, QueueTransition, RemoveObject, RemoveParts, ReplaceExtent, SetGoal,
-    StoreObject, StorePack, StorePart, Truncate, Unpack, UpdateContainer, UpdateObject,
+    StoreObject, StorePack, StorePart, SyncObject, Truncate, Unpack, UpdateContainer, UpdateObject,
     VERSIONS_ENABLED, read,
 };
 use model::{
@@ -31,7 +31,7 @@ macro_rules! commands {
 
 commands!(Commit DescribeObject Drain Flush LockObject MakeCurrent Purge RemoveObject StoreObject
     Truncate UpdateContainer UpdateObject AbortUpload CompleteUpload CreateUpload RemoveParts StorePart
-    StorePack Unpack QueueTransition FinishTransition ReplaceExtent SetGoal);
+    StorePack Unpack QueueTransition FinishTransition ReplaceExtent SetGoal SyncObject);
 
 pub(super) fn container() -> ContainerId {
     container_id("a", "c")
