@@ -82,7 +82,7 @@ fn every_command_reads_back() {
     numbers.sort_unstable();
     numbers.dedup();
     // Every command needs a sample. When you add a command, add its sample and increase this count.
-    assert_eq!(numbers, (0..93).collect::<Vec<u8>>());
+    assert_eq!(numbers, (0..97).collect::<Vec<u8>>());
 }
 
 #[test]
@@ -280,6 +280,10 @@ fn decode_as_every_record(key: &[u8], value: &[u8]) {
     let _ = kv::decode::<kv::admin::iam::IdentityRecord>(key, value);
     let _ = kv::decode::<kv::admin::iam::NumberedAccount>(key, value);
     let _ = kv::decode::<kv::admin::iam::KmsKeyRecord>(key, value);
+    let _ = kv::decode::<kv::replication::source::SourceRecord>(key, value);
+    let _ = kv::decode::<kv::replication::queue::Queue>(key, value);
+    let _ = kv::decode::<kv::replication::queue::ChangePointer>(key, value);
+    let _ = kv::decode::<kv::replication::replica::ReplicaRecord>(key, value);
     let _ = user::name(value);
     let _ = kv::decode::<IndexEntry>(key, value);
 }

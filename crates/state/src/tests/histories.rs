@@ -6,6 +6,7 @@ mod changes;
 mod choose;
 mod commands;
 mod compare;
+mod mirror;
 mod object;
 mod sweeps;
 
@@ -46,7 +47,8 @@ struct Run {
 }
 
 impl Run {
-    fn from_seeds(legacy_seeds: &[u64], level: u32, seeds: &[u64]) -> Self {
+    /// The writes of release 0.1, and an upgrade.
+    fn upgraded(legacy_seeds: &[u64], level: u32) -> Self {
         let (partition, _) = TestPartition::with_container(Versioning::Suspended);
         let mut run = Self { partition, naive: Naive::new(), history: Vec::new() };
         for seed in legacy_seeds {
@@ -54,6 +56,11 @@ impl Run {
             run.apply(run.legacy_command(&mut Dice(*seed)));
         }
         run.apply(Command::RaiseFeatureLevel { level });
+        run
+    }
+
+    fn from_seeds(legacy_seeds: &[u64], level: u32, seeds: &[u64]) -> Self {
+        let mut run = Self::upgraded(legacy_seeds, level);
         for seed in seeds {
             let dice = &mut Dice(*seed);
             run.compare(&container(), dice);

@@ -6,6 +6,7 @@ mod levels;
 mod members;
 mod quotas;
 mod reencoding;
+mod replication;
 mod small;
 mod uploads;
 mod workers;

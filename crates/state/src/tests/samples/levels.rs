@@ -57,8 +57,13 @@ pub(in crate::tests) fn commands_of_level(level: u32) -> Vec<Command> {
         9 => super::small::commands(),
         10 => super::workers::commands(),
         11 => super::members::commands(),
-        12 => [super::reencoding::commands(), super::quotas::commands(), super::iam::commands()]
-            .concat(),
+        12 => [
+            super::replication::commands(),
+            super::reencoding::commands(),
+            super::quotas::commands(),
+            super::iam::commands(),
+        ]
+        .concat(),
         _ => panic!("level {level} needs samples"),
     }
 }
