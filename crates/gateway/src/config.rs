@@ -1,8 +1,10 @@
 //! Settings of a gateway.
 
 mod oidc;
+mod remote;
 
 pub use oidc::{OidcConfig, SingleSignOnConfig};
+pub use remote::{RemoteConfig, ReplicationTuning};
 
 use crate::http::{outbound::OutboundNetwork, tls::TlsCertificate};
 use audit::AuditLog;
@@ -83,12 +85,33 @@ pub struct S3Config {
     pub private_buckets: bool,
     /// The webhooks that bucket notifications can use.
     pub webhooks: Vec<WebhookConfig>,
-    /// The network for connecting to webhooks.
+    /// The object stores that replication rules can use.
+    pub remotes: Vec<RemoteConfig>,
+    /// The intervals of replication jobs.
+    pub replication: ReplicationTuning,
+    /// The network for connecting to webhooks and remotes.
     pub outbound: OutboundNetwork,
     /// The length of a day in lifecycle rules. Shorten it to test rules.
     pub lifecycle_day: Duration,
     /// The minimum size of every part but the last: 5 MiB, except in a simulation.
     pub min_part_bytes: u64,
+}
+
+impl S3Config {
+    /// The remote of this name, if `account` may use it. The error does not reveal the remotes of other accounts.
+    pub(crate) fn remote(
+        &self,
+        name: &str,
+        account: &AccountName,
+    ) -> Result<&RemoteConfig, String> {
+        let remote = self.remotes.iter().find(|remote| remote.name == name);
+        remote.filter(|remote| remote.accounts.contains(account)).ok_or_else(|| {
+            format!(
+                "there is no remote {name} for account {account}: define it with [[s3.remote]] in \
+                 the settings of all gateways, and list the account in its `accounts`"
+            )
+        })
+    }
 }
 
 /// A receiver of notifications.
@@ -121,6 +144,8 @@ impl Default for S3Config {
             website_domains: Vec::new(),
             private_buckets: false,
             webhooks: Vec::new(),
+            remotes: Vec::new(),
+            replication: ReplicationTuning::default(),
             outbound: OutboundNetwork::default(),
             lifecycle_day: Duration::from_secs(24 * 3600),
             min_part_bytes: s3::object::completion::MIN_PART_BYTES,

@@ -105,7 +105,7 @@ fn key_file_error(error: SecretError) -> String {
 }
 
 /// Reads a provider's key. Discards the TOML parser's error, which would quote the secret.
-fn read_key(file: &Path) -> Result<ProviderKey, String> {
+pub fn read_key(file: &Path) -> Result<ProviderKey, String> {
     let text = transport::read_private(file).map_err(key_file_error)?;
     let malformed =
         |_| format!("{} must have the lines key_id = \"…\" and key = \"…\"", file.display());

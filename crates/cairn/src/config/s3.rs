@@ -2,7 +2,9 @@
 
 use super::{
     TimeSpan, base_url,
+    remote::{self, RemoteSection},
     section::{ArgExt, section},
+    validate::{check_name, is_label},
 };
 use crate::failure::usage;
 use anyhow::Context;
@@ -18,9 +20,10 @@ pub const DEFAULT_S3_PORT: u16 = 9000;
 const MIN_LIFECYCLE_DAY: Duration = Duration::from_millis(100);
 
 section! {
-    /// `[s3]`. Webhooks have secrets, so they have no flags.
+    /// `[s3]`. Webhooks and remotes have secrets, so they have no flags.
     pub struct S3Section {
         webhook: Vec<WebhookSection>,
+        remote: Vec<RemoteSection>,
     }
 
     /// The flags of `[s3]`.
@@ -97,6 +100,7 @@ impl S3Section {
             website_domains: check_domains(self.website_domains.clone())?,
             private_buckets: self.private_buckets.unwrap_or(default.private_buckets),
             webhooks: self.webhooks()?,
+            remotes: remote::resolve(&self.remote)?,
             lifecycle_day,
             ..default
         })
@@ -152,20 +156,6 @@ impl fmt::Debug for WebhookSection {
 fn host_below_localhost(url: &str) -> Option<String> {
     let host = url.parse::<http::Uri>().ok()?.host()?.to_ascii_lowercase();
     host.ends_with(".localhost").then_some(host)
-}
-
-fn is_label(text: &str) -> bool {
-    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
-    (1..=63).contains(&text.len()) && text.bytes().all(is_allowed)
-}
-
-fn check_name(kind: &str, name: &str) -> anyhow::Result<()> {
-    match is_label(name) {
-        true => Ok(()),
-        false => {
-            Err(usage!("{name:?} is not a valid {kind} name: use 1 to 63 letters, digits, - and _"))
-        }
-    }
 }
 
 fn check_domains(domains: Vec<String>) -> anyhow::Result<Vec<String>> {

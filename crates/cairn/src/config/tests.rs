@@ -290,6 +290,29 @@ fn settings_of_s3_are_checked() {
 }
 
 #[test]
+fn remotes_are_checked() {
+    let remote = "[[s3.remote]]\nname = 'b'\nurl = 'https://b.example:9000'\nkey_file = 'missing'\n\
+                  accounts = ['acme']\nmode = 'mirror'\n";
+    let remotes = server("cairn server", remote).unwrap().gateway.s3.remotes;
+    assert!((remotes[0].key)().is_err_and(|error| error.contains("missing")));
+    let local = remote.replace("https://b.example", "http://127.0.0.1");
+    server("cairn server", &local.replace("mirror", "copy")).unwrap();
+    for (bad, expected) in [
+        (remote.repeat(2), "twice"),
+        (remote.replace("https:", "http:"), "only for localhost"),
+        (remote.replace("//", "//me:t0ken@"), "url must"),
+        (remote.replace("9000", "9000/photos"), "url must"),
+        (remote.replace("'b'", "'b/c'"), "remote name"),
+        (remote.replace("'acme'", ""), "accounts must"),
+        (remote.replace("mode = 'mirror'", ""), "mode"),
+        (local + "ca_file = 'ca.pem'", "ca_file"),
+    ] {
+        let error = format!("{:#}", server("cairn server", &bad).unwrap_err());
+        assert!(error.contains(expected) && !error.contains("t0ken"), "{error}");
+    }
+}
+
+#[test]
 fn the_settings_of_release_0_2_are_still_understood() {
     let released = file(include_str!("../../../../tests/released/ba7f173.toml")).unwrap();
     released.policies().unwrap();

@@ -1,4 +1,4 @@
-//! Validation of URLs and paths in settings.
+//! Validation of names, URLs and paths in settings.
 
 use crate::failure::usage;
 use std::path::Path;
@@ -26,4 +26,20 @@ pub fn check_tilde(path: &Path) -> anyhow::Result<()> {
         return Err(usage!("the ~ in {} is not expanded: write the full path", path.display()));
     }
     Ok(())
+}
+
+/// Whether `text` can be one label of a domain name.
+pub fn is_label(text: &str) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+    (1..=63).contains(&text.len()) && text.bytes().all(is_allowed)
+}
+
+/// Checks the name of a region, webhook or remote.
+pub fn check_name(kind: &str, name: &str) -> anyhow::Result<()> {
+    match is_label(name) {
+        true => Ok(()),
+        false => {
+            Err(usage!("{name:?} is not a valid {kind} name: use 1 to 63 letters, digits, - and _"))
+        }
+    }
 }

@@ -18,7 +18,7 @@ use transport::Keys;
 pub struct GatewayTasks {
     settings: Config,
     listeners: Vec<(ListenerKind, TcpListener)>,
-    /// A gateway with S3 disabled leaves lifecycle passes and notifications to the other gateways.
+    /// A gateway with S3 disabled leaves lifecycle passes, notifications and replication to the other gateways.
     runs_jobs: bool,
     console_url: Option<String>,
     pub endpoints: GatewayUrls,

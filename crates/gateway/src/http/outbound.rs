@@ -26,7 +26,7 @@ const MAX_FETCHED_BYTES: usize = 1 << 20;
 const MAX_RESPONSE_BYTES: usize = 64 * 1024;
 const BODY_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The network for connecting to webhooks, OIDC providers and Vaults: TCP, or a simulated one.
+/// The network for connecting to webhooks, remotes, OIDC providers and Vaults: TCP, or a simulated one.
 #[derive(Clone)]
 pub struct OutboundNetwork {
     connector: Arc<dyn Connect>,
@@ -39,6 +39,10 @@ impl OutboundNetwork {
     /// Uses `connector` for its connections.
     pub fn new(connector: Arc<dyn Connect>) -> Self {
         Self { connector, ca_file: None, tls: Arc::default() }
+    }
+
+    pub(crate) fn connector(&self) -> Arc<dyn Connect> {
+        self.connector.clone()
     }
 
     /// The same network, trusting only the certificates in `ca_file` if there is one.

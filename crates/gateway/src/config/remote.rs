@@ -1,0 +1,85 @@
+//! The settings of replication.
+
+use model::{AccountName, ReplicationMode};
+use provider::{KeyReader, api::EndpointConfig};
+use std::{fmt, path::PathBuf, time::Duration};
+
+/// Another object store, to which buckets can be replicated.
+#[derive(Clone)]
+pub struct RemoteConfig {
+    /// The name by which replication rules refer to the remote.
+    pub name: String,
+    /// The URL of the remote's S3 API.
+    pub url: String,
+    /// The region for which requests are signed.
+    pub region: String,
+    /// Reads the access key. It is called for each turn of a job, so a new key needs no restart.
+    pub key: KeyReader,
+    /// The accounts whose buckets may use this remote.
+    pub accounts: Vec<AccountName>,
+    /// Whether the remote's buckets are exact replicas, or are written through plain S3.
+    pub mode: ReplicationMode,
+    /// The certificates to trust in place of the system's.
+    pub ca_file: Option<PathBuf>,
+}
+
+impl RemoteConfig {
+    /// Rejects settings that could never work, and plain HTTP beyond the loopback interface.
+    pub fn check(&self) -> Result<(), String> {
+        let endpoint = EndpointConfig { allow_http: false, ..self.endpoint() };
+        let has_no_path = self.url.parse().is_ok_and(|url: http::Uri| url.path() == "/");
+        let problem = if endpoint.check().is_err() || !has_no_path {
+            "url must look like https://b.example:9000; http:// is allowed only for localhost"
+        } else if self.accounts.is_empty() {
+            "accounts must list the accounts whose buckets may use this remote"
+        } else if self.ca_file.is_some() && self.url.starts_with("http:") {
+            "ca_file needs a url with https"
+        } else {
+            return Ok(());
+        };
+        Err(problem.to_owned())
+    }
+
+    pub(crate) fn endpoint(&self) -> EndpointConfig {
+        EndpointConfig { url: self.url.clone(), ca_file: self.ca_file.clone(), allow_http: true }
+    }
+}
+
+impl fmt::Debug for RemoteConfig {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("RemoteConfig").field("name", &self.name).finish_non_exhaustive()
+    }
+}
+
+/// The intervals and page size of replication jobs. Only a simulation changes them.
+#[derive(Debug, Clone, Copy)]
+pub struct ReplicationTuning {
+    /// The interval at which a gateway looks for due jobs, and the first pause after an error.
+    pub poll: Duration,
+    /// The job of a crashed gateway waits this long. A request may stall for four times as long.
+    pub lease: Duration,
+    /// After this time a job yields to other due jobs.
+    pub turn: Duration,
+    /// The interval at which an idle job contacts its target, to notice a restore.
+    pub idle: Duration,
+    /// The longest pause after an error.
+    pub max_retry: Duration,
+    /// The interval between comparisons.
+    pub compare_every: Duration,
+    /// Maximum number of versions or names in one read.
+    pub page: u32,
+}
+
+impl Default for ReplicationTuning {
+    fn default() -> Self {
+        Self {
+            poll: Duration::from_secs(1),
+            lease: Duration::from_secs(15),
+            turn: Duration::from_secs(30),
+            idle: Duration::from_secs(5 * 60),
+            max_retry: Duration::from_secs(30),
+            compare_every: Duration::from_secs(24 * 3600),
+            page: 1000,
+        }
+    }
+}
