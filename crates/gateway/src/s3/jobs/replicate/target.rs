@@ -1,0 +1,218 @@
+//! The interface between the replication job and its two modes.
+
+use crate::{
+    config::ReplicationTuning,
+    objects::{cluster_access::ClusterAccess, gateway::Gateway},
+};
+use client::{Client, Replication};
+use futures::{FutureExt, future::BoxFuture, stream::BoxStream};
+use model::{
+    AccountName, Change, ChangesQuery, ContainerName, DetailsPage, DetailsQuery, FailureReason,
+    JobId, ObjectName, PauseReason, ReplicationFailure, ReplicationStatus, ReplicationStep,
+    VersionPosition,
+};
+use std::time::Duration;
+use tokio::sync::Semaphore;
+use transport::{AccountTag, Budget, Tenant};
+
+/// Maximum number of objects that one job transfers concurrently, and of large ones among them.
+const MAX_TRANSFERS: usize = 32;
+const MAX_STREAMS: usize = 16;
+
+/// The container that a job replicates, during one turn.
+pub struct Source {
+    /// The gateway that runs the job.
+    pub gateway: Gateway,
+    /// The client for the cluster.
+    pub client: Client,
+    /// The account.
+    pub account: AccountName,
+    /// The container.
+    pub container: ContainerName,
+    /// The status at the start of the turn. A change of the rule ends the turn.
+    pub status: ReplicationStatus,
+    /// Identifies the turn's lease.
+    pub holder: JobId,
+    replication: Replication,
+    transfers: Semaphore,
+    streams: Semaphore,
+    gateway_streams: Budget,
+}
+
+impl Source {
+    /// Describes a leased job. All jobs of a gateway share `gateway_streams`.
+    pub fn new(
+        gateway: Gateway,
+        status: ReplicationStatus,
+        holder: JobId,
+        gateway_streams: Budget,
+    ) -> Self {
+        let (account, container) = (status.account.clone(), status.container.clone());
+        let (transfers, streams) = (Semaphore::new(MAX_TRANSFERS), Semaphore::new(MAX_STREAMS));
+        let client = ClusterAccess::of_gateway(&gateway).client().clone();
+        let replication = client.replication(&account, &container);
+        Self {
+            gateway,
+            client,
+            account,
+            container,
+            status,
+            holder,
+            replication,
+            transfers,
+            streams,
+            gateway_streams,
+        }
+    }
+
+    /// The job's intervals and page size.
+    pub fn tuning(&self) -> ReplicationTuning {
+        self.gateway.config.s3.replication
+    }
+
+    /// Reads the current status.
+    pub async fn read_status(&self) -> Result<ReplicationStatus, JobError> {
+        self.replication.status().await?.ok_or(JobError::LeaseLost)
+    }
+
+    /// Reads the current status. Fails if the lease has ended.
+    pub async fn leased_status(&self) -> Result<ReplicationStatus, JobError> {
+        let status = self.read_status().await?;
+        let is_leased = status.holder == Some(self.holder) && status.paused.is_none();
+        if is_leased { Ok(status) } else { Err(JobError::LeaseLost) }
+    }
+
+    /// Records a step of the job, and returns the new status.
+    pub async fn record(&self, step: ReplicationStep) -> Result<ReplicationStatus, JobError> {
+        Ok(self.replication.record(self.holder, step).await?)
+    }
+
+    /// Lists a page of the queue. Fails if the lease has ended.
+    pub async fn changes(&self, query: ChangesQuery) -> Result<Vec<Change>, JobError> {
+        let query = ChangesQuery { holder: Some(self.holder), ..query };
+        Ok(self.replication.changes(&query).await?)
+    }
+
+    /// Lists a page of versions. Fails if the lease has ended, as it does when the cluster is restored.
+    pub async fn details(&self, query: DetailsQuery) -> Result<DetailsPage, JobError> {
+        let limit = if query.limit == 0 { self.tuning().page } else { query.limit };
+        let query = DetailsQuery { job: Some(self.holder), limit, ..query };
+        Ok(self.replication.details(&query).await?)
+    }
+
+    /// Waits for the permit to transfer an object.
+    pub async fn slot(&self) -> impl Send {
+        self.transfers.acquire().await
+    }
+
+    /// Waits for the permit to stream a large object, whose buffers take some MiB.
+    pub async fn stream_slot(&self) -> impl Send {
+        let own = self.streams.acquire().await;
+        let tenant = Tenant::account(AccountTag::of(self.account.as_str()));
+        (own, self.gateway_streams.acquire(tenant, 1, Duration::MAX).await)
+    }
+}
+
+/// The bucket that a job writes, during one turn.
+pub trait Target: Send + Sync {
+    /// Sends up to 100 queued names, and yields one outcome for each, in any order. Several calls run concurrently, but
+    /// never for the same name.
+    fn send(&self, changes: Vec<Change>) -> BoxStream<'_, SendOutcome>;
+
+    /// Compares the source's page that follows `after`, without its queued names. No transfer starts meanwhile.
+    fn compare<'a>(
+        &'a self,
+        after: Option<&'a VersionPosition>,
+        page: &'a DetailsPage,
+    ) -> BoxFuture<'a, Result<PageResult, JobError>>;
+
+    /// Whether comparisons cover all versions, and not only the current ones.
+    fn keeps_versions(&self) -> bool {
+        false
+    }
+
+    /// Tells the target up to which time it is complete.
+    fn report(&self, _complete_up_to: Option<u64>) -> BoxFuture<'_, Result<(), JobError>> {
+        async { Ok(()) }.boxed()
+    }
+
+    /// Removes the remains of interrupted transfers. Called while the queue is empty.
+    fn clean_up(&self) -> BoxFuture<'_, Result<(), JobError>> {
+        async { Ok(()) }.boxed()
+    }
+}
+
+/// A queue entry, with [`Change::sent`] updated, and whether the target has the object now.
+pub type SendOutcome = (Change, Result<(), SendError>);
+
+/// The result of comparing one page.
+#[derive(Default)]
+pub struct PageResult {
+    /// The number of versions that were compared.
+    pub versions: u64,
+    /// The number of objects that only the target of a copy has.
+    pub extra: u64,
+    /// The names to queue.
+    pub differing: Vec<ObjectName>,
+    /// A name of which the replica has a version that the source lacks.
+    pub diverged: Option<ObjectName>,
+    /// The last position that was compared, if that is before the end of the page.
+    pub stopped_at: Option<VersionPosition>,
+}
+
+/// Why a name was not sent.
+#[derive(Debug, Clone)]
+pub enum SendError {
+    /// The name moves aside and is retried later, or at once if the object has changed meanwhile.
+    Failed(ReplicationFailure),
+    /// The turn ends.
+    Job(JobError),
+}
+
+/// Why a turn ends early.
+#[derive(Debug, Clone)]
+pub enum JobError {
+    /// Another gateway holds the job, or the container or its rule changed.
+    LeaseLost,
+    /// The status shows the failure, and another turn follows after a pause.
+    Retry(ReplicationFailure),
+    /// The job waits for an operator.
+    Pause(PauseReason),
+}
+
+impl SendError {
+    /// A failure of one name.
+    pub fn failed(reason: FailureReason, message: &str) -> Self {
+        Self::Failed(ReplicationFailure::new(reason, message))
+    }
+}
+
+impl JobError {
+    /// A failure of the whole turn.
+    pub fn retry(reason: FailureReason, message: &str) -> Self {
+        Self::Retry(ReplicationFailure::new(reason, message))
+    }
+}
+
+impl From<JobError> for SendError {
+    fn from(error: JobError) -> Self {
+        Self::Job(error)
+    }
+}
+
+/// For reads of an object's data.
+impl From<client::Error> for SendError {
+    fn from(error: client::Error) -> Self {
+        Self::failed(FailureReason::Unreadable, &format!("cannot read the object: {error}"))
+    }
+}
+
+/// For calls that need the lease.
+impl From<client::Error> for JobError {
+    fn from(error: client::Error) -> Self {
+        match error.kind() {
+            client::ErrorKind::Conflict | client::ErrorKind::NotFound => Self::LeaseLost,
+            _ => Self::retry(FailureReason::Other, &format!("at the source: {error}")),
+        }
+    }
+}
