@@ -1,4 +1,4 @@
-//! Work that gateways share: lifecycle passes and event delivery.
+//! Work that gateways share: lifecycle passes, event delivery and replication.
 //!
 //! Jobs are stored in the metadata. A gateway finds a due job (`schedule`) and leases it for a turn of some
 //! seconds (`lease`). Any gateway can run the next turn.
@@ -7,6 +7,7 @@ mod circuit_breaker;
 mod deliver;
 mod lease;
 mod lifecycle;
+pub mod replicate;
 mod schedule;
 pub mod webhook;
 

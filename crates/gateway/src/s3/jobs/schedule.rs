@@ -6,7 +6,7 @@ use crate::{
         circuit_breaker::WebhookBreaker,
         deliver,
         lease::{JobLease, TurnError},
-        lifecycle,
+        lifecycle, replicate,
     },
 };
 use boxed::boxed;
@@ -39,10 +39,14 @@ const LONG_LIST_PAUSE_FACTOR: u32 = 10;
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(50);
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Applies lifecycle rules and delivers notifications, together with the cluster's other gateways. Never returns. If
-/// the future is dropped, other gateways resume its jobs within a minute.
+/// Applies lifecycle rules, delivers notifications and replicates buckets, together with the cluster's other gateways.
+/// Never returns. If the future is dropped, other gateways resume its jobs within a minute.
 #[boxed]
 pub async fn run(gateway: Gateway) {
+    futures::future::join(replicate::run(gateway.clone()), run_short_jobs(gateway)).await;
+}
+
+async fn run_short_jobs(gateway: Gateway) {
     let max_pause =
         (gateway.config.s3.lifecycle_day / 10).clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL);
     sleep(max_pause).await;

@@ -1,0 +1,97 @@
+//! The loop of a turn that has reached its target.
+
+use super::{
+    comparison,
+    queue::QueueSender,
+    retries::micros,
+    target::{JobError, Source, Target},
+};
+use model::{ReplicationStatus, ReplicationStep};
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
+use tokio::time::Instant;
+
+/// Sends and compares until nothing is left, or until the job must yield. Returns the step that releases the lease.
+pub async fn run(
+    source: &Source,
+    target: Arc<dyn Target>,
+    connected: &ReplicationStep,
+    jobs_wait: &AtomicBool,
+) -> Result<ReplicationStep, JobError> {
+    let (tuning, began) = (source.tuning(), Instant::now());
+    let mut queue = QueueSender::new(source, target.clone());
+    let mut reported = report(source, &*target, connected).await?;
+    let (mut next_report, mut next_clean_up) = (began + tuning.poll, began);
+    let (mut linger_until, mut yield_at) = (began, began + tuning.turn);
+    loop {
+        queue.settle().await?;
+        let status = source.leased_status().await?;
+        let (now, others_wait) = (Instant::now(), jobs_wait.load(Ordering::Relaxed));
+        if now >= next_report || reported.is_some() != status.complete_up_to.is_some() {
+            reported = report(source, &*target, connected).await?;
+            next_report = Instant::now() + tuning.poll;
+        }
+        if !others_wait {
+            yield_at = yield_at.max(now);
+        }
+        // While a long transfer keeps the slot in any case, the other names go on.
+        let must_yield = others_wait && now >= yield_at && !queue.is_sending_since(yield_at);
+        let has_more = !must_yield && advance(source, &*target, &mut queue, &status).await?;
+        if has_more || !queue.is_idle() {
+            // The next change probably follows soon, and then needs no new session and connections.
+            linger_until = Instant::now() + 2 * tuning.poll;
+        } else {
+            let is_complete = status.queued + status.failed == 0 && status.comparison.is_none();
+            if is_complete && now >= next_clean_up {
+                target.clean_up().await?;
+                next_clean_up = now + tuning.idle;
+            }
+            if others_wait || (now >= linger_until && status.comparison.is_none()) {
+                report(source, &*target, connected).await?;
+                let idle = queue.retries.wait(&status).min(micros(tuning.idle));
+                let pause = if others_wait { micros(tuning.poll) } else { 0 };
+                return Ok(ReplicationStep::Release { pause, idle, error: None });
+            }
+        }
+        if !has_more {
+            queue.wait().await?;
+        }
+    }
+}
+
+/// Starts transfers, and compares a page. Returns whether more can be done at once.
+async fn advance(
+    source: &Source,
+    target: &dyn Target,
+    queue: &mut QueueSender<'_>,
+    status: &ReplicationStatus,
+) -> Result<bool, JobError> {
+    let has_more = queue.start_failed(status).await?;
+    queue.start_pending(status).await?;
+    let last_ended = status.compared.as_ref().and_then(|last| last.ended).unwrap_or(0);
+    match &status.comparison {
+        Some(running) if queue.permits(running, status) => {
+            comparison::compare_page(source, target, running).await?;
+        }
+        None if status.time.saturating_sub(last_ended) >= micros(source.tuning().compare_every) => {
+            source.record(ReplicationStep::Compare).await?;
+        }
+        _ => return Ok(has_more),
+    }
+    Ok(true)
+}
+
+/// Records the contact at the source, and tells the target up to which time it is complete. That time is never after the
+/// recorded contact, so a replica that knows a later time proves that the source has lost writes.
+async fn report(
+    source: &Source,
+    target: &dyn Target,
+    connected: &ReplicationStep,
+) -> Result<Option<u64>, JobError> {
+    let status = source.record(connected.clone()).await?;
+    let complete_up_to = status.complete_up_to.min(Some(status.confirmed));
+    target.report(complete_up_to).await?;
+    Ok(complete_up_to)
+}
