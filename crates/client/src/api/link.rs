@@ -190,6 +190,12 @@ impl LinkObject {
         self
     }
 
+    /// Fails the link unless the container keeps the replaced version.
+    pub(crate) fn keep_versions(mut self) -> Self {
+        self.options.mode = CommitMode::Version;
+        self
+    }
+
     /// Whether to create a missing container. Defaults to the client's setting.
     pub fn autocreate(mut self, autocreate: bool) -> Self {
         self.autocreate = autocreate;
