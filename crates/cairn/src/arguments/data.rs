@@ -218,6 +218,12 @@ Example: cairn bucket empty photos --all-versions")]
         #[arg(long, value_name = "TIME")]
         markers_older_than: Option<TimeSpan>,
     },
+    /// Make every object of a versioned bucket as it was at an earlier time
+    ///
+    /// Prints a plan, unless you add --apply. A rewind only adds versions and delete markers, so another rewind undoes
+    /// it. With --apply, exits with 1 if an object cannot be rewound.
+    #[command(after_help = "Example: cairn bucket rewind photos --to 2026-12-26T14:00:00Z --apply")]
+    Rewind(RewindArgs),
     /// Recalculate the usage of buckets and update their account, also for deleted buckets
     #[command(after_help = "Example: cairn bucket refresh photos films")]
     Refresh {
@@ -260,10 +266,31 @@ impl ContainerAction {
             | Self::Purge { container, .. }
             | Self::Unset(ContainerRemoval { container, .. }) => std::slice::from_mut(container),
             Self::Snapshot(args) => std::slice::from_mut(&mut args.container),
+            Self::Rewind(args) => std::slice::from_mut(&mut args.container),
             Self::Set(change) => std::slice::from_mut(&mut change.container),
             Self::List(_) => &mut [],
         }
     }
+}
+
+/// The arguments of `cairn bucket rewind`.
+#[derive(Debug, Args)]
+pub struct RewindArgs {
+    /// Bucket name
+    #[arg(value_name = "BUCKET")]
+    pub container: OsString,
+    /// Time to return to, like 2026-12-26T14:00:00Z, "2026-12-26 14:00" (in UTC) or "2h ago"
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    pub to: String,
+    /// Rewind only the objects with this prefix
+    #[arg(long, value_name = "PREFIX")]
+    pub prefix: Option<String>,
+    /// Change the objects
+    #[arg(long)]
+    pub apply: bool,
+    /// Continue an interrupted rewind, which printed this time; objects written since then are kept
+    #[arg(long, value_name = "TIME")]
+    pub began: Option<String>,
 }
 
 /// The settings of a new or changed container.

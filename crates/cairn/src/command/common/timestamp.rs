@@ -1,4 +1,4 @@
-//! Parses timestamps on the command line. Times are seconds since 1970.
+//! Parses timestamps on the command line. Times are seconds since 1970, unless stated otherwise.
 
 use crate::{
     failure::usage,
@@ -28,6 +28,48 @@ pub fn parse_future(argument: &str, now: u64, output: Output) -> anyhow::Result<
     Ok(seconds)
 }
 
+/// Parses a time up to `now`. Both are in microseconds since 1970. Prints a note with an assumed unit or zone.
+pub fn parse_past(argument: &str, now: u64, output: Output) -> anyhow::Result<u64> {
+    /// The most by which the cluster's clock is ahead without a client noticing.
+    const CLOCK_SKEW: u64 = 5_000_000;
+    let (micros, assumed) = parse_micros(argument.trim(), now).ok_or_else(|| {
+        usage!("{argument:?} is not a time: write 2026-12-26T14:00:00Z, 2026-12-26, or \"2h ago\"")
+    })?;
+    if let Some(unit) = assumed {
+        output.note(&format!("note: {argument} counts as {unit}: {}", time::rfc3339(micros)));
+    }
+    if micros > now + CLOCK_SKEW {
+        return Err(usage!("{argument} is in the future: the time is {}", time::rfc3339(now)));
+    }
+    Ok(micros)
+}
+
+fn parse_micros(text: &str, now: u64) -> Option<(u64, Option<&'static str>)> {
+    // Other lengths are rejected, so that 20261226 is a date and not a time in 1970.
+    match (text.parse::<u64>(), text.len()) {
+        (Ok(seconds), 10) => return Some((seconds * 1_000_000, Some("seconds since 1970"))),
+        (Ok(micros), 16) => return Some((micros, Some("microseconds since 1970"))),
+        _ => {}
+    }
+    if let Some((at, assumed)) = parse_date(text) {
+        return Some((at.as_microsecond().try_into().ok()?, assumed));
+    }
+    let span = text.trim_start_matches('-').trim_end_matches("ago").trim_end();
+    let age = units::duration(span).ok().filter(|_| span.ends_with(char::is_alphabetic))?;
+    Some((now.checked_sub(age.as_micros().try_into().ok()?)?, None))
+}
+
+/// Parses a date with an optional time of day. Also returns the zone, if it was assumed.
+fn parse_date(text: &str) -> Option<(Timestamp, Option<&'static str>)> {
+    if let Ok(at) = text.parse() {
+        return Some((at, None));
+    }
+    let civil = text.trim_end_matches("UTC").trim_end().parse::<DateTime>().ok();
+    // The `DateTime` parser would silently ignore a zone in brackets.
+    let zoned = civil.filter(|_| !text.contains(['[', '+']))?.to_zoned(TimeZone::UTC).ok()?;
+    Some((zoned.timestamp(), (!text.ends_with("UTC")).then_some("UTC")))
+}
+
 /// Parses a time. Also returns the unit or zone that was assumed because the text has none.
 fn parse_time(text: &str, now: u64) -> Option<(u64, Option<&'static str>)> {
     // A fraction is rounded up, so that a retention does not end early.
@@ -37,15 +79,8 @@ fn parse_time(text: &str, now: u64) -> Option<(u64, Option<&'static str>)> {
     if text.bytes().all(|b| b.is_ascii_digit()) {
         return Some((text.parse().ok()?, Some("seconds since 1970")));
     }
-    if let Ok(at) = text.parse::<Timestamp>() {
-        return Some((seconds(at), None));
-    }
-    // Reject a zone in brackets here, because the `DateTime` parser would silently ignore it.
-    if let Ok(civil) = text.trim_end_matches("UTC").trim_end().parse::<DateTime>()
-        && !text.contains(['[', '+'])
-    {
-        let assumed = (!text.ends_with("UTC")).then_some("UTC");
-        return Some((seconds(civil.to_zoned(TimeZone::UTC).ok()?.timestamp()), assumed));
+    if let Some((at, assumed)) = parse_date(text) {
+        return Some((seconds(at), assumed));
     }
     // A relative time needs a plus sign or a unit, so that the date 31.01 is not read as a number of seconds.
     let has_unit = text.ends_with(char::is_alphabetic);
@@ -87,6 +122,23 @@ mod tests {
             let read = parse_time(text, NOW)
                 .map(|(seconds, assumed)| (time::rfc3339_from_seconds(seconds), assumed));
             assert_eq!(read, Some((expected.to_owned(), assumed)), "{text}");
+        }
+    }
+
+    #[test]
+    fn past_times_keep_their_microseconds() {
+        let age = |text| {
+            let now = NOW * 1_000_000;
+            parse_past(text, now, Output { json: true }).map(|micros| now - micros).ok()
+        };
+        for text in ["2023-11-14T23:13:19.999999+01:00", "1699999999999999"] {
+            assert_eq!(age(text), Some(1), "{text}");
+        }
+        for text in ["2h ago", "-2h", "2 hours", "2023-11-14 20:13:20", "1699992800"] {
+            assert_eq!(age(text), Some(7_200_000_000), "{text}");
+        }
+        for text in ["", "5", "31.01", "14:00", "2023-11-15", "1969-12-31", "99y ago"] {
+            assert_eq!(age(text), None, "{text}");
         }
     }
 

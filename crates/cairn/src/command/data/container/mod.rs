@@ -1,6 +1,7 @@
 //! `cairn container`.
 
 mod maintenance;
+mod rewind;
 mod settings;
 
 use super::account::properties_text;
@@ -126,6 +127,7 @@ pub async fn run(command: ContainerCommand, output: Output) -> anyhow::Result<Ex
         | ContainerAction::Snapshot(_) => {
             return maintenance::run(&client, &account, action, output).await;
         }
+        ContainerAction::Rewind(args) => return rewind::run(&client, &account, args, output).await,
         ContainerAction::Set(args) => {
             let container = args.container.clone();
             if let Err(error) = settings::set(&client, &account, args, output).await {
