@@ -1,0 +1,107 @@
+//! Rewinding a bucket: a plan, and then the changes, both in time-limited rounds of one request each.
+
+use crate::console::{
+    bucket::{Scope, UserBucket},
+    failure::{ConsoleError, Result},
+    format::{format_bytes, format_count, sentence},
+    links::Folder,
+    markup::{Markup, name},
+    pages::components::{FactList, crumbs},
+    reply::{self, HandlerResult, Section},
+    request::UserRequest,
+};
+use askama::Template;
+use jiff::{Timestamp, civil::DateTime, tz::Offset};
+use std::time::Duration;
+
+const ROUND_DURATION: Duration = Duration::from_secs(10);
+const MAX_LISTED_FAILURES: usize = 20;
+
+#[derive(Template)]
+#[template(path = "rewind.html")]
+struct RewindPage {
+    folder: Folder,
+    crumbs: Markup,
+    title: Markup,
+    to: Timestamp,
+    began: Timestamp,
+    is_applied: bool,
+    has_changes: bool,
+    counts: Markup,
+    failures: Vec<(Markup, String)>,
+    has_unlisted_failures: bool,
+    warnings: Vec<String>,
+    /// The link to the next round, if objects remain.
+    next_round: Option<String>,
+}
+
+/// Runs one round of the plan, or with the field `apply` of the changes.
+pub async fn run(request: &UserRequest) -> HandlerResult {
+    let folder = request.folder()?.with_prefix(request.text("prefix"));
+    let bucket = UserBucket::open(request, &folder).await?;
+    bucket.require("s3:ListBucketVersions", Scope::Listing(&folder.prefix))?;
+    let to = parse_past(request.text("to"), request.gateway.env.now_micros())?;
+    request.wait_for_rate_limit(&folder.account, Some(&folder.container)).await?;
+    let mut rewind = request.client().rewind_container(&folder.account, &folder.container, to);
+    rewind = rewind.prefix(&folder.prefix).after(request.text("after")).time_limit(ROUND_DURATION);
+    if let Some(began) = request.optional("began")? {
+        rewind = rewind.began(began);
+    }
+    let mut report = if request.query.has("apply") { rewind.apply() } else { rewind }.await?;
+
+    let mut fields = vec![("began", report.began.to_string())];
+    for (field, count) in [
+        ("restored", &mut report.restored),
+        ("bytes", &mut report.restored_bytes),
+        ("marked", &mut report.marked),
+        ("unchanged", &mut report.unchanged),
+        ("skipped", &mut report.skipped),
+        ("failed", &mut report.failed),
+    ] {
+        *count = count.saturating_add(request.optional(field)?.unwrap_or(0));
+        fields.push((field, count.to_string()));
+    }
+    fields.extend(report.applied.then(|| ("apply", "yes".to_owned())));
+    let (objects, mut counts) = (|count| format_count(count, "object"), FactList::default());
+    let restored = format!("{}, {}", objects(report.restored), format_bytes(report.restored_bytes));
+    counts
+        .add_text("earlier version", &restored)
+        .add_text("delete marker", &objects(report.marked))
+        .add_text("unchanged", &objects(report.unchanged))
+        .add_text("written meanwhile, and skipped", &objects(report.skipped))
+        .add_text("cannot be rewound", &objects(report.failed));
+    report.failures.truncate(MAX_LISTED_FAILURES);
+    let failures = report.failures.iter().map(|it| (name(it.object.as_str()), it.reason.clone()));
+    let exact = |micros| Timestamp::from_microsecond(micros as i64).unwrap_or(Timestamp::MAX);
+    let after = report.continue_after.as_ref().map(|name| name.as_str());
+    let page = RewindPage {
+        crumbs: crumbs(folder.parent_of(&folder.prefix).breadcrumbs()),
+        title: name(format!("{}/{}", folder.container, folder.prefix).trim_end_matches('/')),
+        to: exact(to),
+        began: exact(report.began),
+        is_applied: report.applied,
+        has_changes: report.restored > 0 || report.marked > 0,
+        counts: counts.markup(),
+        failures: failures.collect(),
+        has_unlisted_failures: report.failed > report.failures.len() as u64,
+        warnings: report.warnings.iter().map(|warning| sentence(warning)).collect(),
+        next_round: after.map(|after| {
+            let fields = fields.iter().map(|(field, value)| (*field, value.as_str()));
+            folder.link("rewind", &Vec::from_iter(fields.chain([("after", after)])))
+        }),
+        folder,
+    };
+    reply::page(Section::Files, "Rewind", &page)
+}
+
+/// Parses a time, in UTC unless it has an offset, as microseconds since 1970.
+fn parse_past(text: &str, now: u64) -> Result<u64> {
+    let text = text.trim().trim_end_matches("UTC").trim_end();
+    let civil = text.parse::<DateTime>().ok().filter(|_| !text.contains('['));
+    let time = text.parse().ok().or_else(|| Offset::UTC.to_timestamp(civil?).ok());
+    match time.and_then(|time: Timestamp| u64::try_from(time.as_microsecond()).ok()) {
+        Some(micros) if micros <= now => Ok(micros),
+        Some(_) => Err(ConsoleError::invalid("the time is in the future: enter it in UTC")),
+        None => Err(ConsoleError::invalid("enter the time like 2026-12-26 14:00:00, in UTC")),
+    }
+}
