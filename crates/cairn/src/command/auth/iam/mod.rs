@@ -3,7 +3,6 @@
 mod change;
 mod check;
 mod lookup;
-mod minio;
 mod policies;
 mod view;
 

@@ -1,6 +1,6 @@
 //! `cairn iam policy put` and `import`.
 
-use super::{minio, view};
+use super::view;
 use crate::{
     arguments::IdentityArg,
     command::{auth::key::read_policy_file, common::unused_account},
@@ -10,6 +10,7 @@ use crate::{
 };
 use anyhow::Result;
 use client::Client;
+use import::users::add_bucket_arns;
 use model::{AccountName, Identity, IdentityKind, IdentityName, iam::built_in_policy};
 use s3::access::Policy;
 use std::{collections::BTreeMap, path::PathBuf};
@@ -46,8 +47,7 @@ pub async fn import(
             continue;
         }
         let name = IdentityName::new(Some(account.clone()), IdentityKind::Policy, &name);
-        notes
-            .extend(minio::add_bucket_arns(&mut json).iter().map(|note| format!("{name}: {note}")));
+        notes.extend(add_bucket_arns(&mut json).iter().map(|note| format!("{name}: {note}")));
         let document = serde_json::to_string(&json)?;
         // MinIO accepts repeated Sids and Allows without effect, so only the Denies are checked.
         let checked =
