@@ -7,17 +7,14 @@ import contextlib
 import json
 import os
 import pathlib
-import socket
-import subprocess
 import zipfile
 
-import boto3
 import harness
 import pytest
 from botocore.exceptions import ClientError
+from minio_server import PASSWORD, Minio
 
 COPY = pathlib.Path(__file__).parents[2] / "crates/s3/src/access/decide/minio-policies.json"
-PASSWORD = "only-for-this-test"
 BUCKET = "arn:aws:s3:::docs"
 
 
@@ -47,33 +44,10 @@ POLICIES = {
 }
 
 
-class Minio:
-    def __init__(self, directory):
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            self.address = f"127.0.0.1:{free.getsockname()[1]}"
-        self.directory = directory
-        self.environment = {"PATH": os.environ["PATH"], "HOME": str(directory), "MINIO_UPDATE": "off",
-                            "MINIO_BROWSER": "off", "MINIO_ROOT_USER": "root", "MINIO_ROOT_PASSWORD": PASSWORD,
-                            "MC_HOST_old": f"http://root:{PASSWORD}@{self.address}"}
-
-    def mc(self, *arguments):
-        subprocess.run(["mc", *arguments], env=self.environment, cwd=self.directory, check=True, timeout=120)
-
-    def s3(self, user):
-        return boto3.client("s3", endpoint_url=f"http://{self.address}", region_name="us-east-1",
-                            aws_access_key_id=user, aws_secret_access_key=PASSWORD)
-
-
 @pytest.fixture(scope="module")
 def minio(tmp_path_factory):
-    minio = Minio(tmp_path_factory.mktemp("minio"))
-    command = ["minio", "server", "--quiet", "--address", minio.address, "data"]
-    with subprocess.Popen(command, env=minio.environment, cwd=minio.directory) as server:
-        try:
-            minio.mc("ready", "old")
-            yield minio
-        finally:
-            server.kill()
+    with Minio(tmp_path_factory.mktemp("minio")) as server:
+        yield server
 
 
 @pytest.fixture(scope="module")
