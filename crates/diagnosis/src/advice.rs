@@ -3,6 +3,7 @@
 mod findings;
 mod goals;
 mod plans;
+pub(crate) mod replication;
 mod safety;
 mod states;
 mod stop;

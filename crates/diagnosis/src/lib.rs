@@ -15,13 +15,14 @@
 //! - `health`, `finding`, `warning`, `workers`: the verdict, and the conditions that need attention.
 //! - `plan`, `stop`: the effect of a drain, rebuild, rebalance or host stop.
 //! - `goal`: the plan for a redundancy goal, and whether a goal is met.
+//! - `replication`: the state of a bucket's copy at another site.
 //! - `explain`: the loss tolerance of one object.
 //! - `advice`: renders these values as text. [`SafetyReport`] is the answer to "is my data safe?" that the command line
 //!   and the console show.
 //! - [`words`]: formats sizes, counts and durations.
 //!
 //! A [`Problem`] is a fault of a daemon or volume that makes the cluster unhealthy. A [`Finding`] is any condition that
-//! needs attention, including the problems. A [`Warning`] concerns the hardware layout or a redundancy goal.
+//! needs attention, including the problems. A [`Warning`] concerns the layout, a goal, access or replication.
 #![forbid(unsafe_code)]
 
 mod advice;
@@ -33,6 +34,7 @@ mod packing;
 mod plan;
 mod problem;
 mod rebuild;
+mod replication;
 mod rules;
 mod status;
 mod stop;
@@ -55,6 +57,7 @@ pub use health::{DomainHealth, Health, PolicyHealth, Room, Verdict};
 pub use plan::{DrainPlan, Obstacle, RebalancePlan, RebuildPlan};
 pub use problem::{Kind, Problem};
 pub use rebuild::RebuildProgress;
+pub use replication::{ReplicationReport, replication_warnings};
 pub use rules::{StatusResponse, problems, write_problems};
 pub use status::{
     DiskStatus, Leaders, NodeStatus, RepairStatus, ReplicaStatus, SearchStatus, WaitingStatus,

@@ -1,7 +1,10 @@
-//! Weaknesses in a cluster's layout and access control, and conditions of its redundancy goals.
+//! Weaknesses in a cluster's layout and access control, and conditions of its redundancy goals and replication.
 
 use crate::{Health, PolicyHealth, Survey};
-use model::{Administrative, Failures, Method, PolicyName, Volume, VolumeId};
+use model::{
+    AccountName, Administrative, ContainerName, Failures, Method, PauseReason, PolicyName,
+    ReplicationFailure, Volume, VolumeId,
+};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -95,6 +98,46 @@ pub enum Warning {
         /// The cause.
         reason: String,
     },
+    /// The target of a replication has lacked a change for 15 minutes.
+    #[non_exhaustive]
+    ReplicationBehind {
+        /// The bucket's account.
+        account: AccountName,
+        /// The bucket.
+        bucket: ContainerName,
+        /// `REMOTE/BUCKET`.
+        target: String,
+        /// The age of the oldest change that the target lacks.
+        lag_seconds: u64,
+        /// The number of objects that wait.
+        queued: u64,
+    },
+    /// A replication fails as a whole, or for some objects.
+    #[non_exhaustive]
+    ReplicationFailed {
+        /// The bucket's account.
+        account: AccountName,
+        /// The bucket.
+        bucket: ContainerName,
+        /// `REMOTE/BUCKET`.
+        target: String,
+        /// The failure of the whole.
+        error: Option<ReplicationFailure>,
+        /// The number of objects that have failed.
+        failed: u64,
+    },
+    /// A replication waits for an operator's decision.
+    #[non_exhaustive]
+    ReplicationPaused {
+        /// The bucket's account.
+        account: AccountName,
+        /// The bucket.
+        bucket: ContainerName,
+        /// `REMOTE/BUCKET`.
+        target: String,
+        /// The cause.
+        reason: PauseReason,
+    },
 }
 
 impl Warning {
@@ -108,6 +151,9 @@ impl Warning {
         "cheaper_code",
         "stronger_goal",
         "audit_log_failing",
+        "replication_behind",
+        "replication_failed",
+        "replication_paused",
     ];
 
     /// The name of its kind in JSON and in metrics.
@@ -122,6 +168,9 @@ impl Warning {
             Self::StrongerGoal { .. } => "stronger_goal",
             Self::PoliciesBindS3 => "policies_bind_s3",
             Self::AuditLogFailing { .. } => "audit_log_failing",
+            Self::ReplicationBehind { .. } => "replication_behind",
+            Self::ReplicationFailed { .. } => "replication_failed",
+            Self::ReplicationPaused { .. } => "replication_paused",
         }
     }
 }

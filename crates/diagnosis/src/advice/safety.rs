@@ -6,6 +6,7 @@ use crate::{
     Finding, Health, Kind, PolicyHealth, Survey, Verdict, Warning,
     words::{format_count, format_metachunks, format_method, format_number},
 };
+use model::ReplicationStatus;
 use std::collections::BTreeSet;
 
 /// Everything that a front end shows about the safety of a cluster's data.
@@ -63,6 +64,12 @@ impl SafetyReport {
         let warnings = [survey.warnings(&health), further].concat();
         let advice = health_advice(&health, &warnings, host_loss(survey, &health));
         Self { health, warnings, advice }
+    }
+
+    /// Adds a note with the lag of the replicated buckets.
+    pub fn with_replication(mut self, sources: &[ReplicationStatus]) -> Self {
+        self.advice.notes.extend(super::replication::summary(sources));
+        self
     }
 
     /// The table of policies.
@@ -256,11 +263,13 @@ fn next_step(health: &Health, warnings: &[Warning]) -> Option<String> {
     let misses_goal = warnings.iter().any(|warning| {
         matches!(warning, Warning::BelowGoal { .. } | Warning::GoalUnreachable { .. })
     });
+    let lacks_copy = warnings.iter().any(|warning| warning.kind().starts_with("replication_"));
     down.chain(findings())
         .find_map(short_step)
         .or_else(|| warnings.iter().find_map(hardware_to_add))
         .or_else(|| repairing.then(|| "wait for the repairs".to_owned()))
         .or_else(|| misses_goal.then(|| "check the goal with `cairn redundancy show`".to_owned()))
+        .or_else(|| lacks_copy.then(|| "check `cairn replication status`".to_owned()))
 }
 
 /// The next step for a finding. `None` if the finding needs no action, or an operator caused it on purpose.

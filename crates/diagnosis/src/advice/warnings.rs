@@ -1,6 +1,6 @@
 //! Renders warnings as text.
 
-use super::{Note, goals::goal_text, note, volume_list};
+use super::{Note, goals::goal_text, note, replication::Route, volume_list};
 use crate::{
     Warning,
     goal::goal_flags,
@@ -64,6 +64,15 @@ impl Warning {
                 format!("metadata node {node}: {reason}"),
                 "check the file and the bucket in the node's [audit] settings".to_owned(),
             ),
+            Self::ReplicationBehind { account, bucket, target, lag_seconds, queued } => {
+                Route(account, bucket, target).behind(*lag_seconds, *queued)
+            }
+            Self::ReplicationFailed { account, bucket, target, error, failed } => {
+                Route(account, bucket, target).failed(error.as_ref(), *failed)
+            }
+            Self::ReplicationPaused { account, bucket, target, reason } => {
+                Route(account, bucket, target).paused(*reason)
+            }
             Self::StrongerGoal { policy, failures } => note(
                 "goal",
                 format!("on this hardware, {policy} objects could {}", goal_text(*failures)),

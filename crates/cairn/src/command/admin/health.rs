@@ -39,13 +39,14 @@ pub async fn run(
     args: &HealthArgs,
     output: Output,
 ) -> anyhow::Result<Exit> {
-    let cluster = match args.wait {
+    let client = match args.wait {
         Some(_) => {
             session::wait_for_credentials(access).await;
-            session::open_without_waiting(access)?.cluster()
+            session::open_without_waiting(access)?
         }
-        None => session::open(access, output).await?.cluster(),
+        None => session::open(access, output).await?,
     };
+    let cluster = client.cluster();
     let passed = match &args.may_stop {
         Some(Some(host)) => may_stop(&cluster, host, args, output).await?,
         Some(None) => {
@@ -55,7 +56,7 @@ pub async fn run(
                 failure = fail_during_outage(access) => failure?,
             }
         }
-        None => check_tolerance(&cluster, args, output).await?,
+        None => check_tolerance(&client, args, output).await?,
     };
     Ok(if passed { Exit::Ok } else { Exit::Failure })
 }
@@ -75,10 +76,11 @@ async fn fail_during_outage<T>(access: &ConnectionArgs) -> anyhow::Result<T> {
 }
 
 async fn check_tolerance(
-    cluster: &Cluster,
+    client: &Client,
     args: &HealthArgs,
     output: Output,
 ) -> anyhow::Result<bool> {
+    let cluster = &client.cluster();
     let without = match &args.without {
         Some(name) => Some(domain(&*cluster.map().await?, name)?),
         None => None,
@@ -95,7 +97,10 @@ async fn check_tolerance(
         (!is_done).then(|| verdict(survey))
     };
     let survey = waiting::poll_survey(cluster, args.wait, output, pending_reason).await?;
-    let report = SafetyReport::with_warnings(&survey, cluster.access_warnings(&survey).await);
+    // The verdict must not wait for a partition that has no leader.
+    let listed = client.until(Instant::now() + VERDICT_TIMEOUT).list_replications(None).await;
+    let report = SafetyReport::with_warnings(&survey, cluster.access_warnings(&survey).await)
+        .with_replication(&listed.map(|all| all.sources).unwrap_or_default());
     let value = HealthOutput { health: &report.health, warnings: &report.warnings };
     match &without {
         _ if args.lost => print_lost(cluster, &report.advice.verdict, true, output).await?,

@@ -1,0 +1,108 @@
+//! Renders the state of replication as text.
+
+use super::{Note, note};
+use crate::words::{format_count, format_duration};
+use model::{
+    AccountName, ContainerName, FailureReason, PauseReason, ReplicationFailure, ReplicationStatus,
+};
+
+const LABEL: &str = "sites";
+
+/// A replicated bucket and its target.
+pub(super) struct Route<'a>(pub &'a AccountName, pub &'a ContainerName, pub &'a str);
+
+impl Route<'_> {
+    fn note(&self, text: &str, step: String) -> Note {
+        let Self(account, bucket, target) = self;
+        note(LABEL, format!("replication of {account}/{bucket} to {target} {text}"), step)
+    }
+
+    fn command(&self, action: &str, flags: &str) -> String {
+        format!("`cairn replication {action} {} -a {}{flags}`", self.1, self.0)
+    }
+
+    pub fn behind(&self, lag_seconds: u64, queued: u64) -> Note {
+        let (lag, queued) = (format_duration(lag_seconds), format_count(queued, "object"));
+        let status = self.command("status", "");
+        let step = format!("if {status} shows no progress, check the gateways and the target");
+        self.note(&format!("is {lag} behind, with {queued} queued"), step)
+    }
+
+    pub fn failed(&self, error: Option<&ReplicationFailure>, failed: u64) -> Note {
+        match error {
+            Some(error) => {
+                self.note(&format!("fails: {}", error.message), remedy(error.reason).to_owned())
+            }
+            None => self.note(
+                &format!("fails for {}", format_count(failed, "object")),
+                format!("{} lists the causes", self.command("status", " --names")),
+            ),
+        }
+    }
+
+    pub fn paused(&self, reason: PauseReason) -> Note {
+        let choose_a_side = format!(
+            "to keep the target's data, fail over to it; to overwrite it, run {}",
+            self.command("resume", " --discard")
+        );
+        let (cause, step) = match reason {
+            PauseReason::SourceRestored => {
+                ("this cluster was restored, so the target may have newer data", choose_a_side)
+            }
+            PauseReason::Diverged => (
+                "the target has data that this bucket lacks, as after a rollback of its disks",
+                choose_a_side,
+            ),
+            PauseReason::Promoted => (
+                "the target was promoted",
+                format!(
+                    "send the writers to the target, then fail back with {}",
+                    self.command("accept", " --user USER")
+                ),
+            ),
+            PauseReason::OtherSource => (
+                "the target is the replica of another source",
+                "choose another target, or promote this one and replicate from it".to_owned(),
+            ),
+            _ => ("its removal is incomplete", format!("run {}", self.command("stop", ""))),
+        };
+        self.note(&format!("is paused: {cause}"), step)
+    }
+}
+
+fn remedy(reason: FailureReason) -> &'static str {
+    match reason {
+        FailureReason::UnknownRemote => "check [[s3.remote]] in the settings of every gateway",
+        FailureReason::Unreachable => "check the target and the remote's url",
+        FailureReason::Denied => "check the remote's key_file, and its user's rights at the target",
+        FailureReason::ClockSkew => "synchronize the clocks of both sites",
+        FailureReason::NoBucket => {
+            "create the bucket at the target; for a mirror, with `cairn replication accept`"
+        }
+        FailureReason::NotReplica => "run `cairn replication accept` at the target",
+        FailureReason::Loop => "choose a target that has no replication rule",
+        FailureReason::Full => "free some space at the target, or raise its quota",
+        FailureReason::Unsupported => "change the rule, or the remote's mode",
+        _ => "see the logs of the gateways at both sites",
+    }
+}
+
+pub fn overdue(account: &AccountName, bucket: &ContainerName) -> Note {
+    let text = format!("no gateway has taken up the replication of {account}/{bucket}");
+    note(LABEL, text, "check that a gateway of this release is running".to_owned())
+}
+
+/// The line about all replicated buckets, if there are any.
+pub(super) fn summary(sources: &[ReplicationStatus]) -> Option<Note> {
+    let lag = format_duration(sources.iter().map(ReplicationStatus::lag).max()? / 1_000_000);
+    let buckets = format_count(sources.len() as u64, "bucket");
+    let unknown = match sources.iter().filter(|source| source.complete_up_to.is_none()).count() {
+        0 => String::new(),
+        count => format!("; {count} not known to be complete"),
+    };
+    Some(note(
+        LABEL,
+        format!("{buckets} with replication, the largest lag is {lag}{unknown}"),
+        None,
+    ))
+}
