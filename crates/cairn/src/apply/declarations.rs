@@ -5,7 +5,7 @@
 use crate::{failure::usage, identity::set_document};
 use model::{
     AccessKeyId, AccountName, ContainerLock, ContainerName, DocumentKind, Identity, IdentityName,
-    Limits, PolicyName, Role, SecretKey, UserKey, UserName,
+    Limits, PolicyName, ReplicationRule, Role, SecretKey, UserKey, UserName,
 };
 use s3::{
     access::{Policy, WebTrust},
@@ -43,6 +43,9 @@ pub struct DeclaredBucket {
     pub quota: Option<Option<u64>>,
     pub max_objects: Option<Option<u64>>,
     pub storage_policy: Option<Option<PolicyName>>,
+    pub replication: Option<Option<ReplicationRule>>,
+    /// The user who writes the bucket as a replica.
+    pub replica: Option<UserName>,
     pub configs: BTreeMap<DocumentKind, Option<DeclaredConfig>>,
     /// Whether the policy that `public` stands for is removed. Any other policy stays.
     pub removes_public_read: bool,
@@ -134,6 +137,8 @@ impl DeclaredBucket {
             quota: None,
             max_objects: None,
             storage_policy: None,
+            replication: None,
+            replica: None,
             configs: BTreeMap::new(),
             removes_public_read: false,
             must_be_private: false,
@@ -143,6 +148,11 @@ impl DeclaredBucket {
     /// `ACCOUNT/BUCKET`.
     pub fn path(&self) -> String {
         format!("{}/{}", self.account, self.name)
+    }
+
+    /// Whether a rule, its removal or a replica is declared.
+    pub fn has_replication(&self) -> bool {
+        self.replication.is_some() || self.replica.is_some()
     }
 
     /// The declared bucket policy.

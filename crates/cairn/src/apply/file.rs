@@ -9,6 +9,7 @@ use super::{
     fields::{SourceFile, TableReader, boolean, count, size, string},
     identity_fields::{limits, names, small_count, web_trust},
     input::{self, Environment},
+    replication::{replica_field, rule_field},
 };
 use crate::failure::usage;
 use anyhow::{Context, Result, anyhow, bail, ensure};
@@ -139,6 +140,8 @@ impl FileParser<'_> {
             quota: table.removable("quota", size),
             max_objects: table.removable("max_objects", count),
             storage_policy: table.removable("storage_policy", |value| Ok(string(value)?.parse()?)),
+            replication: table.removable("replication", |value| rule_field(&name, value)),
+            replica: table.get("replica", |value| replica_field(account, value)),
             ..DeclaredBucket::new(table.origin(), account.clone(), name)
         };
         let public = table
@@ -173,6 +176,10 @@ impl FileParser<'_> {
             configs.into_iter().filter_map(|(kind, config)| Some((kind, config?))).collect();
         table.exclusive("public", "policy_file");
         table.exclusive("expire_days", "lifecycle_file");
+        // A replica has its source's versioning and lock.
+        for field in ["replication", "versioning", "lock"] {
+            table.exclusive("replica", field);
+        }
         table.finish();
         Some(bucket)
     }

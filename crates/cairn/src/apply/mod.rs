@@ -14,6 +14,9 @@ mod identity_tests;
 mod input;
 mod observed;
 mod planner;
+pub mod replication;
+#[cfg(test)]
+mod replication_tests;
 mod step;
 #[cfg(test)]
 mod tests;

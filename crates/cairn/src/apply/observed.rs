@@ -7,7 +7,8 @@ use super::{
 use client::{Client, Error};
 use model::{
     AccessKey, AccessKeyId, AccountName, Claim, Container, ContainerName, DocumentKind, ErrorKind,
-    Identity, IdentityKind, IdentityName, PolicyName, Properties, Role, UserName, level,
+    Identity, IdentityKind, IdentityName, PolicyName, Properties, ReplicationStatus, Role,
+    UserName, level,
 };
 use s3::access::{Policy, Principal, arn};
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Default)]
 pub struct ObservedState {
     pub storage_policies: Vec<PolicyName>,
-    /// Read only if lifecycle transitions are declared.
+    /// Read only if lifecycle transitions or replication are declared.
     pub feature_level: u32,
     /// Whether the cluster has the feature level of IAM.
     pub has_iam: bool,
@@ -41,6 +42,9 @@ pub struct ObservedBucket {
     /// Whether the reservation belongs to an existing bucket of another account.
     pub is_taken: bool,
     pub configs: BTreeMap<DocumentKind, Vec<u8>>,
+    /// The rule and the replica's user; read only if one of them is declared.
+    pub replication: Option<ReplicationStatus>,
+    pub replica: Option<UserName>,
 }
 
 impl ObservedState {
@@ -62,7 +66,11 @@ impl ObservedState {
                 .flatten()
                 .any(|config| bucket_config::has_transitions(&config.parsed))
         };
-        if declarations.buckets.iter().any(has_transitions) {
+        if declarations
+            .buckets
+            .iter()
+            .any(|bucket| has_transitions(bucket) || bucket.has_replication())
+        {
             state.feature_level = gateway::query_level(client).await?;
         }
         if state.has_iam {
@@ -162,7 +170,13 @@ impl ObservedBucket {
                 client.document(account, name, kind).await?.map(|(_, bytes)| (kind, bytes)),
             );
         }
-        Ok(Self { container, claim, is_taken, configs })
+        let (mut replication, mut replica) = (None, None);
+        if container.is_some() && bucket.has_replication() {
+            let stored = client.replication(account, name);
+            replication = stored.status().await?;
+            replica = stored.replica().await?.map(|replica| replica.user);
+        }
+        Ok(Self { container, claim, is_taken, configs, replication, replica })
     }
 }
 

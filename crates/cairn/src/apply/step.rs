@@ -7,8 +7,8 @@ use crate::{
 };
 use client::{Client, Error};
 use model::{
-    AccessKeyId, AccountName, Claim, ContainerLock, DocumentKind, ErrorKind, PolicyName, Role,
-    SecretKey, Subject, UserKey, UserName, Versioning,
+    AccessKeyId, AccountName, Claim, ContainerLock, DocumentKind, ErrorKind, PolicyName,
+    ReplicationRule, Role, SecretKey, Subject, UserKey, UserName, Versioning,
 };
 use s3::access::WebTrust;
 use serde::Serialize;
@@ -24,7 +24,7 @@ pub struct Step<'a> {
     detail: String,
     /// The file and line, or the variable.
     pub origin: &'a str,
-    /// Whether the step would expire or lock objects in a bucket that has some, and was not confirmed.
+    /// Whether the step would expire or lock objects, end their replication or make a bucket read-only, and was not confirmed.
     pub needs_confirmation: bool,
     #[serde(skip)]
     pub(super) operation: Operation<'a>,
@@ -69,6 +69,8 @@ pub enum BucketChange {
     Limit(&'static str, Option<u64>),
     StoragePolicy(Option<PolicyName>),
     Config(DocumentKind, Option<Vec<u8>>),
+    Replication(Option<ReplicationRule>),
+    Replica(UserName),
 }
 
 #[derive(Debug)]
@@ -124,6 +126,9 @@ impl fmt::Display for Step<'_> {
             write!(f, ": {}", printable(&self.detail))?;
         }
         match &self.operation {
+            Operation::Bucket(bucket, BucketChange::Replica(_)) if self.needs_confirmation => {
+                write!(f, " (the bucket exists: needs --confirm {})", bucket.name)
+            }
             Operation::Bucket(bucket, _) if self.needs_confirmation => {
                 write!(f, " (the bucket has objects: needs --confirm {})", bucket.name)
             }
@@ -205,6 +210,13 @@ impl BucketChange {
             Self::Limit(key, Some(limit)) => update.set(*key, limit.to_string()).await?,
             Self::Limit(key, None) => update.remove(*key).await?,
             Self::StoragePolicy(policy) => update.policy(policy.clone()).await?,
+            Self::Replication(Some(rule)) => {
+                drop(client.replication(account, name).start(rule.clone()).await?)
+            }
+            Self::Replication(None) => client.replication(account, name).stop().await?,
+            Self::Replica(user) => {
+                drop(client.replication(account, name).accept(user, false).await?)
+            }
             Self::Config(kind, stored) => {
                 let container = client.show_container(account, name).await?;
                 client.put_document(&container, *kind, stored.clone()).await?;

@@ -37,7 +37,7 @@ pub(super) fn parse(text: &str) -> anyhow::Result<Declarations> {
     read_file(&path, &environment(&[("SECRET", SECRET), ("EMPTY", "")]))
 }
 
-fn bucket(fields: &str) -> anyhow::Result<Declarations> {
+pub(super) fn bucket(fields: &str) -> anyhow::Result<Declarations> {
     parse(&format!("[account.default.bucket.logs]\n{fields}"))
 }
 
@@ -95,7 +95,7 @@ pub(super) fn store(edit: impl FnOnce(&mut Container)) -> ObservedState {
     state
 }
 
-fn logs(state: &mut ObservedState) -> &mut ObservedBucket {
+pub(super) fn logs(state: &mut ObservedState) -> &mut ObservedBucket {
     state.buckets.values_mut().next().unwrap()
 }
 

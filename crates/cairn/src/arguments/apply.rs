@@ -25,7 +25,7 @@ pub struct ApplyCommand {
     /// Print the changes without making them
     #[arg(long)]
     pub plan: bool,
-    /// Allow new expiry rules or object lock on this bucket, although it has objects; repeatable
+    /// Allow new expiry rules, object lock or a change of replication on this existing bucket; repeatable
     #[arg(long, value_name = "BUCKET")]
     pub confirm: Vec<String>,
     #[command(flatten)]

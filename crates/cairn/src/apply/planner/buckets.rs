@@ -37,6 +37,7 @@ impl<'a> Planner<'a, '_> {
         self.private_defaults(bucket, observed)?;
         self.versions(bucket, container)?;
         self.storage(bucket, container)?;
+        self.replication(bucket, observed)?;
         self.configs(bucket, observed)?;
         let is_frozen = container.is_some_and(|container| container.frozen == Frozen::Forever);
         ensure!(

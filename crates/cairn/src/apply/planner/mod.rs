@@ -5,6 +5,7 @@
 
 mod buckets;
 mod identities;
+mod replication;
 mod users;
 
 use super::{
@@ -19,7 +20,7 @@ use std::collections::BTreeMap;
 /// The inputs of a plan besides the declarations and the state.
 #[derive(Default)]
 pub struct PlanOptions {
-    /// The buckets that may get expiry rules or a lock although they have objects.
+    /// The buckets whose steps need no further confirmation.
     pub confirmed: Vec<ContainerName>,
     /// The gateway's setting: new buckets block public access and have ACLs disabled.
     pub private_buckets: bool,
