@@ -7,6 +7,7 @@ mod daemon;
 mod data;
 mod help;
 mod iam;
+mod import;
 mod key;
 mod kms;
 mod lock;
@@ -16,6 +17,7 @@ mod object;
 mod ready;
 mod recovery;
 mod redundancy;
+mod replication;
 mod transfer;
 mod user;
 
@@ -28,7 +30,7 @@ pub use bare_numbers::notes as bare_number_notes;
 pub use daemon::{ChunkArgs, CommonArgs, GatewayArgs, MetaArgs, ServerArgs};
 pub use data::{
     AccountAction, AccountArgs, AccountCommand, ContainerAction, ContainerChange, ContainerCommand,
-    ContainerRemoval, ContainerSettings, ListArgs, SetPropertiesArgs, SnapshotArgs,
+    ContainerRemoval, ContainerSettings, ListArgs, RewindArgs, SetPropertiesArgs, SnapshotArgs,
     UnsetPropertiesArgs,
 };
 pub use help::with_help_layout;
@@ -36,6 +38,7 @@ pub use iam::{
     AccountFilter, AttachmentArgs, CheckArgs, GroupAction, IamAction, IamCommand, IdentityArg,
     LimitArgs, NamedPolicyAction, PrincipalArgs, RoleAction, RoleArgs, UserRightsAction,
 };
+pub use import::ImportArgs;
 pub use key::{KeyAction, KeyChange, KeyCommand, NewKey};
 pub use kms::*;
 pub use lock::{ContainerLockArgs, LockArgs, RetentionMode, UnlockArgs, VersionLockArgs};
@@ -54,6 +57,7 @@ pub use recovery::{
     RestoreCommand,
 };
 pub use redundancy::{GoalArgs, RedundancyAction, RedundancyCommand};
+pub use replication::{ReplicationAction, ReplicationCommand, StartArgs};
 pub use transfer::{GetArgs, PutArgs, RangeArg};
 pub use user::{ConsoleCommand, UserAccess, UserAction, UserCommand, UserKeyArgs, UserSelector};
 
@@ -134,6 +138,10 @@ pub enum Command {
     Container(ContainerCommand),
     /// Upload, download, list and delete objects
     Object(ObjectCommand),
+    /// Copy buckets and users from MinIO, S3 or Swift
+    Import(Box<ImportArgs>),
+    /// Keep a copy of a bucket at a second site; fail over and back
+    Replication(ReplicationCommand),
     /// Show cluster status and data health; finish an upgrade
     Cluster(ClusterCommand),
     /// Set the failures that objects must survive

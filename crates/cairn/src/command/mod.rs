@@ -8,10 +8,12 @@ mod apply;
 mod auth;
 mod common;
 mod data;
+mod import;
 mod kms;
 mod manual;
 mod ready;
 mod recovery;
+mod replication;
 
 use crate::{
     arguments::{Cli, Command},
@@ -30,6 +32,8 @@ pub async fn run(command: Command, output: Output) -> anyhow::Result<Exit> {
         Command::Account(command) => return account::run(command, output).await,
         Command::Container(command) => return container::run(command, output).await,
         Command::Object(command) => return object::run(command, output).await,
+        Command::Import(args) => return Box::pin(import::run(*args, output)).await,
+        Command::Replication(command) => return Box::pin(replication::run(command, output)).await,
         Command::Cluster(command) => return cluster::run(command, output).await,
         Command::Redundancy(command) => return redundancy::run(command, output).await,
         Command::Volume(command) => return volume::run(command, output).await,

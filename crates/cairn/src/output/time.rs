@@ -18,6 +18,11 @@ pub fn rfc3339(micros: u64) -> String {
     format!("{year}-{}", time.strftime("%m-%dT%H:%M:%SZ"))
 }
 
+/// Like `rfc3339`, with the microseconds: `2026-01-31T12:00:00.000250Z`.
+pub fn rfc3339_micros(micros: u64) -> String {
+    rfc3339(micros).replace('Z', &format!(".{:06}Z", micros % 1_000_000))
+}
+
 /// Like `rfc3339`, for seconds since 1970.
 pub fn rfc3339_from_seconds(seconds: u64) -> String {
     rfc3339(seconds.saturating_mul(1_000_000))
@@ -39,6 +44,7 @@ mod tests {
         for (seconds, text) in table {
             assert_eq!(rfc3339(seconds * 1_000_000 + 999_999), text);
         }
+        assert_eq!(rfc3339_micros(1_000_250), "1970-01-01T00:00:01.000250Z");
         // The largest version or timestamp does not overflow.
         assert!(rfc3339(u64::MAX).ends_with('Z'));
     }

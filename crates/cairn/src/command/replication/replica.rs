@@ -1,0 +1,91 @@
+//! `cairn replication accept` and `promote`.
+
+use super::{
+    bucket::Bucket,
+    view::{StatusView, change_lines},
+};
+use crate::{
+    apply::replication::user_name,
+    output::{printable, time, words::format_count},
+};
+use anyhow::Result;
+use client::Error;
+use model::{ErrorKind, Subject, UserName};
+
+pub async fn accept(bucket: &Bucket, user: &str, discard: bool) -> Result<()> {
+    let Bucket { client, replication, account, name, output } = bucket;
+    let user = user_name(account, user)?;
+    check_user(bucket, &user).await?;
+    let accepted = match replication.accept(&user, discard).await {
+        Err(Error::NoSuchContainer(_)) => {
+            // The source reaches the bucket through S3.
+            s3::route::check_bucket_name(name.as_str())
+                .map_err(|_| bucket.error(ErrorKind::Invalid, "would have no valid S3 name"))?;
+            client.create_container(account, name).await?;
+            replication.accept(&user, discard).await
+        }
+        other => other,
+    };
+    if accepted.as_ref().is_err_and(|error| error.kind() == ErrorKind::Conflict) {
+        // The rejection matters more than a failure to explain it.
+        let _ = note_unsent(bucket).await;
+    }
+    output.show(&StatusView::of_replica(&accepted?), |_| {
+        printable(&format!("bucket {account}/{name} is a read-only replica, written by {user}"))
+    })?;
+    output.note(
+        "note: a mirror also follows deletions; compliance locks, or a copy, protect against them",
+    );
+    Ok(())
+}
+
+/// Catches a misspelt name, if the caller may list users.
+async fn check_user(bucket: &Bucket, name: &UserName) -> Result<()> {
+    match bucket.client.users().list(name.account()).await {
+        Ok(users) if users.iter().all(|user| user.name != *name) => {
+            let message = format!("there is no user {name}: create it with `cairn user create`");
+            Err(model::Error::new(ErrorKind::NotFound, Subject::User, message).into())
+        }
+        Ok(_) | Err(Error::Denied(_)) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Names the changes that `--discard` would lose.
+async fn note_unsent(bucket: &Bucket) -> Result<()> {
+    let status = bucket.source().await?;
+    let changes = [bucket.first_changes(true).await?, bucket.first_changes(false).await?].concat();
+    if !changes.is_empty() {
+        bucket.output.note(&format!(
+            "Changes of {} were never sent. Save them before you pass --discard.\n\
+             {}`cairn replication status {} --names` lists all.",
+            format_count(status.queued + status.failed, "object"),
+            change_lines(&changes),
+            bucket.arguments()
+        ));
+    }
+    Ok(())
+}
+
+pub async fn promote(bucket: &Bucket) -> Result<()> {
+    let container = bucket.client.show_container(&bucket.account, &bucket.name).await?;
+    let mut view = StatusView::new(&bucket.account, &bucket.name);
+    view.complete_up_to =
+        bucket.replication.promote().await?.complete_up_to.map(time::rfc3339_micros);
+    let mut text = format!("bucket {} is writable\n", printable(bucket.name.as_str()));
+    match &view.complete_up_to {
+        None => {
+            text += "Its source has not reported it complete: objects of any age may be missing."
+        }
+        Some(time) => {
+            text += &format!("It has every change before {time}, and may have some later ones.");
+            if container.versioning == model::Versioning::Unlimited {
+                let arguments = bucket.arguments();
+                text += &format!(
+                    "\nFor exactly that moment: cairn bucket rewind {arguments} --to {time}"
+                );
+            }
+        }
+    }
+    Ok(bucket.output.show(&view, |_| text)?)
+}

@@ -1,0 +1,76 @@
+//! `cairn replication start`, `resume` and `stop`.
+
+use super::{
+    bucket::{Bucket, activity, is_stuck},
+    view::StatusView,
+};
+use crate::{
+    apply::replication::{changes_target, rule},
+    arguments::StartArgs,
+    failure::usage,
+    output::{printable, words::format_count},
+};
+use anyhow::{Result, ensure};
+use model::{ErrorKind, PauseReason, ReplicationStatus};
+use std::time::Duration;
+
+pub async fn start(bucket: &Bucket, args: &StartArgs) -> Result<()> {
+    let rule =
+        rule(&bucket.name, &args.to, args.prefixes.iter().cloned().collect(), args.keep_deleted)
+            .map_err(|error| usage!("{error}"))?;
+    if let Some(old) = bucket.replication.status().await?.filter(|old| changes_target(old, &rule)) {
+        let text = format!(
+            "is replicated to {}/{}, and can have only one target: first run `cairn replication stop {}`",
+            old.rule.remote,
+            old.rule.bucket,
+            bucket.arguments()
+        );
+        return Err(bucket.error(ErrorKind::Conflict, &text));
+    }
+    report_contact(bucket, bucket.replication.start(rule).await?, args.wait.0).await
+}
+
+pub async fn resume(bucket: &Bucket, discard: bool, wait: Duration) -> Result<()> {
+    bucket.source().await?;
+    report_contact(bucket, bucket.replication.resume(discard).await?, wait).await
+}
+
+/// Waits for the outcome of the job's next attempt to reach the target.
+async fn report_contact(
+    bucket: &Bucket,
+    mut status: ReplicationStatus,
+    wait: Duration,
+) -> Result<()> {
+    if !wait.is_zero() {
+        status =
+            bucket.watch(&status, wait, &|now| now.connected.is_some() || is_stuck(now)).await?;
+        ensure!(!is_stuck(&status), "the rule is stored, but {}", activity(&status));
+        ensure!(
+            status.connected.is_some(),
+            "the rule is stored, but no gateway has reached the target yet: check that a gateway of \
+             this release is running, and then `cairn replication status`"
+        );
+    }
+    Ok(bucket.output.show(&StatusView::of_source(&status), StatusView::text)?)
+}
+
+pub async fn stop(bucket: &Bucket, discard: bool) -> Result<()> {
+    if bucket.replication.replica().await?.is_some() {
+        let text = "is a replica: stop at its source, or end it with `cairn replication promote`";
+        return Err(bucket.error(ErrorKind::Conflict, text));
+    }
+    let status = bucket.replication.status().await?;
+    let in_use =
+        status.filter(|old| old.peer.is_some() && old.paused != Some(PauseReason::Stopping));
+    if let (Some(unsent @ 1..), false) = (in_use.map(|old| old.queued + old.failed), discard) {
+        let text = format!(
+            "has unsent changes of {}: wait with `cairn replication status {} --wait 1h`, or pass --discard",
+            format_count(unsent, "object"),
+            bucket.arguments()
+        );
+        return Err(bucket.error(ErrorKind::Conflict, &text));
+    }
+    bucket.replication.stop().await?;
+    let text = format!("bucket {} is no longer replicated", printable(bucket.name.as_str()));
+    Ok(bucket.output.show(&StatusView::new(&bucket.account, &bucket.name), |_| text)?)
+}

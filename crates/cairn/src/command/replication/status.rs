@@ -1,0 +1,68 @@
+//! `cairn replication status`.
+
+use super::{
+    bucket::{Bucket, activity},
+    view::{ChangeView, StatusView, change_lines},
+};
+use crate::{arguments::AccountArgs, command::common::session, output::Output};
+use anyhow::{Result, ensure};
+use client::{Client, Error};
+use model::{AccountName, ChangesQuery, ReplicationStatus};
+use std::time::Duration;
+
+pub async fn list(
+    client: &Client,
+    scope: &AccountArgs,
+    account: &AccountName,
+    output: Output,
+) -> Result<()> {
+    let has_account =
+        scope.account.is_some() || session::credentials(&scope.access)?.account().is_some();
+    let all = match client.list_replications(has_account.then_some(account)).await {
+        // A reseller has no account, but may not list the whole cluster.
+        Err(Error::Denied(_)) if !has_account => client.list_replications(Some(account)).await?,
+        listed => listed?,
+    };
+    let sources = all.sources.iter().map(StatusView::of_source);
+    let views: Vec<_> = sources.chain(all.replicas.iter().map(StatusView::of_replica)).collect();
+    Ok(output.list(&views, StatusView::table)?)
+}
+
+pub async fn show(bucket: &Bucket) -> Result<()> {
+    let view = match (bucket.replication.status().await?, bucket.replication.replica().await?) {
+        (_, Some(replica)) => StatusView::of_replica(&replica),
+        (Some(source), None) => StatusView::of_source(&source),
+        (None, None) => StatusView::new(&bucket.account, &bucket.name),
+    };
+    Ok(bucket.output.show(&view, StatusView::text)?)
+}
+
+pub async fn wait(bucket: &Bucket, timeout: Duration) -> Result<()> {
+    let first = bucket.source().await?;
+    let is_complete =
+        |status: &ReplicationStatus| has_caught_up(status, first.time) && status.error.is_none();
+    let last = bucket.watch(&first, timeout, &is_complete).await?;
+    bucket.output.show(&StatusView::of_source(&last), StatusView::text)?;
+    ensure!(is_complete(&last), "the target is not known to be complete: {}", activity(&last));
+    Ok(())
+}
+
+/// Whether the target has all changes up to and including `time`.
+pub fn has_caught_up(status: &ReplicationStatus, time: u64) -> bool {
+    status.complete_up_to.is_some_and(|up_to| up_to > time || status.queued + status.failed == 0)
+}
+
+pub async fn names(bucket: &Bucket) -> Result<()> {
+    bucket.source().await?;
+    for failed in [true, false] {
+        let mut query = ChangesQuery { failed, limit: 1000, ..Default::default() };
+        loop {
+            let page = bucket.replication.changes(&query).await?;
+            let views: Vec<_> = page.iter().map(ChangeView::of).collect();
+            bucket.output.list(&views, |_| change_lines(&page))?;
+            let Some(last) = page.get(query.limit as usize - 1) else { break };
+            query.after = Some((last.since, last.name.clone()));
+        }
+    }
+    Ok(())
+}
