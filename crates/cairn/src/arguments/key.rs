@@ -72,6 +72,9 @@ pub struct NewKey {
     /// Save the key pair in the user's credentials file instead of printing the secret key
     #[arg(long, value_name = "FILE")]
     pub save: Option<PathBuf>,
+    /// Write the key pair to a new key file, for a remote or an import, instead of printing the secret key
+    #[arg(long, value_name = "FILE", conflicts_with = "save")]
+    pub out: Option<PathBuf>,
 }
 
 /// `cairn key set`.

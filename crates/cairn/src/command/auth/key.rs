@@ -11,6 +11,7 @@ use crate::{
 use client::{AccessKeyId, AccessKeyInfo, Client, Credentials, SecretKey, UserName};
 use model::level;
 use serde::Serialize;
+use serde_json::json;
 use std::{
     fs::File,
     io::{self, Read},
@@ -80,14 +81,25 @@ async fn create(client: &Client, args: NewKey, output: Output) -> anyhow::Result
         check_owner(file, &user)?;
     }
     let key = client.access_keys().create(&user, &id, &secret, policy).await?;
+    if let Some(file) = &args.out {
+        let text = format!("key_id = {}\nkey = {}\n", json!(id), json!(secret.reveal()));
+        if let Err(error) = transport::write_private(file, &text) {
+            // Nobody knows a generated key's secret. An imported key may have existed before.
+            if args.access_key.is_none() {
+                client.access_keys().delete(&id).await?;
+            }
+            return Err(error.into());
+        }
+    }
     if let Some(file) = &args.save {
         credentials::save_s3_key(client, &id, &secret, file).await?;
     }
+    let file = args.save.or(args.out);
     let view = AccessKeyView {
-        secret_key: args.save.is_none().then(|| secret.reveal()),
+        secret_key: file.is_none().then(|| secret.reveal()),
         ..AccessKeyView::of(&key)
     };
-    let secret = match &args.save {
+    let secret = match file {
         Some(file) => format!("in {}", file.display()),
         None => format!("{}\nThe secret key is shown only once.", secret.reveal()),
     };
