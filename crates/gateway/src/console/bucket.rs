@@ -20,7 +20,7 @@ use crate::{
 use audit::{Event, Outcome};
 use client::{Container, ErrorKind, Object, ObjectName, SYSTEM_ACCOUNT, Tags, Versioning, Which};
 use http::HeaderMap;
-use model::Right;
+use model::{ContainerRole, Right};
 use s3::{
     access::{AccessRequest, ApiGrant, ConditionContext, Keys, ObjectFacts, S3Caller, decide},
     object::encryption::{ALGORITHM, KMS_ALGORITHM, KMS_KEY_HEADER, SSE_S3_HEADER},
@@ -51,8 +51,16 @@ pub struct UserBucket<'a> {
     request: &'a UserRequest,
     caller: S3Caller,
     container: Container,
+    /// The bucket's part in replication.
+    pub role: ContainerRole,
     /// The bucket's configurations.
     pub settings: Arc<BucketSettings>,
+}
+
+fn is_rejected_by_replica(action: &str) -> bool {
+    action.starts_with(PUT_OBJECT)
+        || action.starts_with("s3:DeleteObject")
+        || ["s3:PutBucketVersioning", "s3:DeleteBucket"].contains(&action)
 }
 
 impl Deref for UserBucket<'_> {
@@ -78,7 +86,8 @@ impl<'a> UserBucket<'a> {
         }
         let access = ClusterAccess::of_gateway(gateway);
         let has_rights = request.may(Right::Read) || caller.has_policies();
-        let container = match Box::pin(access.client().show_container(account, name)).await {
+        let (container, role) = match access.client().show_container_with_role(account, name).await
+        {
             Err(error) if !has_rights && error.kind() == ErrorKind::NotFound => {
                 return Err(denial());
             }
@@ -88,11 +97,14 @@ impl<'a> UserBucket<'a> {
         if !has_rights && settings.policy.is_none() {
             return Err(denial());
         }
-        Ok(Self { request, caller, container, settings })
+        Ok(Self { request, caller, container, role, settings })
     }
 
     /// Whether the user may do an action.
     pub fn may(&self, action: &'static str, scope: Scope<'_>) -> bool {
+        if self.role.replica && is_rejected_by_replica(action) {
+            return false;
+        }
         self.evaluate(action, scope, &|request| decide(request, &self.settings)).is_ok()
     }
 

@@ -1,9 +1,10 @@
 //! A cached cluster report (`Survey`) shared by all operators, so that open pages put little load on the cluster.
 
 use crate::console::failure::{ConsoleError, Result};
-use client::{Cluster, Survey};
+use client::{Client, Survey};
 use diagnosis::SafetyReport;
-use std::{sync::Arc, time::Duration};
+use model::ReplicationStatus;
+use std::{cmp::Reverse, sync::Arc, time::Duration};
 use tokio::{
     sync::Mutex,
     time::{Instant, timeout},
@@ -18,6 +19,12 @@ const MAX_VERDICT_AGE: Duration = Duration::from_secs(30);
 /// How long a page waits for a new census (redundancy scan) before it uses the last one.
 const CENSUS_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// How long a page waits for the replicated buckets, which cannot be listed while a partition has no leader.
+const SOURCES_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The number of replicated buckets on the health page.
+const MAX_SOURCES: usize = 20;
+
 /// The timeout for the whole report.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -30,6 +37,8 @@ pub struct ClusterSnapshot {
     pub survey: Survey,
     /// The verdict and its details.
     pub safety: SafetyReport,
+    /// The replicated buckets with the largest lag.
+    pub sources: Vec<ReplicationStatus>,
     fetched_at: Instant,
 }
 
@@ -43,19 +52,26 @@ pub struct HealthCache {
 
 impl HealthCache {
     /// Returns a report that is at most `REPORT_TTL` old.
-    pub async fn snapshot(&self, cluster: &Cluster) -> Result<Arc<ClusterSnapshot>> {
+    pub async fn snapshot(&self, client: &Client) -> Result<Arc<ClusterSnapshot>> {
         let refresh = async {
             let _guard = self.refresh_lock.lock().await;
             if let Some(snapshot) = self.if_newer_than(REPORT_TTL) {
                 return Ok(snapshot);
             }
+            let cluster = client.cluster();
             let mut survey = Box::pin(cluster.survey()).await?;
             if should_start_census(&survey) {
                 survey = Box::pin(cluster.count(CENSUS_TIMEOUT)).await?;
             }
+            let listed = timeout(SOURCES_TIMEOUT, client.list_replications(None)).await;
+            let mut sources = if let Ok(Ok(all)) = listed { all.sources } else { Vec::new() };
             let safety =
-                SafetyReport::with_warnings(&survey, cluster.access_warnings(&survey).await);
-            let snapshot = Arc::new(ClusterSnapshot { survey, safety, fetched_at: Instant::now() });
+                SafetyReport::with_warnings(&survey, cluster.access_warnings(&survey).await)
+                    .with_replication(&sources);
+            sources.sort_by_key(|source| Reverse(source.lag()));
+            sources.truncate(MAX_SOURCES);
+            let snapshot =
+                Arc::new(ClusterSnapshot { survey, safety, sources, fetched_at: Instant::now() });
             *self.latest.lock() = Some(snapshot.clone());
             Ok(snapshot)
         };
@@ -63,10 +79,10 @@ impl HealthCache {
     }
 
     /// The verdict, for a page that must not wait for a new report.
-    pub async fn verdict(self: &Arc<Self>, cluster: Cluster) -> Option<String> {
+    pub async fn verdict(self: &Arc<Self>, client: Client) -> Option<String> {
         if self.if_newer_than(REPORT_TTL).is_none() && self.refresh_lock.try_lock().is_ok() {
             let cache = self.clone();
-            let refreshing = tokio::spawn(async move { drop(cache.snapshot(&cluster).await) });
+            let refreshing = tokio::spawn(async move { drop(cache.snapshot(&client).await) });
             if self.if_newer_than(MAX_VERDICT_AGE).is_none() {
                 let _ = timeout(Duration::from_millis(500), refreshing).await;
             }

@@ -94,6 +94,11 @@ impl ConsoleRequest {
         ConsoleError::new(ErrorKind::Denied, reason)
     }
 
+    /// A client with the gateway's own rights.
+    pub fn gateway_client(&self) -> Client {
+        ClusterAccess::of_gateway(&self.gateway).client().clone()
+    }
+
     /// The administrative API, with the gateway's own rights.
     pub fn gateway_cluster(&self) -> Cluster {
         ClusterAccess::of_gateway(&self.gateway).client().cluster()
@@ -242,7 +247,7 @@ impl UserRequest {
     /// The shared cluster report. Only for operators.
     pub async fn cluster_snapshot(&self) -> Result<Arc<ClusterSnapshot>> {
         self.require(Right::Cluster)?;
-        Box::pin(self.state.health_cache.snapshot(&self.gateway_cluster())).await
+        Box::pin(self.state.health_cache.snapshot(&self.gateway_client())).await
     }
 
     /// The account of the user's own containers.

@@ -3,7 +3,7 @@
 use crate::console::{
     pages::{
         access, cluster, delete, files, folder, health, host, iam, login, object, redundancy,
-        settings, share, sign_on, user, volume, volumes, work,
+        rewind, settings, share, sign_on, user, volume, volumes, work,
     },
     reply::HandlerResult,
     request::{ConsoleRequest, UserRequest},
@@ -58,6 +58,7 @@ routes! {
     POST "delete" User delete::delete,
     GET "settings" User settings::show,
     POST "settings" User settings::change,
+    POST "rewind" User rewind::run,
 
     POST "upload-begin" User upload::begin,
     POST "upload-whole" Stream upload::single_request,

@@ -34,6 +34,7 @@ struct FolderPage<'a> {
     contents: Option<String>,
     /// Whether the user may not list the folder. An upload or a subfolder may still be allowed.
     is_unlisted: bool,
+    is_replica: bool,
     may_delete: bool,
     uploads: Option<Markup>,
     incomplete: Vec<IncompleteUpload>,
@@ -98,6 +99,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
             )
         }),
         is_unlisted,
+        is_replica: container.role.replica,
         may_delete: container.may("s3:DeleteObject", Scope::Any),
         uploads: may_upload.then(|| UploadForm::for_folder(&folder, false)),
         incomplete,

@@ -5,7 +5,7 @@ use crate::console::{
     health_cache::ClusterSnapshot,
     links::volume_link,
     markup::{Markup, prose},
-    pages::components::FactList,
+    pages::{components::FactList, replication::SourceRow},
     reply::{self, HandlerResult, Section},
     request::UserRequest,
     topology::{FailureImpact, TopologyDiagram},
@@ -29,6 +29,7 @@ struct HealthPage {
     /// The notes that only describe how the cluster is set up.
     setup: Vec<NoteItem>,
     policies: Vec<PolicyRow>,
+    sources: Vec<SourceRow>,
     workers: Vec<WorkerItem>,
     facts: Markup,
 }
@@ -50,9 +51,10 @@ struct WorkerItem {
 /// Renders the page.
 pub async fn show(request: &UserRequest) -> HandlerResult {
     let snapshot = request.cluster_snapshot().await?;
-    let ClusterSnapshot { survey, safety, .. } = &*snapshot;
+    let ClusterSnapshot { survey, safety, sources, .. } = &*snapshot;
     let is_fact = |note: &&Note| {
-        ["room", "proof", "backup", "small", "count"].contains(&note.label) && note.step.is_none()
+        ["room", "proof", "backup", "small", "count", "sites"].contains(&note.label)
+            && note.step.is_none()
     };
     let (fact_notes, notes): (Vec<&Note>, Vec<&Note>) =
         safety.advice.notes.iter().partition(is_fact);
@@ -93,6 +95,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         tasks: tasks.into_iter().map(|note| note_item(survey, note)).collect(),
         setup: setup.into_iter().map(|note| note_item(survey, note)).collect(),
         policies: safety.rows(),
+        sources: sources.iter().map(SourceRow::new).collect(),
         workers: workers(survey),
         facts: facts.markup(),
     };

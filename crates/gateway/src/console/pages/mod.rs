@@ -13,6 +13,8 @@ pub mod iam;
 pub mod login;
 pub mod object;
 pub mod redundancy;
+pub mod replication;
+pub mod rewind;
 pub mod settings;
 pub mod share;
 pub mod sign_on;

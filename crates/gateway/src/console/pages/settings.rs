@@ -2,12 +2,15 @@
 
 use crate::{
     console::{
-        bucket::{Scope, UserBucket},
+        bucket::{PUT_OBJECT, Scope, UserBucket},
         failure::{ConsoleError, Result},
         format::{format_bytes, format_count, timestamp},
         links::Folder,
         markup::{Markup, name},
-        pages::components::{FactList, crumbs},
+        pages::{
+            components::{FactList, crumbs},
+            replication,
+        },
         reply::{self, HandlerResult, Section},
         request::UserRequest,
     },
@@ -47,6 +50,9 @@ struct SettingsPage {
     crumbs: Markup,
     title: Markup,
     facts: Markup,
+    replication: Option<Markup>,
+    is_replica: bool,
+    may_rewind: bool,
     may_write: bool,
     may_set_versions: bool,
     may_delete: bool,
@@ -142,6 +148,9 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         crumbs: crumbs(folder.breadcrumbs()),
         title: name(folder.container.as_str()),
         facts: facts.markup(),
+        replication: Box::pin(replication::facts(request, &container)).await?,
+        is_replica: container.role.replica,
+        may_rewind: container.versioning.keeps_versions() && container.may(PUT_OBJECT, Scope::Any),
         may_write: request.may(Right::Write),
         may_set_versions: request.may(Right::Write) || may("s3:PutBucketVersioning"),
         may_delete: may("s3:DeleteBucket"),
