@@ -41,6 +41,9 @@ declarations: {}
 # The files that fields such as `policy_file` name: text, or YAML that becomes JSON.
 declarationFiles: {}
 
+# The targets of replication by name, with the fields of [[s3.remote]]. `key_file` and `ca_file` are secrets.
+remotes: {}
+
 swift:
   enabled: false
 

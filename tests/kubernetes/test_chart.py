@@ -67,6 +67,16 @@ def test_a_bad_value_is_refused(setting: str, cause: str) -> None:
         render("--set", setting)
 
 
+def test_remotes_become_settings_and_secrets() -> None:
+    remote = {"url": "https://b.example", "accounts": ["acme"], "mode": "mirror"}
+    values = {"remotes": {"b": {**remote, "key_file": {"secretKeyRef": {"name": "site-b", "key": "b.toml"}}}}}
+    pod = render("-f", "-", stdin=json.dumps(values))["StatefulSet"]["spec"]["template"]
+    settings = tomllib.loads(pod["metadata"]["annotations"]["apply.cairn/remotes.toml"])
+    assert settings["s3"]["remote"] == [{**remote, "name": "b", "key_file": "/run/cairn/remotes/b/key_file"}]
+    secret = {"name": "site-b", "items": [{"key": "b.toml", "path": "remotes/b/key_file"}]}
+    assert {"secret": secret} in pod["spec"]["volumes"][0]["projected"]["sources"]
+
+
 def test_declarations_keep_their_types() -> None:
     annotations = render("-f", DECLARED)["StatefulSet"]["spec"]["template"]["metadata"]["annotations"]
     expected = yaml.safe_load(DECLARED.read_text())["declarations"]

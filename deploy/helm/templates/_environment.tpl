@@ -35,6 +35,9 @@
 {{- if .Values.declarations }}
 - {name: CAIRN_APPLY, value: /run/cairn/apply/store.toml}
 {{- end }}
+{{- if .Values.remotes }}
+- {name: CAIRN_CONFIG, value: /run/cairn/apply/remotes.toml}
+{{- end }}
 {{- if .Values.ingress.tlsSecret }}
 {{- range $api, $variable := dict "s3" "CAIRN_S3_URL" "console" "CAIRN_CONSOLE_URL" "swift" "CAIRN_PUBLIC_URL" }}
 {{- with get $.Values.ingress.hosts $api }}

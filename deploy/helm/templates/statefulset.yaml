@@ -17,6 +17,9 @@
 {{- with .Values.declarations }}
   {{- $_ := set $files "store.toml" (include "cairn.toml" (dict "table" . "path" list "secrets" $secrets "files" $files)) }}
 {{- end }}
+{{- with .Values.remotes }}
+  {{- $_ := set $files "remotes.toml" (include "cairn.remotes" (dict "remotes" . "secrets" $secrets)) }}
+{{- end }}
 {{- $annotations := deepCopy .Values.podAnnotations }}
 {{- range $file, $contents := $files }}
   {{- $_ := set $annotations (print "apply.cairn/" $file) (kindIs "string" $contents | ternary $contents (toJson $contents)) }}
