@@ -34,7 +34,7 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "The last {{ $labels.kind }} is older than twice its period: run `cairn worker list`"}
       - alert: CairnFinding
-        expr: max by (kind) (cairn_findings{kind!~"problem|draining|volume_empty|host_paused|cheaper_code|stronger_goal"}) > 0
+        expr: max by (kind) (cairn_findings{kind!~"problem|draining|volume_empty|host_paused|cheaper_code|stronger_goal|replication_behind"}) > 0
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "The health check reports {{ $labels.kind }}: run `cairn cluster health` for the next step"}
@@ -46,6 +46,14 @@ groups:
         expr: cairn_pack_damaged_contents_total > 0
         labels: {severity: critical}
         annotations: {summary: "The inline data of a small object is corrupt: see the log of {{ $labels.instance }}"}
+      - alert: CairnReplicationBehind
+        expr: max(cairn_replication_lag_seconds) > 900
+        labels: {severity: warning}
+        annotations: {summary: "The target of a replication lacks changes older than 15 minutes: run `cairn replication status`"}
+      - alert: CairnReplicationNotCompared
+        expr: max(cairn_replication_verified_age_seconds) > 3 * 86400
+        labels: {severity: warning}
+        annotations: {summary: "A bucket was not compared with its target for three days: run `cairn replication status`"}
       - alert: CairnAuditLinesLost
         expr: increase(cairn_audit_lost_lines_total[10m]) > 0
         labels: {severity: warning}
