@@ -22,6 +22,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "recovery",
         "iam",
         "data_keys",
+        "replicas",
+        "replication",
     ]
     .map(|name| format!("{root}/cairn/v1/{name}.proto"));
     println!("cargo::rerun-if-changed={root}");
