@@ -13,6 +13,8 @@ mod members;
 mod object;
 mod protection;
 mod recovery;
+mod replica;
+mod replication;
 mod revision;
 mod small;
 #[cfg(test)]
@@ -26,6 +28,8 @@ pub use lock::{lock_from, lock_to, retention_change_from, retention_change_to};
 pub use maintenance::{setting_from, setting_to};
 pub use object::{hash_from, md5_from};
 pub use protection::{grants_from, protection_from, protection_to};
+pub use replica::{current_from, current_to, peer_from};
+pub use replication::replication_state_from;
 pub use revision::{
     conditions_from, conditions_to, id_from, id_to, lookup_from, rules_from, rules_to, which_from,
     which_to,
@@ -36,7 +40,7 @@ pub use user::{role_from, role_to};
 use crate::v1;
 use model::{
     Account, BlobId, Container, ContainerEntry, ContainerId, Error, Extent, Frozen, JobId,
-    Metachunk, Properties, Versioning, VolumeId, WriteId,
+    Metachunk, ObjectName, Properties, Versioning, VolumeId, WriteId,
 };
 
 /// The number of [`Versioning::Paused`] in requests. Release 0.1 rejects it and all higher numbers.
@@ -58,6 +62,14 @@ fn missing(label: &str) -> Error {
 
 fn unknown(label: &str, value: impl std::fmt::Display) -> Error {
     Error::invalid(format!("{label} {value} is not known to this release"))
+}
+
+fn names_from(names: &[String]) -> Result<Vec<ObjectName>, Error> {
+    names.iter().map(|name| name.parse()).collect()
+}
+
+fn names_to(names: &[ObjectName]) -> Vec<String> {
+    names.iter().map(ToString::to_string).collect()
 }
 
 /// Converts a list of keys and values. Rejects duplicate keys.
@@ -237,6 +249,7 @@ impl From<Container> for v1::Container {
             documents: bucket::documents_to(c.documents),
             frozen: frozen_to(c.frozen),
             snapshot_of: c.snapshot_of.map(|id| id.0.to_vec()),
+            role: None,
         }
     }
 }

@@ -145,6 +145,7 @@ impl From<Event> for v1::Event {
             size: event.size,
             etag: event.etag,
             cause: Some(event.cause.into()),
+            alias: None,
         }
     }
 }
