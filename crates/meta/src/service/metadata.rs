@@ -1,5 +1,5 @@
-//! The `Metadata`, `Uploads` and `Buckets` services. Each call is authorized and passed to its handler, and each error
-//! is converted to a gRPC status.
+//! The `Metadata`, `Uploads`, `Buckets`, `Replication` and `Replicas` services. Each call is authorized and passed to its
+//! handler, and each error is converted to a gRPC status.
 
 use super::{
     Services,
@@ -13,7 +13,8 @@ use super::{
 };
 use metrics::{Counter, Histogram};
 use proto::v1::{
-    self, buckets_server::Buckets, metadata_server::Metadata, uploads_server::Uploads,
+    self, buckets_server::Buckets, metadata_server::Metadata, replicas_server::Replicas,
+    replication_server::Replication, uploads_server::Uploads,
 };
 use std::{sync::OnceLock, time::Duration};
 use tonic::{Request, Response, Status};
@@ -130,8 +131,8 @@ calls! {
 
 calls! {
     Uploads:
-    create_upload: CreateUploadRequest => CreateUploadResponse;
-    store_part: StorePartRequest => Part with quota_account;
+    create_upload: CreateUploadRequest => CreateUploadResponse with is_daemon;
+    store_part: StorePartRequest => Part with quota_account, is_daemon;
     complete_upload: CompleteUploadRequest => CommitResponse with quota_account;
     abort_upload: AbortUploadRequest => Empty;
     list_parts: ListPartsRequest => ListPartsResponse;
@@ -152,4 +153,26 @@ calls! {
     events_done: EventsDoneRequest => Empty;
     due_jobs: DueJobsRequest => Jobs;
     list_jobs: ListJobsRequest => Jobs;
+}
+
+calls! {
+    Replication:
+    show_replication: ShowReplicationRequest => Replications;
+    list_replications: ListReplicationsRequest => Replications;
+    set_replication: SetReplicationRequest => StepResponse;
+    list_changes: ListChangesRequest => ListChangesResponse;
+    record_replication: RecordReplicationRequest => ReplicationStatus;
+    show_replication_state: ShowReplicationStateRequest => ShowReplicationStateResponse;
+}
+
+calls! {
+    Replicas:
+    accept_replica: AcceptReplicaRequest => StepResponse with highest_right;
+    promote_replica: PromoteReplicaRequest => StepResponse;
+    open_session: OpenSessionRequest => OpenSessionResponse;
+    show_session: SessionRef => ReplicaStatus;
+    update_session: UpdateSessionRequest => Empty;
+    sync_object: SyncObjectRequest => SmallResponse with quota_account;
+    list_version_details: ListVersionDetailsRequest => DetailsPage;
+    look_up_aliases: LookUpAliasesRequest => LookUpAliasesResponse;
 }

@@ -35,6 +35,7 @@ impl Services {
             directory_server::DirectoryServer, iam_server::IamServer, keys_server::KeysServer,
             membership_server::MembershipServer, metadata_server::MetadataServer,
             peer_server::PeerServer, recoveries_server::RecoveriesServer,
+            replicas_server::ReplicasServer, replication_server::ReplicationServer,
             upkeep_server::UpkeepServer, uploads_server::UploadsServer, users_server::UsersServer,
         };
         let services = Self { node };
@@ -47,6 +48,8 @@ impl Services {
             .add_service(DataKeysServer::new(services.clone()))
             .add_service(UpkeepServer::new(services.clone()))
             .add_service(BucketsServer::new(services.clone()))
+            .add_service(ReplicationServer::new(services.clone()))
+            .add_service(ReplicasServer::new(services.clone()))
             .add_service(MembershipServer::new(services.clone()))
             .add_service(RecoveriesServer::new(services.clone()))
             .add_service(

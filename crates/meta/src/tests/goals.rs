@@ -192,7 +192,7 @@ async fn parts_count_from_the_completion_of_their_upload() {
         description: fixture.inner.request(0).description,
         ..Default::default()
     };
-    let id = fixture.inner.services.create_upload(create.clone()).await.unwrap().upload;
+    let id = fixture.inner.services.create_upload(create.clone(), false).await.unwrap().upload;
     let v1::CreateUploadRequest { account, container, object, .. } = create;
     let (upload, mut parts) = (Some(v1::UploadRef { account, container, object, id }), Vec::new());
     for number in 1..=2 {
@@ -207,7 +207,7 @@ async fn parts_count_from_the_completion_of_their_upload() {
             extent: extents.pop(),
             job: None,
         };
-        fixture.inner.services.store_part(request, None).await.unwrap();
+        fixture.inner.services.store_part(request, None, false).await.unwrap();
     }
     fixture.set(fixture.goal(0, 2), CODE).await.unwrap();
     assert_eq!(fixture.count().await, GoalCount { upload_bytes: 2 * SIZE, ..Default::default() });

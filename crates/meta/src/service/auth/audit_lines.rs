@@ -12,7 +12,8 @@ use proto::{
     Effect, ResourceNames,
     v1::{
         self, delete_objects_response::outcome::Outcome as Deletion,
-        remove_objects_response::outcome::Outcome as Removal, small_response::Outcome as Small,
+        remove_objects_response::outcome::Outcome as Removal, set_replication_request::Action,
+        small_response::Outcome as Small,
     },
 };
 use std::any::Any;
@@ -232,8 +233,15 @@ impl Drop for AuditedCall<'_> {
 }
 
 /// The RPCs that the log calls by their names, because no action of S3 says what they did.
-const OWN_NAMES: [&str; 5] =
-    ["PurgeContainer", "FlushContainer", "TruncateObject", "DrainObject", "PublishSnapshot"];
+const OWN_NAMES: [&str; 7] = [
+    "PurgeContainer",
+    "FlushContainer",
+    "TruncateObject",
+    "DrainObject",
+    "PublishSnapshot",
+    "AcceptReplica",
+    "PromoteReplica",
+];
 
 /// The action of each line: of each item in a bulk deletion, or else of the whole call.
 fn main_needs<'a>(needs: &'a [Need<'a>]) -> impl Iterator<Item = Option<&'a Need<'a>>> {
@@ -247,6 +255,7 @@ fn target(request: &dyn Any) -> Option<String> {
         let name = IdentityName::try_from(name.clone()?).ok()?;
         Some(format!("{} {name}", name.kind))
     };
+    let discards = |discard| if discard { ", discard" } else { "" };
     Some(match_message!(request as m {
         PutUserRequest => m.name.clone(),
         DeleteUserRequest => m.name.clone(),
@@ -266,6 +275,13 @@ fn target(request: &dyn Any) -> Option<String> {
         SetGoalRequest => m.goal.as_ref()?.policy.clone(),
         SetWorkerRequest => m.worker.clone(),
         ChangeMembersRequest => m.nodes.join(","),
+        AcceptReplicaRequest => format!("{}{}", m.user, discards(m.discard)),
+        SetReplicationRequest => match m.action.as_ref()? {
+            Action::Start(rule) => format!("start {}/{}", rule.remote, rule.bucket),
+            Action::Stop(_) => "stop".to_owned(),
+            Action::Verify(_) => "verify".to_owned(),
+            Action::Resume(resume) => format!("resume{}", discards(resume.discard)),
+        },
         _ => return None,
     }))
 }

@@ -129,10 +129,35 @@ impl UserCall<'_> {
             }
             encryption::check_readable(encryption, account)?;
         }
+        if self.needs.decrypts {
+            self.check_all_keys(&user, account)?;
+        }
         let sees_grants = self.shows_properties()
             && decider(&bucket).check(&Need::new("s3:GetBucketAcl", Scope::Bucket)).is_ok();
         user.depends_on_tags = s3::access::needs_object_tags(&user.context(), &bucket.settings);
         Ok(AuthorizedUser { sees_grants, denied_items, ..user })
+    }
+
+    /// Rejects a user whom a policy denies decrypting with one of the account's KMS keys.
+    fn check_all_keys(
+        &self,
+        user: &AuthorizedUser,
+        account: &AccountName,
+    ) -> Result<(), RequestError> {
+        let check =
+            |key: &str| user.check_not_denied("kms:Decrypt", Some(account), &format!("key/{key}"));
+        let (view, mut after) = (self.node.directory().local_view(), None);
+        loop {
+            let (mut keys, more) =
+                state::read::list_kms_keys(&*view, Some(account), after.as_ref())
+                    .map_err(read_failed)?;
+            keys.iter().try_for_each(|key| check(&key.name))?;
+            if !more {
+                // This name stands for the keys that are created later.
+                return Ok(check("*")?);
+            }
+            after = keys.pop();
+        }
     }
 
     fn shows_properties(&self) -> bool {

@@ -13,6 +13,9 @@ pub(super) const GET: &str = "s3:GetObject";
 pub(super) const GET_VERSION: &str = "s3:GetObjectVersion";
 pub(super) const PUT_ACL: &str = "s3:PutBucketAcl";
 const PUT: &str = "s3:PutObject";
+const PUT_HOLD: &str = "s3:PutObjectLegalHold";
+const PUT_REPLICATION: &str = "s3:PutReplicationConfiguration";
+const BYPASS: &str = "s3:BypassGovernanceRetention";
 const DELETE: &str = "s3:DeleteObject";
 const DELETE_VERSION: &str = "s3:DeleteObjectVersion";
 
@@ -49,7 +52,8 @@ impl<'a> Need<'a> {
             PUT_ACL
             | "s3:GetBucketAcl"
             | "s3:PutBucketObjectLockConfiguration"
-            | "s3:BypassGovernanceRetention" => Right::Manage,
+            | PUT_REPLICATION
+            | BYPASS => Right::Manage,
             _ if action.starts_with("s3:Get") || action.starts_with("s3:List") => Right::Read,
             _ => Right::Write,
         };
@@ -85,6 +89,8 @@ pub(super) struct Needs<'a> {
     pub(super) stores_data: bool,
     /// Whether the request opens the bucket to anonymous callers.
     pub(super) publishes: bool,
+    /// Whether the request makes gateways decrypt objects, under any KMS key of the account.
+    pub(super) decrypts: bool,
 }
 
 impl<'a> Needs<'a> {

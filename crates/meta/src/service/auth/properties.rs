@@ -97,7 +97,7 @@ impl PropertyOwner {
 }
 
 /// Rejects an `action` that needs a higher right than the caller's, and names the roles that have it.
-pub(super) fn require(
+pub(crate) fn require(
     needed: Right,
     highest_right: Right,
     action: impl std::fmt::Display,

@@ -136,8 +136,12 @@ impl Services {
     ) -> Result<v1::ListEventsResponse, RequestError> {
         let (_, _, id) = parse_container(&message.account, &message.container)?;
         let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
-        let events = read::events(&*view, &id, message.limit as usize).map_err(read_failed)?;
-        Ok(v1::ListEventsResponse { events: events.into_iter().map(Into::into).collect() })
+        let mut events = Vec::new();
+        for event in read::events(&*view, &id, message.limit as usize).map_err(read_failed)? {
+            let alias = read::event_alias(&*view, &id, event.id).map_err(read_failed)?;
+            events.push(v1::Event { alias, ..event.into() });
+        }
+        Ok(v1::ListEventsResponse { events })
     }
 
     pub(crate) async fn events_done(

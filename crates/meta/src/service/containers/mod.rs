@@ -1,10 +1,13 @@
-//! Handlers for containers. The submodules handle accounts, bucket names and configuration, jobs, and bulk operations.
+//! Handlers for containers. The submodules handle accounts, bucket names and configuration, jobs, replication, and
+//! bulk operations.
 
 pub(crate) mod accounts;
 pub(crate) mod buckets;
 pub(crate) mod bulk;
 pub(crate) mod jobs;
 pub(crate) mod purge;
+pub(crate) mod replicas;
+pub(crate) mod replication;
 pub(crate) mod snapshot;
 
 use super::{
@@ -12,15 +15,56 @@ use super::{
     auth::properties::{self, PropertyOwner},
     parse_container, property_changes_from, read_failed, unexpected_result,
 };
-use crate::consensus::partition::RequestError;
-use model::{ContainerId, ListQuery, PolicyName, RequestId, Right, Versioning};
+use crate::consensus::partition::{Partition, RequestError};
+use model::{
+    AccountName, Container, ContainerId, ListQuery, PolicyName, RequestId, Right, Versioning,
+};
 use proto::{
     convert::{properties_from, rules_from, versioning_from},
     v1,
 };
 use state::{Command, CommandResponse, CreateContainer, LockContainer, UpdateContainer};
 
+/// Maximum commands per call. A `SyncObject` removes a version with each but the last, so it needs no more.
+const MAX_STEPS: u32 = state::MAX_REMOVED + 1;
+
+/// The request id of the next step. It is derived, so that a retry gets the recorded results.
+fn next_step_id(id: &[u8]) -> Vec<u8> {
+    blake3::hash(id).as_bytes()[..RequestId::LEN].to_vec()
+}
+
 impl Services {
+    /// Reads a container from the partition that this node must lead.
+    pub(crate) async fn existing_container(
+        &self,
+        id: &ContainerId,
+    ) -> Result<(&Partition, Container), RequestError> {
+        let partition = self.node.partition_for_container(id)?;
+        let view = partition.linearizable_view().await?;
+        Ok((partition, state::read::show_container(&*view, id).map_err(read_failed)?))
+    }
+
+    /// Repeats a command that responds with its progress, until it is complete or the call has done enough.
+    pub(crate) async fn propose_steps(
+        &self,
+        partition: &Partition,
+        mut request_id: Vec<u8>,
+        command: Command,
+        quota_account: Option<AccountName>,
+    ) -> Result<v1::StepResponse, RequestError> {
+        for _ in 0..MAX_STEPS {
+            let (command, account) = (command.clone(), quota_account.clone());
+            match self.propose_write(partition, &request_id, command, account).await? {
+                CommandResponse::Progress { complete: false } => {
+                    request_id = next_step_id(&request_id)
+                }
+                CommandResponse::Progress { complete } => return Ok(v1::StepResponse { complete }),
+                other => return Err(unexpected_result(other)),
+            }
+        }
+        Ok(v1::StepResponse { complete: false })
+    }
+
     /// The name of a policy, if the cluster has it.
     fn parse_known_policy(&self, name: &str) -> Result<PolicyName, RequestError> {
         let name: PolicyName = name.parse()?;
@@ -109,13 +153,14 @@ impl Services {
         // An id does not reveal the account. A caller restricted to one account must not see the containers of
         // another, or learn whether they exist.
         let is_restricted = !message.id.is_empty() && !message.account.is_empty();
-        let is_callers = |c: &model::Container| c.account.as_str() == message.account;
+        let is_callers = |c: &Container| c.account.as_str() == message.account;
         if is_restricted && !record.as_ref().is_ok_and(is_callers) {
             return Err(transport::denied().into());
         }
         let mut record = record.map_err(read_failed)?;
         properties::hide_private(&mut record.properties, highest_right);
-        Ok(record.into())
+        let role = state::read::container_role(&*view, &id).map_err(read_failed)?;
+        Ok(v1::Container { role: Some(role.into()), ..record.into() })
     }
 
     pub(crate) async fn update_container(
@@ -179,7 +224,7 @@ impl Services {
         // the recorded results, and does not delete a container that was created meanwhile.
         let mut step_id = request_id;
         while let CommandResponse::ContainerDeleted { complete: false } = reply {
-            step_id = blake3::hash(&step_id).as_bytes()[..RequestId::LEN].to_vec();
+            step_id = next_step_id(&step_id);
             reply = self.propose(partition, &step_id, command.clone()).await?;
         }
         self.node.deliver_outbox(partition.id()).await;

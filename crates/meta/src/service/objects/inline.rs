@@ -4,8 +4,8 @@
 //! implies nothing about other attempts. It is returned as an outcome rather than an error, because callers treat
 //! errors as final.
 
-mod age;
-mod intake;
+pub(super) mod age;
+pub(super) mod intake;
 
 use super::{
     commit::commit_response,
@@ -33,7 +33,7 @@ use std::mem::take;
 
 /// Why an attempt is not proposed: it is outside the age limit, the object must be written as chunks, or a check
 /// failed.
-enum DeclineReason {
+pub(super) enum DeclineReason {
     Untimely,
     AsChunks(ChunksReason),
     Rejected(Failure),
@@ -163,7 +163,7 @@ impl Services {
         Ok(check_quota(container, freed, counted_size(object.size, is_authenticated))?)
     }
 
-    fn decline(
+    pub(super) fn decline(
         &self,
         partition: &Partition,
         why: DeclineReason,
@@ -184,7 +184,7 @@ impl Services {
         Ok(if accepts_none { v1::SmallResponse { small_bytes: 0, ..response } } else { response })
     }
 
-    fn respond(&self, partition: &Partition, outcome: Outcome) -> v1::SmallResponse {
+    pub(super) fn respond(&self, partition: &Partition, outcome: Outcome) -> v1::SmallResponse {
         v1::SmallResponse {
             outcome: Some(outcome),
             small_bytes: self.inline_limit(partition),
@@ -245,7 +245,7 @@ fn check_no_chunks(blob: &[u8], extents: usize) -> Result<(), Error> {
 }
 
 /// Returns the inline data of a request, if it matches the size and hash. Mismatched data could never be packed.
-fn verify_inline_data(
+pub(super) fn verify_inline_data(
     inline_data: Option<v1::SmallBytes>,
     size: u64,
     hash: Option<Hash>,

@@ -12,7 +12,7 @@ use crate::{
     },
 };
 use model::{
-    AccountName, ContainerId, ContentId, Error, JobId, ObjectName, Part, PolicyName, UploadId,
+    AccountName, ContainerId, ContentId, Error, ObjectName, Part, PolicyName, UploadId,
     UploadsQuery,
 };
 use proto::{
@@ -53,6 +53,7 @@ impl Services {
     pub(crate) async fn create_upload(
         &self,
         message: v1::CreateUploadRequest,
+        is_daemon: bool,
     ) -> Result<v1::CreateUploadResponse, RequestError> {
         let (_, _, container) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&container)?;
@@ -66,9 +67,11 @@ impl Services {
         };
         let (map, goals) = self.node.registry.map_and_goals()?;
         let policy = choose_policy(&map, &goals, requested.as_ref(), None)?.name.clone();
+        let job =
+            Self::upload_job(partition, &container, message.job.as_deref(), is_daemon).await?;
         let command = Command::CreateUpload(Box::new(CreateUpload {
             container,
-            job: message.job.as_deref().map(JobId::try_from).transpose()?,
+            job,
             object: message.object.parse()?,
             random: self.node.seams.random_bytes(),
             initiator: message.initiator.map(|user| user.parse()).transpose()?,
@@ -90,13 +93,16 @@ impl Services {
         &self,
         message: v1::StorePartRequest,
         quota_account: Option<AccountName>,
+        is_daemon: bool,
     ) -> Result<v1::Part, RequestError> {
         let UploadTarget { partition, container, object, upload } =
             self.upload_target(message.upload)?;
         let part = Part::try_from(message.part.unwrap_or_default())?;
+        let job =
+            Self::upload_job(partition, &container, message.job.as_deref(), is_daemon).await?;
         let command = Command::StorePart(Box::new(StorePart {
             container,
-            job: message.job.as_deref().map(JobId::try_from).transpose()?,
+            job,
             object,
             upload,
             number: part.number,

@@ -8,7 +8,7 @@ use crate::{
 };
 use model::{
     AccountName, BlobId, Class, ClusterMap, ContainerId, Error, ErrorKind, Goals, JobId, Method,
-    ObjectName, Policy, PolicyName, Subject, VolumeId, WriteId, level,
+    ObjectName, Policy, PolicyName, ReplicaRefusal, Subject, VolumeId, WriteId, level,
 };
 use placement::Placement;
 use proto::v1;
@@ -54,6 +54,7 @@ impl Services {
         };
         let container = container.map_err(read_failed)?;
         check_frozen(&container, log_time)?;
+        check_session(&*view, &container, message.session.as_deref()).map_err(read_failed)?;
         // Truncations and snapshots add no new data.
         if !message.shrinks {
             self.check_quotas((partition, &*view), &container, &message, quota_account).await?;
@@ -253,6 +254,20 @@ fn policy_of_existing<'a>(
 /// Rejects an upload to a frozen container before its chunks are written.
 pub(crate) fn check_frozen(container: &model::Container, now: u64) -> Result<(), Error> {
     container.frozen.refusal(&container.name, now).map_or(Ok(()), Err)
+}
+
+/// Rejects an upload to a replica before its chunks are written, unless it belongs to the replica's session.
+fn check_session(
+    view: &dyn kvstore::Read,
+    container: &model::Container,
+    session: Option<&[u8]>,
+) -> Result<(), state::Failure> {
+    if let Some(session) = session {
+        state::read::replica_session(view, &container.id, session.try_into()?)?;
+    } else if state::read::container_role(view, &container.id)?.replica {
+        return Err(ReplicaRefusal::ReadOnly.error(&container.name).into());
+    }
+    Ok(())
 }
 
 pub(crate) fn check_quota(

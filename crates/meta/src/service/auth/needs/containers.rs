@@ -1,6 +1,9 @@
 //! The needs of requests about accounts and whole containers.
 
-use super::{DELETE, DELETE_VERSION, GET, GET_VERSION, Need, Needs, PUT, PUT_ACL, Scope};
+use super::{
+    BYPASS, DELETE, DELETE_VERSION, GET, GET_VERSION, Need, Needs, PUT, PUT_ACL, PUT_HOLD,
+    PUT_REPLICATION, Scope,
+};
 use crate::service::auth::{
     match_message,
     properties::{PropertyOwner, is_private},
@@ -8,7 +11,7 @@ use crate::service::auth::{
 use model::{ContainerName, Right, Versioning};
 use proto::{
     convert::versioning_from,
-    v1::{self, set_frozen_request::Frozen},
+    v1::{self, set_frozen_request::Frozen, set_replication_request::Action},
 };
 use std::any::Any;
 
@@ -39,6 +42,19 @@ impl<'a> Needs<'a> {
         }
         if message.is::<v1::FlushContainerRequest>() {
             self.add_all(DELETIONS, Scope::All(""));
+            return true;
+        }
+        // Both responses contain names of objects.
+        if message.is::<v1::ShowReplicationRequest>() || message.is::<v1::ListChangesRequest>() {
+            self.add("s3:GetReplicationConfiguration", Scope::Bucket);
+            self.add("s3:ListBucketVersions", Scope::Listing(""));
+            return true;
+        }
+        // The session will remove versions in spite of holds and governance retentions.
+        if message.is::<v1::AcceptReplicaRequest>() {
+            self.add(PUT_REPLICATION, Scope::Bucket);
+            self.add_all(&[DELETE_VERSION, DELETE, BYPASS], Scope::All(""));
+            self.actions.push(Need { right: Right::Manage, ..Need::new(PUT_HOLD, Scope::All("")) });
             return true;
         }
         match_message!(message as m {
@@ -74,6 +90,12 @@ impl<'a> Needs<'a> {
                 self.base_role = m.policy.is_some();
             },
             PutDocumentRequest => self.add(document_action(m), Scope::Bucket),
+            SetReplicationRequest => {
+                self.add(PUT_REPLICATION, Scope::Bucket);
+                let starts = matches!(m.action, Some(Action::Start(_)));
+                self.add_if(starts, &[GET_VERSION, GET], Scope::All(""));
+                self.decrypts = starts;
+            },
             _ => return false,
         });
         true

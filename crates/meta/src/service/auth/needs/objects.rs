@@ -1,6 +1,6 @@
 //! The needs of requests about objects.
 
-use super::{DELETE, DELETE_VERSION, GET, GET_VERSION, Need, Needs, PUT, Scope};
+use super::{BYPASS, DELETE, DELETE_VERSION, GET, GET_VERSION, Need, Needs, PUT, PUT_HOLD, Scope};
 use crate::service::{auth::match_message, objects::delete::MAX_OBJECTS};
 use model::{Right, Version, Which};
 use proto::{
@@ -10,9 +10,7 @@ use proto::{
 };
 use std::any::Any;
 
-const BYPASS: &str = "s3:BypassGovernanceRetention";
 const PUT_RETENTION: &str = "s3:PutObjectRetention";
-const PUT_HOLD: &str = "s3:PutObjectLegalHold";
 
 fn selected(name: &str, which: Option<v1::Which>) -> Scope<'_> {
     Scope::Object(name, which_from(which).unwrap_or_default())

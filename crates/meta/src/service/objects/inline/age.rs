@@ -18,7 +18,7 @@ use state::CommandResponse;
 const MAX_BEHIND_MICROS: u64 = 40_000_000;
 const MAX_AHEAD_MICROS: u64 = 5_000_000;
 
-pub(super) fn is_timely(first_sent: u64, log_time: u64) -> bool {
+pub(crate) fn is_timely(first_sent: u64, log_time: u64) -> bool {
     let earliest = log_time.saturating_sub(MAX_BEHIND_MICROS);
     (earliest..=log_time.saturating_add(MAX_AHEAD_MICROS)).contains(&first_sent)
 }
@@ -34,7 +34,7 @@ pub(super) fn recorded_result(
 
 impl Services {
     /// The log time of a command proposed now. On a new leader it is reliable only after a linearizable read.
-    pub(super) fn log_time(&self, partition: &Partition) -> Result<u64, Error> {
+    pub(crate) fn log_time(&self, partition: &Partition) -> Result<u64, Error> {
         self.node.admission.check_clock()?;
         Ok(partition.time(self.node.now()))
     }

@@ -15,7 +15,7 @@ const LATER_COPIES: u64 = 3;
 
 /// Why an object must be written as chunks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum ChunksReason {
+pub(crate) enum ChunksReason {
     /// Inline data is disabled by the setting, by the feature level, or because no packer runs.
     Off,
     TooLarge,
@@ -50,11 +50,11 @@ impl ChunksReason {
 }
 
 /// An object that a caller wants to store inline.
-pub(super) struct InlineOffer<'a> {
-    pub(super) map: &'a ClusterMap,
-    pub(super) policy: &'a Policy,
-    pub(super) size: u64,
-    pub(super) request_bytes: usize,
+pub(crate) struct InlineOffer<'a> {
+    pub(crate) map: &'a ClusterMap,
+    pub(crate) policy: &'a Policy,
+    pub(crate) size: u64,
+    pub(crate) request_bytes: usize,
 }
 
 impl Services {
@@ -73,7 +73,7 @@ impl Services {
     }
 
     /// Adds an object to the log backlog, unless it must be written as chunks.
-    pub(super) async fn accept_inline(
+    pub(crate) async fn accept_inline(
         &self,
         partition: &Partition,
         offer: InlineOffer<'_>,

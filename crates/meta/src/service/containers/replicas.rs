@@ -1,0 +1,154 @@
+//! The `Replicas` service, except for the writes of objects: replicas, their sessions, version details and aliases.
+
+use crate::{
+    consensus::partition::{Partition, RequestError},
+    service::{
+        Services, auth::properties::require, parse_container, read_failed, unexpected_result,
+    },
+};
+use model::{
+    Container, ContainerId, DetailsQuery, Error, Frozen, JobId, MAX_DETAILS, ReplicaAction, Right,
+    UploadId, Version,
+};
+use proto::{
+    convert::{peer_from, versioning_from},
+    v1::{self, update_session_request::Update},
+};
+use state::{Command, CommandResponse, SetReplica, read};
+
+/// Validates a reference to a session.
+pub(crate) fn parse_session(message: &v1::SessionRef) -> Result<(ContainerId, JobId), Error> {
+    let (_, _, id) = parse_container(&message.account, &message.container)?;
+    Ok((id, JobId::try_from(&message.id[..])?))
+}
+
+fn command(container: &Container, action: ReplicaAction) -> Command {
+    let incarnation = container.incarnation;
+    Command::SetReplica(SetReplica { container: container.id, incarnation, action })
+}
+
+impl Services {
+    pub(crate) async fn accept_replica(
+        &self,
+        message: v1::AcceptReplicaRequest,
+        highest_right: Right,
+    ) -> Result<v1::StepResponse, RequestError> {
+        let (_, _, id) = parse_container(&message.account, &message.container)?;
+        let (partition, container) = self.existing_container(&id).await?;
+        if container.frozen == Frozen::Forever {
+            require(Right::Cluster, highest_right, "thawing a frozen bucket")?;
+        }
+        let accept =
+            ReplicaAction::Accept { user: message.user.parse()?, discard: message.discard };
+        self.propose_steps(partition, message.request_id, command(&container, accept), None).await
+    }
+
+    pub(crate) async fn promote_replica(
+        &self,
+        message: v1::PromoteReplicaRequest,
+    ) -> Result<v1::StepResponse, RequestError> {
+        let (_, _, id) = parse_container(&message.account, &message.container)?;
+        let (partition, container) = self.existing_container(&id).await?;
+        let promote = command(&container, ReplicaAction::Promote);
+        self.propose_steps(partition, message.request_id, promote, None).await
+    }
+
+    pub(crate) async fn open_session(
+        &self,
+        message: v1::OpenSessionRequest,
+    ) -> Result<v1::OpenSessionResponse, RequestError> {
+        let (_, _, id) = parse_container(&message.account, &message.container)?;
+        let open = ReplicaAction::Open {
+            source: peer_from(message.source)?,
+            discard: message.discard,
+            versioning: versioning_from(message.versioning)?,
+            lock: message.lock.map(TryInto::try_into).transpose()?,
+        };
+        let (partition, container) = self.existing_container(&id).await?;
+        match self.propose(partition, &message.request_id, command(&container, open)).await? {
+            CommandResponse::Session { session, identity } => Ok(v1::OpenSessionResponse {
+                session: session.0.to_vec(),
+                identity: Some(identity.into()),
+            }),
+            other => Err(unexpected_result(other)),
+        }
+    }
+
+    pub(crate) async fn show_session(
+        &self,
+        message: v1::SessionRef,
+    ) -> Result<v1::ReplicaStatus, RequestError> {
+        let (id, session) = parse_session(&message)?;
+        let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
+        Ok(read::replica_session(&*view, &id, session).map_err(read_failed)?.into())
+    }
+
+    pub(crate) async fn update_session(
+        &self,
+        message: v1::UpdateSessionRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        let (id, session) = parse_session(&message.session.unwrap_or_default())?;
+        let action = match message.update.ok_or_else(|| Error::invalid("the update is missing"))? {
+            Update::Progress(m) => {
+                ReplicaAction::Progress { session, complete_up_to: m.complete_up_to }
+            }
+            Update::AbortUpload(m) => ReplicaAction::AbortUpload {
+                session,
+                object: m.object.parse()?,
+                upload: UploadId::try_from(&m.upload[..])?,
+            },
+        };
+        let (partition, container) = self.existing_container(&id).await?;
+        self.propose(partition, &message.request_id, command(&container, action)).await?;
+        Ok(v1::Empty {})
+    }
+
+    /// Parses the snapshot job or the session of a multipart upload. Session ids can be guessed, so only daemons may use
+    /// them.
+    pub(crate) async fn upload_job(
+        partition: &Partition,
+        id: &ContainerId,
+        job: Option<&[u8]>,
+        is_daemon: bool,
+    ) -> Result<Option<JobId>, RequestError> {
+        let job = job.map(JobId::try_from).transpose()?;
+        if let Some(job) = job.filter(|_| !is_daemon) {
+            let view = partition.linearizable_view().await?;
+            read::show_snapshot_target(&*view, id, &job).map_err(read_failed)?;
+        }
+        Ok(job)
+    }
+
+    pub(crate) async fn list_version_details(
+        &self,
+        message: v1::ListVersionDetailsRequest,
+    ) -> Result<v1::DetailsPage, RequestError> {
+        let (_, _, id) = parse_container(&message.account, &message.container)?;
+        let query = DetailsQuery::try_from(message.query.unwrap_or_default())?;
+        let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
+        Ok(read::version_details(&*view, &id, &query).map_err(read_failed)?.into())
+    }
+
+    pub(crate) async fn look_up_aliases(
+        &self,
+        message: v1::LookUpAliasesRequest,
+    ) -> Result<v1::LookUpAliasesResponse, RequestError> {
+        let (_, _, id) = parse_container(&message.account, &message.container)?;
+        let mut items = message.items;
+        if items.len() > MAX_DETAILS {
+            let why = format!("a request can look up at most {MAX_DETAILS} aliases");
+            return Err(Error::invalid(why).into());
+        }
+        let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
+        for item in &mut items {
+            let name = item.object.parse()?;
+            if let Some(version) = item.version.map(Version) {
+                item.alias = read::alias(&*view, &id, &name, version).map_err(read_failed)?;
+            } else if let Some(alias) = &item.alias {
+                let found = read::resolve_alias(&*view, &id, &name, alias).map_err(read_failed)?;
+                item.version = found.map(|version| version.0);
+            }
+        }
+        Ok(v1::LookUpAliasesResponse { items })
+    }
+}

@@ -1,0 +1,126 @@
+//! The `Replication` service: the rules, queues and jobs of sources.
+
+use crate::{
+    consensus::partition::RequestError,
+    service::{Services, parse_container, read_failed},
+};
+use model::{ChangesQuery, ContainerId, Error, ErrorKind, JobId, Subject};
+use proto::v1::{self, list_replications_request::Kind};
+use state::{Command, RecordReplication, SetReplication, read};
+use std::collections::BTreeMap;
+
+/// Maximum containers per response.
+const MAX_PAGE: usize = 1000;
+
+impl Services {
+    pub(crate) async fn show_replication(
+        &self,
+        message: v1::ShowReplicationRequest,
+    ) -> Result<v1::Replications, RequestError> {
+        let (_, _, id) = parse_container(&message.account, &message.container)?;
+        let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
+        read::show_container(&*view, &id).map_err(read_failed)?;
+        let source = read::replication(&*view, &id, self.node.now()).map_err(read_failed)?;
+        let replica = read::replica(&*view, &id).map_err(read_failed)?;
+        Ok(v1::Replications {
+            sources: Vec::from_iter(source.map(Into::into)),
+            replicas: Vec::from_iter(replica.map(Into::into)),
+            next: None,
+        })
+    }
+
+    pub(crate) async fn list_replications(
+        &self,
+        message: v1::ListReplicationsRequest,
+    ) -> Result<v1::Replications, RequestError> {
+        let after = message.after.as_deref().map(ContainerId::try_from).transpose()?;
+        let (kind, clock) = (message.kind(), self.node.now());
+        // Confirm leadership: a node that is cut off would never show new jobs.
+        drop(self.node.directory().linearizable_view().await?);
+        if kind != Kind::Due {
+            self.node.catch_up_data(|_| true).await?;
+        }
+        let (mut sources, mut replicas) = (BTreeMap::new(), BTreeMap::new());
+        for partition in self.node.data_partitions() {
+            let (view, now) = (partition.local_view(), partition.time(clock));
+            if kind == Kind::Replicas {
+                for status in read::replicas(&*view, after, MAX_PAGE).map_err(read_failed)? {
+                    replicas.insert(ContainerId::of(&status.account, &status.container), status);
+                }
+            } else {
+                let page = read::replications(&*view, after, now, kind == Kind::Due, MAX_PAGE);
+                for status in page.map_err(read_failed)? {
+                    sources.insert(ContainerId::of(&status.account, &status.container), status);
+                }
+            }
+        }
+        Ok(v1::Replications {
+            next: sources.keys().chain(replicas.keys()).nth(MAX_PAGE - 1).map(|id| id.0.to_vec()),
+            sources: sources.into_values().take(MAX_PAGE).map(Into::into).collect(),
+            replicas: replicas.into_values().take(MAX_PAGE).map(Into::into).collect(),
+        })
+    }
+
+    pub(crate) async fn set_replication(
+        &self,
+        message: v1::SetReplicationRequest,
+    ) -> Result<v1::StepResponse, RequestError> {
+        let action = message.action.ok_or_else(|| Error::invalid("the action is missing"))?;
+        let (_, _, id) = parse_container(&message.account, &message.container)?;
+        let (partition, container) = self.existing_container(&id).await?;
+        let command = Command::SetReplication(SetReplication {
+            container: id,
+            incarnation: container.incarnation,
+            action: action.into(),
+        });
+        self.propose_steps(partition, message.request_id, command, None).await
+    }
+
+    pub(crate) async fn list_changes(
+        &self,
+        message: v1::ListChangesRequest,
+    ) -> Result<v1::ListChangesResponse, RequestError> {
+        let (_, _, id) = parse_container(&message.account, &message.container)?;
+        let after = message.after_name.map(|name| name.parse()).transpose()?;
+        let query = ChangesQuery {
+            holder: message.holder.as_deref().map(JobId::try_from).transpose()?,
+            failed: message.failed,
+            after: after.map(|name| (message.after_since, name)),
+            limit: message.limit,
+        };
+        let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
+        let changes = read::changes(&*view, &id, &query).map_err(read_failed)?;
+        Ok(v1::ListChangesResponse { changes: changes.into_iter().map(Into::into).collect() })
+    }
+
+    pub(crate) async fn record_replication(
+        &self,
+        message: v1::RecordReplicationRequest,
+    ) -> Result<v1::ReplicationStatus, RequestError> {
+        let (_, name, id) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&id)?;
+        let command = Command::RecordReplication(RecordReplication {
+            container: id,
+            holder: JobId::try_from(&message.holder[..])?,
+            step: message.step.ok_or_else(|| Error::invalid("the step is missing"))?.try_into()?,
+        });
+        self.propose(partition, &message.request_id, command).await?;
+        let view = partition.linearizable_view().await?;
+        let status = read::replication(&*view, &id, self.node.now()).map_err(read_failed)?;
+        status.map(Into::into).ok_or_else(|| {
+            let message = format!("the replication of bucket {name} was stopped");
+            Error::new(ErrorKind::Conflict, Subject::Container, message).into()
+        })
+    }
+
+    pub(crate) async fn show_replication_state(
+        &self,
+        message: v1::ShowReplicationStateRequest,
+    ) -> Result<v1::ShowReplicationStateResponse, RequestError> {
+        let (_, _, id) = parse_container(&message.account, &message.container)?;
+        let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
+        let state =
+            read::replication_state(&*view, &id, &message.object.parse()?).map_err(read_failed)?;
+        Ok(v1::ShowReplicationStateResponse { state: state.map(|state| state as u32) })
+    }
+}

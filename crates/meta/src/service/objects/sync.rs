@@ -1,0 +1,110 @@
+//! A session's change of one object in a replica.
+//!
+//! The age limit of inline data applies to every request. A late duplicate would otherwise undo a later change of the
+//! same session, after the source has acknowledged that.
+
+use super::{
+    commit::blob_from,
+    inline::{DeclineReason, age::is_timely, intake::InlineOffer, verify_inline_data},
+    prepare::choose_policy,
+};
+use crate::{
+    consensus::partition::RequestError,
+    service::{Services, containers::replicas::parse_session},
+};
+use model::{
+    AccountName, BlobId, Container, ContentId, Error, PolicyName, UploadId, Version,
+    VersionAttributes,
+};
+use proto::{
+    Message,
+    convert::{current_from, hash_from, md5_from, part_refs_from},
+    v1::{self, small_response::Outcome, synced_data::Kind},
+};
+use state::{Command, ImportBody, SelectedParts, SyncObject, SyncedVersion};
+
+impl Services {
+    pub(crate) async fn sync_object(
+        &self,
+        message: v1::SyncObjectRequest,
+        quota_account: Option<AccountName>,
+    ) -> Result<v1::SmallResponse, RequestError> {
+        let request_bytes = message.encoded_len();
+        let (id, session) = parse_session(&message.session.unwrap_or_default())?;
+        let attributes = message.attributes.map(VersionAttributes::try_from).transpose()?;
+        if attributes.is_none() && message.data.is_some() {
+            return Err(Error::invalid("the attributes of the version are missing").into());
+        }
+        let (partition, container) = self.existing_container(&id).await?;
+        if !is_timely(message.first_sent, self.log_time(partition)?) {
+            return self.decline(partition, DeclineReason::Untimely);
+        }
+        let body = message.data.map(|data| self.synced_body(&container, data)).transpose()?;
+        let _backlog_guard = match &body {
+            Some((policy, ImportBody::Bytes { bytes, .. })) => {
+                let (map, size) = (self.node.registry.map()?, bytes.len() as u64);
+                let offer =
+                    InlineOffer { map: &map, policy: map.policy(policy)?, size, request_bytes };
+                match self.accept_inline(partition, offer).await? {
+                    Ok(guard) => Some(guard),
+                    Err(why) => return self.decline(partition, DeclineReason::AsChunks(why)),
+                }
+            }
+            _ => None,
+        };
+        let command = Command::SyncObject(Box::new(SyncObject {
+            container: id,
+            session,
+            object: message.object.parse()?,
+            remove: message.remove.into_iter().map(Version).collect(),
+            write: attributes.map(|attributes| SyncedVersion { attributes, body }),
+            current: current_from(message.current),
+            delete_grace: self.delete_grace_micros(),
+            reserved: None,
+        }));
+        if !self
+            .propose_steps(partition, message.request_id, command, quota_account)
+            .await?
+            .complete
+        {
+            return Err(Error::internal("the removal of versions makes no progress").into());
+        }
+        Ok(self.respond(partition, Outcome::Imported(v1::Empty {})))
+    }
+
+    fn synced_body(
+        &self,
+        container: &Container,
+        data: v1::SyncedData,
+    ) -> Result<(PolicyName, ImportBody), Error> {
+        let (size, hash, md5) = (data.size, hash_from(data.hash)?, md5_from(data.md5)?);
+        let content = match data.content {
+            Some(content) => ContentId::try_from(&content[..])?,
+            None => ContentId::ascending(self.node.now(), self.node.seams.random_bytes()),
+        };
+        let with_extents =
+            |blob, extents| ImportBody::Content { content, blob, size, hash, md5, extents };
+        let body = match data.kind.ok_or_else(|| Error::invalid("the data is missing"))? {
+            Kind::Marker(_) => ImportBody::Marker,
+            Kind::Drained(_) => {
+                with_extents(BlobId::new(container.id.slot(), self.node.seams.random_bytes()), None)
+            }
+            Kind::Inline(bytes) => {
+                let (bytes, hash) = verify_inline_data(Some(bytes), size, hash)?;
+                ImportBody::Bytes { content, hash, md5, bytes }
+            }
+            Kind::Parts(m) => ImportBody::Parts {
+                content,
+                upload: UploadId::try_from(&m.upload[..])?,
+                parts: SelectedParts::of(part_refs_from(m.parts)?),
+            },
+            Kind::Chunks(m) => {
+                let body = with_extents(blob_from(&m.blob)?, Some(self.extents_from(m.extents)?));
+                return Ok((m.policy.parse()?, body));
+            }
+        };
+        let (map, goals) = self.node.registry.map_and_goals()?;
+        let size = matches!(body, ImportBody::Bytes { .. }).then_some(size);
+        Ok((choose_policy(&map, &goals, container.policy.as_ref(), size)?.name.clone(), body))
+    }
+}
