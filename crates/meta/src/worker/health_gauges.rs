@@ -1,9 +1,9 @@
 //! Publishes the figures of `cairn cluster health` as metrics. All nodes publish the same values, except that each
 //! counts only the problems that it has seen itself.
 
-use super::status::known_problems;
+use super::{job_gauges::for_each_source, status::known_problems};
 use crate::node::Node;
-use diagnosis::{Finding, Health, Warning};
+use diagnosis::{Finding, Health, Warning, replication_warnings};
 use metrics::{describe_gauge, gauge};
 use model::{Error, PolicyName};
 use state::read;
@@ -53,6 +53,11 @@ async fn assess(node: &Node) -> Result<(Health, Vec<Warning>), Error> {
     let mut warnings = survey.warnings(&health);
     if let Some(reason) = node.config.audit.problem() {
         warnings.push(Warning::AuditLogFailing { node: node.id.to_string(), reason });
+    }
+    for partition in node.partitions.values() {
+        for_each_source(node, partition, |status| warnings.extend(replication_warnings(status)))
+            .await
+            .map_err(|failure| Error::internal(failure.to_string()))?;
     }
     Ok((health, warnings))
 }

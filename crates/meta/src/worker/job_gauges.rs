@@ -1,8 +1,8 @@
 //! Publishes the gateways' jobs as metrics, for the partitions that this node leads.
 
-use crate::node::Node;
+use crate::{consensus::partition::Partition, node::Node};
 use metrics::{describe_gauge, gauge};
-use model::JobKind;
+use model::{ContainerId, JobKind, ReplicationStatus};
 use state::{Failure, read};
 use std::time::Duration;
 
@@ -28,6 +28,24 @@ pub async fn run(node: Node) {
     describe_gauge!(
         "cairn_lifecycle_overdue_seconds",
         "Longest time that a lifecycle pass has been waiting for a gateway, in the \
+         partitions that this node leads"
+    );
+    describe_gauge!(
+        "cairn_replication_lag_seconds",
+        "Longest time that a replication target has lacked a change, in the partitions that \
+         this node leads"
+    );
+    describe_gauge!(
+        "cairn_replication_queued",
+        "Objects waiting for replication, in the partitions that this node leads"
+    );
+    describe_gauge!(
+        "cairn_replication_failed",
+        "Objects whose replication failed, in the partitions that this node leads"
+    );
+    describe_gauge!(
+        "cairn_replication_verified_age_seconds",
+        "Longest time since a bucket was compared with its replication target, in the \
          partitions that this node leads"
     );
     loop {
@@ -61,5 +79,40 @@ async fn publish(node: &Node) -> Result<(), Failure> {
     gauge!("cairn_events_dropped").set(dropped);
     gauge!("cairn_lifecycle_failed").set(failed);
     gauge!("cairn_lifecycle_overdue_seconds").set(Duration::from_micros(overdue));
+    publish_replication(node).await
+}
+
+/// Visits the sources of replication in this node's copy of a partition.
+pub(super) async fn for_each_source(
+    node: &Node,
+    partition: &Partition,
+    mut visit: impl FnMut(&ReplicationStatus),
+) -> Result<(), Failure> {
+    let (now, mut after) = (partition.time(node.now()), None);
+    loop {
+        let page = read::replications(&*partition.local_view(), after, now, false, PAGE)?;
+        page.iter().for_each(&mut visit);
+        let Some(last) = page.get(PAGE - 1) else { return Ok(()) };
+        after = Some(ContainerId::of(&last.account, &last.container));
+        tokio::task::yield_now().await;
+    }
+}
+
+async fn publish_replication(node: &Node) -> Result<(), Failure> {
+    let (mut lag, mut queued, mut failed, mut age) = (0, 0, 0, 0);
+    for partition in node.partitions.values().filter(|partition| partition.is_leader()) {
+        let add = |status: &ReplicationStatus| {
+            let compared = status.compared.as_ref().and_then(|comparison| comparison.ended);
+            age = status.time.saturating_sub(compared.unwrap_or(status.started)).max(age);
+            lag = status.lag().max(lag);
+            queued += status.queued;
+            failed += status.failed;
+        };
+        for_each_source(node, partition, add).await?;
+    }
+    gauge!("cairn_replication_lag_seconds").set(Duration::from_micros(lag));
+    gauge!("cairn_replication_queued").set(queued as f64);
+    gauge!("cairn_replication_failed").set(failed as f64);
+    gauge!("cairn_replication_verified_age_seconds").set(Duration::from_micros(age));
     Ok(())
 }
