@@ -111,6 +111,7 @@ impl Client {
             account: account.clone(),
             container: container.clone(),
             rules: self.rules,
+            session: None,
         }
     }
 

@@ -1,6 +1,6 @@
 //! Errors, grouped by what the caller can do about them.
 
-use model::{ErrorKind, Frozen, Subject, TraceId, VolumeId};
+use model::{ErrorKind, Frozen, ReplicaRefusal, Subject, TraceId, VolumeId};
 use serde::Serialize;
 use std::{fmt, io, path::Path};
 use transport::SecretError;
@@ -188,12 +188,33 @@ impl Error {
     /// Whether a write was rejected because the container is frozen. With [`Error::Conflict`], the container is frozen
     /// until it is thawed. With [`Error::Unavailable`], it is frozen only while a snapshot is taken.
     pub fn is_frozen(&self) -> bool {
-        let (Self::Conflict(error) | Self::Unavailable(error)) = self else { return false };
+        self.untraced_refusal().is_some_and(|error| Frozen::refused(&error))
+    }
+
+    /// Whether a write was rejected because the container is a replica. The error is an [`Error::Conflict`].
+    pub fn is_replica(&self) -> bool {
+        self.replica_refusal() == Some(ReplicaRefusal::ReadOnly)
+    }
+
+    /// For gateways: why a replica rejected the call.
+    #[doc(hidden)]
+    pub fn replica_refusal(&self) -> Option<ReplicaRefusal> {
+        ReplicaRefusal::of(&self.untraced_refusal()?)
+    }
+
+    /// Whether the call needs a higher feature level, or a later release of the metadata nodes.
+    pub(crate) fn needs_level(&self) -> bool {
+        matches!(self, Self::Unavailable(error) if error.message.starts_with(proto::NEEDS_LEVEL))
+    }
+
+    /// A server's error without the trace ID, so that the end of its message can be matched.
+    fn untraced_refusal(&self) -> Option<model::Error> {
+        let (Self::Conflict(error) | Self::Unavailable(error)) = self else { return None };
         let mut error = error.clone();
         if let Some(end) = error.message.rfind(TRACE_PREFIX) {
             error.message.truncate(end);
         }
-        Frozen::refused(&error)
+        Some(error)
     }
 
     /// Whether the version's retention or legal hold prevented the change.

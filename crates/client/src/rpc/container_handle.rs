@@ -4,7 +4,7 @@ use crate::{
     Error,
     rpc::metadata::{CallRoute, MetadataRpc, call},
 };
-use model::{AccountName, Container, ContainerId, ContainerName, Rules};
+use model::{AccountName, Container, ContainerId, ContainerName, ContainerRole, JobId, Rules};
 use proto::v1::{self, metadata_client::MetadataClient};
 use std::sync::Arc;
 
@@ -16,6 +16,8 @@ pub(crate) struct ContainerHandle {
     pub(crate) container: ContainerName,
     /// The calling client's protocol rules.
     pub(crate) rules: Option<Rules>,
+    /// The session on whose behalf a replica is written.
+    pub(crate) session: Option<JobId>,
 }
 
 impl ContainerHandle {
@@ -38,6 +40,10 @@ impl ContainerHandle {
 
     /// Fetches the container's metadata.
     pub(crate) async fn show(&self) -> Result<Container, Error> {
+        Ok(self.show_with_role().await?.0)
+    }
+
+    pub(crate) async fn show_with_role(&self) -> Result<(Container, ContainerRole), Error> {
         let request = v1::ContainerRequest {
             account: self.account.to_string(),
             container: self.container.to_string(),
@@ -46,6 +52,7 @@ impl ContainerHandle {
         let (metadata, route) = (&self.metadata, self.route());
         let response =
             call!(metadata, route, Read, MetadataClient::show_container, request).await?;
-        Ok(response.try_into()?)
+        let role = response.role.unwrap_or_default().into();
+        Ok((response.try_into()?, role))
     }
 }

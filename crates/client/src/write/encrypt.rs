@@ -82,9 +82,7 @@ pub(crate) async fn default_key(
     rejection: Error,
 ) -> Result<StreamKey, Error> {
     match KeySource::Cluster(None).generate(handle, object).await {
-        Err(Error::Unavailable(error)) if error.message.starts_with(proto::NEEDS_LEVEL) => {
-            Err(rejection)
-        }
+        Err(error) if error.needs_level() => Err(rejection),
         outcome => outcome,
     }
 }

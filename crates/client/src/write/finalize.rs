@@ -6,6 +6,7 @@ use crate::{
     write::{encrypt::Plaintext, writer::WrittenData},
 };
 use model::{Checksum, Description, Hash, Properties};
+use multimd5::Md5;
 
 /// Size and hashes of the uploaded data, as passed to [`PutObject::at_end`](crate::PutObject::at_end).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -85,4 +86,11 @@ impl ExpectedHash {
         }
         Err(Error::EtagMismatch { algorithm, expected: expected.clone(), actual })
     }
+}
+
+/// Computes the MD5 on this thread: waking a hasher thread would cost more than hashing a small object.
+pub(crate) fn md5_of(bytes: &[u8]) -> [u8; 16] {
+    let mut md5 = Md5::new();
+    md5.update(bytes);
+    md5.finish()
 }

@@ -24,7 +24,7 @@ use bytes::Bytes;
 use model::{Condition, Description, ErrorKind, Precondition};
 use proto::{
     convert::conditions_to,
-    v1::{self, small_response::Outcome},
+    v1::{self, metadata_client::MetadataClient, small_response::Outcome},
 };
 use std::sync::Arc;
 
@@ -129,12 +129,12 @@ impl<'a> SmallWrite<'a> {
     ) -> Result<v1::SmallResponse, Error> {
         let (route, first_sent, object) = (self.commit.handle.route(), self.first_sent, &object);
         let send_with_id = move |id: Vec<u8>| {
-            self.attempts.call(metadata, route, move |mut client| {
+            self.attempts.call(metadata, route, move |channel| {
                 let object =
                     v1::StoreObjectRequest { request_id: id.clone(), first_sent, ..object() };
                 let (object, content) = (Some(object), Some(bytes.clone().into()));
                 let request = with_level(v1::StoreSmallRequest { object, content });
-                async move { client.store_small(request).await }
+                async move { MetadataClient::new(channel).store_small(request).await }
             })
         };
         self.ids.send(send_with_id).await

@@ -7,7 +7,7 @@ use crate::{
     Error,
     rpc::metadata::{AttemptError, CallEffect, CallRoute, MetadataRpc, NodeChannel},
 };
-use proto::v1::{self, metadata_client::MetadataClient};
+use proto::v1;
 use std::sync::{
     Arc,
     atomic::{AtomicU32, Ordering::Relaxed},
@@ -29,7 +29,7 @@ impl InlineAttempts {
         &self,
         metadata: &Arc<MetadataRpc>,
         route: CallRoute,
-        send: impl Fn(MetadataClient<NodeChannel>) -> Fut + Sync,
+        send: impl Fn(NodeChannel) -> Fut + Sync,
     ) -> Result<v1::SmallResponse, Error>
     where
         Fut: Future<Output = Result<Response<v1::SmallResponse>, Status>> + Send,
@@ -37,7 +37,7 @@ impl InlineAttempts {
         let send = &send;
         let counted_send = move |channel| async move {
             self.0.fetch_add(1, Relaxed);
-            let response = send(MetadataClient::new(channel)).await;
+            let response = send(channel).await;
             if !response
                 .as_ref()
                 .is_err_and(|status| AttemptError::from_status(status).may_be_applied)

@@ -99,6 +99,7 @@ impl MetadataPlacer {
             shrinks: self.shrinks,
             encrypted: self.encrypted,
             upload: self.upload_token.clone(),
+            session: self.handle.session.map(|session| session.0.to_vec()),
             ..Default::default()
         };
         let (route, sent_at) = (self.handle.route(), Instant::now());

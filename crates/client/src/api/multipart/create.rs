@@ -43,7 +43,7 @@ pub struct CreateUpload {
 awaitable!(CreateUpload => UploadId);
 
 impl CreateUpload {
-    /// `job` is the snapshot job, if the container is a snapshot's target.
+    /// `job` is the snapshot job, if the container is a snapshot's target, or the session of a replica.
     pub(crate) fn new(handle: ContainerHandle, object: &ObjectName, job: Option<JobId>) -> Self {
         let request = v1::CreateUploadRequest {
             request_id: handle.metadata.request_id(),

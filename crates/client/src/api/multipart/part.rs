@@ -5,6 +5,7 @@ use crate::{
     builder::awaitable,
     counters::Counters,
     rpc::{
+        container_handle::ContainerHandle,
         context::ClientContext,
         metadata::{MetadataRpc, call},
         upload_handle::{UploadHandle, upload_error},
@@ -42,17 +43,13 @@ impl Client {
         number: u32,
         source: impl Into<Source>,
     ) -> PutPart {
-        PutPart {
-            client: self.inner.clone(),
-            upload: UploadHandle::new(self.handle(account, container), &upload.object, upload.id),
-            policy: upload.policy.clone(),
-            encryption: upload.protection.encryption.clone(),
-            key: None,
+        PutPart::new(
+            self.inner.clone(),
+            self.handle(account, container),
+            upload,
             number,
-            source: source.into(),
-            at_end: None,
-            salt: None,
-        }
+            source.into(),
+        )
     }
 }
 
@@ -69,11 +66,33 @@ pub struct PutPart {
     source: Source,
     at_end: Option<AtEndCallback>,
     salt: Option<[u8; 12]>,
+    known_md5: Option<[u8; 16]>,
 }
 
 awaitable!(PutPart => Part);
 
 impl PutPart {
+    pub(crate) fn new(
+        client: Arc<ClientContext>,
+        handle: ContainerHandle,
+        upload: &Upload,
+        number: u32,
+        source: Source,
+    ) -> Self {
+        Self {
+            client,
+            upload: UploadHandle::new(handle, &upload.object, upload.id),
+            policy: upload.policy.clone(),
+            encryption: upload.protection.encryption.clone(),
+            key: None,
+            number,
+            source,
+            at_end: None,
+            salt: None,
+            known_md5: None,
+        }
+    }
+
     /// Sets the expected length. Any other length fails with [`Error::LengthMismatch`], and stores nothing.
     pub fn expect_length(mut self, bytes: u64) -> Self {
         self.source.size = Some(bytes);
@@ -96,6 +115,13 @@ impl PutPart {
         self
     }
 
+    /// For gateways: stores this MD5 instead of computing one.
+    #[doc(hidden)]
+    pub fn known_md5(mut self, md5: [u8; 16]) -> Self {
+        self.known_md5 = Some(md5);
+        self
+    }
+
     /// Encrypts the part with the upload's data key, which the caller has opened, and a new salt.
     pub fn encrypt_with(mut self, key: DataKey) -> Self {
         self.key = Some(key);
@@ -114,6 +140,7 @@ impl PutPart {
                 let id = StreamId { part: self.number, salt: handle.metadata.random_bytes() };
                 Ok(Some(StreamKey::derive(&key, id)))
             }
+            None if handle.session.is_some() => Ok(None),
             None if self.salt.is_none() && cipher::is_authenticated(sealed) => {
                 let source = KeySource::Upload(*id, self.number);
                 Box::pin(source.generate(handle, object)).await.map(Some).map_err(upload_error)
@@ -133,7 +160,8 @@ impl PutPart {
 
     async fn write(mut self, orphans: &Arc<OrphanGuard>) -> Result<Part, Error> {
         let number = part_number(self.number)?;
-        let (key, encrypted) = (self.stream_key().await?, self.encryption.is_some());
+        let (key, encrypted) =
+            (self.stream_key().await?, self.encryption.is_some() || self.salt.is_some());
         let Self { client, upload, policy, source, salt, .. } = self;
         let salt = key.as_ref().map(|key| key.salt).or(salt);
         let (source, plaintext) = match key {
@@ -161,7 +189,8 @@ impl PutPart {
             orphans,
             shrinks: false,
         };
-        let written = blob_write.run(source, plaintext.is_none()).await?;
+        let written =
+            blob_write.run(source, plaintext.is_none() && self.known_md5.is_none()).await?;
         let mut uploaded = Uploaded::of(&written, plaintext.map(|slot| slot.get()).transpose()?);
         let mut final_metadata = Description::default();
         if let Some(at_end) = self.at_end {
@@ -180,12 +209,14 @@ impl PutPart {
             hash: written.hash,
             md5: uploaded
                 .md5
+                .or(self.known_md5)
                 .ok_or_else(|| Error::internal("a part was written without its MD5"))?,
             checksum: final_metadata.checksum,
             salt,
         };
         let extent = (part.size > 0).then(|| prepared.extent(written.metachunks));
-        let new = NewPart { incarnation: prepared.incarnation, part, extent, job: None };
+        let new =
+            NewPart { incarnation: prepared.incarnation, part, extent, job: upload.handle.session };
         let part = Part { size: uploaded.size, ..new.store(&upload, orphans).await? };
         Counters::add(&client.counters.bytes_written, part.size);
         Ok(part)
@@ -198,7 +229,7 @@ pub(super) struct NewPart {
     pub(super) incarnation: u64,
     pub(super) part: Part,
     pub(super) extent: Option<Extent>,
-    /// The snapshot job, if the container is a snapshot's target.
+    /// The snapshot job, if the container is a snapshot's target, or the session of a replica.
     pub(super) job: Option<JobId>,
 }
 

@@ -9,7 +9,7 @@ use crate::{
         blob::BlobWrite,
         commit::{CommitOutcome, PendingCommit, WriteOutcome},
         encrypt::{PlaintextSlot, default_key, encrypt, needs_encryption},
-        finalize::{AtEndCallback, ExpectedHash, Uploaded, apply_at_end},
+        finalize::{AtEndCallback, ExpectedHash, Uploaded, apply_at_end, md5_of},
         inline::SmallWrite,
         orphans::OrphanGuard,
         prepare::{MetadataPlacer, PreparedBlob},
@@ -17,11 +17,9 @@ use crate::{
         writer::WrittenData,
     },
 };
-use bytes::Bytes;
 use cipher::StreamKey;
 use futures::future::BoxFuture;
 use model::{Description, Policy, Rules};
-use multimd5::Md5;
 use proto::v1::CommitMode;
 use std::{sync::Arc, time::Duration};
 use tokio::time::timeout;
@@ -310,11 +308,4 @@ impl UploadFinalizer {
         }
         Ok(uploaded)
     }
-}
-
-/// Computes the MD5 on this thread: waking a hasher thread would cost more than hashing a small object.
-fn md5_of(bytes: &Bytes) -> [u8; 16] {
-    let mut md5 = Md5::new();
-    md5.update(bytes);
-    md5.finish()
 }

@@ -76,10 +76,10 @@ impl SnapshotJob {
             return Ok(false);
         }
         let bytes = SmallRead::new(&self.client, &self.source, source).run().await?;
-        let response = attempts.call(metadata, route, |mut client| {
+        let response = attempts.call(metadata, route, |channel| {
             let (version, content) = (Some(request.clone()), Some(bytes.clone().into()));
             let request = with_level(v1::ImportSmallRequest { version, content });
-            async move { client.import_small(request).await }
+            async move { MetadataClient::new(channel).import_small(request).await }
         });
         match response.await?.outcome {
             Some(Outcome::Refused(failure)) => Err(metadata.embedded_error(failure)),
