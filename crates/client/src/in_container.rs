@@ -3,8 +3,8 @@
 use crate::{
     ChangePolicy, Client, CreateContainer, DeleteObject, Deleted, DescribeObject, DrainObject,
     Error, GetObject, HeadObject, Link, ListObjects, LocateObject, LockObject, MakeCurrent,
-    PlaceOfObject, PutObject, RemoveObject, RemoveObjects, RepairObject, ShowObject, Source,
-    TouchObject, TruncateObject, UpdateContainer, UpdateObject,
+    PlaceOfObject, PutObject, RemoveObject, RemoveObjects, RepairObject, Replication, ShowObject,
+    Source, TouchObject, TruncateObject, UpdateContainer, UpdateObject,
 };
 use model::{
     AccountName, Container, ContainerLock, ContainerName, DescriptionChanges, ObjectName,
@@ -47,6 +47,7 @@ calls! {
     update_container() -> UpdateContainer;
     delete_container() -> impl Future<Output = Result<(), Error>> + Send;
     lock_container(lock: ContainerLock) -> impl Future<Output = Result<(), Error>> + Send;
+    replication() -> Replication;
     list_objects() -> ListObjects;
     put_object(object: &ObjectName, source: impl Into<Source>) -> PutObject;
     append_object(object: &ObjectName, source: impl Into<Source>) -> PutObject;

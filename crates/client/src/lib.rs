@@ -72,7 +72,7 @@
 //! | 9 | inline storage of small objects; below this level they are written as chunks |
 //! | 10 | [`Cluster::set_worker`], `drain_volumes`, `pause_volume`, `allow_garbage` |
 //! | 11 | membership changes, single-use tokens, backups, volume classes |
-//! | 12 | [`Iam`], [`PutObject::encrypt`], [`Cluster::set_goal`], [`Client::change_policy`], [`AccessKeys::set_secret_key`]; events for `touch_object` and `touch_container`, which send none below this level |
+//! | 12 | [`Iam`], changes by [`Replication`], [`PutObject::encrypt`], [`Cluster::set_goal`], [`Client::change_policy`], [`AccessKeys::set_secret_key`]; events for `touch_object` and `touch_container`, which send none below this level |
 //!
 //! Reads of [`Which::Null`] and with [`ShowObject::markers`] need only servers that support feature level 2.
 //!
@@ -186,6 +186,7 @@ pub use admin::{
     level::Levels,
     members::{OneTimeToken, Welcome},
     recovery::RecoveryReport,
+    replication::{Replication, Replications},
     user::Users,
 };
 pub use api::{
@@ -207,7 +208,9 @@ pub use api::{
     put::{PutObject, Stored},
     remove::{RemoveObject, RemoveObjects},
     repair::{ChunkCheck, RepairObject, Repaired},
+    replica::{ReplicaSession, SyncData, SyncObject},
     revision::{DescribeObject, MakeCurrent},
+    rewind::{RewindContainer, RewindFailure, RewindReport},
     snapshot::{Snapshot, SnapshotContainer},
     truncate::{TruncateObject, Truncated},
 };
@@ -245,19 +248,21 @@ pub use write::{
 
 pub use model::{
     AccessKey as AccessKeyInfo, AccessKeyId, Account, AccountName, Administrative, Assembly,
-    BlobId, Body, Cause, Checksum, ChecksumAlgorithm, ChunkName, Claim, Class, ClusterId,
-    ClusterMap, Condition, Container, ContainerEntry, ContainerId, ContainerLock, ContainerName,
-    ContentId, DefaultRetention, Description, DescriptionChanges, DocumentKind, Documents,
-    Encryption, ErrorKind, Event, EventId, EventKind, Extent, Failures, Frozen, Garbage, Grant,
-    Grantee, Hash, Header, Headers, Job, JobCounts, JobId, JobKind, JobStep, KeyHolder, KmsKey,
-    KmsKeyRef, ListedName, Listing, Liveness, Location, Lock, LockMode, Lookup, MAX_ACCESS_KEYS,
-    MAX_CONDITIONS, MAX_DOCUMENT_BYTES, MAX_GRANTS, MAX_PARTS, Member, MemberReport, MembersReport,
-    Metachunk, Method, Node, NodeId, Notes, Object, ObjectEntry, ObjectName, Part, Partition,
-    PartitionId, PartitionTable, PartsPage, Pass, Period, Permission, Policy, PolicyName,
-    Precondition, Properties, Protection, Remains, Removal, Retention, Revision, Role, Rules,
-    SYSTEM_ACCOUNT, Sealed, SecretKey, Slot, SmallObjects, SmallPlace, Subject, Tags, TokenKind,
-    TraceId, Upload, UploadId, UploadsPage, UploadsQuery, User, UserKey, UserName, Version,
-    VersionId, Versioning, Via, Volume, VolumeId, Which, Worker, WorkerChange, WorkerId,
+    BlobId, Body, Cause, Change, ChangesQuery, Checksum, ChecksumAlgorithm, ChunkName, Claim,
+    Class, ClusterId, ClusterMap, Comparison, Condition, Container, ContainerEntry, ContainerId,
+    ContainerLock, ContainerName, ContentId, DefaultRetention, Description, DescriptionChanges,
+    DocumentKind, Documents, Encryption, ErrorKind, Event, EventId, EventKind, Extent,
+    FailureReason, Failures, Frozen, Garbage, Grant, Grantee, Hash, Header, Headers, Job,
+    JobCounts, JobId, JobKind, JobStep, KeyHolder, KmsKey, KmsKeyRef, ListedName, Listing,
+    Liveness, Location, Lock, LockMode, Lookup, MAX_ACCESS_KEYS, MAX_CONDITIONS,
+    MAX_DOCUMENT_BYTES, MAX_GRANTS, MAX_PARTS, Member, MemberReport, MembersReport, Metachunk,
+    Method, Node, NodeId, Notes, Object, ObjectEntry, ObjectName, Part, Partition, PartitionId,
+    PartitionTable, PartsPage, Pass, PauseReason, Peer, Period, Permission, Policy, PolicyName,
+    Precondition, Properties, Protection, Remains, Removal, ReplicaStatus as ReplicaInfo,
+    ReplicationFailure, ReplicationMode, ReplicationRule, ReplicationStatus, Retention, Revision,
+    Role, Rules, SYSTEM_ACCOUNT, Sealed, SecretKey, Slot, SmallObjects, SmallPlace, Subject, Tags,
+    TokenKind, TraceId, Upload, UploadId, UploadsPage, UploadsQuery, User, UserKey, UserName,
+    Version, VersionId, Versioning, Via, Volume, VolumeId, Which, Worker, WorkerChange, WorkerId,
     WorkerSetting, WriteId, iam,
 };
 pub use multimd5::Hashers;

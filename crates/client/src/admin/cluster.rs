@@ -1,7 +1,7 @@
 //! Cluster administration: the cluster map, volumes, policies and node status.
 
 use crate::{
-    Client, Error,
+    Client, Error, Replications,
     rpc::metadata::{CallRoute, DIRECTORY, MAX_MESSAGE_BYTES, MetadataRpc, call},
 };
 use boxed::boxed;
@@ -117,7 +117,8 @@ impl Cluster {
         }
     }
 
-    /// The warnings about access control and audit logs, from the nodes that responded to this client's survey.
+    /// The warnings about access control and replication, and about the audit logs of the nodes that responded to this
+    /// client's survey.
     #[boxed]
     pub async fn access_warnings(&self, survey: &Survey) -> Vec<Warning> {
         let features = self.cached_features();
@@ -131,6 +132,14 @@ impl Cluster {
                 let (node, reason) = (node.address.clone(), status.audit_trouble);
                 warnings.push(Warning::AuditLogFailing { node, reason });
             }
+        }
+        // The listing fails without a leader, which the survey reports.
+        let metadata = Arc::new(self.metadata.until(self.status_deadline()));
+        if features.level >= level::REPLICATION
+            && let Ok(listed) =
+                Replications::list(&metadata, &[v1::list_replications_request::Kind::Sources]).await
+        {
+            warnings.extend(listed.sources.iter().flat_map(diagnosis::replication_warnings));
         }
         warnings
     }

@@ -1,12 +1,15 @@
 //! The background jobs that gateways share: lifecycle passes and event deliveries.
 
 use crate::{
-    Client, Error,
+    Client, Error, Replications,
     rpc::metadata::{CallRoute, DIRECTORY, MetadataRpc, call},
 };
 use boxed::boxed;
-use model::{AccountName, ContainerId, ContainerName, Event, EventId, Job, JobId, JobStep, level};
-use proto::v1::{self, buckets_client::BucketsClient};
+use model::{
+    AccountName, ContainerId, ContainerName, Event, EventId, Job, JobId, JobStep,
+    ReplicationStatus, level,
+};
+use proto::v1::{self, buckets_client::BucketsClient, list_replications_request::Kind};
 use std::sync::Arc;
 
 /// The job API, from [`Client::jobs`]. All calls except [`Jobs::of`] are for gateways and operators.
@@ -35,6 +38,16 @@ impl Jobs {
         let jobs =
             call!(self.metadata, DIRECTORY, Read, BucketsClient::due_jobs, request, level::EVENTS);
         Ok(jobs.await?.try_into()?)
+    }
+
+    /// For gateways: returns the sources whose replication jobs are due, the longest overdue first. The result may be
+    /// slightly stale.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn due_replications(&self) -> Result<Vec<ReplicationStatus>, Error> {
+        let mut due = Replications::list(&self.metadata, &[Kind::Due]).await?.sources;
+        due.sort_by_key(|status| status.due);
+        Ok(due)
     }
 
     /// Returns the page of jobs that follows `after`, the last job of the previous page. An empty page marks the end.
@@ -88,6 +101,19 @@ impl Jobs {
         container: &ContainerName,
         limit: u32,
     ) -> Result<Vec<Event>, Error> {
+        let events = self.events_with_aliases(account, container, limit).await?;
+        Ok(events.into_iter().map(|(event, _)| event).collect())
+    }
+
+    /// For gateways: like [`Self::events`], with the ID that each event's version had in a foreign store.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn events_with_aliases(
+        &self,
+        account: &AccountName,
+        container: &ContainerName,
+        limit: u32,
+    ) -> Result<Vec<(Event, Option<String>)>, Error> {
         let request = v1::ListEventsRequest {
             account: account.to_string(),
             container: container.to_string(),
@@ -96,7 +122,11 @@ impl Jobs {
         let route = container_route(account, container);
         let page =
             call!(self.metadata, route, Read, BucketsClient::list_events, request, level::EVENTS);
-        page.await?.events.into_iter().map(|event| Ok(event.try_into()?)).collect()
+        let with_alias = |mut event: v1::Event| {
+            let alias = event.alias.take();
+            Ok((event.try_into()?, alias))
+        };
+        page.await?.events.into_iter().map(with_alias).collect()
     }
 
     /// Removes the events up to and including `through`, an ID from [`Jobs::events`]. Idempotent.

@@ -9,5 +9,6 @@ pub(crate) mod level;
 pub(crate) mod maintenance;
 pub(crate) mod members;
 pub(crate) mod recovery;
+pub(crate) mod replication;
 pub(crate) mod survey;
 pub(crate) mod user;
