@@ -3,7 +3,7 @@
 use crate::{
     DownloadStream, Error, FailureKind, KeyReader, ListingMarker, ListingPage, MAX_PAGE_FILES,
     ProviderDriver, ProviderFile, ProviderSettings, UploadChecksum, UploadContent, b2::B2Driver,
-    deadline::CallDeadline, http_client, s3::S3Driver,
+    deadline::CallDeadline, http_client, s3_driver::S3Driver,
 };
 use boxed::boxed;
 use bytes::Bytes;

@@ -18,7 +18,7 @@ use tokio_rustls::rustls::{self, ClientConfig, RootCertStore, crypto::ring};
 const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Providers close idle connections after 20 s.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
+pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Maximum size of a buffered response. A listing of a thousand files is smaller.
 const MAX_BUFFERED_BYTES: usize = 8 << 20;
@@ -83,19 +83,12 @@ impl ProviderHttp {
         Self::with_roots(roots, code_of)
     }
 
-    #[expect(
-        deprecated,
-        reason = "ring has no post-quantum key exchange, but builds without cmake"
-    )]
     fn with_roots(
         roots: RootCertStore,
         code_of: fn(&[u8]) -> Option<String>,
     ) -> Result<Self, Error> {
         let has_roots = !roots.is_empty();
-        let tls = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
-            .with_safe_default_protocol_versions();
-        let tls =
-            tls.map_err(connection_error)?.with_root_certificates(roots).with_no_client_auth();
+        let tls = tls_config(roots).map_err(connection_error)?;
         let mut tcp = HttpConnector::new();
         tcp.enforce_http(false);
         tcp.set_nodelay(true);
@@ -147,6 +140,15 @@ impl ProviderHttp {
             Duration::from_secs(retry_after.min(3600)),
         ))
     }
+}
+
+#[expect(deprecated, reason = "ring has no post-quantum key exchange, but builds without cmake")]
+pub(crate) fn tls_config(roots: RootCertStore) -> Result<ClientConfig, rustls::Error> {
+    let tls = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
+    Ok(tls
+        .with_safe_default_protocol_versions()?
+        .with_root_certificates(roots)
+        .with_no_client_auth())
 }
 
 pub(crate) async fn read_body(body: Incoming) -> Result<Bytes, Error> {

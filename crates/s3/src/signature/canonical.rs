@@ -83,8 +83,8 @@ fn canonical_query<'a>(pairs: impl Iterator<Item = (Cow<'a, str>, Cow<'a, str>)>
     pairs.join("&")
 }
 
-/// One line per header: its values joined by commas, with runs of whitespace collapsed.
-fn header_lines(headers: &HeaderMap, signed: &str) -> Vec<u8> {
+/// One line for each of the `signed` headers: its values joined by commas, with runs of whitespace collapsed.
+pub fn header_lines(headers: &HeaderMap, signed: &str) -> Vec<u8> {
     let mut lines = Vec::with_capacity(512);
     for name in signed.split(';') {
         lines.extend_from_slice(name.as_bytes());

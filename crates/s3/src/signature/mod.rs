@@ -14,6 +14,7 @@ pub(crate) mod tests;
 mod verify;
 mod version2;
 
+pub use canonical::header_lines;
 pub use chain::SignatureChain;
 pub use framing::BodyFraming;
 pub use header::{sign, sign_form};

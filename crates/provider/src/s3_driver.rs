@@ -1,18 +1,16 @@
 //! The S3 protocol, with path-style addressing.
 
-mod signature;
-
 use crate::{
     DownloadStream, Error, FailureKind, ListingMarker, ListingPage, ProviderDriver, ProviderFile,
     ProviderKey, ProviderSettings, UploadChecksum, UploadContent,
     http_client::{self, ProviderHttp},
+    signature,
 };
 use async_trait::async_trait;
 use http::{Method, Request, Response};
 use hyper::body::Incoming;
 use parking_lot::Mutex;
 use serde::{Deserialize, de::DeserializeOwned};
-use signature::UnsignedRequest;
 use std::ops::Range;
 
 pub(crate) struct S3Driver {
@@ -58,7 +56,7 @@ impl S3Driver {
         })
     }
 
-    /// Signs and sends a request. `query` must be sorted by name.
+    /// Signs and sends a request.
     async fn send(
         &self,
         method: Method,
@@ -73,35 +71,28 @@ impl S3Driver {
             .lock()
             .clone()
             .ok_or_else(|| Error::new(FailureKind::Denied, "there is no key"))?;
-        let (path, query) =
-            (format!("/{bucket}/{name}").trim_end_matches('/').to_owned(), signature::query(query));
+        let (path, query) = (
+            format!("/{bucket}/{name}").trim_end_matches('/').to_owned(),
+            signature::query(query.iter().copied()),
+        );
         let host = endpoint.split_once("://").map_or("", |parts| parts.1).to_owned();
         let sum = hex::encode(
             upload.map_or_else(|| self.new_checksum(), |upload| upload.checksum.clone()).finish(),
         );
-        let headers = [("host", host)].into_iter().chain(header).collect();
-        let unsigned = UnsignedRequest {
-            method: method.as_str(),
-            path: &path,
-            query: &query,
-            headers,
-            body_sha256: sum,
-        };
-        let headers = unsigned.sign(&key, region, jiff::Timestamp::now());
-        let request =
-            Request::builder().uri(format!("{endpoint}{path}?{query}").trim_end_matches('?'));
-        let mut request =
-            headers.into_iter().fold(request, |request, (name, value)| request.header(name, value));
+        let mut request = Request::builder()
+            .uri(format!("{endpoint}{path}?{query}").trim_end_matches('?'))
+            .header("host", host);
+        if let Some((name, value)) = header {
+            request = request.header(name, value);
+        }
         if method == Method::PUT {
             request = request.header("content-length", upload.map_or(0, |upload| upload.bytes));
         }
-        self.http
-            .send(
-                request
-                    .method(method)
-                    .body(upload.map_or_else(|| http_client::body(""), |upload| (upload.open)())),
-            )
-            .await
+        let body = upload.map_or_else(|| http_client::body(""), |upload| (upload.open)());
+        let request = request.method(method).body(body).and_then(|request| {
+            signature::sign(request, &sum, &key, region, jiff::Timestamp::now())
+        });
+        self.http.send(request).await
     }
 
     /// Requests one page of a listing. Empty parameters in `marker` are omitted.
@@ -113,7 +104,6 @@ impl S3Driver {
     ) -> Result<ListingPage, Error> {
         let mut query = query.to_vec();
         query.extend(marker.iter().filter(|(_, value)| !value.is_empty()));
-        query.sort_unstable();
         let response = self.send(Method::GET, "", &query, header, None).await?;
         let xml = http_client::read_body(response.into_body()).await?;
         let response: S3Response = parse(&xml).ok_or_else(http_client::parse_error)?;
