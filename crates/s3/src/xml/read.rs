@@ -21,11 +21,22 @@ struct TreeBuilder {
     open: Vec<XmlElement>,
     root: Option<XmlElement>,
     elements: usize,
+    max_elements: usize,
+    max_name_bytes: usize,
 }
 
 impl XmlElement {
     /// Parses a document and returns its root.
     pub fn parse(bytes: &[u8]) -> Result<Self> {
+        Self::parse_within(bytes, MAX_ELEMENTS, MAX_NAME_BYTES)
+    }
+
+    /// Parses another server's response. A listing with metadata has an element for each header of a thousand objects.
+    pub fn parse_response(bytes: &[u8]) -> Result<Self> {
+        Self::parse_within(bytes, 4 * MAX_ELEMENTS, 4096)
+    }
+
+    fn parse_within(bytes: &[u8], max_elements: usize, max_name_bytes: usize) -> Result<Self> {
         let text = std::str::from_utf8(bytes).map_err(|_| malformed("it is not UTF-8"))?;
         if text.contains('\0') {
             return Err(malformed("it contains NUL"));
@@ -38,7 +49,7 @@ impl XmlElement {
         }
         let mut reader = Reader::from_str(text);
         reader.config_mut().expand_empty_elements = true;
-        let mut tree = TreeBuilder::default();
+        let mut tree = TreeBuilder { max_elements, max_name_bytes, ..TreeBuilder::default() };
         loop {
             match reader.read_event().map_err(parser_error)? {
                 Event::Start(start) | Event::Empty(start) => tree.start(&start)?,
@@ -69,6 +80,7 @@ fn stray_text_error(text: &str, place: &str) -> crate::Error {
 
 impl TreeBuilder {
     fn start(&mut self, start: &BytesStart) -> Result<()> {
+        let Self { max_elements, max_name_bytes, .. } = *self;
         self.elements += 1;
         let name = start.local_name().into_inner();
         if self.root.is_some() {
@@ -78,17 +90,17 @@ impl TreeBuilder {
         if let Some(parent) = parent.filter(|parent| !parent.text.trim_ascii().is_empty()) {
             return Err(stray_text_error(&parent.text, "before an element"));
         }
-        if self.open.len() == MAX_DEPTH || self.elements > MAX_ELEMENTS {
+        if self.open.len() == MAX_DEPTH || self.elements > max_elements {
             return Err(malformed(format_args!(
-                "it has more than {MAX_DEPTH} levels or {MAX_ELEMENTS} elements"
+                "it has more than {MAX_DEPTH} levels or {max_elements} elements"
             )));
         }
         let in_tag = |character| malformed(format_args!("a tag has {character}"));
         if let Some(character) = name.chars().find_map(confusables::explain) {
             return Err(in_tag(character));
         }
-        if !(1..=MAX_NAME_BYTES).contains(&name.len()) {
-            return Err(malformed(format_args!("names must have 1 to {MAX_NAME_BYTES} bytes")));
+        if !(1..=max_name_bytes).contains(&name.len()) {
+            return Err(malformed(format_args!("names must have 1 to {max_name_bytes} bytes")));
         }
         for attribute in start.attributes().with_checks(false) {
             let cause = || start.chars().find_map(confusables::explain);
