@@ -1,17 +1,21 @@
-//! A client for the storage providers of remote volumes: S3 and Backblaze B2. It stores files in a bucket, and knows
-//! nothing of chunks.
+//! Clients for other object stores. No error contains a secret key or a token.
 //!
-//! [`ProviderBucket`] retries transient failures, and rereads its key when the key is rejected. The modules `s3` and
-//! `b2` implement one protocol each, on the HTTP client in `http_client`. No error contains a key or a token.
+//! [`ProviderBucket`] stores the files of a remote volume, and knows nothing of chunks. It retries transient failures,
+//! and rereads its key when the key is rejected. The modules `s3_driver` and `b2` implement one protocol each, on the
+//! HTTP client in `http_client`.
+//!
+//! [`api`] sends any S3 request, for imports and replication.
 #![forbid(unsafe_code)]
 
+pub mod api;
 mod b2;
 mod bucket;
 mod deadline;
 mod error;
 mod http_client;
-mod s3;
+mod s3_driver;
 mod settings;
+mod signature;
 
 pub use bucket::ProviderBucket;
 pub use error::{Error, FailureKind};
