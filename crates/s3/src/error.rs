@@ -58,6 +58,8 @@ codes! {
     NOT_IMPLEMENTED: NotImplemented;
     SERVICE_UNAVAILABLE: ServiceUnavailable SlowDown;
     INSUFFICIENT_STORAGE: InsufficientCapacity;
+    // Cairn's own.
+    CONFLICT: ReplicationLoop;
     // IAM and STS.
     BAD_REQUEST: ExpiredToken ExpiredTokenException IDPCommunicationError InvalidAction
         InvalidIdentityToken InvalidInput MalformedPolicyDocument PackedPolicyTooLarge

@@ -16,6 +16,7 @@ pub mod notification;
 pub mod object;
 pub mod operation;
 pub mod query;
+pub mod replication;
 pub mod route;
 mod rule_id;
 pub mod settings;
