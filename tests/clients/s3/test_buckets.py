@@ -146,7 +146,7 @@ def test_unset_settings_read_as_on_aws(main, s3, bucket):
 
 
 def test_unsupported_and_malformed_settings_are_rejected(main, s3, bucket):
-    for setting in ["accelerate", "logging", "replication", "analytics&id=a", "inventory&id=a", "abac"]:
+    for setting in ["accelerate", "logging", "analytics&id=a", "inventory&id=a", "abac"]:
         assert main.send("PUT", f"/{bucket}?{setting}", b"<a/>").error == (501, "NotImplemented")
     with raises_s3_error(501):
         s3.put_bucket_request_payment(Bucket=bucket, RequestPaymentConfiguration={"Payer": "Requester"})

@@ -1,9 +1,10 @@
 //! Cached look-ups of bucket name reservations and bucket configurations, which authorization needs.
 
 use crate::objects::{error::Error, gateway::Gateway, shared::caches::ParsedConfigs};
-use client::{AccountName, Container, ContainerName, DocumentKind};
+use client::{AccountName, Container, ContainerName, DocumentKind, ObjectName};
 use futures::future::try_join_all;
-use s3::settings::BucketSettings;
+use model::ReplicationState;
+use s3::{replication::ReplicationConfig, settings::BucketSettings};
 use std::sync::{Arc, LazyLock};
 
 static DEFAULT_SETTINGS: LazyLock<Arc<BucketSettings>> = LazyLock::new(Arc::default);
@@ -91,6 +92,26 @@ impl Gateway {
             self.invalidate_container(account, name);
         }
         Ok(ParsedConfigs { revisions, settings: Arc::new(settings) })
+    }
+
+    /// An object's state under the replication rule with this revision. `None` if the rule leaves the object out, or the
+    /// state cannot be read.
+    pub(crate) async fn replication_state(
+        &self,
+        container: &Container,
+        revision: u64,
+        object: &ObjectName,
+    ) -> Option<ReplicationState> {
+        let replication = self.client.replication(&container.account, &container.name);
+        let (cache, key) = (&self.caches.replication_rules, (container.id, revision));
+        let mut config = cache.get(&key);
+        if config.is_none() {
+            let (start, status) = (cache.begin(), replication.status().await.ok()??);
+            config = ReplicationConfig::from_rule(&status.rule).ok().map(Arc::new);
+            cache.update(start, key, config.clone());
+        }
+        config?.rule_for(object.as_str())?;
+        replication.state_of(object).await.ok()?
     }
 
     /// Whether an account exists. Before its first container it may only have users.

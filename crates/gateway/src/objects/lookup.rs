@@ -12,7 +12,7 @@ use client::{
     AccessKeyId, Account, AccountName, ClusterMap, Container, ContainerName, Error as ClientError,
     User, UserKey, UserName,
 };
-use model::{PoliciesBind, Protocol};
+use model::{ContainerRole, PoliciesBind, Protocol};
 use s3::storage_class::StorageClasses;
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
@@ -60,9 +60,18 @@ impl Gateway {
         account: &AccountName,
         container: &ContainerName,
     ) -> Result<Option<Arc<Container>>, Error> {
+        Ok(self.container_and_role_uncached(account, container).await?.map(|(found, _)| found))
+    }
+
+    /// Looks up a container and its part in replication, bypassing the cache.
+    pub(crate) async fn container_and_role_uncached(
+        &self,
+        account: &AccountName,
+        container: &ContainerName,
+    ) -> Result<Option<(Arc<Container>, ContainerRole)>, Error> {
         let start = self.caches.containers.begin();
-        let value =
-            absent_is_none(self.client.show_container(account, container).await)?.map(Arc::new);
+        let value = absent_is_none(self.client.show_container_with_role(account, container).await)?;
+        let value = value.map(|(found, role)| (Arc::new(found), role));
         let key = (account.clone(), container.clone());
         // Absence is not cached: another client may be about to create the container.
         self.caches.containers.update(start, key, value.clone());
@@ -75,10 +84,19 @@ impl Gateway {
         account: &AccountName,
         container: &ContainerName,
     ) -> Result<Option<Arc<Container>>, Error> {
+        Ok(self.container_and_role(account, container).await?.map(|(found, _)| found))
+    }
+
+    /// Looks up a container and its part in replication through the cache.
+    pub(crate) async fn container_and_role(
+        &self,
+        account: &AccountName,
+        container: &ContainerName,
+    ) -> Result<Option<(Arc<Container>, ContainerRole)>, Error> {
         let key = (account.clone(), container.clone());
         match self.caches.containers.get(&key) {
             Some(value) => Ok(Some(value)),
-            None => Box::pin(self.container_uncached(account, container)).await,
+            None => Box::pin(self.container_and_role_uncached(account, container)).await,
         }
     }
 

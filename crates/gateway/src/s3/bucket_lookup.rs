@@ -5,6 +5,7 @@ use crate::{
     s3::error::{Result, S3Error},
 };
 use client::{AccountName, Container, ContainerName, ObjectName, PolicyName, Which};
+use model::ContainerRole;
 use s3::{access::S3Caller, settings::BucketSettings};
 use std::sync::Arc;
 
@@ -15,6 +16,8 @@ pub struct S3Bucket {
     pub container: Arc<Container>,
     /// The parsed bucket configuration.
     pub settings: Arc<BucketSettings>,
+    /// Its part in replication.
+    pub role: ContainerRole,
 }
 
 impl S3Bucket {
@@ -33,6 +36,11 @@ impl S3Bucket {
         &self.container.name
     }
 
+    /// Whether versions may have aliases. A replica may have got its first one since it was cached.
+    pub fn may_have_aliases(&self) -> bool {
+        self.role.aliases || self.role.replica
+    }
+
     /// The address of an object in the bucket.
     pub fn address<'a>(&'a self, object: &'a ObjectName, which: Which) -> VersionAddress<'a> {
         VersionAddress { account: self.account(), container: self.name(), object, which }
@@ -48,13 +56,15 @@ pub async fn find(
 ) -> Result<Option<S3Bucket>> {
     let mut resolved = None;
     if let Some(account) = caller.account() {
-        resolved = gateway.container(account, name).await?;
+        resolved = gateway.container_and_role(account, name).await?;
     }
-    if resolved.is_none() {
-        resolved = gateway.bucket_by_name(name).await?;
+    if resolved.is_none()
+        && let Some(reserved) = gateway.bucket_by_name(name).await?
+    {
+        resolved = gateway.container_and_role(&reserved.account, name).await?;
     }
-    let Some(container) = resolved else { return Ok(None) };
-    with_settings(gateway, container).await.map(Some)
+    let Some((container, role)) = resolved else { return Ok(None) };
+    Ok(Some(S3Bucket { role, ..with_settings(gateway, container).await? }))
 }
 
 /// Like `find`, but fails if the bucket does not exist.
@@ -72,16 +82,18 @@ pub async fn uncached(
     account: &AccountName,
     name: &ContainerName,
 ) -> Result<S3Bucket> {
-    with_settings(
-        gateway,
-        gateway.container_uncached(account, name).await?.ok_or_else(|| no_such_bucket(name))?,
-    )
-    .await
+    let found = gateway.container_and_role_uncached(account, name).await?;
+    let (container, role) = found.ok_or_else(|| no_such_bucket(name))?;
+    Ok(S3Bucket { role, ..with_settings(gateway, container).await? })
 }
 
-/// Loads a container's bucket configuration.
+/// Loads a container's bucket configuration. The role is left empty.
 pub async fn with_settings(gateway: &Gateway, container: Arc<Container>) -> Result<S3Bucket> {
-    Ok(S3Bucket { settings: gateway.settings(&container).await?, container })
+    Ok(S3Bucket {
+        settings: gateway.settings(&container).await?,
+        container,
+        role: ContainerRole::default(),
+    })
 }
 
 fn no_such_bucket(name: &ContainerName) -> S3Error {

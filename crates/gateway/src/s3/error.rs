@@ -188,7 +188,9 @@ impl From<&Error> for S3Error {
             Error::LengthMismatch { .. } => Code::IncompleteBody,
             Error::RangeNotSatisfiable { .. } => Code::InvalidRange,
             Error::DeadlineReached { .. } => Code::RequestTimeout,
-            Error::Conflict(_) if error.is_frozen() => Code::InvalidBucketState,
+            Error::Conflict(_) if error.is_frozen() || error.replica_refusal().is_some() => {
+                Code::InvalidBucketState
+            }
             _ => match error.kind() {
                 ErrorKind::Invalid | ErrorKind::NotFound => Code::InvalidRequest,
                 ErrorKind::Unauthenticated | ErrorKind::Denied => Code::AccessDenied,

@@ -328,6 +328,7 @@ pub async fn remove(
     call.gateway.invalidate_account(call.account());
     if let Err(error @ client::Error::Conflict(_)) = &result
         && !error.is_frozen()
+        && error.replica_refusal().is_none()
         && let Ok(Some(record)) = call.gateway.container(call.account(), container).await
         && versions::enabled(&record).is_some()
     {

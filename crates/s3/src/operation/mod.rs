@@ -73,6 +73,8 @@ operations! {
     GetObjectLegalHold: GetObjectLegalHold;
     PutObjectLegalHold: PutObjectLegalHold;
     RestoreObject: RestoreObject;
+    // Cairn's API for mirrors and imports.
+    Replica: ReplicateObject;
     // A browser's OPTIONS. It needs no permission, so its action is never checked.
     Preflight: GetBucketCORS;
 }
@@ -93,6 +95,8 @@ impl Operation {
     pub fn max_body_bytes(self) -> u64 {
         match self {
             Self::PutObject | Self::PostObject | Self::UploadPart => 5 * GIB,
+            // A mirror sends a version in one request, and native uploads have no size limit.
+            Self::Replica => u64::MAX,
             // XML escapes can make each of a thousand keys six times as long.
             Self::CompleteMultipartUpload | Self::DeleteObjects => 8 * MIB,
             Self::PutSetting(BucketSetting::Lifecycle) => 2 * MIB,

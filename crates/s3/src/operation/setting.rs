@@ -52,10 +52,10 @@ settings! {
     Versioning: "versioning", "BucketVersioning", "BucketVersioning";
     ObjectLock: "object-lock", "ObjectLockConfiguration", "BucketObjectLockConfiguration";
     Location: "location", "BucketLocation", "BucketLocation";
+    Replication: "replication", "BucketReplication", "ReplicationConfiguration";
     Accelerate: "accelerate", "BucketAccelerateConfiguration", "AccelerateConfiguration";
     Logging: "logging", "BucketLogging", "BucketLogging";
     RequestPayment: "requestPayment", "BucketRequestPayment", "BucketRequestPayment";
-    Replication: "replication", "BucketReplication", "ReplicationConfiguration";
     Analytics: "analytics", "BucketAnalyticsConfiguration", "AnalyticsConfiguration";
     Inventory: "inventory", "BucketInventoryConfiguration", "InventoryConfiguration";
     Metrics: "metrics", "BucketMetricsConfiguration", "MetricsConfiguration";

@@ -21,8 +21,9 @@ use http::{HeaderMap, Method};
 use model::{ContainerName, ObjectName};
 
 /// The parameters that select an operation, besides those of [`BucketSetting`].
-const SUB_RESOURCES: [&str; 8] = [
+const SUB_RESOURCES: [&str; 9] = [
     "attributes",
+    "cairn-replica",
     "delete",
     "legal-hold",
     "restore",
@@ -124,6 +125,7 @@ fn bucket_operation(method: &str, query: &Query) -> Result<Option<Operation>> {
         ("GET", Some("versions")) => ListObjectVersions,
         ("GET", Some("uploads")) => ListMultipartUploads,
         ("POST", Some("delete")) => DeleteObjects,
+        ("POST", Some("cairn-replica")) => Replica,
         (_, parameter) => match (method, parameter.and_then(setting)) {
             ("GET", Some(setting)) => GetSetting(setting),
             ("PUT", Some(setting)) if setting.has_put() => PutSetting(setting),

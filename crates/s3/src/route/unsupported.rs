@@ -34,12 +34,14 @@ const BUCKET_EXTENSIONS: [(&str, &str); 9] = [
     ("minio-inventory", "MinIO's inventory"),
     ("qos", "MinIO's quality of service"),
     ("qos-metrics", "MinIO's quality of service"),
-    ("replication-check", "replication"),
-    ("replication-metrics", "replication"),
-    ("replication-reset", "replication"),
-    ("replication-reset-cancel", "replication"),
-    ("replication-reset-status", "replication"),
+    ("replication-check", MINIO_REPLICATION),
+    ("replication-metrics", MINIO_REPLICATION),
+    ("replication-reset", MINIO_REPLICATION),
+    ("replication-reset-cancel", MINIO_REPLICATION),
+    ("replication-reset-status", MINIO_REPLICATION),
 ];
+
+const MINIO_REPLICATION: &str = "MinIO's calls for replication: use `cairn replication`";
 
 /// The parameters of MinIO's object extensions.
 const OBJECT_EXTENSIONS: [(&str, &str); 1] = [("lambdaArn", "Object Lambda")];

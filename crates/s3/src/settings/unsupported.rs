@@ -29,10 +29,6 @@ pub fn get(setting: BucketSetting, by_id: bool) -> Result<String> {
         BucketSetting::IntelligentTiering => {
             list("ListBucketIntelligentTieringConfigurationsOutput")?
         }
-        BucketSetting::Replication => {
-            let message = "The replication configuration was not found.";
-            return Err(Code::ReplicationConfigurationNotFoundError.because(message));
-        }
         other => return Err(not_implemented(other)),
     };
     let mut xml = XmlWriter::new(root);
@@ -56,11 +52,7 @@ pub fn check_payer(root: &XmlElement) -> Result<()> {
     }
 }
 
-/// The outcome of a DELETE.
-pub fn delete(setting: BucketSetting) -> Result<()> {
-    if setting == BucketSetting::Replication { Ok(()) } else { Err(no_such_configuration()) }
-}
-
-fn no_such_configuration() -> Error {
+/// The error for a DELETE, and for a GET by id.
+pub fn no_such_configuration() -> Error {
     Code::NoSuchConfiguration.because("The specified configuration does not exist.")
 }

@@ -5,10 +5,13 @@ use client::{
     AccessKeyId, Account, AccountName, ClusterMap, Container, ContainerId, ContainerName,
     ContentId, Documents, User, UserName, Version,
 };
-use model::{AccountNumber, IdentityName, KmsKey, PoliciesBind, Session};
+use model::{AccountNumber, ContainerRole, IdentityName, KmsKey, PoliciesBind, Session};
 use parking_lot::Mutex;
 use quick_cache::sync::Cache;
-use s3::{access::S3Caller, settings::BucketSettings, storage_class::StorageClasses};
+use s3::{
+    access::S3Caller, replication::ReplicationConfig, settings::BucketSettings,
+    storage_class::StorageClasses,
+};
 use std::{hash::Hash, sync::Arc, time::Duration};
 use tokio::{sync::OnceCell, time::Instant};
 use transport::{Budget, SealingKey};
@@ -110,7 +113,9 @@ pub struct LookupCaches {
     /// Accounts.
     pub accounts: TtlCache<AccountName, Option<Arc<Account>>>,
     /// Existing containers.
-    pub containers: TtlCache<(AccountName, ContainerName), Arc<Container>>,
+    pub containers: TtlCache<(AccountName, ContainerName), (Arc<Container>, ContainerRole)>,
+    /// Replication rules, by container ID and revision.
+    pub replication_rules: TtlCache<(ContainerId, u64), Arc<ReplicationConfig>>,
     /// Bucket configurations, by container ID and incarnation.
     pub bucket_configs: Cache<(ContainerId, u64), Arc<ParsedConfigs>>,
     /// The account that has reserved each bucket name.
@@ -142,6 +147,7 @@ impl Default for LookupCaches {
         Self {
             accounts: TtlCache::default(),
             containers: TtlCache::default(),
+            replication_rules: TtlCache::default(),
             bucket_configs: Cache::new(CACHE_CAPACITY),
             bucket_owners: TtlCache::default(),
             users: TtlCache::default(),

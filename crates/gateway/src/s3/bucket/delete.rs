@@ -14,7 +14,9 @@ pub async fn delete(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     let result = client.delete_container(account, name).await;
     call.gateway.invalidate_bucket(account, name);
     match result {
-        Err(error @ Error::Conflict(_)) if !error.is_frozen() => {
+        Err(error @ Error::Conflict(_))
+            if !error.is_frozen() && error.replica_refusal().is_none() =>
+        {
             let force = call.header("x-minio-force-delete")?;
             if force.is_some_and(|text| text.eq_ignore_ascii_case("true")) {
                 let feature =

@@ -4,4 +4,5 @@ pub mod create;
 pub mod delete;
 pub mod head;
 pub mod list;
+pub mod replication;
 pub mod settings;

@@ -5,6 +5,7 @@ use crate::{
     http::headers,
     objects::{bucket::check_no_archive, cluster_access::ClusterAccess},
     s3::{
+        bucket::replication,
         bucket_lookup::{self, S3Bucket},
         call::S3Call,
         error::{Result, S3Result},
@@ -31,11 +32,13 @@ async fn authorize(call: &S3Call, bucket: &S3Bucket) -> Result<(ClusterAccess, S
 
 /// Handles the GET of a setting.
 pub async fn get(call: &mut S3Call, bucket: &S3Bucket, setting: BucketSetting) -> S3Result {
-    let (_, S3Bucket { container, settings }) = authorize(call, bucket).await?;
+    let (access, bucket) = &authorize(call, bucket).await?;
+    let S3Bucket { container, settings, .. } = bucket;
     let mut response = response::xml(match (setting, kind_of(setting)) {
         (_, Some(kind)) => settings.render(kind, &container.account)?,
         (BucketSetting::Versioning, _) => versioning::to_xml(container.versioning),
         (BucketSetting::ObjectLock, _) => lock::to_xml(container.lock)?,
+        (BucketSetting::Replication, _) => replication::get(access, bucket).await?,
         (BucketSetting::Location, _) => {
             let mut xml = XmlWriter::new("LocationConstraint");
             xml.content(&call.gateway.config.s3.region);
@@ -71,6 +74,7 @@ pub async fn put(call: &mut S3Call, bucket: &S3Bucket, setting: BucketSetting) -
         (_, Some(kind)) => put_config(call, access, bucket, kind, &mut headers).await,
         (BucketSetting::Versioning, _) => put_versioning(call, access, bucket).await,
         (BucketSetting::ObjectLock, _) => put_lock(call, access, bucket).await,
+        (BucketSetting::Replication, _) => replication::put(call, access, bucket).await,
         (BucketSetting::RequestPayment, _) => {
             Ok(unsupported::check_payer(&call.read_xml().await?)?)
         }
@@ -86,14 +90,17 @@ pub async fn put(call: &mut S3Call, bucket: &S3Bucket, setting: BucketSetting) -
 /// Handles the DELETE of a setting.
 pub async fn delete(call: &mut S3Call, bucket: &S3Bucket, setting: BucketSetting) -> S3Result {
     let (access, bucket) = authorize(call, bucket).await?;
-    match kind_of(setting) {
+    let outcome = match kind_of(setting) {
         Some(kind) => {
-            let outcome = access.client().put_document(&bucket.container, kind, None).await;
-            call.gateway.invalidate_container(bucket.account(), bucket.name());
-            outcome?;
+            access.client().put_document(&bucket.container, kind, None).await.map_err(Into::into)
         }
-        None => unsupported::delete(setting)?,
-    }
+        None if setting == BucketSetting::Replication => {
+            replication::delete(&access, &bucket).await
+        }
+        None => Err(unsupported::no_such_configuration().into()),
+    };
+    call.gateway.invalidate_container(bucket.account(), bucket.name());
+    outcome?;
     Ok(response::empty(StatusCode::NO_CONTENT))
 }
 

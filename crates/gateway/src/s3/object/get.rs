@@ -21,8 +21,9 @@ use crate::{
         response,
     },
 };
-use client::{Part, Which};
+use client::{ObjectName, Part, Which};
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use model::ReplicationState;
 use s3::{
     Code,
     access::ObjectFacts,
@@ -148,9 +149,29 @@ async fn object_headers(
     }
     if !resolved.via_symlink {
         set_management_headers(&mut headers, call, bucket, resolved)?;
+        if let Some(status) = replication_status(call, bucket, &object.entry.name).await {
+            headers.insert("x-amz-replication-status", HeaderValue::from_static(status));
+        }
     }
     apply_overrides(&mut headers, call)?;
     Ok(headers)
+}
+
+async fn replication_status(
+    call: &S3Call,
+    bucket: &S3Bucket,
+    key: &ObjectName,
+) -> Option<&'static str> {
+    let state = match bucket.role.rule {
+        Some(rule) => Box::pin(call.gateway.replication_state(&bucket.container, rule, key)).await,
+        None => bucket.role.replica.then_some(ReplicationState::Replica),
+    };
+    Some(match state? {
+        ReplicationState::Pending => "PENDING",
+        ReplicationState::Failed => "FAILED",
+        ReplicationState::Completed => "COMPLETED",
+        ReplicationState::Replica => "REPLICA",
+    })
 }
 
 /// Sets the expiration header, and the tag and lock headers that the caller may read.
