@@ -25,7 +25,8 @@ pub fn parse(id: Option<&str>) -> Result<Which> {
     }
 }
 
-fn number(id: &str) -> Option<Version> {
+/// The number that an ID spells, if any.
+pub fn number(id: &str) -> Option<Version> {
     let (seconds, fraction) = id.split_once('.')?;
     let version = Version(format!("{seconds}{fraction:0<6}").parse().ok()?);
     // One spelling only: policies compare ids as text.

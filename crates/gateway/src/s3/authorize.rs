@@ -49,7 +49,9 @@ impl S3Call {
         let which = if uses_version { self.which().unwrap_or_default() } else { Which::Current };
         let request =
             AccessRequest::new(self.context(), action, bucket.account(), Some(bucket.name()));
-        AccessRequest { key, which, facts: facts.unwrap_or_default(), ..request }
+        let version_id =
+            self.selected.and_then(|_| self.query.get("versionId")).filter(|_| uses_version);
+        AccessRequest { key, which, version_id, facts: facts.unwrap_or_default(), ..request }
     }
 
     /// Authorizes `request`, and returns access to the cluster.

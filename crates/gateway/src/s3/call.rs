@@ -25,6 +25,8 @@ pub struct S3Call {
     pub query: Query,
     /// Operation, bucket and key.
     pub route: S3Route,
+    /// The version that `versionId` selects, if that took a look-up of aliases.
+    pub selected: Option<Which>,
     /// The signer.
     pub caller: S3Caller,
     /// The body.
@@ -40,7 +42,7 @@ impl S3Call {
 
     /// The version that `versionId` selects.
     pub fn which(&self) -> Result<Which> {
-        Ok(s3::version::parse(self.query.get("versionId"))?)
+        Ok(self.selected.map_or_else(|| s3::version::parse(self.query.get("versionId")), Ok)?)
     }
 
     /// The operation's policy action.

@@ -5,10 +5,12 @@
 //! - `call` is the request and `body` its verified bytes; `response` and `error` build responses.
 //! - `authorize`, `object_lookup` and `target_rights` authorize the caller, and only then give access to the cluster.
 //! - `bucket`, `object`, `object_acl`, `multipart` and `listing` are the operations; `grants` has the ACLs they set.
+//! - `aliases` translates the IDs of imported versions, and `replica` serves mirrors and imports.
 //! - `cors`, `form` and `website` serve browsers.
 //! - `health` serves health checks.
-//! - `jobs` applies lifecycle rules and delivers notifications.
+//! - `jobs` applies lifecycle rules, delivers notifications and replicates buckets.
 
+mod aliases;
 pub mod authenticate;
 mod authorize;
 mod body;
@@ -28,6 +30,7 @@ mod object;
 mod object_acl;
 mod object_lookup;
 mod rate_limit;
+pub mod replica;
 pub mod response;
 pub mod serve;
 mod target_rights;

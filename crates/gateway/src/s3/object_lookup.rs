@@ -31,11 +31,23 @@ impl S3Call {
     ) -> Result<(ClusterAccess, ResolvedObject)> {
         let request =
             AccessRequest { which, ..self.access_request(bucket, action, Some(key), None) };
+        self.resolve_object_for(bucket, key, request, options).await
+    }
+
+    /// Like `resolve_object`, for another version than that of the URL.
+    pub async fn resolve_object_for(
+        &self,
+        bucket: &S3Bucket,
+        key: &ObjectName,
+        request: AccessRequest<'_>,
+        options: ResolveOptions,
+    ) -> Result<(ClusterAccess, ResolvedObject)> {
         let (mut access, lookup) = self.look_up(bucket, key, request, options.read_data).await?;
         if IndirectKind::of_version(&lookup.0.properties).is_some() {
             access.set_target_rights(Arc::new(TargetRights::of(self)));
         }
-        let resolved = access.reader.follow(bucket.address(key, which), lookup, options).await?;
+        let resolved =
+            access.reader.follow(bucket.address(key, request.which), lookup, options).await?;
         Ok((access, resolved))
     }
 

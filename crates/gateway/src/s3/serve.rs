@@ -11,6 +11,7 @@ use crate::{
         shared::reservation::LISTING_BYTES,
     },
     s3::{
+        aliases,
         authenticate::authenticate,
         body::S3RequestBody,
         bucket,
@@ -29,6 +30,7 @@ use s3::{
     access::S3Caller,
     operation::Operation,
     query::Query,
+    replication::LOOP_HEADER,
     route::{OtherApi, bucket_of_localhost, route, without_port},
     signature::BodyFraming,
 };
@@ -90,6 +92,10 @@ pub async fn handle(
         _ => match route_and_authenticate(gateway, info, request, &mut state).await {
             Ok(mut call) => {
                 let outcome = run(&mut call, &mut state.bucket).await;
+                if call.selected.is_some() {
+                    state.version = call.query.get("versionId").map(str::to_owned);
+                    state.action = state.action.and(Some(call.action()));
+                }
                 (state.caller, state.key) = (call.caller, call.route.key);
                 outcome.map_err(|error| error.with_failed_condition(&call.headers))
             }
@@ -175,6 +181,7 @@ async fn route_and_authenticate(
         headers: parts.headers,
         query,
         route,
+        selected: None,
         caller,
         body: S3RequestBody::new(
             gateway,
@@ -209,7 +216,26 @@ async fn run(call: &mut S3Call, resolved_bucket: &mut Option<S3Bucket>) -> S3Res
     if is_listing(call.route.operation) {
         call.gateway.reserve(Some(bucket.account()), LISTING_BYTES).await?;
     }
-    dispatch::handler(call, bucket).await
+    if call.headers.contains_key(LOOP_HEADER) {
+        Box::pin(bucket::replication::check_loop(call, bucket)).await?;
+    }
+    if bucket.may_have_aliases() && call.route.key.is_some() {
+        return Box::pin(run_with_aliases(call, bucket)).await;
+    }
+    let outcome = dispatch::handler(call, bucket).await;
+    if call.route.operation == Operation::Replica && outcome.is_ok() && !bucket.role.replica {
+        // The cached role is out of date, and would hide the aliases that the session writes.
+        call.gateway.invalidate_container(bucket.account(), bucket.name());
+    }
+    outcome
+}
+
+async fn run_with_aliases(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
+    if let id @ Some(_) = call.query.get("versionId") {
+        call.selected = Some(aliases::select(&call.gateway, bucket, call.key()?, id).await?);
+    }
+    let outcome = dispatch::handler(call, bucket).await;
+    aliases::show(call, bucket, outcome).await
 }
 
 /// Adds advice to a NoSuchBucket error: a host below `localhost` may be meant as the gateway's own name, not as that of

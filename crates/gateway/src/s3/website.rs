@@ -145,6 +145,7 @@ impl WebsiteHandler<'_> {
         });
         let is_head = method == Method::HEAD;
         let mut call = S3Call {
+            selected: None,
             gateway: self.gateway.clone(),
             info: self.info.clone(),
             method: method.clone(),

@@ -154,6 +154,8 @@ pub struct AccessRequest<'a> {
     pub key: Option<&'a ObjectName>,
     /// The object's version.
     pub which: Which,
+    /// The version's ID as the client sent it. For an imported version, that is not its number.
+    pub version_id: Option<&'a str>,
     /// The object's owner, grants and tags.
     pub facts: ObjectFacts<'a>,
     /// A listing prefix that overrides the query's.
@@ -188,6 +190,7 @@ impl<'a> AccessRequest<'a> {
             bucket,
             key,
             which,
+            version_id: None,
             facts,
             prefix,
             tags,

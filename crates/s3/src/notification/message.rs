@@ -24,8 +24,8 @@ pub struct EventSource<'a> {
 }
 
 impl EventSource<'_> {
-    /// The message of an event. It is identical on every retry.
-    pub fn message(&self, rule: &NotificationRule, event: &Event) -> String {
+    /// The message of an event, with the `alias` of an imported version. It is identical on every retry.
+    pub fn message(&self, rule: &NotificationRule, event: &Event, alias: Option<&str>) -> String {
         let user = event.cause.user.as_ref().map(ToString::to_string);
         // AWS's parsers accept only an address, or the name that AWS uses for its own actions.
         let address = match event.cause.address {
@@ -51,7 +51,7 @@ impl EventSource<'_> {
                     "ownerIdentity": { "principalId": self.account },
                     "arn": format!("arn:aws:s3:::{}", self.bucket),
                 },
-                "object": object(event),
+                "object": object(event, alias),
             },
         });
         json!({ "Records": [record] }).to_string()
@@ -81,7 +81,7 @@ impl EventSource<'_> {
     }
 }
 
-fn object(event: &Event) -> Value {
+fn object(event: &Event, alias: Option<&str>) -> Value {
     let key = utf8_percent_encode(event.object.as_str(), ESCAPED).to_string().replace(' ', "+");
     let sequencer = format!("{:016X}{:04X}", event.id.sequence, event.id.number);
     let mut object = json!({ "key": key, "sequencer": sequencer });
@@ -94,7 +94,7 @@ fn object(event: &Event) -> Value {
         object["eTag"] = etag.as_str().into();
     }
     if let Some(id) = event.version {
-        object["versionId"] = version::text(id).into();
+        object["versionId"] = alias.map_or_else(|| version::text(id), str::to_owned).into();
     }
     object
 }

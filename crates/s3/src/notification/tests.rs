@@ -71,7 +71,7 @@ fn event_without_a_client_has_all_required_fields() {
         (EventKind::Stored, Via::Request, r#""sourceIPAddress":"0.0.0.0""#),
         (EventKind::Stored, Via::Request, r#""eTag":"""#),
     ] {
-        let message = source.message(&rules.rules()[0], &event(kind, via, "k"));
+        let message = source.message(&rules.rules()[0], &event(kind, via, "k"), None);
         assert!(message.contains(expected), "{message}");
     }
 }

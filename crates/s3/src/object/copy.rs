@@ -1,13 +1,13 @@
 //! The headers of CopyObject and UploadPartCopy.
 
 use super::header::{invalid, parse_header};
-use crate::{Code, Error, Result, query, route, version};
+use crate::{Code, Error, Result, query, route};
 use http::HeaderMap;
-use model::{ContainerName, ObjectName, Which};
+use model::{ContainerName, ObjectName};
 use std::ops::Range;
 
-/// Parses `x-amz-copy-source` into bucket, key and version.
-pub fn source(text: &str) -> Result<(ContainerName, ObjectName, Which)> {
+/// Parses `x-amz-copy-source` into bucket, key and version ID.
+pub fn source(text: &str) -> Result<(ContainerName, ObjectName, Option<String>)> {
     let invalid_source = || invalid("x-amz-copy-source", "a percent-encoded BUCKET/KEY");
     let (path, id) = match text.rsplit_once("?versionId=") {
         Some((path, id)) => (path, Some(id)),
@@ -25,7 +25,7 @@ pub fn source(text: &str) -> Result<(ContainerName, ObjectName, Which)> {
     Ok((
         bucket.parse().map_err(|_| invalid_source())?,
         route::object_name(key)?,
-        version::parse(id)?,
+        id.map(query::unescape).transpose().map_err(|_| invalid_source())?.map(String::from),
     ))
 }
 

@@ -2,10 +2,10 @@
 
 use super::condition;
 use crate::{
-    Result, route, version,
+    Result,
     xml::{XmlElement, malformed},
 };
-use model::{Condition, ObjectName, Which};
+use model::Condition;
 
 /// Maximum number of keys per request.
 const MAX_KEYS: usize = 1000;
@@ -48,12 +48,5 @@ impl<'a> DeleteObjectsBody<'a> {
         };
         let items = root.all("Object").map(item).collect::<Result<_>>()?;
         Ok(Self { quiet: root.value_of("Quiet")?.unwrap_or(false), items })
-    }
-}
-
-impl DeleteItem<'_> {
-    /// Parses the key and version. An error affects only this item.
-    pub fn parse(&self) -> Result<(ObjectName, Which)> {
-        Ok((route::object_name(self.key)?, version::parse(self.version)?))
     }
 }

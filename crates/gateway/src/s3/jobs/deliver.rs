@@ -25,16 +25,17 @@ pub async fn run_turn(
     mut lease: JobLease,
 ) -> Result<(), TurnError> {
     let jobs = lease.client.jobs();
-    let events = jobs.events(&lease.job.account, &lease.job.container, EVENTS_PER_TURN).await?;
+    let events =
+        jobs.events_with_aliases(&lease.job.account, &lease.job.container, EVENTS_PER_TURN).await?;
     // The rules are read after the events, so that an event is never discarded by rules that are older than it.
     let bucket = lease.bucket(gateway).await?;
     let rules = bucket.settings.notifications.as_ref().ok_or(TurnError::LeaseLost)?;
     let mut sender = WebhookSender::new(gateway, &bucket.container);
     let (mut last_handled, mut retry_delay) = (None, Duration::ZERO);
-    for event in &events {
+    for (event, alias) in &events {
         lease.counts.seen += 1;
         if let Some(rule) = rules.rule_for(event) {
-            if !deliver(breaker, &rule.webhook, sender.send(rule, event)).await {
+            if !deliver(breaker, &rule.webhook, sender.send(rule, event, alias.as_deref())).await {
                 retry_delay = record_failure(&mut lease, event.time);
                 break;
             }

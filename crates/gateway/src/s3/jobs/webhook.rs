@@ -49,8 +49,9 @@ impl<'a> WebhookSender<'a> {
         &mut self,
         rule: &NotificationRule,
         event: &Event,
+        alias: Option<&str>,
     ) -> Result<(), DeliveryError> {
-        self.post(self.find(&rule.webhook)?, self.source.message(rule, event)).await
+        self.post(self.find(&rule.webhook)?, self.source.message(rule, event, alias)).await
     }
 
     /// Sends the bucket's totals to a webhook. No rule asks for this message, so a rejection is retried only on

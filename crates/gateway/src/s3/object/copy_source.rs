@@ -1,19 +1,21 @@
 //! The source of CopyObject and UploadPartCopy.
 
 use crate::{
+    http::headers,
     objects::reader::{ResolveOptions, ResolvedObject},
     s3::{
+        aliases,
         bucket_lookup::{self, S3Bucket},
         call::S3Call,
         error::{Result, S3Error},
         object::{conditions, data_keys, fields, input::MAX_BYTES},
-        response,
     },
 };
-use client::Which;
+use client::{VersionId, Which};
 use http::HeaderMap;
 use s3::{
     Code,
+    access::AccessRequest,
     object::{copy, encryption},
     operation::Operation,
 };
@@ -26,18 +28,24 @@ pub struct CopySource {
     pub by_version: bool,
     /// The object, readable as plaintext.
     pub resolved: ResolvedObject,
+    /// The version ID that the response reports.
+    shown_id: Option<String>,
 }
 
 impl CopySource {
     /// Looks up and authorizes the source of a request.
     pub async fn find(call: &S3Call) -> Result<Self> {
-        let (name, key, which) = copy::source(call.header("x-amz-copy-source")?.unwrap_or(""))?;
+        let (name, key, id) = copy::source(call.header("x-amz-copy-source")?.unwrap_or(""))?;
         let bucket = bucket_lookup::require(&call.gateway, &call.caller, &name).await?;
         call.expect_owner(&bucket, "x-amz-source-expected-bucket-owner")?;
+        let version_id = id.as_deref();
+        let which = aliases::select(&call.gateway, &bucket, &key, version_id).await?;
         let by_version = which != Which::Current;
         let action = Operation::GetObject.action(by_version);
+        let request = call.access_request(&bucket, action, Some(&key), None);
+        let request = AccessRequest { which, version_id, ..request };
         let mut resolved = match call
-            .resolve_object(&bucket, action, &key, which, ResolveOptions::default())
+            .resolve_object_for(&bucket, &key, request, ResolveOptions::default())
             .await
         {
             Err(S3Error(error)) if error.code == Code::MethodNotAllowed => {
@@ -54,7 +62,13 @@ impl CopySource {
         {
             return Err(S3Error::precondition_of(&header));
         }
-        Ok(Self { bucket, by_version, resolved })
+        let shown_id = match fields::version_id(&resolved) {
+            Some(VersionId::Number(number)) => {
+                Some(aliases::shown_id(&call.gateway, &bucket, &key, number).await?)
+            }
+            _ => None,
+        };
+        Ok(Self { bucket, by_version, resolved, shown_id })
     }
 
     /// Rejects a copy of more `bytes` than one request may store, and a source of unknown size.
@@ -74,10 +88,8 @@ impl CopySource {
 
     /// Sets the header with the source's version ID.
     pub fn set_version(&self, headers: &mut HeaderMap) {
-        response::set_version(
-            headers,
-            "x-amz-copy-source-version-id",
-            fields::version_id(&self.resolved),
-        );
+        if let Some(id) = &self.shown_id {
+            headers::set(headers, "x-amz-copy-source-version-id", id);
+        }
     }
 }

@@ -25,7 +25,8 @@ pub async fn delete(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     let request = call.access_request(bucket, call.action(), Some(address.object), None);
     let access = call.authorize_delete(bucket, request, &conditions)?;
     exclude_marker(&access, bucket, address, &mut conditions).await?;
-    let removal = remove(call, &access, bucket, address, conditions).await?;
+    let bypass = lock::bypasses_governance(call, bucket, request);
+    let removal = remove(call, &access, bucket, address, conditions, bypass).await?;
     let mut response = response::empty(StatusCode::NO_CONTENT);
     let headers = response.headers_mut();
     if let Some(marker) = affected_marker(&removal) {
@@ -81,6 +82,7 @@ pub async fn remove(
     bucket: &S3Bucket,
     address: VersionAddress<'_>,
     conditions: Vec<Condition>,
+    bypasses_governance: bool,
 ) -> Result<Removal> {
     if VersionArchive::of(&bucket.container).is_some() && address.which.number().is_none() {
         if !conditions.is_empty() {
@@ -92,7 +94,7 @@ pub async fn remove(
     }
     let remove = access.client().remove_object(address.account, address.container, address.object);
     let mut remove = remove.which(address.which).mark_missing();
-    if lock::bypasses_governance(call, bucket, address.object, address.which) {
+    if bypasses_governance {
         remove = remove.bypass_governance();
     }
     ignore_missing(requested!(remove, write_context::from_request(call, bucket, conditions)).await)

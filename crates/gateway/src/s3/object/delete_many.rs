@@ -7,6 +7,7 @@ use crate::{
         cluster_access::ClusterAccess,
     },
     s3::{
+        aliases::{Aliases, may_be_alias},
         bucket_lookup::S3Bucket,
         call::S3Call,
         error::{Result, S3Result},
@@ -20,6 +21,7 @@ use s3::{
     access::AccessRequest,
     object::deletion::{DeleteItem, DeleteObjectsBody},
     operation::Operation,
+    route::object_name,
     xml::{XmlWriter, lossy},
 };
 
@@ -39,8 +41,9 @@ pub async fn delete_many(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     let DeleteObjectsBody { quiet, items } = DeleteObjectsBody::from_xml(&document)?;
     let (mut access, mut targets) = (None, Vec::new());
     let mut outcomes = vec![Ok(Removal::default()); items.len()];
+    let selected = select_aliases(call, bucket, &items).await?;
     for (index, item) in items.iter().enumerate() {
-        match authorize_item(call, bucket, &mut access, index, item) {
+        match authorize_item(call, bucket, &mut access, index, item, selected[index]) {
             Ok(target) => targets.push(target),
             Err(error) => {
                 call.gateway.audit_denial();
@@ -85,6 +88,27 @@ pub async fn delete_many(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     Ok(response::xml(xml.finish()))
 }
 
+/// For each item whose version ID may be an alias, the version that it selects.
+async fn select_aliases(
+    call: &S3Call,
+    bucket: &S3Bucket,
+    items: &[DeleteItem<'_>],
+) -> Result<Vec<Option<Which>>> {
+    let mut selected = vec![None; items.len()];
+    let Some(aliases) = Aliases::of(&call.gateway, bucket) else { return Ok(selected) };
+    let (indexes, ids): (Vec<_>, Vec<_>) = (items.iter().enumerate())
+        .filter_map(|(index, item)| {
+            let id = item.version.filter(|id| may_be_alias(id))?;
+            Some((index, (object_name(item.key).ok()?, id.to_owned())))
+        })
+        .unzip();
+    let versions = aliases.select_all(&ids).await?;
+    for (index, which) in indexes.into_iter().zip(versions) {
+        selected[index] = Some(which);
+    }
+    Ok(selected)
+}
+
 /// Authorizes one item. Any permitted item supplies the `access` that the whole batch uses.
 fn authorize_item(
     call: &S3Call,
@@ -92,13 +116,16 @@ fn authorize_item(
     access: &mut Option<ClusterAccess>,
     index: usize,
     item: &DeleteItem<'_>,
+    selected: Option<Which>,
 ) -> Result<DeleteTarget> {
-    let (key, which) = item.parse()?;
+    let key = object_name(item.key)?;
+    let which = selected.map_or_else(|| s3::version::parse(item.version), Ok)?;
     let action = Operation::DeleteObject.action(which != Which::Current);
     let request = call.access_request(bucket, action, Some(&key), None);
-    let request = AccessRequest { which, if_match: item.etag, ..request };
-    *access = Some(call.authorize_delete(bucket, request, &item.conditions)?);
-    let bypass = lock::bypasses_governance(call, bucket, &key, which);
+    let request = AccessRequest { which, version_id: item.version, ..request };
+    let conditional = AccessRequest { if_match: item.etag, ..request };
+    *access = Some(call.authorize_delete(bucket, conditional, &item.conditions)?);
+    let bypass = lock::bypasses_governance(call, bucket, request);
     Ok(DeleteTarget {
         index,
         key,
@@ -118,9 +145,11 @@ async fn remove(
 ) -> Result<Vec<Result<Removal>>> {
     if VersionArchive::of(&bucket.container).is_some() {
         let mut outcomes = Vec::with_capacity(batch.len());
-        for DeleteTarget { key, which, conditions, .. } in batch {
+        for DeleteTarget { key, which, conditions, bypasses_governance: bypass, .. } in batch {
             let address = bucket.address(key, *which);
-            outcomes.push(delete::remove(call, access, bucket, address, conditions.clone()).await);
+            outcomes.push(
+                delete::remove(call, access, bucket, address, conditions.clone(), *bypass).await,
+            );
         }
         return Ok(outcomes);
     }
@@ -146,7 +175,9 @@ fn write_result(xml: &mut XmlWriter, item: &DeleteItem<'_>, outcome: Result<Remo
             Ok(None) => {}
             Ok(Some(marker)) => {
                 xml.text("DeleteMarker", true);
-                xml.optional("DeleteMarkerVersionId", marker.id.map(s3::version::text));
+                let requested = item.version.map(lossy);
+                let id = marker.id.map(|id| requested.unwrap_or_else(|| s3::version::text(id)));
+                xml.optional("DeleteMarkerVersionId", id);
             }
             Err(error) => {
                 xml.text("Code", error.0.code.name()).text("Message", lossy(&error.0.message));

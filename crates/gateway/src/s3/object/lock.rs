@@ -10,22 +10,17 @@ use crate::{
         response,
     },
 };
-use client::{Lock, LockObject, ObjectEntry, ObjectName, Which};
+use client::{Lock, LockObject, ObjectEntry};
 use http::StatusCode;
 use s3::{Code, access::AccessRequest, object::lock};
 
 /// Whether the request asks to bypass governance retention, and is allowed to. Without the permission the request
 /// continues, and the metadata nodes reject it if a retention applies.
-pub fn bypasses_governance(
-    call: &S3Call,
-    bucket: &S3Bucket,
-    key: &ObjectName,
-    which: Which,
-) -> bool {
+pub fn bypasses_governance(call: &S3Call, bucket: &S3Bucket, request: AccessRequest<'_>) -> bool {
     let header = call.headers.get("x-amz-bypass-governance-retention");
-    let request = call.access_request(bucket, "s3:BypassGovernanceRetention", Some(key), None);
+    let request = AccessRequest { action: "s3:BypassGovernanceRetention", ..request };
     header.is_some_and(|value| value.as_bytes().eq_ignore_ascii_case(b"true"))
-        && call.authorize_request(bucket, &AccessRequest { which, ..request }).is_ok()
+        && call.authorize_request(bucket, &request).is_ok()
 }
 
 /// GetObjectRetention.
@@ -45,7 +40,8 @@ pub async fn get_hold(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
 /// PutObjectRetention.
 pub async fn put_retention(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     let retention = lock::retention_from_xml(&call.read_xml().await?, call.now())?;
-    let bypass = bypasses_governance(call, bucket, call.key()?, call.which()?);
+    let request = call.access_request(bucket, call.action(), Some(call.key()?), None);
+    let bypass = bypasses_governance(call, bucket, request);
     change(call, bucket, Lock { retention, hold: false }, |lock| match bypass {
         true => lock.retention(retention).bypass_governance(),
         false => lock.retention(retention),

@@ -254,6 +254,7 @@ fn listing_parameter(
 fn version_id(request: &AccessRequest<'_>) -> Option<String> {
     match request.which {
         Which::Current => None,
+        _ if request.version_id.is_some() => request.version_id.map(str::to_owned),
         Which::Null => Some(version::text(VersionId::Null)),
         Which::Number(number) => Some(version::text(VersionId::Number(number))),
     }
