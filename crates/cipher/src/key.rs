@@ -128,7 +128,15 @@ impl WrappingKey {
     /// # Panics
     /// If a number in the key's id is out of range, because the sealed key could never be opened.
     pub fn generate(&self, random: [u8; 44]) -> DataKey {
-        let key: [u8; 32] = std::array::from_fn(|index| random[index]);
+        let key = std::array::from_fn(|index| random[index]);
+        self.seal(key, std::array::from_fn(|index| random[32 + index]))
+    }
+
+    /// Seals an existing data key, whose data must have the format of this key's id. The nonce must be random.
+    ///
+    /// # Panics
+    /// As [`Self::generate`].
+    pub fn seal(&self, key: [u8; 32], nonce: [u8; 12]) -> DataKey {
         let sealed = match self.id.prefix() {
             Some(prefix) => {
                 let mut wrapped = [0; SEALED_BYTES - PREFIX_BYTES];
@@ -136,7 +144,6 @@ impl WrappingKey {
                 [&prefix[..], &wrapped].concat()
             }
             None => {
-                let nonce: [u8; 12] = std::array::from_fn(|index| random[32 + index]);
                 let (unique, mut bytes) = (Nonce::assume_unique_for_key(nonce), key.to_vec());
                 aead(&CHACHA20_POLY1305, &self.secret)
                     .seal_in_place_append_tag(unique, Aad::from(LEGACY_CONTEXT), &mut bytes)
