@@ -1,0 +1,194 @@
+//! The messages of the replica API, and their framing. Other releases read them, so add variants only at the end.
+
+use crate::{
+    change::{Change, Data, Encoding, OpenUpload, PartInfo},
+    entry::{Entry, Page},
+    error::{Error, ErrorKind, Result},
+};
+use model::{
+    ContainerLock, Hash, JobId, ObjectName, Peer, UploadId, Version, VersionPosition, Versioning,
+};
+use serde::{Deserialize, Deserializer, Serialize, de};
+use std::fmt;
+
+/// The magic number and the format's version.
+const MAGIC: [u8; 4] = *b"CRP\x01";
+
+/// Bytes of a frame before the message: the magic number and the message's length.
+pub const PREFIX_BYTES: usize = 8;
+
+/// Maximum size of a frame.
+pub const MAX_FRAME_BYTES: usize = 8 << 20;
+
+/// The size at which a batch of changes or pages ends.
+pub const BATCH_BYTES: usize = 2 << 20;
+
+/// Maximum number of changes or names in a request.
+pub const MAX_BATCH: usize = 1000;
+
+/// Maximum size of one version's data in a batch.
+pub const MAX_INLINE_BYTES: u64 = 256 << 10;
+
+/// The source, as it presents itself to a replica.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Open {
+    /// The source's identity.
+    pub source: Peer,
+    /// Whether the replica is to follow a source that was restored since the last session.
+    pub discard: bool,
+    /// The source's versioning.
+    pub versioning: Versioning,
+    /// The source's object lock. `None` leaves the replica's unchanged.
+    pub lock: Option<ContainerLock>,
+}
+
+/// The message of a request.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Request {
+    /// Opens a session.
+    Open(Open),
+    /// A call in a session.
+    InSession(JobId, Call),
+    /// Checks that the bucket is a replica that accepts the sender.
+    Probe,
+}
+
+/// A call in a session.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "the methods of `Session` describe the calls and their arguments")]
+pub enum Call {
+    List {
+        after: Option<VersionPosition>,
+        limit: u32,
+    },
+    Versions {
+        names: Vec<(ObjectName, Option<Version>)>,
+        limit: u32,
+    },
+    Digest {
+        after: Option<VersionPosition>,
+        through: Option<VersionPosition>,
+        skip: Vec<ObjectName>,
+    },
+    Sync(#[serde(deserialize_with = "bounded_batch")] Vec<(Change, Data)>),
+    Put(Box<Change>, Encoding),
+    Upload {
+        entry: Box<Entry>,
+        encoding: Encoding,
+        restart: bool,
+    },
+    PutPart {
+        name: ObjectName,
+        upload: UploadId,
+        is_import: bool,
+        part: PartInfo,
+    },
+    AbortUploads,
+    Progress {
+        complete_up_to: Option<u64>,
+    },
+}
+
+/// The message of a successful response.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "the methods of `Session` describe the results")]
+pub enum Reply {
+    Done,
+    Opened { session: JobId, replica: Peer, complete_up_to: Option<u64> },
+    Pages(Vec<Page>),
+    Digest(Option<Hash>),
+    Synced(Vec<Result<()>>),
+    Upload(OpenUpload),
+    Part { md5: [u8; 16] },
+}
+
+/// Limits a batch while it is decoded, because a change can be a hundred times larger in memory than on the wire.
+fn bounded_batch<'de, D: Deserializer<'de>>(decoder: D) -> Result<Vec<(Change, Data)>, D::Error> {
+    struct BatchVisitor;
+
+    impl<'de> de::Visitor<'de> for BatchVisitor {
+        type Value = Vec<(Change, Data)>;
+
+        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            write!(f, "at most {MAX_BATCH} changes")
+        }
+
+        fn visit_seq<A: de::SeqAccess<'de>>(self, mut items: A) -> Result<Self::Value, A::Error> {
+            let mut batch = Vec::new();
+            while let Some(item) = items.next_element()? {
+                if batch.len() == MAX_BATCH {
+                    return Err(de::Error::invalid_length(MAX_BATCH + 1, &self));
+                }
+                batch.push(item);
+            }
+            Ok(batch)
+        }
+    }
+
+    decoder.deserialize_seq(BatchVisitor)
+}
+
+/// Encodes a value.
+pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
+    postcard::to_stdvec(value).expect("every list has a known length")
+}
+
+/// The size of an encoded value.
+pub fn size<T: Serialize>(value: &T) -> usize {
+    postcard::experimental::serialized_size(value).expect("every list has a known length")
+}
+
+/// Decodes a value that takes all the bytes.
+pub fn decode<T: de::DeserializeOwned>(bytes: &[u8]) -> Result<T> {
+    match postcard::take_from_bytes(bytes) {
+        Ok((value, [])) => Ok(value),
+        _ => Err(Error::new(
+            ErrorKind::Rejected,
+            "the message is malformed, or from a later release",
+        )),
+    }
+}
+
+/// Encodes a message as a frame.
+pub fn frame<T: Serialize>(message: &T) -> Vec<u8> {
+    let message = encode(message);
+    let length = u32::try_from(message.len()).unwrap_or(u32::MAX);
+    [&MAGIC[..], &length.to_be_bytes(), &message, blake3::hash(&message).as_bytes()].concat()
+}
+
+/// The number of bytes that follow the prefix of a frame.
+pub fn rest_length(prefix: &[u8]) -> Result<usize> {
+    let length = prefix.strip_prefix(&MAGIC).and_then(|length| length.try_into().ok());
+    match length.map(|length| u32::from_be_bytes(length) as usize) {
+        Some(length) if length <= MAX_FRAME_BYTES - PREFIX_BYTES - Hash::LEN => {
+            Ok(length + Hash::LEN)
+        }
+        Some(length) => Err(Error::new(
+            ErrorKind::Rejected,
+            format!("a message of {length} bytes is too large"),
+        )),
+        None => Err(Error::new(
+            ErrorKind::Rejected,
+            "the body is not in this release's format of the replica API",
+        )),
+    }
+}
+
+/// Verifies and decodes the bytes that follow the prefix of a frame.
+pub fn decode_rest<T: de::DeserializeOwned>(rest: &[u8]) -> Result<T> {
+    match rest.split_last_chunk::<{ Hash::LEN }>() {
+        Some((message, hash)) if blake3::hash(message) == *hash => decode(message),
+        _ => Err(Error::new(ErrorKind::Corrupt, "the message was damaged in transit")),
+    }
+}
+
+/// Identifies the data of a multipart version, so that only parts of the same data are reused.
+pub fn upload_tag(entry: &Entry, encoding: &Encoding) -> String {
+    let foreign = (*encoding == Encoding::Import).then_some((
+        entry.modified,
+        &entry.foreign_id,
+        &entry.foreign_etag,
+    ));
+    blake3::hash(&encode(&(entry.version, entry.created, entry.data_identity(), foreign)))
+        .to_string()
+}
