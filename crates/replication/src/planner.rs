@@ -1,0 +1,116 @@
+//! Plans the changes that make a replica's object equal to the source's.
+
+use crate::{
+    change::{Action, Change, MAX_REMOVALS},
+    compare::{Pair, pairs},
+    entry::{Entry, Page},
+};
+use model::{LockMode, Version};
+
+/// Plans one object, a page of versions at a time, newest first.
+///
+/// Readers of the replica see its earlier current version until they see the source's, and none in between. Only a
+/// replaced version is removed together with a write, so a locked version blocks no other change.
+#[derive(Debug, Default)]
+pub struct Planner {
+    below: Option<Version>,
+    is_done: bool,
+    /// Whether a page has had the source's current version.
+    has_current: bool,
+    /// The change that ends the replica's current version. It waits for the source's current version, or the last page.
+    ending: Option<Change>,
+}
+
+impl Planner {
+    /// The next pages must start below this version; the first ones start at the newest.
+    pub fn below(&self) -> Option<Version> {
+        self.below
+    }
+
+    /// Whether all versions are planned.
+    pub fn is_done(&self) -> bool {
+        self.is_done
+    }
+
+    /// Takes the next page of each side, and returns changes that must be applied in order, before the next pages are
+    /// read. After a failure of one that [sets the current version](Change::sets_current), no more may be applied.
+    pub fn next(&mut self, mut source: Page, mut replica: Page) -> Vec<Change> {
+        if [&source, &replica].iter().any(|page| page.truncated && page.entries.is_empty()) {
+            // Such a page does not show that any version is missing.
+            return Vec::new();
+        }
+        let end =
+            |page: &Page| page.entries.last().filter(|_| page.truncated).map(|entry| entry.version);
+        self.below = end(&source).max(end(&replica));
+        self.is_done = self.below.is_none();
+        for page in [&mut source, &mut replica] {
+            page.entries.retain(|entry| Some(entry.version) >= self.below);
+        }
+        let (mut changes, mut surplus) = (Vec::new(), Vec::new());
+        for pair in pairs(&source.entries, &replica.entries) {
+            match pair {
+                Pair::Source(entry) => changes.push(Change::write(entry.clone())),
+                Pair::Both(entry, stored) => {
+                    changes.extend(correction(entry, stored));
+                    if stored.current.is_some() {
+                        let name = stored.name.clone();
+                        self.ending =
+                            Some(Change { name, remove: Vec::new(), action: Action::ClearCurrent });
+                    }
+                }
+                Pair::Replica(stored) => surplus.push(stored),
+            }
+        }
+        changes.sort_by_key(|change| !change.sets_current());
+
+        if let Some(current) = source.entries.iter().find(|entry| entry.current.is_some()) {
+            self.has_current = true;
+            self.ending.take_if(|ending| ending.remove.is_empty());
+            if let Some(first) = changes.first_mut().filter(|first| first.sets_current()) {
+                let replaced = surplus.extract_if(.., |stored| replaces(current, stored));
+                first.remove.extend(replaced.map(|stored| stored.version));
+            }
+            // The replica keeps the time at which a version was made current only once the newer versions exist.
+            if current.current.is_some_and(|current| current.since.is_some()) && !changes.is_empty()
+            {
+                changes.push(Change::update(current.clone()));
+            }
+        }
+        if let Some(at) = surplus.iter().position(|stored| stored.current.is_some()) {
+            self.ending = Some(removal(&[surplus.remove(at)]));
+        }
+        if self.has_current || self.is_done {
+            changes.extend(self.ending.take());
+        }
+        let (locked, free): (Vec<_>, Vec<_>) =
+            surplus.into_iter().partition(|stored| may_be_locked(stored));
+        changes.extend(free.chunks(MAX_REMOVALS).chain(locked.chunks(1)).map(removal));
+        changes
+    }
+}
+
+/// The change that makes a stored entry match the source's, except for ceasing to be current.
+fn correction(entry: &Entry, stored: &Entry) -> Option<Change> {
+    if entry.data_identity() != stored.data_identity() {
+        return Some(Change::write(entry.clone()));
+    }
+    let current = entry.current.and(stored.current);
+    (*entry != Entry { current, hash: entry.hash, ..stored.clone() })
+        .then(|| Change::update(entry.clone()))
+}
+
+/// Whether a version takes the place of another: as the null version, or with the same content id, which a writer may
+/// choose and which is unique in a bucket.
+fn replaces(entry: &Entry, stored: &Entry) -> bool {
+    let has_same_id = entry.content == stored.content && entry.content.0 != [0; 16];
+    (has_same_id || (entry.is_null && stored.is_null)) && !may_be_locked(stored)
+}
+
+/// Only the replica's clock can tell whether a compliance retention has ended. Other locks yield to a session.
+fn may_be_locked(entry: &Entry) -> bool {
+    entry.lock.retention.is_some_and(|retention| retention.mode == LockMode::Compliance)
+}
+
+fn removal(entries: &[&Entry]) -> Change {
+    Change::remove(entries[0].name.clone(), entries.iter().map(|entry| entry.version).collect())
+}
