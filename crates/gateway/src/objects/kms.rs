@@ -123,6 +123,18 @@ impl Gateway {
         self.wrapping_key(&key, version).await
     }
 
+    /// The wrapping key of an existing object, for a job, which has no sender. A disabled key stops jobs too.
+    pub(super) async fn kms_version_for_job(
+        &self,
+        id: KeyId,
+        version: u32,
+        key_use: KeyUse<'_>,
+    ) -> Result<WrappingKey, Error> {
+        let key = self.kms_key_of(id).await?.ok_or(Error::Unreadable("its KMS key is missing"))?;
+        self.check_enabled(&key, key_use)?;
+        self.wrapping_key(&key, version).await
+    }
+
     /// Anonymous callers and other accounts are rejected, because no policy of the key's account could deny them the
     /// key. A denied user would otherwise read through a public ACL or a temp URL.
     fn authorize_kms(

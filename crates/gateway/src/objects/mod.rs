@@ -11,6 +11,7 @@
 //! - Reading: `reader`, `readable_data`, `large`, `md5` and `listing`.
 //! - Changing: `write`, `write_context`, `delete`, `archive` and `bucket`.
 //! - Common to both: `address`, `attributes`, `encryption`, `kms` and `error`.
+//! - For replication: `transfer_key`.
 //! - For the command line: `resolve` and `internal_metadata`.
 //!
 //! [`ClusterAccess`]: cluster_access::ClusterAccess
@@ -39,5 +40,6 @@ mod reserve;
 pub mod resolve;
 pub mod rights;
 pub mod shared;
+mod transfer_key;
 pub mod write;
 pub mod write_context;

@@ -1,0 +1,91 @@
+//! Moves data keys between clusters: the source opens them, and the replica seals them under its own keys.
+
+use crate::objects::{address::FullObjectName, error::Error, gateway::Gateway, kms::KeyUse};
+use client::{
+    AccountName, Container, ContainerName, DataKey, Encryption, KeyHolder, KeyId, ObjectName,
+    WrappingKey,
+};
+use replication::{Cipher, Entry, TransferKey};
+
+impl Gateway {
+    /// Unseals a data key of SSE-S3 or SSE-KMS for a replication job.
+    pub(crate) async fn open_key_for_job(
+        &self,
+        account: &AccountName,
+        container: &ContainerName,
+        object: &ObjectName,
+        sealed: &Encryption,
+    ) -> Result<DataKey, Error> {
+        let name = FullObjectName {
+            account: account.clone(),
+            container: container.clone(),
+            object: object.clone(),
+        };
+        let key_use = KeyUse::decrypt(&name);
+        let id @ KeyId::Kms { version, .. } = KeyId::of(sealed) else {
+            return Ok(self.open_data_key(sealed, key_use).await?.data);
+        };
+        let wrapping = Box::pin(self.kms_version_for_job(id, version, key_use)).await?;
+        wrapping.open(sealed).ok_or(Error::WrongMasterKey)
+    }
+
+    /// The key that a mirror sends with a version's stored bytes.
+    pub(crate) async fn transfer_key(
+        &self,
+        account: &AccountName,
+        container: &ContainerName,
+        object: &ObjectName,
+        sealed: Option<&Encryption>,
+    ) -> Result<Option<TransferKey>, Error> {
+        let Some(sealed) = sealed else { return Ok(None) };
+        if sealed.by == KeyHolder::Customer {
+            return Ok(Some(TransferKey::Customer(sealed.clone())));
+        }
+        let key =
+            *Box::pin(self.open_key_for_job(account, container, object, sealed)).await?.reveal();
+        Ok(Some(TransferKey::Managed {
+            key,
+            is_kms: matches!(KeyId::of(sealed), KeyId::Kms { .. }),
+        }))
+    }
+
+    /// The sealed key that a replica stores for an entry. The format stays the source's, because the ciphertext does.
+    pub(crate) async fn seal_transfer_key(
+        &self,
+        container: &Container,
+        entry: &Entry,
+        key: &TransferKey,
+    ) -> Result<Encryption, Error> {
+        let (key, is_kms) = match key {
+            TransferKey::Customer(sealed) => return Ok(sealed.clone()),
+            TransferKey::Managed { key, is_kms } => (*key, *is_kms),
+        };
+        let wrapping = match entry.cipher {
+            Some(Cipher::MANAGED) => self.replica_key(container, &entry.name, is_kms).await?,
+            _ => WrappingKey::new(
+                KeyId::Legacy(KeyHolder::Cluster),
+                *self.master_key().await?.reveal(),
+            ),
+        };
+        Ok(wrapping.seal(key, self.env.random_bytes()).sealed().clone())
+    }
+
+    /// The wrapping key for a replica's new version: its default KMS key if one is wanted and set, else that of SSE-S3.
+    /// The format is never the legacy one, whatever feature level the gateway has cached.
+    pub(crate) async fn replica_key(
+        &self,
+        container: &Container,
+        object: &ObjectName,
+        wants_kms: bool,
+    ) -> Result<WrappingKey, Error> {
+        let Container { account, name, .. } = container;
+        if wants_kms && let Some(key) = self.settings(container).await?.default_kms_key() {
+            return Box::pin(
+                self.newest_kms_version(key, KeyUse::encrypt(account, name, Some(object))),
+            )
+            .await;
+        }
+        let id = KeyId::Account(model::AccountNumber::of(account).get());
+        Ok(WrappingKey::new(id, *self.master_key().await?.reveal()))
+    }
+}
