@@ -94,7 +94,7 @@ impl Gateway {
     }
 
     /// Reserves the memory of an upload or download of `length` bytes, which may be unknown.
-    pub(super) async fn reserve_transfer(
+    pub(crate) async fn reserve_transfer(
         &self,
         owner: &AccountName,
         policy: Option<&PolicyName>,

@@ -88,7 +88,11 @@ pub async fn complete(
         complete = complete.keep_latest();
     }
     let stored = match requested!(complete, context).await {
-        Err(error @ client::Error::Conflict(_)) if !error.is_frozen() => return Ok(None),
+        Err(error @ client::Error::Conflict(_))
+            if !error.is_frozen() && error.replica_refusal().is_none() =>
+        {
+            return Ok(None);
+        }
         stored => stored?,
     };
     if let Some(overwrite) = overwrite {

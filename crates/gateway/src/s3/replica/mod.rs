@@ -1,0 +1,10 @@
+//! The replica API, through which a mirror or an import writes a bucket. The crate `replication` has the format and the
+//! client.
+
+mod body;
+mod error;
+mod list;
+pub mod serve;
+mod session;
+mod sync;
+mod upload;

@@ -1,0 +1,120 @@
+//! Authorizes a request of the replica API, and selects its handler.
+
+use super::{
+    body::BodyReader,
+    error::{ReplicaError, Result},
+    session::{ACTION, SessionCall, check_user},
+};
+use crate::{
+    objects::{audit_trail::event_on, cluster_access::ClusterAccess},
+    s3::{
+        bucket_lookup::S3Bucket,
+        call::S3Call,
+        error::{S3Error, S3Result},
+    },
+};
+use audit::{Event, Kind};
+use client::{Replication, Which};
+use futures::FutureExt;
+use http::Response;
+use model::ReplicaRefusal;
+use replication::{
+    ErrorKind,
+    wire::{self, Call, Open, Reply, Request},
+};
+
+const LIST_ACTION: &str = "s3:ListBucketVersions";
+
+/// `POST /BUCKET?cairn-replica`.
+pub async fn serve(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
+    // A policy grants the action on `BUCKET/*`. Each name that is changed is checked too.
+    let access = call.authorize(bucket, ACTION, "*".parse().ok().as_ref(), None)?;
+    call.require(bucket, LIST_ACTION, None, None)?;
+    // A signed hash would not be verified.
+    if call.header("x-amz-content-sha256")? != Some("UNSIGNED-PAYLOAD") {
+        return Err(ReplicaError::rejected("x-amz-content-sha256 must be UNSIGNED-PAYLOAD.").into());
+    }
+    let body = BodyReader::new(call.body.raw());
+    let reply = run(call, bucket, access, body).await?;
+    Ok(Response::new(transport::full_body(wire::frame(&reply))))
+}
+
+async fn run(
+    call: &S3Call,
+    bucket: &S3Bucket,
+    access: ClusterAccess,
+    mut body: BodyReader,
+) -> Result<Reply> {
+    let request = body.message(&call.gateway, bucket.account()).await?;
+    if !matches!(request, Request::InSession(_, Call::Put(..) | Call::PutPart { .. })) {
+        body.end().await.map_err(S3Error)?;
+    }
+    let replica = access.within_quotas().replication(bucket.account(), bucket.name());
+    let (id, message) = match request {
+        Request::Probe => {
+            return check_accepted(call, bucket, &replica).await.map(|()| Reply::Done);
+        }
+        Request::Open(source) => return open(call, bucket, &replica, source).boxed().await,
+        Request::InSession(id, message) => (id, message),
+    };
+    check_user(call, &replica.session(id).status().await?)?;
+    let event = |action, name| event_on(action, Some(bucket.account()), Some(bucket.name()), name);
+    let event = match &message {
+        Call::List { .. } | Call::Versions { .. } | Call::Digest { .. } => event(LIST_ACTION, None),
+        Call::Sync(_) | Call::Put(..) => event(ACTION, None),
+        Call::Upload { entry, .. } => event(ACTION, Some(&entry.name)),
+        Call::PutPart { name, .. } => event(ACTION, Some(name)),
+        // These are frequent, and change no object.
+        Call::AbortUploads | Call::Progress { .. } => {
+            Event { kind: Kind::Read, ..event(ACTION, None) }
+        }
+    };
+    call.gateway.open_audit(event, Which::Current);
+    let session = SessionCall { call, bucket, access, replica, id };
+    let handler = match message {
+        Call::List { after, limit } => session.list(after, limit).boxed(),
+        Call::Versions { names, limit } => session.versions(names, limit).boxed(),
+        Call::Digest { after, through, skip } => session.digest(after, through, skip).boxed(),
+        Call::Sync(changes) => session.sync(changes).boxed(),
+        Call::Put(change, encoding) => session.put(change, encoding, body).boxed(),
+        Call::Upload { entry, encoding, restart } => {
+            session.upload(entry, encoding, restart).boxed()
+        }
+        Call::PutPart { name, upload, is_import, part } => {
+            session.put_part(name, upload, is_import, part, body).boxed()
+        }
+        Call::AbortUploads => session.abort_uploads().boxed(),
+        Call::Progress { complete_up_to } => {
+            session.replica.session(id).progress(complete_up_to).await?;
+            return Ok(Reply::Done);
+        }
+    };
+    handler.await
+}
+
+async fn check_accepted(call: &S3Call, bucket: &S3Bucket, replica: &Replication) -> Result<()> {
+    let Some(status) = replica.replica().await? else {
+        let mut message = ReplicaRefusal::NotReplica.error(bucket.name()).message;
+        if replica.status().await?.is_some() {
+            message += "; it has a replication rule itself, and a bucket cannot be both a source and a replica";
+        }
+        return Err(ReplicaError::new(ErrorKind::NotReplica, message));
+    };
+    check_user(call, &status)
+}
+
+async fn open(
+    call: &S3Call,
+    bucket: &S3Bucket,
+    replica: &Replication,
+    open: Open,
+) -> Result<Reply> {
+    check_accepted(call, bucket, replica).await?;
+    let (session, identity) =
+        replica.open(open.source, open.discard, open.versioning, open.lock).await?;
+    // The session has set the versioning and the object lock.
+    call.gateway.invalidate_container(bucket.account(), bucket.name());
+    // Read again, because the previous session may have reported progress meanwhile.
+    let complete_up_to = replica.session(session).status().await?.complete_up_to;
+    Ok(Reply::Opened { session, replica: identity, complete_up_to })
+}
