@@ -26,6 +26,7 @@ mod policies;
 mod protections;
 mod quotas;
 mod reencoding;
+mod replication;
 mod retries;
 mod revisions;
 mod small;

@@ -2,6 +2,7 @@
 
 mod audit_log;
 mod policies;
+mod replication;
 
 use crate::cluster::{StoreFixture, account, container};
 use cairn_client::{Error, Properties, Role, UserKey, UserName};
