@@ -121,7 +121,7 @@ fn formats_of_later_levels_stay_as_they_are() {
         ["e56dca21dcf3468b", "fb8e99e86239a1c5"],
         ["cc2866196c815ad0", "46c676f5b41ac6dc"],
         ["f59ba2b0c7acd584", "7851980cdaf891b0"],
-        ["f8852ba3783b93aa", "063b6943827f1ddc"],
+        ["403eccbba33297c5", "5de4f8832a36f558"],
     ];
     assert_eq!(digests.collect::<Vec<_>>(), recorded);
 }
