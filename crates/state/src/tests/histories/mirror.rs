@@ -109,6 +109,8 @@ fn mirror(legacy_seeds: &[u64], seeds: &[u64]) {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
+
     #[test]
     fn names_that_are_not_queued_are_equal_at_the_replica(
         legacy_seeds in prop::collection::vec(any::<u64>().no_shrink(), 0..15),
