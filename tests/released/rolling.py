@@ -11,6 +11,7 @@ from pathlib import Path
 import cluster
 import encryption
 import reencoding
+import replication
 import second
 import single
 import small
@@ -32,6 +33,7 @@ RELEASES = {
         "encryption": encryption.formats,
         "restore": reencoding.restore,
         "reencoding": reencoding.old_clients,
+        "replication": replication.old_clients,
     },
 }
 
