@@ -265,15 +265,15 @@ fn name_in_arn<'a>(parent: &'a XmlElement, child: &str, arn: &str, what: &str) -
     })
 }
 
-/// These names become parts of URLs and headers.
+/// These names become segments of URLs, and headers. A Swift container's name need not be valid for a bucket.
 fn check_name(what: &str, name: &str) -> Result<()> {
-    let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
-    if is_plain && name.len() <= 255 && !name.trim_matches('.').is_empty() {
+    let is_segment = !name.contains(|c: char| c == '/' || c.is_control());
+    if is_segment && name.len() <= 256 && !matches!(name.trim(), "" | "." | "..") {
         return Ok(());
     }
-    let text =
-        format!("The name of the {what} must have 1 to 255 letters, digits, '-', '_' or '.'.");
-    Err(Code::InvalidArgument.because(text))
+    Err(Code::InvalidArgument.because(format!(
+        "The name of the {what} must have 1 to 256 bytes, no slash or control character, and not be . or .. alone."
+    )))
 }
 
 fn is_enabled(parent: &XmlElement) -> Result<bool> {
@@ -342,7 +342,8 @@ mod tests {
             let error = changed(from, to).unwrap_err();
             assert!(error.code == code && error.message.contains(words), "{to}: {error}");
         }
-        assert!(["", "..", "a/b", "a?b"].iter().all(|name| rule("b", name, &[], true).is_err()));
+        assert!(ReplicationConfig::from_rule(&rule("b", "My Files", &[], true).unwrap()).is_ok());
+        assert!(["", "..", "a/b", "a\nb"].iter().all(|name| rule("b", name, &[], true).is_err()));
     }
 
     #[test]

@@ -89,7 +89,7 @@ pub fn route(
     let has_bucket = !(bucket.is_empty() && key.is_empty());
     Ok(S3Route {
         operation,
-        bucket: has_bucket.then(|| names::bucket_name(bucket)).transpose()?,
+        bucket: has_bucket.then(|| names::bucket_name(bucket, operation)).transpose()?,
         key: (!key.is_empty()).then(|| object_name(key)).transpose()?,
         virtual_host: hosted.is_some(),
     })

@@ -1,6 +1,6 @@
 //! Bucket names, keys, and virtual-hosted-style host names.
 
-use crate::{Code, Error, Result};
+use crate::{Code, Error, Result, operation::Operation};
 use model::{ContainerName, ObjectName};
 
 /// SDKs treat names with these prefixes and suffixes as other AWS services.
@@ -37,8 +37,11 @@ fn invalid_bucket_name(name: &str, rule: &str) -> Error {
     Code::InvalidBucketName.because(message).detail("BucketName", name)
 }
 
-pub(super) fn bucket_name(name: &str) -> Result<ContainerName> {
-    check_bucket_name(name)?;
+pub(super) fn bucket_name(name: &str, operation: Operation) -> Result<ContainerName> {
+    // Mirrors and imports also write Swift's containers.
+    if operation != Operation::Replica {
+        check_bucket_name(name)?;
+    }
     name.parse().map_err(|_| invalid_bucket_name(name, "be 1 to 256 bytes long"))
 }
 

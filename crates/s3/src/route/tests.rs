@@ -16,6 +16,7 @@ fn requests_find_their_operations_and_actions() {
         ("GET /abc?list-type=2&prefix=acl", "ListObjectsV2", "s3:ListBucket"),
         ("DELETE /abc?cors", "DeleteBucketCors", "s3:PutBucketCORS"),
         ("DELETE /abc?policy", "DeleteBucketPolicy", "s3:DeleteBucketPolicy"),
+        ("POST /My%20Files?cairn-replica", "Replica", "s3:ReplicateObject"),
         ("POST /abc", "PostObject", "s3:PutObject"),
         ("PUT /abc/k?x-id=PutObject", "PutObject", "s3:PutObject"),
         ("PUT /abc/k?X-Amz-Signature=1&x-amz-copy-source=a/b", "CopyObject", "s3:PutObject"),
