@@ -82,7 +82,7 @@ pub async fn promote(bucket: &Bucket) -> Result<()> {
             if container.versioning == model::Versioning::Unlimited {
                 let arguments = bucket.arguments();
                 text += &format!(
-                    "\nFor exactly that moment: cairn bucket rewind {arguments} --to {time}"
+                    "\nTo return to that moment: cairn bucket rewind {arguments} --to {time}"
                 );
             }
         }

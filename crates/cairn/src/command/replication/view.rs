@@ -161,7 +161,10 @@ fn comparison_text(comparison: &Comparison) -> String {
     let versions = format_count(comparison.versions, "version");
     match comparison.initial {
         true => {
-            format!("{time}: {versions}, {} to send", format_count(comparison.differing, "object"))
+            format!(
+                "{time}: {versions}, {} new to the target",
+                format_count(comparison.differing, "object")
+            )
         }
         false => {
             format!("{time}: {versions}, {}", format_count(comparison.differing, "difference"))
