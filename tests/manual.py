@@ -5,17 +5,22 @@
 
 Each page gets a new `cairn server` and one shell, which runs the lines that begin with `$ `. They must succeed, or fail
 if they end with `# fails`. The shell has the operator's credentials and access key, and the store in ./cairn-data.
+
+A page with the prompts `A$ ` and `B$ ` gets two servers. A's settings are the page's first `toml` block, in which
+B is the remote `b`. B has the same settings, with the roles swapped. The shell's directory stands in for /etc/cairn.
 """
 
 import argparse
 import json
 import os
 import re
+import socket
 import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 TREE = Path(__file__).resolve().parents[1]
@@ -58,41 +63,72 @@ def broken_links() -> Iterator[str]:
         yield f"{index.relative_to(TREE)} does not list {page.relative_to(MANUAL)}"
 
 
-def commands(page: Path) -> list[str]:
-    """A command continues after a backslash, and to the end of a here-document that ends with EOF."""
+def commands(page: Path) -> list[tuple[str, str]]:
+    """Each command with its site. A command continues after a backslash, and to a here-document's EOF."""
     blocks = "".join(re.findall(r"(?ms)^```console\n(.*?)^```", page.read_text()))
-    return re.findall(r"(?m)^\$ (.*<<'EOF'.*\n(?:.*\n)*?EOF$|(?:.*\\\n)*.*)", blocks)
+    return re.findall(r"(?m)^([AB]?)\$ (.*<<'EOF'.*\n(?:.*\n)*?EOF$|(?:.*\\\n)*.*)", blocks)
 
 
-def script(page: Path, ready: dict[str, str]) -> str:
+def script(page: Path, ready: dict[str, dict[str, str]]) -> str:
     lines = ["set -o pipefail"]
-    for command in commands(page):
-        lines.append(f"cat <<'SHOWN'\n$ {command}\nSHOWN")
+    for site, command in commands(page):
+        lines.append(f"cat <<'SHOWN'\n{site}$ {command}\nSHOWN")
+        if site:
+            lines.append(f"export CAIRN_CREDENTIALS=~/{site}/credentials.toml")
         for name, port in PORTS.items():
-            command = command.replace(f"127.0.0.1:{port}", ready[name].removeprefix("http://"))
+            command = command.replace(f"127.0.0.1:{port}", ready[site][name].removeprefix("http://"))
         lines += [command, f"[ $? {'!=' if command.endswith('# fails') else '='} 0 ] || exit 1"]
     return "\n".join(lines)
 
 
+@contextmanager
+def server(binary: Path, environment: dict[str, str], *options: str, s3_port: int = 0) -> Iterator[dict[str, str]]:
+    """Runs a server in the home directory, and yields its addresses."""
+    home = environment["HOME"]
+    listeners = [f"--{name}listen=127.0.0.1:0" for name in ("", "swift-", "cdn-", "console-")]
+    command = [str(binary), "server", "--json", f"--s3-listen=127.0.0.1:{s3_port}", *listeners, *options]
+    with (open(f"{home}/.log", "a") as log,
+          subprocess.Popen(command, cwd=home, env=environment, stdout=subprocess.PIPE, stderr=log) as process):
+        try:
+            assert process.stdout
+            if not (line := process.stdout.readline()):
+                sys.exit(f"the server did not start:\n{Path(log.name).read_text()}")
+            yield json.loads(line)
+        finally:
+            process.terminate()
+
+
+def start_sites(page: Path, binary: Path, environment: dict[str, str], stack: ExitStack) -> dict[str, dict[str, str]]:
+    ports, ready = {}, {}
+    for site in "ab":
+        # A socket that is bound, but does not listen, keeps the port free for the server.
+        reserved = stack.enter_context(socket.socket())
+        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        reserved.bind(("127.0.0.1", 0))
+        ports[site] = reserved.getsockname()[1]
+    example = re.findall(r"(?ms)^```toml\n(.*?)^```", page.read_text())[0]
+    for site, other in ("A", "b"), ("B", "a"):
+        settings = re.sub(r'https://[^"]*', f"http://127.0.0.1:{ports[other]}", re.sub(r"\bb\b", other, example))
+        Path(environment["HOME"], f".{site}.toml").write_text(settings.replace("/etc/cairn", environment["HOME"]))
+        options = f"--config=.{site}.toml", f"--data={site}"
+        ready[site] = stack.enter_context(server(binary, environment, *options, s3_port=ports[site.lower()]))
+    return ready
+
+
 def run_page(page: Path, binary: Path) -> "subprocess.CompletedProcess[str]":
-    with tempfile.TemporaryDirectory(prefix="cairn-manual-") as home, open(f"{home}/.log", "w") as log:
+    with tempfile.TemporaryDirectory(prefix="cairn-manual-") as home, ExitStack() as stack:
         environment = {"HOME": home, "PATH": f"{binary.parent}:{os.environ['PATH']}", "LANG": "C.UTF-8"}
-        listeners = [f"--{name}listen=127.0.0.1:0" for name in ("", "s3-", "swift-", "cdn-", "console-")]
-        command = [str(binary), "server", "--json", *listeners]
-        with subprocess.Popen(command, cwd=home, env=environment, stdout=subprocess.PIPE, stderr=log) as server:
-            try:
-                assert server.stdout
-                if not (line := server.stdout.readline()):
-                    sys.exit(f"the server did not start:\n{Path(log.name).read_text()}")
-                create = [str(binary), "key", "create", "operator", "--json"]
-                key = json.loads(subprocess.check_output(create, cwd=home, env=environment))
-                environment |= {"AWS_ACCESS_KEY_ID": key["access_key"], "AWS_SECRET_ACCESS_KEY": key["secret_key"],
-                                "AWS_REGION": "us-east-1", "AWS_EC2_METADATA_DISABLED": "true"}
-                return subprocess.run(["bash", "-c", script(page, json.loads(line))], cwd=home, env=environment,
-                                      stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                                      text=True, errors="replace", timeout=TIMEOUT_SECONDS)
-            finally:
-                server.terminate()
+        if any(site for site, _ in commands(page)):
+            ready = start_sites(page, binary, environment, stack)
+        else:
+            ready = {"": stack.enter_context(server(binary, environment))}
+            create = [str(binary), "key", "create", "operator", "--json"]
+            key = json.loads(subprocess.check_output(create, cwd=home, env=environment))
+            environment |= {"AWS_ACCESS_KEY_ID": key["access_key"], "AWS_SECRET_ACCESS_KEY": key["secret_key"],
+                            "AWS_REGION": "us-east-1", "AWS_EC2_METADATA_DISABLED": "true"}
+        return subprocess.run(["bash", "-c", script(page, ready)], cwd=home, env=environment,
+                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              text=True, errors="replace", timeout=TIMEOUT_SECONDS)
 
 
 def main() -> None:
