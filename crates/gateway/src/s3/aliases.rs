@@ -124,8 +124,8 @@ pub async fn show(call: &S3Call, bucket: &S3Bucket, mut outcome: S3Result) -> S3
 
 /// The `NextVersionIdMarker` after a version. It has the number even for an alias or the null version, and so still
 /// marks the position if that version is deleted.
-pub fn marker(bucket: &S3Bucket, number: Version) -> String {
-    let prefix = if bucket.role.aliases { POSITION } else { "" };
+pub fn marker(number: Version, has_aliases: bool) -> String {
+    let prefix = if has_aliases { POSITION } else { "" };
     format!("{prefix}{}", version::text(VersionId::Number(number)))
 }
 

@@ -35,7 +35,9 @@ pub async fn list(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     let mut xml = page.begin("ListVersionsResult", &params.encode(params.prefix));
     xml.text("KeyMarker", params.encode(key)).text("VersionIdMarker", id.unwrap_or_default());
     if let Some((name, number)) = page.next_marker() {
-        let id = number.map(|number| aliases::marker(bucket, number));
+        // The cached role may be older than the first alias.
+        let has_aliases = bucket.role.aliases || aliases.values().any(|ids| !ids.is_empty());
+        let id = number.map(|number| aliases::marker(number, has_aliases));
         xml.text("NextKeyMarker", params.encode(name)).optional("NextVersionIdMarker", id);
     }
     Ok(response::xml(page.finish(xml, |xml, entry| {
