@@ -1,0 +1,57 @@
+//! What to import, from where, and how far.
+
+use model::{AccountName, ContainerName};
+use provider::{ProviderKey, api::EndpointConfig};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+/// The settings of one run.
+pub struct Config {
+    /// The source's S3 endpoint, or its Swift storage URL.
+    pub source: EndpointConfig,
+    /// The credentials for the source, which also select its protocol.
+    pub login: SourceLogin,
+    /// The source's region, unless its responses name another.
+    pub region: String,
+    /// The S3 endpoint of the cluster.
+    pub gateway: EndpointConfig,
+    /// The account that receives the buckets and users.
+    pub account: AccountName,
+    /// The buckets at the source, with their new names. Empty selects all.
+    pub buckets: Vec<(String, ContainerName)>,
+    /// Objects that the source's listings omit, by the bucket's name at the source.
+    pub hidden: BTreeMap<String, BTreeSet<String>>,
+    /// Whether MinIO's users are imported too.
+    pub users: bool,
+    /// How far the run goes.
+    pub mode: Mode,
+    /// Maximum number of concurrent transfers; at least 1.
+    pub concurrency: usize,
+    /// Whether the source's ETags may differ from the MD5 of the data.
+    pub ignore_etags: bool,
+    /// How long to wait, in total, for MinIO's object counts to match its listings. Zero skips the check.
+    pub count_wait: Duration,
+}
+
+/// The credentials for the source.
+pub enum SourceLogin {
+    /// An S3 access key.
+    S3(ProviderKey),
+    /// A Swift token.
+    Swift(String),
+}
+
+/// How far a run goes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mode {
+    /// Counts the source's versions, and changes nothing.
+    Plan,
+    /// Copies, and leaves the buckets read-only.
+    Copy,
+    /// Copies, compares, and makes the equal buckets writable.
+    Finish,
+    /// Like `Finish`, but makes all buckets writable.
+    AcceptDifferences,
+}
