@@ -1,0 +1,217 @@
+//! Reads a bucket's settings at the source.
+
+use crate::{
+    report::BucketReport,
+    source::{Attributes, Bucket, Dialect, swift::INTERNAL},
+};
+use bytes::Bytes;
+use http::Method;
+use model::{ContainerLock, Properties, Versioning};
+use provider::api::{ApiError, ApiRequest, ApiResult, MAX_XML_BYTES};
+use s3::xml::XmlElement;
+use std::cell::RefCell;
+
+/// The subresources that are copied. A replica runs no lifecycle rule. The policy comes late, because it may deny the
+/// others, and the public access block after it, because it may reject the policy.
+pub const DOCUMENTS: [&str; 7] =
+    ["cors", "website", "tagging", "encryption", "lifecycle", "policy", "publicAccessBlock"];
+
+const SSE_S3: &str = "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>\
+    <SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>";
+
+/// The settings of a bucket.
+pub struct Settings {
+    pub versioning: Versioning,
+    pub lock: Option<ContainerLock>,
+    /// Those of [`DOCUMENTS`] that could be read, with their content if they are set.
+    pub documents: Vec<(&'static str, Option<Bytes>)>,
+    /// A Swift container's metadata.
+    pub properties: Properties,
+    /// The quotas, which could obstruct the import and are therefore set last: MinIO's, and Swift's properties.
+    pub quotas: (Option<u64>, Properties),
+}
+
+impl Settings {
+    /// Reads the settings, and reports those that cannot be copied.
+    pub async fn read(bucket: &mut Bucket, report: &RefCell<BucketReport>) -> ApiResult<Self> {
+        let mut settings = Self {
+            versioning: Versioning::OFF,
+            lock: None,
+            documents: Vec::new(),
+            properties: Properties::new(),
+            quotas: Default::default(),
+        };
+        let response = bucket
+            .store
+            .send_in_any_region(&|| ApiRequest::object(Method::HEAD, &bucket.name, ""))
+            .await?;
+        if bucket.store.dialect == Dialect::Swift {
+            settings.read_swift(&response, &mut report.borrow_mut())?;
+        } else {
+            settings.read_versioning(bucket, report).await?;
+            settings.read_documents(bucket, report).await?;
+        }
+        bucket.has_versions = settings.versioning.has_ids();
+        Ok(settings)
+    }
+
+    async fn read_versioning(
+        &mut self,
+        bucket: &Bucket,
+        report: &RefCell<BucketReport>,
+    ) -> ApiResult<()> {
+        if let Some(xml) = document(bucket, "versioning").await? {
+            let root = XmlElement::parse(&xml)?;
+            self.versioning = match root
+                .named("VersioningConfiguration")?
+                .text_of("Status")?
+                .unwrap_or_default()
+                .trim()
+            {
+                "Enabled" => Versioning::Unlimited,
+                "Suspended" => Versioning::Paused,
+                "" => Versioning::OFF,
+                other => return Err(ApiError::malformed(format!("versioning is {other}"))),
+            };
+            let is_off = |option: &&XmlElement| {
+                option.name == "Status" || ["Disabled", "false"].contains(&option.text.trim())
+            };
+            if let Some(option) = root.children.iter().find(|option| !is_off(option)) {
+                report
+                    .borrow_mut()
+                    .bucket_differs(format!("versioning: {} is not supported", option.name));
+            }
+        }
+        if let Some(xml) = document(bucket, "object-lock").await? {
+            let root = XmlElement::parse(&xml)?;
+            if root.text_of("ObjectLockEnabled")? == Some("Enabled") {
+                self.lock = Some(s3::settings::lock::from_xml(&root)?);
+            }
+        }
+        Ok(())
+    }
+
+    async fn read_documents(
+        &mut self,
+        bucket: &Bucket,
+        report: &RefCell<BucketReport>,
+    ) -> ApiResult<()> {
+        let note = |text: &str| report.borrow_mut().notes.push(text.to_owned());
+        let unreadable = |name: &str, error: ApiError| {
+            report.borrow_mut().bucket_differs(format!("{name} cannot be read: {error}"))
+        };
+        for name in DOCUMENTS {
+            match document(bucket, name).await {
+                Ok(Some(xml))
+                    if name == "encryption"
+                        && String::from_utf8_lossy(&xml).contains(">aws:kms") =>
+                {
+                    note("the default encryption becomes SSE-S3, in place of SSE-KMS");
+                    self.documents.push((name, Some(SSE_S3.into())));
+                }
+                Ok(content) => self.documents.push((name, content)),
+                Err(error) if error.is_transient() => return Err(error),
+                Err(error) => unreadable(name, error),
+            }
+        }
+        for name in ["notification", "replication", "acl"] {
+            let Ok(Some(xml)) = document(bucket, name).await else { continue };
+            let root = XmlElement::parse(&xml).unwrap_or_default();
+            let is_set = root
+                .all("AccessControlList")
+                .next()
+                .map_or(!root.children.is_empty(), |grants| grants.children.len() > 1);
+            if is_set {
+                note(&format!("the {name} configuration is not copied"));
+            }
+        }
+        if bucket.store.dialect == Dialect::Minio {
+            match bucket.quota().await {
+                Ok(quota) => self.quotas.0 = quota,
+                Err(error) if error.status == 403 => {
+                    note("the key may not read the quota, so none is copied")
+                }
+                Err(error) => unreadable("the quota", error),
+            }
+        }
+        Ok(())
+    }
+
+    fn read_swift(
+        &mut self,
+        response: &provider::api::ApiResponse,
+        report: &mut BucketReport,
+    ) -> ApiResult<()> {
+        let metadata = Attributes::with_metadata(&response.headers, "x-container-meta-")
+            .description
+            .properties;
+        (self.quotas.1, self.properties) =
+            metadata.into_iter().partition(|(name, _)| name.starts_with("quota-"));
+        let headers = [
+            "x-versions-enabled",
+            "x-versions-location",
+            "x-history-location",
+            "x-container-read",
+            "x-container-write",
+            "x-container-sync-to",
+        ];
+        for (name, value) in
+            headers.into_iter().filter_map(|name| Some((name, response.header(name)?)))
+        {
+            let value = match name {
+                "x-versions-enabled" => {
+                    let is_enabled = value.eq_ignore_ascii_case("true");
+                    self.versioning =
+                        if is_enabled { Versioning::Unlimited } else { Versioning::Paused };
+                    is_enabled.to_string()
+                }
+                "x-versions-location" | "x-history-location" => {
+                    s3::query::unescape(value)?.into_owned()
+                }
+                // The names in any other ACL may belong to other people here.
+                "x-container-read"
+                    if value
+                        .split(',')
+                        .all(|item| item.starts_with(".r:") || item == ".rlistings") =>
+                {
+                    value.to_owned()
+                }
+                _ => {
+                    report.bucket_differs(format!("{name} is not copied: {value}"));
+                    continue;
+                }
+            };
+            self.properties.insert(format!("{INTERNAL}{name}"), value);
+        }
+        Ok(())
+    }
+}
+
+pub async fn encrypts_by_default(bucket: &Bucket) -> ApiResult<bool> {
+    // A Swift container may have a name that S3 does not serve.
+    if s3::route::check_bucket_name(&bucket.name).is_err() {
+        return Ok(false);
+    }
+    let xml = document(bucket, "encryption").await?.unwrap_or_default();
+    Ok(String::from_utf8_lossy(&xml).contains("<SSEAlgorithm>"))
+}
+
+/// A subresource of a bucket; `None` if it is not set, or if the store lacks the feature.
+async fn document(bucket: &Bucket, name: &str) -> ApiResult<Option<Bytes>> {
+    match bucket
+        .store
+        .fetch(&|| ApiRequest::object(Method::GET, &bucket.name, "").query(name, ""), MAX_XML_BYTES)
+        .await
+    {
+        // Some stores ignore a parameter that they do not know, and list the bucket.
+        Ok(body)
+            if body.is_empty()
+                || XmlElement::parse(&body).is_ok_and(|root| root.name == "ListBucketResult") =>
+        {
+            Ok(None)
+        }
+        Ok(body) => Ok(Some(body)),
+        Err(error) if error.is_not_found() || matches!(error.status, 405 | 501) => Ok(None),
+        Err(error) => Err(error),
+    }
+}

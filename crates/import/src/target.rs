@@ -1,0 +1,248 @@
+//! The import's user, buckets and bucket settings in the cluster.
+
+use crate::{
+    config::{Config, SourceLogin},
+    error::{self, RETRIES, at_cluster, at_gateway},
+    report::BucketReport,
+    settings::Settings,
+    source::Store,
+};
+use client::Client;
+use http::Method;
+use model::{
+    AccessKeyId, AccountName, ContainerName, Error, ErrorKind, Peer, Role, SecretKey, UserKey,
+    UserName, Versioning,
+};
+use provider::{ProviderKey, api::ApiRequest};
+use std::cell::RefCell;
+
+/// The admin that exists in the account while an import runs. Nobody learns its password or secret key.
+const USER: &str = "cairn-import";
+
+/// The internal property with the source of a finished import.
+const FINISHED: &str = "swift:import-finished";
+
+/// The prefix of the internal properties that mark the documents and properties that came from the source. Only those
+/// are removed when the source lacks them; the operator's own settings stay.
+const COPIED_DOCUMENT: &str = "swift:import-document-";
+const COPIED_PROPERTY: &str = "swift:import-property-";
+
+/// The state of a bucket before a run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Existing {
+    Missing,
+    Empty,
+    Importing,
+    Finished,
+}
+
+/// The account that receives the import.
+pub struct Target<'a> {
+    client: &'a Client,
+    account: &'a AccountName,
+    user: UserName,
+    key: AccessKeyId,
+}
+
+impl<'a> Target<'a> {
+    pub fn new(client: &'a Client, account: &'a AccountName) -> Result<Self, Error> {
+        Ok(Self {
+            client,
+            account,
+            user: UserName::new(Some(account.clone()), USER)?,
+            key: AccessKeyId::generate(rand::random()),
+        })
+    }
+
+    /// Fails if the bucket holds anything but an import from `source`.
+    pub async fn inspect(&self, bucket: &ContainerName, source: Peer) -> Result<Existing, Error> {
+        let container = match self.client.show_container(self.account, bucket).await {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Existing::Missing),
+            other => other.map_err(at_cluster)?,
+        };
+        let replication = self.client.replication(self.account, bucket);
+        let obstacle = match replication.replica().await.map_err(at_cluster)? {
+            Some(replica)
+                if replica.user == self.user
+                    && replica.source.is_none_or(|bound| bound == source) =>
+            {
+                return Ok(Existing::Importing);
+            }
+            _ if container.properties.get(FINISHED) == Some(&source.container.to_string()) => {
+                return Ok(Existing::Finished);
+            }
+            Some(replica) if replica.user == self.user => {
+                "is being imported from another URL or bucket"
+            }
+            Some(_) => "is a replica",
+            None if container.objects > 0 || container.uploading > 0 => "already has objects",
+            None if replication.status().await.map_err(at_cluster)?.is_some() => {
+                "has a replication rule"
+            }
+            None => return Ok(Existing::Empty),
+        };
+        let message = format!(
+            "bucket {bucket} of account {} {obstacle}; choose another name with --bucket OLD=NEW",
+            self.account
+        );
+        Err(error::new(ErrorKind::Conflict, message))
+    }
+
+    /// Creates an access key, deletes those of earlier runs, and connects to the gateway.
+    pub async fn log_in(&self, config: &Config) -> Result<Store, Error> {
+        let secret = SecretKey::generate(rand::random());
+        self.create_key(&secret).await.map_err(at_cluster)?;
+        let login = SourceLogin::S3(ProviderKey {
+            key_id: self.key.to_string(),
+            key: secret.reveal().to_owned(),
+            token: None,
+        });
+        for retry in 0..=RETRIES {
+            match Store::connect(&config.gateway, &login, "us-east-1").await {
+                // The gateway may have cached that the user does not exist.
+                Err(error) if error.code == "InvalidAccessKeyId" => {
+                    error::pause(retry.min(2)).await
+                }
+                other => return other.map_err(at_gateway),
+            }
+        }
+        Err(Error::invalid("the gateway does not know this cluster's keys: check --gateway"))
+    }
+
+    async fn create_key(&self, secret: &SecretKey) -> Result<(), client::Error> {
+        match self
+            .client
+            .users()
+            .create(&self.user, Role::Admin, &UserKey::generate(rand::random()))
+            .await
+        {
+            Ok(()) | Err(client::Error::AlreadyExists(_)) => {}
+            Err(error) => return Err(error),
+        }
+        self.client.create_account(self.account).await?;
+        let keys = self.client.access_keys();
+        for old in keys.list(Some(&self.user)).await? {
+            keys.delete(&old.id).await?;
+        }
+        keys.create(&self.user, &self.key, secret, None).await.map(drop)
+    }
+
+    /// Deletes the user, unless a later run has taken it over.
+    pub async fn log_out(&self) -> Result<(), client::Error> {
+        if self
+            .client
+            .access_keys()
+            .list(Some(&self.user))
+            .await?
+            .iter()
+            .all(|key| key.id == self.key)
+        {
+            self.client.users().delete(&self.user).await?;
+        }
+        Ok(())
+    }
+
+    /// Creates a bucket. With a gateway it gets the defaults of S3, and its name is reserved among all accounts.
+    pub async fn create(
+        &self,
+        bucket: &ContainerName,
+        gateway: Option<&Store>,
+    ) -> Result<(), Error> {
+        match gateway {
+            Some(gateway) => gateway
+                .send(&|| ApiRequest::object(Method::PUT, bucket.as_str(), ""))
+                .await
+                .map(drop)
+                .map_err(at_gateway),
+            None => self
+                .client
+                .create_container(self.account, bucket)
+                .versioning(Versioning::OFF)
+                .await
+                .map(drop)
+                .map_err(at_cluster),
+        }
+    }
+
+    pub async fn accept(&self, bucket: &ContainerName) -> Result<(), Error> {
+        self.client
+            .replication(self.account, bucket)
+            .accept(&self.user, false)
+            .await
+            .map(drop)
+            .map_err(at_cluster)
+    }
+
+    /// Copies the documents and properties. The gateway validates the documents.
+    pub async fn configure(
+        &self,
+        bucket: &ContainerName,
+        settings: &Settings,
+        gateway: &Store,
+        report: &RefCell<BucketReport>,
+    ) -> Result<(), Error> {
+        let before =
+            self.client.show_container(self.account, bucket).await.map_err(at_cluster)?.properties;
+        let mut after = before.clone();
+        for name in before.keys().filter_map(|key| key.strip_prefix(COPIED_PROPERTY)) {
+            after.remove(name);
+        }
+        for (name, value) in &settings.properties {
+            after.extend([
+                (name.clone(), value.clone()),
+                (format!("{COPIED_PROPERTY}{name}"), "1".into()),
+            ]);
+        }
+        let present = settings.documents.iter().filter(|(_, content)| content.is_some());
+        after.extend(present.map(|(name, _)| (format!("{COPIED_DOCUMENT}{name}"), "1".into())));
+        if after != before {
+            let update = self.client.update_container(self.account, bucket);
+            let update = before
+                .keys()
+                .filter(|key| !after.contains_key(*key))
+                .fold(update, |update, key| update.remove(key));
+            update.set_all(after.clone()).await.map_err(at_cluster)?;
+        }
+        for (name, content) in &settings.documents {
+            if !after.contains_key(&format!("{COPIED_DOCUMENT}{name}")) {
+                continue;
+            }
+            let request = |method| ApiRequest::object(method, bucket.as_str(), "").query(name, "");
+            let write = || match content {
+                Some(content) => request(Method::PUT).document(content.clone()),
+                None => request(Method::DELETE),
+            };
+            match gateway.send(&write).await {
+                Ok(_) => {}
+                Err(error) if error.is_transient() => return Err(at_gateway(error)),
+                Err(error) => report
+                    .borrow_mut()
+                    .bucket_differs(format!("{name} is rejected: {}", error.message)),
+            }
+        }
+        Ok(())
+    }
+
+    /// Sets the quotas, and makes the bucket writable.
+    pub async fn promote(
+        &self,
+        bucket: &ContainerName,
+        source: Peer,
+        settings: &Settings,
+    ) -> Result<(), client::Error> {
+        let (bytes, properties) = &settings.quotas;
+        let mut update = self
+            .client
+            .update_container(self.account, bucket)
+            .set(FINISHED, source.container.to_string());
+        if bytes.is_some() {
+            update = update.quota(*bytes);
+        }
+        let marks = self.client.show_container(self.account, bucket).await?.properties.into_keys();
+        let marks = marks
+            .filter(|key| key.starts_with(COPIED_DOCUMENT) || key.starts_with(COPIED_PROPERTY));
+        let update = marks.fold(update, |update, key| update.remove(key));
+        update.set_all(properties.clone()).await?;
+        self.client.replication(self.account, bucket).promote().await.map(drop)
+    }
+}
