@@ -1,0 +1,73 @@
+//! Importing from another store.
+
+use super::ConnectionArgs;
+use crate::config::TimeSpan;
+use clap::Args;
+use std::{ffi::OsString, path::PathBuf};
+
+/// Copy buckets, with their versions and settings, from MinIO, S3 or Swift
+#[derive(Debug, Args)]
+#[command(after_help = "\
+The source is only read, and can stay in use. Each run copies what has changed since the last, and
+the buckets stay read-only. Stop the source's writers, then add --finish. Differences exit with 1.
+
+Examples:
+  cairn import https://minio:9000 --key-file old.toml --gateway https://cairn:9000 --users
+  cairn import https://minio:9000 --key-file old.toml --gateway https://cairn:9000 --finish")]
+pub struct ImportArgs {
+    /// S3 endpoint of the source, or its Swift storage URL
+    pub url: String,
+    /// File with the source's S3 key, as the lines key_id = "…" and key = "…"
+    #[arg(long, value_name = "FILE", required_unless_present = "token_file")]
+    pub key_file: Option<PathBuf>,
+    /// File with a token, if the source is Swift
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["key_file", "users"])]
+    pub token_file: Option<PathBuf>,
+    /// S3 endpoint of this cluster
+    #[arg(long, value_name = "URL")]
+    pub gateway: String,
+    /// Account that receives the buckets and users [default: "default"]
+    #[arg(long, short = 'a', env = "CAIRN_ACCOUNT", hide_env_values = true)]
+    pub account: Option<OsString>,
+    /// Import only this bucket, optionally under a new name; repeatable
+    #[arg(long, value_name = "NAME[=NEW]")]
+    pub bucket: Vec<String>,
+    /// Also import MinIO's users, groups, policies and access keys
+    #[arg(long)]
+    pub users: bool,
+    /// Count the source's versions, and change nothing
+    #[arg(long, conflicts_with = "finish")]
+    pub plan: bool,
+    /// Copy the last changes, prove that both sides are equal, and make the buckets writable
+    #[arg(long)]
+    pub finish: bool,
+    /// Make the buckets writable even if they differ
+    #[arg(long, requires = "finish")]
+    pub accept_differences: bool,
+    /// File with objects that the source does not list, one BUCKET/NAME per line
+    #[arg(long, value_name = "FILE")]
+    pub also: Option<PathBuf>,
+    /// How long --finish waits for MinIO's object counts to match its listings; 0s skips the check
+    #[arg(long, value_name = "TIME", default_value = "20m")]
+    pub count_wait: TimeSpan,
+    /// Copy versions whose ETag is not their MD5; --finish reads them again on both sides
+    #[arg(long)]
+    pub ignore_etags: bool,
+    /// Maximum number of concurrent transfers
+    #[arg(long, value_name = "NUMBER", default_value_t = 16, value_parser = clap::value_parser!(u16).range(1..=512))]
+    pub concurrency: u16,
+    /// Region of the source, unless its responses name one
+    #[arg(long, default_value = "us-east-1")]
+    pub region: String,
+    /// CA certificates for the source, in PEM format
+    #[arg(long, value_name = "FILE")]
+    pub ca_file: Option<PathBuf>,
+    /// CA certificates for the gateway, in PEM format
+    #[arg(long, value_name = "FILE")]
+    pub gateway_ca_file: Option<PathBuf>,
+    /// Allow http:// to other machines, which exposes the data and the users' secret keys
+    #[arg(long)]
+    pub allow_http: bool,
+    #[command(flatten)]
+    pub access: ConnectionArgs,
+}
