@@ -9,8 +9,8 @@ import subprocess
 import deltalake
 import harness
 import pyarrow
-import pytest
 from botocore.exceptions import ClientError
+from importing import Import
 from minio_server import PASSWORD
 
 DOCS = "arn:aws:s3:::docs"
@@ -26,27 +26,14 @@ SERVICE_ACCOUNTS = {"ann-app": "ann", "ann-wide": "ann --policy docs.json", "bob
                     "bob-off": "bob", "dan-app": "dan", "eve-app": "eve", "root-app": "root --policy docs.json"}
 
 
-@pytest.fixture
-def store():
-    with harness.Store() as server:
-        yield server
-    assert not server.faults()
-
-
 def admin(minio, *commands):
     for command in commands:
         minio.mc("admin", *command.split())
 
 
 def run_import(minio, store, *options, code=0):
-    key_file = minio.directory / "key.toml"
-    key_file.touch(0o600)
-    key_file.write_text(f'key_id = "root"\nkey = "{PASSWORD}"\n')
-    command = [store.binary, "import", minio.url, "--key-file", key_file, "--gateway", store.url, "-a", "acme",
-               "--users", "--credentials", store.ready["credentials"], "--json", *options]
-    done = subprocess.run(command, capture_output=True, text=True, env=store.environment, timeout=300)
-    assert done.returncode == code and PASSWORD not in done.stdout + done.stderr, done
-    [report] = [line["users"] for line in map(json.loads, done.stdout.splitlines()) if "users" in line]
+    output = Import(store, minio.url).text("--users", "--json", *options, code=code)
+    [report] = [line["users"] for line in map(json.loads, output.splitlines()) if "users" in line]
     return report
 
 
@@ -99,10 +86,10 @@ def test_each_key_keeps_its_rights(minio, store):
 
 def test_a_later_run_follows_changes_and_leaves_other_users_alone(minio, store):
     minio.s3().create_bucket(Bucket="docs")
-    store.user("acme:taken", "reader")
+    store.user("main:taken", "reader")
     for user in "ann", "bob", "cid":
         admin(minio, f"user add old {user} {PASSWORD}", f"policy attach old readwrite --user {user}")
-    assert run_import(minio, store, "--plan")["keys"] == 4 and "acme:ann" not in store.cairn("user", "list").decode()
+    assert run_import(minio, store, "--plan")["keys"] == 4 and "main:ann" not in store.cairn("user", "list").decode()
     run_import(minio, store)
     expiry = datetime.date.today() + datetime.timedelta(30)
     admin(minio, "user add old ann another-secret", "user remove old bob", "policy detach old readwrite --user cid",
@@ -112,7 +99,7 @@ def test_a_later_run_follows_changes_and_leaves_other_users_alone(minio, store):
     differences = run_import(minio, store, code=1)["differences"]
     assert [text.partition(":")[0] for text in differences] == ["access key brief", "user taken", "access key taken"]
     at_cairn(store, "ann", "another-secret").list_objects_v2(Bucket="docs")
-    assert store.user("acme:taken").keys("docs") == []
+    assert store.user("main:taken").keys("docs") == []
     for key in "ann", "bob", "cid", "taken", "brief":
         with harness.raises_s3_error(403):
             at_cairn(store, key).list_objects_v2(Bucket="docs")
@@ -169,7 +156,7 @@ def test_a_delta_table_continues_with_its_old_key(minio, store):
     table.create_checkpoint()
     finish(minio, store)
     assert (read(0), read()) == (list(range(1000)), list(range(500, 2000)))
-    assert deltalake.DeltaTable(url, storage_options=new).history() == table.history()
+    assert list(deltalake.DeltaTable(url, storage_options=new).history()) == list(table.history())
     append(new, range(2000, 3000))
     deltalake.DeltaTable(url, storage_options=new).optimize.compact()
     assert read() == list(range(500, 3000))

@@ -59,11 +59,11 @@ def test_a_rewind_restores_every_kind_of_object_and_can_be_undone(store, main, s
     s3.delete_public_access_block(Bucket=bucket)
     s3.delete_bucket_ownership_controls(Bucket=bucket)
     kinds = {"small": {"Body": b"small", "Metadata": {"by": "ann"}, "ContentType": "text/plain", "Tagging": "a=b"},
-             "large": {"Body": content(MIB)}, "empty": {}, "public": {"Body": b"later", "ACL": "public-read"},
-             "encrypted": {"Body": content(MIB), "ServerSideEncryption": "AES256"}}
+             "large": {"Body": content(1, MIB)}, "empty": {}, "public": {"Body": b"later", "ACL": "public-read"},
+             "encrypted": {"Body": content(1, MIB), "ServerSideEncryption": "AES256"}}
     for key, options in (kinds | {"deleted": {}, "untouched": {}, "absent": {}}).items():
         s3.put_object(Bucket=bucket, Key=key, **options)
-    put_in_parts(s3, bucket, "parts", [content(5 * MIB), b"end"])
+    put_in_parts(s3, bucket, "parts", [content(2, 5 * MIB), b"end"])
     put_in_parts(s3, bucket, "encrypted-parts", [b"only"], ServerSideEncryption="AES256")
     s3.delete_object(Bucket=bucket, Key="absent")
     good, then = state(main, bucket), now()
@@ -104,7 +104,7 @@ def test_a_rewind_undoes_encryption_with_a_strangers_key(main, s3, bucket, now, 
 
 
 def test_default_encryption_applies_to_restored_versions(main, s3, bucket, now, rewind):
-    bodies = {"small": b"small", "large": content(MIB)}
+    bodies = {"small": b"small", "large": content(1, MIB)}
     for key, body in bodies.items():
         s3.put_object(Bucket=bucket, Key=key, Body=body)
     put_in_parts(s3, bucket, "parts", [bodies.setdefault("parts", b"only")])
