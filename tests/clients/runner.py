@@ -2,7 +2,7 @@
 
   tests/clients/run                          everything, on a server of its own
   tests/clients/run --binary target/debug/cairn clients -k listings
-  tests/clients/run swift                    the three parts for Swift: clients, functional and reallife
+  tests/clients/run swift                    two parts for Swift: clients and functional
   tests/clients/run functional --only Slo    Swift's own functional tests alone
   tests/clients/run s3 -k rclone             those of S3, which start their own servers
   tests/clients/run --full                   the load tests at full size: 5 GB, and a minute of 64 clients
@@ -53,7 +53,8 @@ def parts(which, rest, url):
     functional = [sys.executable, "functional", url, *(rest if which == "functional" else [])]
     life = [sys.executable, "-m", "pytest", "-q", "-s", "test_reallife.py", *(rest if which == "reallife" else [])]
     every = {"clients": clients, "functional": functional, "reallife": life}
-    return every if which in ("all", "swift") else {which: every[which]}
+    groups = {"all": every, "swift": ["clients", "functional"]}
+    return {name: every[name] for name in groups.get(which, [which])}
 
 
 def main():
