@@ -1,4 +1,4 @@
-//! Fuzz targets for the parsers of S3, IAM and STS. `tests/fuzz/run` runs them.
+//! Fuzz targets for the parsers of S3, IAM, STS, import and replication. `tests/fuzz/run` runs them.
 //!
 //! Each target has a file in `seeds/` with one valid input per line, where `\r\n` stands for CRLF. This file is also
 //! the gateway's test `fuzz`, which runs the targets on their seeds.
@@ -7,9 +7,12 @@ mod chunks;
 mod form;
 mod head;
 mod iam;
+mod listing;
 mod policy;
+mod replica;
 mod token;
 mod trust;
+mod users;
 mod xml;
 
 // Two private files of the gateway, followed by stand-ins for the modules that `reader.rs` imports.
@@ -32,14 +35,17 @@ mod s3 {
 pub type Target = fn(&[u8]) -> bool;
 
 /// Every target, by its name.
-pub const TARGETS: [(&str, Target); 8] = [
+pub const TARGETS: [(&str, Target); 11] = [
     ("chunks", chunks::run),
     ("form", form::run),
     ("head", head::run),
     ("iam", iam::run),
+    ("listing", listing::run),
     ("policy", policy::run),
+    ("replica", replica::run),
     ("token", token::run),
     ("trust", trust::run),
+    ("users", users::run),
     ("xml", xml::run),
 ];
 
