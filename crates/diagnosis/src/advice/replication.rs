@@ -8,6 +8,9 @@ use model::{
 
 const LABEL: &str = "sites";
 
+/// One lost target fails all its buckets, which must not bury the other notes.
+const MAX_NOTES: usize = 10;
+
 /// A replicated bucket and its target.
 pub(super) struct Route<'a>(pub &'a AccountName, pub &'a ContainerName, pub &'a str);
 
@@ -90,6 +93,20 @@ fn remedy(reason: FailureReason) -> &'static str {
 pub fn overdue(account: &AccountName, bucket: &ContainerName) -> Note {
     let text = format!("no gateway has taken up the replication of {account}/{bucket}");
     note(LABEL, text, "check that a gateway of this release is running".to_owned())
+}
+
+/// Keeps the first notes about replication, and counts the rest.
+pub fn shortened(mut notes: Vec<Note>) -> Vec<Note> {
+    let mut count = 0;
+    notes.retain(|note| {
+        count += usize::from(note.label == LABEL);
+        note.label != LABEL || count <= MAX_NOTES
+    });
+    if count > MAX_NOTES {
+        let text = format_count((count - MAX_NOTES) as u64, "more replication warning");
+        notes.push(note(LABEL, text, "`cairn replication status` lists all".to_owned()));
+    }
+    notes
 }
 
 /// The line about all replicated buckets, if there are any.
