@@ -8,13 +8,27 @@ use super::{
 use crate::{objects::audit_trail::event_on, s3::error::S3Error};
 use audit::{Event, Kind, Outcome};
 use client::{Ending, SyncData, SyncObject};
-use futures::{FutureExt, StreamExt, stream};
+use futures::{FutureExt, future::join_all};
 use model::{UploadId, VersionId};
 use replication::{Action, Change, Data, Encoding, Entry, EntryKind, wire::Reply};
-use std::{collections::BTreeMap, sync::OnceLock};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::OnceLock,
+};
+use tokio::sync::Semaphore;
 
-/// The names of a batch that are changed at once, so that their commands share writes of the Raft log.
-const CONCURRENT_NAMES: usize = 64;
+/// The changes of a batch that are applied at once, so that their commands share writes of the Raft log.
+const CONCURRENT_CHANGES: usize = 64;
+
+/// A batch in progress.
+struct Batch {
+    changes: Vec<(Change, Data)>,
+    /// The error of each change that has failed.
+    errors: Vec<OnceLock<ReplicaError>>,
+    /// The first error that ends the session. No change starts after it.
+    ended: OnceLock<ReplicaError>,
+    slots: Semaphore,
+}
 
 /// The data of a change.
 enum Payload {
@@ -27,50 +41,66 @@ impl SessionCall<'_> {
     /// Applies a batch.
     pub async fn sync(&self, changes: Vec<(Change, Data)>) -> Result<Reply> {
         let mut by_name = BTreeMap::<_, Vec<_>>::new();
-        for (index, (change, data)) in changes.into_iter().enumerate() {
-            by_name.entry(change.name.clone()).or_default().push((index, change, data));
+        for (index, (change, _)) in changes.iter().enumerate() {
+            by_name.entry(change.name.clone()).or_default().push(index);
         }
-        let ended = OnceLock::new();
+        let errors = vec![OnceLock::new(); changes.len()];
+        let batch = Batch {
+            changes,
+            errors,
+            ended: OnceLock::new(),
+            slots: Semaphore::new(CONCURRENT_CHANGES),
+        };
         let objects: Vec<_> =
-            by_name.into_values().map(|changes| self.sync_object(changes, &ended)).collect();
-        let mut results = stream::iter(objects).buffer_unordered(CONCURRENT_NAMES).concat().await;
-        if let Some(error) = ended.into_inner() {
+            by_name.into_values().map(|indexes| self.sync_object(&batch, indexes)).collect();
+        join_all(objects).await;
+        if let Some(error) = batch.ended.into_inner() {
             return Err(error);
         }
-        results.sort_by_key(|(index, _)| *index);
-        Ok(Reply::Synced(
-            results.into_iter().map(|(_, result)| result.map_err(|error| error.0)).collect(),
-        ))
+        let errors = batch.errors.into_iter().map(OnceLock::into_inner);
+        Ok(Reply::Synced(errors.map(|error| error.map_or(Ok(()), |error| Err(error.0))).collect()))
     }
 
-    /// Applies the changes of one name in order. `ended` gets the first error of the batch that ends the session.
-    async fn sync_object(
-        &self,
-        changes: Vec<(usize, Change, Data)>,
-        ended: &OnceLock<ReplicaError>,
-    ) -> Vec<(usize, Result<()>)> {
-        let (mut results, mut stopped) = (Vec::new(), None);
-        for (index, change, data) in changes {
-            let payload = match data {
-                Data::None => Payload::None,
-                Data::Inline(encoding, bytes) => {
-                    let length = change.entry().map_or(0, |entry| encoding.length(entry));
-                    Payload::Bytes(encoding, Box::new(IncomingBytes::inline(bytes.0, length)))
+    /// Applies the changes of one name with the effect of their order.
+    async fn sync_object(&self, batch: &Batch, indexes: Vec<usize>) {
+        let mut rest = &indexes[..];
+        while let Some(&first) = rest.first() {
+            let count =
+                independent_prefix(rest.iter().map(|index| &batch.changes[*index].0)).max(1);
+            let run: Vec<_> =
+                rest[..count].iter().map(|index| self.sync_change(batch, *index)).collect();
+            join_all(run).await;
+            rest = &rest[count..];
+            if let Some(error) = batch.errors[first].get()
+                && batch.changes[first].0.sets_current()
+            {
+                for index in rest {
+                    batch.errors[*index].get_or_init(|| error.clone());
                 }
-                Data::Parts(upload) => Payload::Parts(upload),
-            };
-            let result = match ended.get().or(stopped.as_ref()) {
-                Some(error) => Err(error.clone()),
-                None => self.apply(&change, payload).boxed().await,
-            };
-            match &result {
-                Err(error) if error.0.kind.ends_session() => _ = ended.set(error.clone()),
-                Err(error) if change.sets_current() => stopped = Some(error.clone()),
-                _ => {}
+                return;
             }
-            results.push((index, result));
         }
-        results
+    }
+
+    async fn sync_change(&self, batch: &Batch, index: usize) {
+        let _slot = batch.slots.acquire().await;
+        if batch.ended.get().is_some() {
+            return;
+        }
+        let (change, data) = &batch.changes[index];
+        let payload = match data.clone() {
+            Data::None => Payload::None,
+            Data::Inline(encoding, bytes) => {
+                let length = change.entry().map_or(0, |entry| encoding.length(entry));
+                Payload::Bytes(encoding, Box::new(IncomingBytes::inline(bytes.0, length)))
+            }
+            Data::Parts(upload) => Payload::Parts(upload),
+        };
+        if let Err(error) = self.apply(change, payload).boxed().await {
+            let slot =
+                if error.0.kind.ends_session() { &batch.ended } else { &batch.errors[index] };
+            slot.get_or_init(|| error);
+        }
     }
 
     /// Applies a change whose data follows in the body.
@@ -194,4 +224,14 @@ impl SessionCall<'_> {
             }
         }
     }
+}
+
+/// The number of leading changes whose order does not matter: each touches only a numbered version of its own.
+fn independent_prefix<'a>(changes: impl Iterator<Item = &'a Change>) -> usize {
+    let mut versions = BTreeSet::new();
+    let independent = changes.take_while(|change| {
+        let entry = change.entry().filter(|_| change.remove.is_empty() && !change.sets_current());
+        entry.is_some_and(|entry| !entry.is_null && versions.insert(entry.version))
+    });
+    independent.count()
 }
