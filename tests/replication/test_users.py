@@ -18,10 +18,14 @@ POLICIES = {
     "home": [("Allow", "s3:GetObject s3:PutObject", DOCS + "/${aws:username}/*")],
     "docs": [("Allow", "s3:*", DOCS + "/*")],
     "no-delete": [("Deny", "s3:DeleteObject", "arn:aws:s3:::*")],
+    "no-read": [("Deny", "s3:GetObject s3:ListBucket s3:GetObjectTagging", DOCS + "/*")],
+    "plain": [("Allow", "s3:*Object s3:ListBucket s3:DeleteObjectTagging", DOCS + "/*")],
+    "by-id": [("Allow", "s3:GetObjectVersion", DOCS + "/*")],
     "writeonly": [("Allow", "s3:PutObject", DOCS + "/*")],
 }
 USERS = {"ann": "home", "bob": "readwrite", "cid": "", "dan": "readwrite", "eve": "readwrite", "fay": "writeonly",
-         "gus": "", "hal": "consoleAdmin", "ida": "readonly docs"}
+         "gus": "", "hal": "consoleAdmin", "ida": "readonly docs", "jan": "readwrite no-read", "kim": "plain",
+         "lee": "by-id"}
 SERVICE_ACCOUNTS = {"ann-app": "ann", "ann-wide": "ann --policy docs.json", "bob-narrow": "bob --policy docs.json",
                     "bob-off": "bob", "dan-app": "dan", "eve-app": "eve", "root-app": "root --policy docs.json"}
 
@@ -49,18 +53,21 @@ def allowed_calls(root, s3):
     allowed = set()
     for bucket, name in ("docs", "ann/a"), ("docs", "other/a"), ("private", "a"):
         key = {"Key": name}
-        root.put_object(Bucket=bucket, **key)
-        for call, arguments in [("list_objects_v2", {}), ("get_bucket_versioning", {}), ("delete_bucket_policy", {}),
-                                ("get_object", key), ("put_object", key), ("delete_object", key)]:
+        version = key | {"VersionId": root.put_object(Bucket=bucket, **key)["VersionId"]}
+        for call, arguments in [("list_objects_v2", {}), ("list_object_versions", {}), ("get_bucket_versioning", {}),
+                                ("delete_bucket_policy", {}), ("get_object", key), ("get_object", version),
+                                ("get_object_tagging", version), ("delete_object_tagging", version),
+                                ("put_object", key), ("delete_object", key), ("delete_object", version)]:
             with contextlib.suppress(ClientError):
                 getattr(s3, call)(Bucket=bucket, **arguments)
-                allowed.add((call, bucket, name))
+                allowed.add((call, bucket, name, *arguments))
     return allowed
 
 
 def test_each_key_keeps_its_rights(minio, store):
     for bucket in "docs", "private":
         minio.s3().create_bucket(Bucket=bucket)
+        minio.mc("version", "enable", f"old/{bucket}")
     for name, rules in POLICIES.items():
         statements = [{"Effect": effect, "Action": actions.split(), "Resource": [arn]}
                       for effect, actions, arn in rules]
@@ -81,7 +88,7 @@ def test_each_key_keeps_its_rights(minio, store):
     old = {key: allowed_calls(minio.s3(), minio.s3(key)) for key in keys}
     new = {key: allowed_calls(at_cairn(store, "root"), at_cairn(store, key)) for key in keys}
     assert {key: old[key] ^ new[key] for key in keys if old[key] != new[key]} == {}
-    assert [len(new[key]) for key in ("root", "ann-wide", "cid")] == [18, 2, 0]
+    assert [len(new[key]) for key in ("root", "ann-wide", "cid")] == [33, 3, 0]
 
 
 def test_a_later_run_follows_changes_and_leaves_other_users_alone(minio, store):

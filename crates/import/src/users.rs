@@ -9,7 +9,9 @@ mod policy;
 #[cfg(test)]
 mod tests;
 mod translation;
+mod version_actions;
 
 pub use bucket_arns::add_bucket_arns;
 pub use export::{EXPORT_PATH, MAX_EXPORT_BYTES};
 pub use translation::{Users, UsersReport, translate, translate_files};
+pub use version_actions::add_version_actions;

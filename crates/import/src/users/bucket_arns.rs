@@ -5,13 +5,8 @@ use serde_json::{Map, Value};
 
 /// Adds `BUCKET` beside `BUCKET/*` in statements with actions on buckets, and returns a note for each case.
 pub fn add_bucket_arns(policy: &mut Map<String, Value>) -> Vec<String> {
-    let statements = match policy.get_mut("Statement") {
-        Some(Value::Array(statements)) => statements.as_mut_slice(),
-        Some(statement) => std::slice::from_mut(statement),
-        None => return Vec::new(),
-    };
     let mut notes = Vec::new();
-    for (number, statement) in (1..).zip(statements) {
+    for (number, statement) in (1..).zip(statements(policy)) {
         if statement["NotAction"].is_null() && !texts(&statement["Action"]).any(can_be_on_bucket) {
             continue;
         }
@@ -40,6 +35,14 @@ pub fn add_bucket_arns(policy: &mut Map<String, Value>) -> Vec<String> {
     notes
 }
 
+pub fn statements(policy: &mut Map<String, Value>) -> &mut [Value] {
+    match policy.get_mut("Statement") {
+        Some(Value::Array(statements)) => statements,
+        Some(statement) => std::slice::from_mut(statement),
+        None => &mut [],
+    }
+}
+
 fn covered_bucket(arn: &str) -> Option<&str> {
     let bucket = arn.trim_end_matches('*').strip_suffix('/')?;
     let name = bucket.strip_prefix("arn:aws:s3:::")?;
@@ -55,7 +58,7 @@ fn values(element: &Value) -> &[Value] {
     element.as_array().map_or(std::slice::from_ref(element), Vec::as_slice)
 }
 
-fn texts(element: &Value) -> impl Iterator<Item = &str> {
+pub fn texts(element: &Value) -> impl Iterator<Item = &str> {
     values(element).iter().filter_map(Value::as_str)
 }
 

@@ -1,6 +1,6 @@
 //! Translates a policy of MinIO.
 
-use super::bucket_arns::add_bucket_arns;
+use super::{bucket_arns::add_bucket_arns, version_actions::add_version_actions};
 use s3::access::{Policy, known_action};
 use serde_json::{Value, json};
 
@@ -21,6 +21,7 @@ pub fn translate(policy: &Value, notes: &mut Vec<String>) -> Result<String, Stri
         return Ok(ALLOWS_NOTHING.to_owned());
     }
     members.insert("Statement".to_owned(), statements.into());
+    add_version_actions(members);
     notes.extend(add_bucket_arns(members).into_iter().filter(|note| !note.starts_with("added")));
     let text = policy.to_string();
     let checked = Policy::parse_for_key(&text).and_then(|policy| policy.check_for_key());

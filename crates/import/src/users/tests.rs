@@ -53,12 +53,20 @@ fn a_deny_that_cannot_be_enforced_leaves_out_every_key_that_it_binds() {
 #[test]
 fn a_changed_built_in_policy_gets_another_name() {
     let users = translated(json!({
-        "policies": {"readwrite": policy("Allow", &["s3:GetObject", "s3:Invented"])},
+        "policies": {"readwrite": policy("Allow", &["s3:PutObject", "s3:Invented"])},
         "users": {"ann": user()},
         "user_mappings": {"ann": {"policy": "readwrite"}},
     }));
-    assert!(users.identities[0].document().unwrap().contains(r#"["s3:GetObject"]"#));
+    assert!(users.identities[0].document().unwrap().contains(r#"["s3:PutObject"]"#));
     assert_eq!(Vec::from_iter(&users.identities[1].policies), ["minio-readwrite"]);
+}
+
+#[test]
+fn a_deny_on_objects_covers_their_versions() {
+    let deny = policy("Deny", &["s3:*ete?bject", "s3:Get*", "s3:ListBucket"]);
+    let users = translated(json!({"policies": {"keep": deny}}));
+    let text = users.identities[0].document().unwrap();
+    assert!(text.contains(r#""s3:ListBucket","s3:DeleteObjectVersion"]"#), "{text}");
 }
 
 #[test]

@@ -12,13 +12,17 @@ macro_rules! allow {
     };
 }
 
-/// The name and the text of each built-in policy: four of AWS, then three of MinIO.
+/// The name and the text of each built-in policy: four of AWS, then three of MinIO, where `s3:GetObject` also
+/// covers versions.
 pub const BUILT_IN_POLICIES: [(&str, &str); 7] = [
     ("AmazonS3FullAccess", allow!(r#""s3:*""#, "*")),
     ("AmazonS3ReadOnlyAccess", allow!(r#""s3:Get*","s3:List*""#, "*")),
     ("IAMFullAccess", allow!(r#""iam:*""#, "*")),
     ("IAMReadOnlyAccess", allow!(r#""iam:Get*","iam:List*""#, "*")),
-    ("readonly", allow!(r#""s3:GetBucketLocation","s3:GetObject""#, "arn:aws:s3:::*")),
+    (
+        "readonly",
+        allow!(r#""s3:GetBucketLocation","s3:GetObject","s3:GetObjectVersion""#, "arn:aws:s3:::*"),
+    ),
     ("readwrite", allow!(r#""s3:*""#, "arn:aws:s3:::*")),
     ("writeonly", allow!(r#""s3:PutObject""#, "arn:aws:s3:::*")),
 ];

@@ -10,7 +10,7 @@ use crate::{
 };
 use anyhow::Result;
 use client::Client;
-use import::users::add_bucket_arns;
+use import::users::{add_bucket_arns, add_version_actions};
 use model::{AccountName, Identity, IdentityKind, IdentityName, iam::built_in_policy};
 use s3::access::Policy;
 use std::{collections::BTreeMap, path::PathBuf};
@@ -47,7 +47,8 @@ pub async fn import(
             continue;
         }
         let name = IdentityName::new(Some(account.clone()), IdentityKind::Policy, &name);
-        notes.extend(add_bucket_arns(&mut json).iter().map(|note| format!("{name}: {note}")));
+        let added = [add_version_actions(&mut json), add_bucket_arns(&mut json)];
+        notes.extend(added.iter().flatten().map(|note| format!("{name}: {note}")));
         let document = serde_json::to_string(&json)?;
         // MinIO accepts repeated Sids and Allows without effect, so only the Denies are checked.
         let checked =
