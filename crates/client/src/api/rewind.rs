@@ -211,7 +211,10 @@ impl RewindContainer {
         match outcome {
             Outcome::Unchanged => report.unchanged += 1,
             Outcome::Skipped => report.skipped += 1,
-            Outcome::Marked => report.marked += 1,
+            Outcome::Marked => {
+                report.marked += 1;
+                report.warn(MARKED);
+            }
             Outcome::Restored { bytes } => {
                 report.restored += 1;
                 report.restored_bytes += bytes;
@@ -234,6 +237,9 @@ impl RewindReport {
         }
     }
 }
+
+const MARKED: &str = "objects get a delete marker if they have no version of that time, also if that version \
+    was deleted permanently, or overwritten before versioning was on";
 
 const CURRENT_BY_CHOICE: &str = "some objects had an older version made current, which their history does \
     not record: undoing this rewind gives them their newest version instead";
