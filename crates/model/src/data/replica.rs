@@ -189,7 +189,8 @@ impl ReplicaRefusal {
     pub fn ending(self) -> &'static str {
         match self {
             Self::ReadOnly => {
-                "is a read-only replica; `cairn replication promote` makes it writable"
+                "is a read-only replica; to make it writable, end its import with `cairn import \
+                 --finish`, or its mirror with `cairn replication promote`"
             }
             Self::NotReplica => "is not a replica; `cairn replication accept` makes it one",
             Self::SessionEnded => "has ended this session, because of a later session or a restore",
