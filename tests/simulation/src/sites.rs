@@ -1,0 +1,88 @@
+//! Two clusters that replicate one bucket.
+
+pub mod bucket;
+mod incidents;
+pub mod link;
+pub mod operator;
+pub mod tracker;
+mod writer;
+
+use crate::machine::Machine;
+
+/// The bucket at both sites. It is one of the workload's containers, so the checkers of null versions, the expiry index
+/// and the counters cover it.
+pub const BUCKET: &str = "coded";
+
+/// The objects. They are few, so that changes meet transfers.
+const NAMES: [&str; 5] = ["a", "a/b", "b", "c", "d"];
+
+/// One of the two clusters.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Site {
+    /// The first source, and the only cluster of the other scenarios.
+    A,
+    /// The first target.
+    B,
+}
+
+impl Site {
+    /// Both sites.
+    pub const BOTH: [Self; 2] = [Self::A, Self::B];
+
+    /// The other site.
+    pub fn other(self) -> Self {
+        Self::BOTH[1 - self as usize]
+    }
+
+    /// The name of one of the site's machines.
+    pub fn machine(self, role: &str, number: usize) -> String {
+        format!("{}{role}-{number}", ["", "b-"][self as usize])
+    }
+
+    /// The site's machines among those of both.
+    pub fn select(self, machines: &[Machine]) -> Vec<Machine> {
+        let is_here = |machine: &&Machine| machine.name().starts_with("b-") == (self == Self::B);
+        machines.iter().filter(is_here).cloned().collect()
+    }
+}
+
+/// What happens in a seed, besides writes and faults.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Incident {
+    /// The replica is changed behind the source's back.
+    PlantedDifference,
+    /// The replica is over its quota for a while, or the rule is removed and set again.
+    Interruption,
+    /// The target is a plain bucket, which has no sessions to reject late requests.
+    Copy,
+    /// The replica is restored from a backup.
+    ReplicaRestored,
+    /// The source is restored from a backup.
+    SourceRestored,
+    /// The source's machines return to images of their disks.
+    SourceRolledBack,
+    /// The replica is promoted under load, and the source becomes its replica.
+    Failover,
+    /// The sites swap their roles as planned.
+    Switch,
+    /// The source is rewound, and that is undone.
+    Rewind,
+}
+
+impl Incident {
+    /// All incidents. Consecutive seeds take them in turn.
+    pub const ALL: [Self; 9] = {
+        use Incident::*;
+        [
+            PlantedDifference,
+            Interruption,
+            Copy,
+            ReplicaRestored,
+            SourceRestored,
+            SourceRolledBack,
+            Failover,
+            Switch,
+            Rewind,
+        ]
+    };
+}
