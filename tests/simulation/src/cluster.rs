@@ -6,6 +6,7 @@ use crate::{
     observer::Observer,
     random::Rng,
     run::Options,
+    sites::{Site, link::SiteLink},
     small::{delayed_puts::DelayedPuts, settings::Settings},
 };
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
@@ -20,8 +21,8 @@ pub const LONG_TICK: Duration = Duration::from_millis(10);
 /// The tick of the health scenario, which mostly waits.
 const HEALTH_TICK: Duration = Duration::from_millis(20);
 
-/// The tick of the re-encoding scenario, whose seeds must be cheap.
-const REENCODE_TICK: Duration = Duration::from_millis(25);
+/// The tick of the scenarios of re-encoding and replication, whose seeds must be cheap.
+const COARSE_TICK: Duration = Duration::from_millis(25);
 
 /// The maximum latency of a message.
 const MAX_LATENCY: Duration = Duration::from_millis(30);
@@ -35,7 +36,9 @@ pub struct Cluster<'a> {
     pub sim: Sim<'a>,
     /// The state that the machines share.
     pub context: ClusterContext,
-    /// The machines, metadata nodes first.
+    /// The same for the second site, in the replication scenario.
+    pub second_site: Option<ClusterContext>,
+    /// The machines of each site, metadata nodes first.
     pub machines: Vec<Machine>,
     /// The names of the client hosts.
     pub clients: Vec<String>,
@@ -65,7 +68,7 @@ impl Cluster<'_> {
             (options.small_scenario, options.fast_maintenance());
         let tick = match options {
             Options { health: true, .. } => HEALTH_TICK,
-            Options { reencode: true, .. } => REENCODE_TICK,
+            Options { reencode: true, .. } | Options { replication: true, .. } => COARSE_TICK,
             _ if small_scenario || fast_maintenance => LONG_TICK,
             _ => TICK,
         };
@@ -79,13 +82,6 @@ impl Cluster<'_> {
             .tcp_capacity(1024)
             .enable_random_order()
             .build();
-        let metas: Vec<_> = (0..size.metas).map(|n| format!("meta-{n}")).collect();
-        let mut machines: Vec<_> = metas.iter().map(|m| Machine::meta(m, rng, observer)).collect();
-        for (n, volumes) in size.volumes.iter().enumerate() {
-            machines.push(Machine::chunk(&format!("chunk-{n}"), *volumes, rng, observer));
-        }
-        let gateways: Vec<_> = (0..size.gateways).map(|n| format!("gateway-{n}")).collect();
-        machines.extend(gateways.iter().map(|name| Machine::gateway(name, rng, observer)));
         let mut small = Settings::new(rng.fork("small"), small_scenario);
         if options.health {
             small.small_bytes = 0;
@@ -94,8 +90,13 @@ impl Cluster<'_> {
             small.small_bytes = 1000;
             small.packer.segment_bytes += rng.fork("segments").below(3) / 2 * (64 << 10);
         }
-        let context = ClusterContext {
+        if options.replication {
+            small = Settings::for_site(rng.fork("small"));
+        }
+        let mut context = ClusterContext {
             observer: observer.clone(),
+            secret: [7; 32],
+            link: options.replication.then(|| SiteLink::new(observer, rng.fork("link"))),
             connector: Arc::new(SimConnect::default()),
             flakiness: Flakiness::default(),
             request_dropper: RequestDropper::default(),
@@ -107,17 +108,29 @@ impl Cluster<'_> {
             fast_maintenance,
             small,
             delayed_puts: DelayedPuts::default(),
-            metas: metas.iter().map(|meta| address(meta)).collect(),
+            metas: Vec::new(),
             join: Vec::new(),
-            gateways: gateways.iter().map(|gateway| address(gateway)).collect(),
+            gateways: Vec::new(),
             departed_nodes: Arc::default(),
             exited_machines: Arc::default(),
             clients: Arc::default(),
         };
-        machines.iter().for_each(|machine| host(&mut sim, machine.clone(), context.clone()));
+        let mut machines = boot_site(&mut sim, Site::A, size, &mut context, rng);
+        let second_site = options.replication.then(|| {
+            let mut context = ClusterContext {
+                observer: observer.for_second_site(),
+                secret: [8; 32],
+                small: Settings::for_site(rng.fork("small at the second site")),
+                ..context.clone()
+            };
+            let size = ClusterSize { metas: 1, gateways: 1, ..size.clone() };
+            machines.extend(boot_site(&mut sim, Site::B, &size, &mut context, rng));
+            context
+        });
         Self {
             sim,
             context,
+            second_site,
             machines,
             clients: Vec::new(),
             damaged: BTreeSet::new(),
@@ -169,8 +182,12 @@ impl Cluster<'_> {
     /// # Errors
     /// A client failed.
     pub fn step(&mut self) -> turmoil::Result<()> {
-        self.context.observer.set_now(self.sim.elapsed().as_micros() as u64);
-        self.context.observer.verify_packs();
+        for ClusterContext { observer, .. } in
+            std::iter::once(&self.context).chain(&self.second_site)
+        {
+            observer.set_now(self.sim.elapsed().as_micros() as u64);
+            observer.verify_packs();
+        }
         self.sim.step().map(drop)
     }
 
@@ -251,6 +268,28 @@ impl Cluster<'_> {
             self.sim.bounce(name);
         }
     }
+}
+
+/// Starts the machines of a site, and enters their addresses in its context.
+fn boot_site(
+    sim: &mut Sim<'_>,
+    site: Site,
+    size: &ClusterSize,
+    context: &mut ClusterContext,
+    rng: &Rng,
+) -> Vec<Machine> {
+    let observer = &context.observer;
+    let names = |role, count| (0..count).map(move |n| site.machine(role, n));
+    let (metas, gateways) = (names("meta", size.metas), names("gateway", size.gateways));
+    context.metas = metas.clone().map(|name| address(&name)).collect();
+    context.gateways = gateways.clone().map(|name| address(&name)).collect();
+    let mut machines: Vec<_> = metas.map(|name| Machine::meta(&name, rng, observer)).collect();
+    for (name, volumes) in names("chunk", size.volumes.len()).zip(&size.volumes) {
+        machines.push(Machine::chunk(&name, *volumes, rng, observer));
+    }
+    machines.extend(gateways.map(|name| Machine::gateway(&name, rng, observer)));
+    machines.iter().for_each(|machine| host(sim, machine.clone(), context.clone()));
+    machines
 }
 
 fn host(sim: &mut Sim<'_>, machine: Machine, context: ClusterContext) {

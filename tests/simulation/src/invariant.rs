@@ -1,31 +1,37 @@
 //! The invariants of the design, with one checker per file.
 //!
-//! Fifteen are checked during the run, from the disks and state stores. The others are checked at the end, from the
+//! Nineteen are checked during the run, from the disks and state stores. The others are checked at the end, from the
 //! clients' history and a final read. A checker returns a description of the violation, or `None`.
 
 pub mod addresses;
+pub mod aliases;
 pub mod bucket_owner;
+pub mod caught_up;
 pub mod convergence;
 pub mod counters;
 pub mod durable_commit;
 pub mod event_delivery;
 pub mod expiry_index;
+pub mod forward;
 pub mod gc_safety;
 pub mod goal_met;
 pub mod health_tolerance;
 pub mod layout_only;
 pub mod linearizable;
+pub mod mirrored;
 pub mod no_resurrection;
 pub mod null_version;
 pub mod numbered_versions;
 pub mod object_lock;
 pub mod orphan_parts;
 pub mod pack_usage;
+pub mod queued;
 pub mod read_integrity;
 pub mod readable;
 pub mod redundancy;
 pub mod replicas;
 pub mod responses;
+pub mod rewound;
 pub mod self_healing;
 pub mod small_data;
 pub mod timely_denial;
@@ -84,6 +90,18 @@ pub enum Invariant {
     GoalMet = 23,
     /// 24: no request that starts five seconds after an acknowledged Deny succeeds.
     TimelyDenial = 24,
+    /// 25: each change of a replicated object is queued in its own log entry.
+    Queued = 25,
+    /// 26: a replica has everything that its source reports as sent.
+    Mirrored = 26,
+    /// 27: a replica follows the order of its source's changes.
+    Forward = 27,
+    /// 28: a rewind restores each object's earlier state, and removes no version.
+    Rewound = 28,
+    /// 29: aliases match the foreign ids of the version records.
+    Aliases = 29,
+    /// 30: once faults stop, the target catches up, and a comparison finds exactly the differences.
+    CaughtUp = 30,
 }
 
 impl fmt::Display for Invariant {

@@ -21,6 +21,7 @@
 //! | `layouts` | the blobs of each version after each log entry, and the steps of re-encoding |
 //! | `stage` | the stages of packing and re-encoding, at which faults are aimed |
 //! | `replacement` | the steps of replacing a metadata node, as seen in the state stores |
+//! | `sites` | two clusters: the link between them, their bucket after each log entry, its writers and operator |
 //! | `invariant` | the checkers, one file per invariant |
 
 #[cfg(not(tokio_unstable))]
@@ -43,6 +44,7 @@ pub mod observer;
 pub mod random;
 pub mod replacement;
 pub mod run;
+pub mod sites;
 pub mod small;
 pub mod stage;
 pub mod state_stores;

@@ -7,6 +7,7 @@ use crate::{
     network::{Flakiness, RequestDropper},
     observer::Observer,
     random::Rng,
+    sites::link::SiteLink,
     small::{delayed_puts::DelayedPuts, settings::Settings},
     state_stores::{SimStores, StoresCopy},
 };
@@ -47,6 +48,10 @@ pub struct MachineCopy {
 pub struct ClusterContext {
     /// The observer that checks the invariants.
     pub observer: Observer,
+    /// The cluster secret.
+    pub secret: [u8; 32],
+    /// The link to the other site, in the [replication scenario](crate::run::Options::replication).
+    pub link: Option<SiteLink>,
     /// How the machines reach each other.
     pub connector: Arc<dyn Connect>,
     /// How soon client connections break.
@@ -82,13 +87,13 @@ pub struct ClusterContext {
 
 impl ClusterContext {
     /// The keys of the cluster.
-    pub fn keys() -> Keys {
-        Secret::new([7; 32]).keys()
+    pub fn keys(&self) -> Keys {
+        Secret::new(self.secret).keys()
     }
 
     /// The access key of the daemons.
-    pub fn key() -> AccessKey {
-        Self::keys().daemon
+    pub fn key(&self) -> AccessKey {
+        self.keys().daemon
     }
 
     /// Runs a process, and reports its exit so that the scenario stops any tasks it leaves behind.

@@ -27,11 +27,20 @@ const USAGE: &str = "usage: tests/simulate COUNT [--from SEED] [--threads N]   r
        --members with either: metadata nodes join and leave, and all are restored from a backup
        --steps with either: a metadata node crashes at each step of a replacement
        --reencode with either: short runs in which versions change their policy and follow redundancy goals
-       --rights with either: an operator denies what a user keeps requesting";
+       --rights with either: an operator denies what a user keeps requesting
+       --replication with either: short runs with two sites, restores, failovers and rewinds";
 
 /// The flags that select a scenario other than the default.
-const SCENARIOS: [&str; 7] =
-    ["--small", "--health", "--years", "--members", "--steps", "--reencode", "--rights"];
+const SCENARIOS: [&str; 8] = [
+    "--small",
+    "--health",
+    "--years",
+    "--members",
+    "--steps",
+    "--reencode",
+    "--rights",
+    "--replication",
+];
 
 /// The flag of a scenario.
 type Scenario = Option<&'static str>;
@@ -47,6 +56,7 @@ fn main() -> ExitCode {
         Some("--steps") => Options::steps(),
         Some("--reencode") => Options::reencode(),
         Some("--rights") => Options::rights(),
+        Some("--replication") => Options::replication(),
         Some(_) => Options::years(),
     };
     match Request::parse(&arguments) {

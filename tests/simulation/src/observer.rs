@@ -42,8 +42,14 @@ const MAX_TIME_LAG_MICROS: u64 = 2_000_000;
 #[derive(Clone, Default)]
 pub struct Observer(Arc<Mutex<State>>);
 
+/// Examines the data partition after a log entry.
+pub type EntryCallback = Arc<dyn Fn(&dyn Read) + Send + Sync>;
+
 #[derive(Default)]
 struct State {
+    /// At the second site: the observer that keeps the events and violations of both.
+    first_site: Option<Observer>,
+    after_entry: Option<EntryCallback>,
     now_micros: u64,
     events: u64,
     hash: Hash,
@@ -96,6 +102,16 @@ struct VolumeLocation {
 }
 
 impl Observer {
+    /// Creates the observer of another cluster in the same simulation.
+    pub fn for_second_site(&self) -> Self {
+        Self(Arc::new(Mutex::new(State { first_site: Some(self.clone()), ..State::default() })))
+    }
+
+    /// Has `callback` called once for each log entry of the data partition. With `None`, the calls end.
+    pub fn after_each_entry(&self, callback: Option<EntryCallback>) {
+        self.0.lock().after_entry = callback;
+    }
+
     /// Enables tracing: keeps the most recent events, and with `print_events` also prints each event.
     pub fn trace(&self, print_events: bool) {
         let state = &mut *self.0.lock();
@@ -114,6 +130,7 @@ impl Observer {
         let state = &mut *self.0.lock();
         state.restored = true;
         state.partitions.clear();
+        state.replicas = Replicas::default();
         state.layouts.versions = backed_up;
     }
 
@@ -153,6 +170,9 @@ impl Observer {
     /// Records an event.
     pub fn note(&self, message: fmt::Arguments<'_>) {
         let state = &mut *self.0.lock();
+        if let Some(first_site) = &state.first_site {
+            return first_site.note(message);
+        }
         let now = state.now_micros;
         state.events += 1;
         // Writing to a hasher cannot fail.
@@ -259,11 +279,18 @@ impl Observer {
             Err(error) => format!("no hash: {error}"),
         };
         self.note(format_args!("{node} {partition} applied {applied:02x?} {hash}"));
-        let state = &mut *self.0.lock();
-        let is_first = match state.replicas.record_applied(node, partition, applied, hash) {
+        let mut guard = self.0.lock();
+        let is_first = match guard.replicas.record_applied(node, partition, applied, hash) {
             Ok(is_first) => is_first,
-            Err(message) => return state.violate(Invariant::Replicas, message),
+            Err(message) => return guard.violate(Invariant::Replicas, message),
         };
+        if is_first
+            && partition != DIRECTORY
+            && let Some(callback) = guard.after_entry.clone()
+        {
+            MutexGuard::unlocked(&mut guard, || callback(view));
+        }
+        let state = &mut *guard;
         if state.tracks_layouts && is_first && partition != DIRECTORY {
             state.follow_layouts(view, !keys.is_empty());
         }
@@ -390,7 +417,9 @@ impl State {
     }
 
     fn violate(&mut self, invariant: Invariant, message: String) {
-        if self.only.is_none_or(|only| only == invariant) {
+        if let Some(first_site) = &self.first_site {
+            first_site.0.lock().violate(invariant, format!("at the second site: {message}"));
+        } else if self.only.is_none_or(|only| only == invariant) {
             self.violations.push(Violation { invariant, at_micros: self.now_micros, message });
         }
     }

@@ -9,6 +9,7 @@ use crate::{
     invariant::{Invariant, Violation, linearizable, no_resurrection, readable, responses},
     observer::Observer,
     random::Rng,
+    sites::Incident,
     versions::{object_paths, owner::Script},
     workload::ClientBugs,
 };
@@ -40,6 +41,10 @@ pub struct Options {
     pub reencode: bool,
     /// Whether an operator denies what a user keeps requesting.
     pub rights: bool,
+    /// Whether this is the replication scenario, which has a second cluster.
+    pub replication: bool,
+    /// What happens in the replication scenario. With `None`, the seed decides.
+    pub incident: Option<Incident>,
     /// The number of clients.
     pub clients: u32,
     /// The number of operations per client. In the health scenario, the maximum number of fault rounds.
@@ -67,7 +72,7 @@ pub struct Options {
 pub enum RunPhase {
     /// The cluster is up and clients are about to begin.
     Up,
-    /// In the re-encoding scenario: the samples are stored.
+    /// In the re-encoding scenario: the samples are stored. In the replication scenario: the rule is.
     Stored,
     /// In the re-encoding scenario: slow readers are about to continue.
     Converted,
@@ -91,6 +96,8 @@ impl Default for Options {
             health: false,
             reencode: false,
             rights: false,
+            replication: false,
+            incident: None,
             clients: 3,
             operations: 25,
             owners: 2,
@@ -132,6 +139,12 @@ impl Options {
     pub fn rights() -> Self {
         let enabled_faults = FaultSet { losses: false, ..FaultSet::ALL };
         Self { rights: true, enabled_faults, ..Self::default() }
+    }
+
+    /// The [replication](Self::replication) scenario.
+    pub fn replication() -> Self {
+        let enabled_faults = FaultSet { losses: false, ..FaultSet::ALL };
+        Self { replication: true, enabled_faults, operations: 8, ..Self::small() }
     }
 
     /// Whether any fault may be injected.
@@ -279,6 +292,7 @@ fn upgrade_delay(seed: u64, options: &Options) -> Option<Duration> {
         && !options.health
         && !options.reencode
         && !options.rights
+        && !options.replication
         && rng.one_in(seeds))
     .then(|| Duration::from_millis(rng.within(millis)))
 }

@@ -105,6 +105,10 @@ pub struct ClientBugs {
     pub hides_age: bool,
     /// Names the wrong bucket in a Deny.
     pub denies_another_bucket: bool,
+    /// Lets a restored source overwrite its replica without recording that decision.
+    pub discards_unasked: bool,
+    /// Rewinds to an earlier time than it records.
+    pub rewinds_too_far: bool,
 }
 
 /// A client that runs the workload.
@@ -287,7 +291,7 @@ pub fn connect(context: &ClusterContext, rng: &Rng, role: ClientRole) -> Result<
         .hashers(Hashers::inline())
         .memory_bytes(if role == ClientRole::SlowReader { 64 << 10 } else { 64 << 20 });
     let client = match role {
-        ClientRole::Operator => client.access_key(ClusterContext::key()),
+        ClientRole::Operator => client.access_key(context.key()),
         ClientRole::User | ClientRole::FinalRead | ClientRole::SlowReader => {
             client.user(USER.parse()?, user_key())
         }

@@ -3,8 +3,29 @@
 //! Checked across every log entry that changes a container. A legal hold may end only while a request to release it is
 //! in flight, and a governance retention only while a request bypasses it.
 
-use crate::{version_records::RevisionChange, versions::request::Request};
-use model::{LockMode, Which};
+use crate::{
+    sites::bucket::BucketState, version_records::RevisionChange, versions::request::Request,
+};
+use model::{LockMode, Versioning, Which};
+
+/// Checks a replicated bucket across a log entry. Holds and governance yield to a replica's session.
+pub fn check_compliance(before: &BucketState, after: &BucketState) -> Option<String> {
+    before.entries.iter().find_map(|entry| {
+        check(&RevisionChange {
+            before: entry,
+            after: after
+                .entries
+                .iter()
+                .find(|it| (it.version, &it.name) == (entry.version, &entry.name)),
+            versioning: Versioning::Unlimited,
+            in_flight: &[
+                Request::Hold(Which::Current, false),
+                Request::Delete(Which::Current, true),
+            ],
+            now: after.time / 1_000_000,
+        })
+    })
+}
 
 /// Checks one version across a log entry.
 pub fn check(

@@ -87,9 +87,8 @@ impl Machine {
             // Exit, so that the next process must find the restored state on disk.
             return Ok(());
         }
-        let (node, mut failures) = Node::open(config, dependencies, ClusterContext::keys())
-            .await
-            .map_err(boxed_with_causes)?;
+        let (node, mut failures) =
+            Node::open(config, dependencies, context.keys()).await.map_err(boxed_with_causes)?;
         let health = {
             let node = node.clone();
             Arc::new(move || node.ready())
@@ -151,19 +150,17 @@ impl Machine {
         };
         let server =
             ChunkServer::open_with(config, dependencies).await.map_err(boxed_with_causes)?;
-        let pool = HttpPool::new(context.connector.clone(), &ClusterContext::key());
+        let pool = HttpPool::new(context.connector.clone(), &context.key());
         let routes = tonic::service::Routes::new(server.grpc_service(pool));
         let health = {
             let server = server.clone();
             Arc::new(move || server.health())
         };
-        let handler = Arc::new(server.http_handler(ClusterContext::keys().capabilities));
-        let app =
-            App::new(ClusterContext::key(), with_fixed_date(routes), Some(handler), health, None);
+        let handler = Arc::new(server.http_handler(context.keys().capabilities));
+        let app = App::new(context.key(), with_fixed_date(routes), Some(handler), health, None);
         let listener = SimListener::bind(PORT).await.map_err(boxed_message)?;
         let connector = context.connector.clone();
-        let directory =
-            DirectoryConnection::new(connector, ClusterContext::key(), context.metas.clone());
+        let directory = DirectoryConnection::new(connector, context.key(), context.metas.clone());
         let directory = Arc::new(directory.with_volumes(server.volumes().clone()));
         tokio::select! {
             () = transport::serve(listener, app, pending(), Duration::ZERO) => Ok(()),
@@ -178,7 +175,10 @@ impl Machine {
     ) -> Result<(), Box<dyn Display>> {
         let client =
             connect(context, &rng.lock(), ClientRole::Operator).map_err(boxed_with_causes)?;
-        let s3 = webhook::settings(&context.observer, rng.lock().fork("webhook"));
+        let s3 = match &context.link {
+            Some(link) => link.settings(),
+            None => webhook::settings(&context.observer, rng.lock().fork("webhook")),
+        };
         let config = gateway::Config {
             s3: gateway::S3Config { min_part_bytes: 1, ..s3 },
             ..Default::default()
@@ -188,7 +188,7 @@ impl Machine {
             clock: Arc::new(move || cluster.time(clock.micros())),
             random: Arc::new(move |buffer| rng.lock().fill(buffer)),
         };
-        let gateway = Gateway::new(config, client, ClusterContext::keys().gateway, dependencies);
+        let gateway = Gateway::new(config, client, context.keys().gateway, dependencies);
         let serve = |protocol, listener| {
             gateway::serve(gateway.clone(), protocol, listener, pending(), Duration::ZERO)
         };

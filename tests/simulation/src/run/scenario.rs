@@ -4,6 +4,7 @@
 mod health;
 mod members;
 mod reencode;
+mod replication;
 mod rights;
 mod steps;
 mod years;
@@ -16,6 +17,7 @@ use crate::{
     invariant::{Invariant, bucket_owner, convergence, counters, orphan_parts, redundancy},
     observer::Observer,
     random::Rng,
+    sites::Incident,
     small::delayed_puts,
     versions::owner::AccountOwner,
     workload::{ClientRole, WorkloadClient},
@@ -95,6 +97,15 @@ pub(super) fn run_scenario(
             options.enabled_faults = FaultSet::NONE;
         }
     }
+    if options.replication {
+        let by_seed = Incident::ALL[seed as usize % Incident::ALL.len()];
+        let incident = *options.incident.get_or_insert(by_seed);
+        options.size.get_or_insert_with(|| replication::cluster_size(incident, &mut rng));
+        // Only without faults must a copy be equal before a comparison.
+        if incident == Incident::Copy && rng.one_in(3) {
+            options.enabled_faults = FaultSet::NONE;
+        }
+    }
     if options.reencode || options.members {
         observer.track_layouts();
     }
@@ -119,6 +130,9 @@ pub(super) fn run_scenario(
         month: 0,
         repaired: DoneCounter::default(),
     };
+    if let Some(incident) = options.incident {
+        return runner.replicate(incident);
+    }
     runner.start(upgrade_delay(seed, options).is_none())?;
     if options.members {
         return runner.change_and_restore();

@@ -91,13 +91,8 @@ pub async fn deliver(
 ) -> Result<(), Error> {
     let saved = std::mem::take(&mut context.delayed_puts.0.lock().saved);
     let connect = |meta: &String| {
-        transport::channel(
-            context.connector.clone(),
-            meta,
-            &ClusterContext::key(),
-            RESPONSE_TIMEOUT,
-        )
-        .map(MetadataClient::new)
+        transport::channel(context.connector.clone(), meta, &context.key(), RESPONSE_TIMEOUT)
+            .map(MetadataClient::new)
     };
     let mut nodes = context.metas.iter().map(connect).collect::<Result<Vec<_>, _>>()?;
     for mut request in saved {

@@ -37,4 +37,14 @@ impl Settings {
         };
         Self { small_bytes, packer }
     }
+
+    /// The settings of one of two sites, which often disagree on what is small. Packs are rare, to save time.
+    pub fn for_site(rng: Rng) -> Self {
+        let mut settings = Self::new(rng, false);
+        let packer = &mut settings.packer;
+        packer.check_interval *= 8;
+        packer.longest_wait *= 4;
+        packer.review_every *= 8;
+        settings
+    }
 }

@@ -127,6 +127,8 @@ impl SmallObjectTracker {
         let (mut faults, since) = (Vec::new(), now.saturating_sub(WRITING_MICROS));
         for (key, old) in &before {
             match self.objects.get(key) {
+                // A session replaces the data of a version that was resized at the source.
+                _ if read::container_role(view, &key.0)?.replica => {}
                 Some(new) => faults.extend(small_data::check_unchanged(old, new)),
                 None => faults.extend(self.removed_or_unpacked(view, old, since, durable)),
             }
