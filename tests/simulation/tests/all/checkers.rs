@@ -42,8 +42,8 @@ pub fn assert_fires_with(words: &str, invariant: Invariant, options: Options) {
     let options = Options { only: Some(invariant), ..options };
     let is_reported =
         |seed| run(seed, &options).violations.iter().any(|v| v.message.contains(words));
-    // A seed of the re-encoding scenario is short, and has only some of the shapes.
-    let seeds = if options.reencode { 10 * SEEDS } else { SEEDS };
+    // A seed of these scenarios is short, and has only some of the shapes and writes.
+    let seeds = if options.reencode || options.replication { 10 * SEEDS } else { SEEDS };
     let fired = (0..seeds).any(is_reported);
     assert!(fired, "no seed violated {invariant}");
 }

@@ -7,6 +7,7 @@ mod disk;
 mod linearizability;
 mod reencode;
 mod regressions;
+mod replication;
 mod responses;
 mod rights;
 mod seeds;

@@ -1,0 +1,188 @@
+//! Runs each incident of the replication scenario, and tests that each of its checkers detects a planted bug.
+
+use crate::checkers::{assert_fires_with, tampered, with_hook};
+use kvstore::{Change, Store};
+use model::{ContainerId, LockMode, ObjectEntry};
+use parking_lot::Mutex;
+use simulation::{
+    faults::FaultSet,
+    invariant::{Invariant, aliases::ALIAS},
+    run::{Options, RunPhase, run},
+    sites::{BUCKET, Incident, bucket::BucketState},
+    workload::{ACCOUNT, ClientBugs},
+};
+use std::{
+    collections::BTreeSet,
+    ops::Bound::{Included, Unbounded},
+    sync::Arc,
+};
+
+const ACCOUNT_LISTING: u8 = 0x12;
+const VERSION_RECORD: u8 = 0x22;
+const QUEUE_COUNTS: u8 = 0x7e;
+const CHANGE_POINTER: u8 = 0x80;
+
+const REPLICA_NODE: &str = "b-meta-0";
+
+fn without_faults(incident: Incident) -> Options {
+    Options { incident: Some(incident), enabled_faults: FaultSet::NONE, ..Options::replication() }
+}
+
+/// Drops the changes that fail `keep` at one node, or at all.
+fn dropping(node: Option<&'static str>, keep: fn(&Change) -> bool) -> Options {
+    Options { hook: tampered(node, keep).hook, ..without_faults(Incident::Interruption) }
+}
+
+/// Changes of version records bypass the queue.
+fn with_unqueued_changes() -> Options {
+    let options = with_hook(|phase, cluster| {
+        for machine in cluster.metas().iter().filter(|_| phase == RunPhase::Stored) {
+            machine.stores().unwrap().tamper(Arc::new(|_, batch| {
+                if batch.iter().any(|(key, _)| key[0] == VERSION_RECORD) {
+                    batch.retain(|(key, _)| !(QUEUE_COUNTS..=CHANGE_POINTER).contains(&key[0]));
+                }
+            }));
+        }
+    });
+    Options { hook: options.hook, ..without_faults(Incident::Interruption) }
+}
+
+/// Each new version record at the source removes the one written before it.
+fn with_lost_versions() -> Options {
+    let options = with_hook(move |_, cluster| {
+        let previous = Mutex::new(None);
+        cluster.machine("meta-0").stores().unwrap().tamper(Arc::new(move |_, batch| {
+            if let Some((key, _)) = batch.iter().find(|(key, _)| key[0] == VERSION_RECORD).cloned()
+            {
+                let lost = previous.lock().replace(key.clone()).filter(|lost| *lost != key);
+                batch.extend(lost.map(|lost| (lost, None)));
+            }
+        }));
+    });
+    Options { hook: options.hook, ..without_faults(Incident::Rewind) }
+}
+
+/// Once the replica is complete up to some time, it loses the records of these versions.
+fn with_replica_losing(is_lost: fn(&ObjectEntry) -> bool) -> Options {
+    let options = with_hook(move |_, cluster| {
+        let stores = cluster.machine(REPLICA_NODE).stores().unwrap();
+        let (data_partition, store) = stores.all().pop().unwrap();
+        let id = ContainerId::of(&ACCOUNT.parse().unwrap(), &BUCKET.parse().unwrap());
+        stores.tamper(Arc::new(move |partition, batch| {
+            let view = store.snapshot();
+            let Ok(Some(state)) = BucketState::read(&*view, &id) else { return };
+            if partition == data_partition
+                && state.replica.is_some_and(|it| it.complete_up_to.is_some())
+            {
+                let records = view.range(Included(&[VERSION_RECORD]), Unbounded, false).flatten();
+                let lost = records.zip(&state.entries).filter(|(_, entry)| is_lost(entry));
+                batch.extend(lost.map(|((key, _), _)| (key.to_vec(), None)));
+            }
+        }));
+    });
+    Options { hook: options.hook, ..without_faults(Incident::Interruption) }
+}
+
+#[test]
+fn each_incident_ends_with_equal_sites() {
+    let mut reached = BTreeSet::new();
+    for seed in 0..2 * Incident::ALL.len() as u64 {
+        let result = run(seed, &Options::replication());
+        assert_eq!(result.violations, [], "tests/simulate --seed {seed} --replication");
+        reached.extend(result.totals.into_keys());
+    }
+    for event in [
+        "planted differences found",
+        "link fault Late",
+        "rewinds at site A",
+        "versions read at both sites",
+    ] {
+        assert!(reached.contains(event), "{event} is not among {reached:?}");
+    }
+}
+
+#[test]
+fn detects_a_change_that_is_not_queued() {
+    assert_fires_with("is not queued", Invariant::Queued, with_unqueued_changes());
+}
+
+#[test]
+fn detects_a_queue_entry_without_a_pointer() {
+    assert_fires_with("", Invariant::Queued, dropping(None, |(key, _)| key[0] != CHANGE_POINTER));
+}
+
+#[test]
+fn detects_a_completed_object_that_differs() {
+    assert_fires_with("is COMPLETED", Invariant::Mirrored, with_unqueued_changes());
+}
+
+#[test]
+fn detects_a_replica_that_is_less_complete_than_reported() {
+    assert_fires_with("complete up to", Invariant::Mirrored, with_replica_losing(|_| true));
+}
+
+#[test]
+fn detects_a_target_that_has_not_caught_up() {
+    assert_fires_with("verify gives", Invariant::CaughtUp, with_unqueued_changes());
+}
+
+#[test]
+fn detects_a_replica_that_follows_a_restored_source() {
+    let bugs = ClientBugs { discards_unasked: true, ..ClientBugs::default() };
+    let options = Options { bugs, ..without_faults(Incident::SourceRestored) };
+    assert_fires_with("only at the replica", Invariant::Forward, options);
+}
+
+#[test]
+fn detects_a_replica_that_loses_versions() {
+    for invariant in [Invariant::Forward, Invariant::ExpiryIndex] {
+        assert_fires_with("at the second site", invariant, with_replica_losing(|_| true));
+    }
+}
+
+#[test]
+fn detects_a_replica_that_loses_a_locked_version() {
+    let options = with_replica_losing(|entry| {
+        entry.lock.retention.is_some_and(|it| it.mode == LockMode::Compliance)
+    });
+    assert_fires_with("at the second site", Invariant::Locked, options);
+}
+
+#[test]
+fn detects_two_null_versions_at_a_replica() {
+    let options =
+        dropping(Some(REPLICA_NODE), |(key, value)| key[0] != VERSION_RECORD || value.is_some());
+    assert_fires_with("at the second site", Invariant::Null, options);
+}
+
+#[test]
+fn detects_a_replica_that_does_not_update_its_account() {
+    let options = dropping(Some(REPLICA_NODE), |(key, _)| key[0] != ACCOUNT_LISTING);
+    assert_fires_with("their account lists", Invariant::Convergence, options);
+}
+
+#[test]
+fn detects_a_missing_and_a_leftover_alias() {
+    assert_fires_with(
+        "finds None",
+        Invariant::Aliases,
+        dropping(Some(REPLICA_NODE), |(key, _)| key[0] != ALIAS),
+    );
+    let options = dropping(None, |(key, value)| key[0] != ALIAS || value.is_some());
+    assert_fires_with("aliases for", Invariant::Aliases, options);
+}
+
+#[test]
+fn detects_a_rewind_to_the_wrong_time() {
+    let bugs = ClientBugs { rewinds_too_far: true, ..ClientBugs::default() };
+    assert_fires_with(
+        "was rewound to",
+        Invariant::Rewound,
+        Options { bugs, ..without_faults(Incident::Rewind) },
+    );
+}
+
+#[test]
+fn detects_a_rewind_that_removes_a_version() {
+    assert_fires_with("the rewind removed", Invariant::Rewound, with_lost_versions());
+}
