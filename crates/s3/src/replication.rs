@@ -148,6 +148,12 @@ impl ReplicationConfig {
         self.rules.iter().filter(applies).max_by_key(|rule| (rule.priority, rule.prefix.len()))
     }
 
+    /// The prefix of each enabled rule, and whether the rule deletes.
+    pub fn prefixes(&self) -> Vec<(String, bool)> {
+        let enabled = self.rules.iter().filter(|rule| !rule.is_disabled);
+        enabled.map(|rule| (rule.prefix.clone(), rule.deletes)).collect()
+    }
+
     /// The prefix that all replicated names share.
     pub fn common_prefix(&self) -> &str {
         let prefixes = self.rules.iter().map(|rule| rule.prefix.as_str());
