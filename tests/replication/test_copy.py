@@ -3,6 +3,7 @@
 import base64
 import json
 import os
+import shutil
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -87,7 +88,7 @@ class Copy:
 
     def read(self, side, key):
         found = side.get_object(Bucket=self.bucket, Key=key)
-        metadata = {name.lower(): value for name, value in found["Metadata"].items() if name.lower() != "cairn-etag"}
+        metadata = {name.lower(): value for name, value in found["Metadata"].items() if "cairn-" not in name.lower()}
         tags = sorted(map(str, side.get_object_tagging(Bucket=self.bucket, Key=key)["TagSet"]))
         return (found["Body"].read(), metadata, tags, "ServerSideEncryption" in found,
                 [found.get(name) for name in ("ContentType", "CacheControl", "ContentEncoding")])
@@ -208,6 +209,51 @@ def test_names_that_cannot_be_copied_fail_alone(sites):
         copy.source.delete_object(Bucket=copy.bucket, Key=key)
     copy.assert_equal(["good", "sse-c"])
     assert copy.listed(copy.target, "Key") == ["good", "sse-c"]
+
+
+def test_objects_of_others_are_neither_deleted_nor_taken_from_another_copy(sites):
+    copy, second = Copy(sites, "minio"), Copy(sites, "minio")
+    copy.source.put_bucket_versioning(Bucket=copy.bucket, VersioningConfiguration=ENABLED)
+    copy.put("index", b"first")
+    copy.put("gone")
+    copy.source.delete_object(Bucket=copy.bucket, Key="gone")
+    copy.target.put_object(Bucket=copy.bucket, Key="gone", Body=b"precious")
+    copy.start()
+    copy.wait()
+    copy.source.delete_object(Bucket=copy.bucket, Key="gone")
+
+    second.put("index", b"second")
+    second.start(copy.rule())
+    second.wait_for_status("index", "FAILED")
+    second.source.delete_object(Bucket=second.bucket, Key="index")
+    second.wait()
+    report = copy.run("verify")
+    assert (report["equal"], report["versions"], report["extra"]) == (True, 1, 1)
+    assert [copy.read(copy.target, key)[0] for key in ("index", "gone")] == [b"first", b"precious"]
+
+
+def test_a_comparison_pauses_a_source_whose_disks_were_rolled_back(sites, tmp_path):
+    copy, store = Copy(sites, "minio"), sites[0]
+
+    def replace_while_stopped(source, destination):
+        store.stop()
+        shutil.rmtree(destination)
+        shutil.copytree(source, destination)
+        store.start()
+        store.users["main:admin"] = store.user().with_new_key()
+
+    copy.put("k", b"old")
+    copy.start()
+    copy.wait()
+    replace_while_stopped(store.data, tmp_path)
+    copy.put("k", b"newer")
+    copy.wait()
+    replace_while_stopped(tmp_path, store.data)
+    store.cairn("replication", "verify", copy.bucket, "-a", "main", code=1)
+    assert copy.run("status")["state"] == "paused"
+    assert copy.read(copy.target, "k")[0] == b"newer"
+    copy.run("resume", "--discard")
+    copy.assert_equal(["k"])
 
 
 def test_a_target_that_encrypts_with_kms_compares_equal(sites):

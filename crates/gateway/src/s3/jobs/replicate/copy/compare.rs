@@ -9,7 +9,7 @@ use crate::s3::{
     response,
 };
 use futures::future::try_join_all;
-use model::{DetailsPage, ObjectEntry, ObjectName, VersionPosition};
+use model::{DetailsPage, ObjectName, VersionPosition};
 use provider::api::{ApiError, ApiResult, ListEntry, ListQuery};
 use s3::replication::ReplicationConfig;
 use std::collections::BTreeMap;
@@ -44,36 +44,48 @@ pub async fn compare(
         if !rule_for(name).is_some_and(|rule| rule.deletes || !entry.marker) {
             continue;
         }
-        result.versions += 1;
+        result.versions += u64::from(!entry.marker);
         match theirs.remove(name) {
             Some(listed) if !entry.marker && listed.size == entry.size => {
                 doubtful.extend((listed.etag != response::etag(entry)).then_some(entry));
             }
+            Some(_) => doubtful.push(entry),
             // MinIO does not list `a/b` while `a` exists.
             None if name.contains('/') && !is_ambiguous(name) => doubtful.push(entry),
             None if entry.marker => {}
-            _ => result.differing.push(entry.name.clone()),
+            None => result.differing.push(entry.name.clone()),
         }
     }
     result.extra = theirs.keys().filter(|name| rule_for(name).is_some()).count() as u64;
     for entries in doubtful.chunks(MAX_HEADS) {
-        let heads = Vec::from_iter(entries.iter().map(|entry| name_if_different(bucket, entry)));
-        result.differing.extend(try_join_all(heads).await?.into_iter().flatten());
+        let heads = Vec::from_iter(entries.iter().map(|entry| look_up(bucket, &entry.name)));
+        let targets = try_join_all(heads).await?;
+        for (entry, target) in entries.iter().zip(targets) {
+            let copied = target.as_ref().and_then(|target| target.copied_from(source));
+            match target {
+                Some(target) if target.has_data_of(entry) => {}
+                Some(TargetObject::Missing) if entry.marker => {}
+                Some(_) if entry.marker && copied.is_none() => result.extra += 1,
+                _ => {
+                    // The source once had a newer version, and has not queued its removal.
+                    if copied > entry.current_since.max(Some(entry.modified)) {
+                        result.diverged = Some(entry.name.clone());
+                    }
+                    result.differing.push(entry.name.clone());
+                }
+            }
+        }
     }
     result.differing.sort();
     Ok(PageResult { stopped_at: stopped_at.map(VersionPosition::end_of), ..result })
 }
 
-async fn name_if_different(
-    bucket: &TargetBucket,
-    entry: &ObjectEntry,
-) -> ApiResult<Option<ObjectName>> {
-    match bucket.head(&entry.name).await {
-        Ok(target) if target.has_data_of(entry) => Ok(None),
-        Ok(TargetObject::Missing) if entry.marker => Ok(None),
-        Err(error) if entry.marker && is_invalid_name(&error) => Ok(None),
+/// `None` if the target does not tell what it has.
+async fn look_up(bucket: &TargetBucket, name: &ObjectName) -> ApiResult<Option<TargetObject>> {
+    match bucket.head(name).await {
+        Err(error) if is_invalid_name(&error) => Ok(Some(TargetObject::Missing)),
         Err(error) if error.is_transient() => Err(error),
-        _ => Ok(Some(entry.name.clone())),
+        head => Ok(head.ok()),
     }
 }
 

@@ -2,15 +2,21 @@
 
 use crate::{
     http::headers,
-    s3::{object::metadata, response},
+    s3::{jobs::replicate::target::Source, object::metadata, response},
 };
-use client::{Header, Object, ObjectEntry, Tags};
+use client::{ContainerId, Header, Object, ObjectEntry, Tags};
 use http::HeaderMap;
 use s3::{object::encryption::SSE_S3_HEADER, query::escape};
 
 /// The source's ETag, for targets that compute another. Only the response to a PUT shows whether a target does, so
 /// every version gets this header.
 const SOURCE_ETAG: &str = "x-amz-meta-cairn-etag";
+
+/// The bucket that wrote the version, a dash, and the version's modification time there.
+const ORIGIN: &str = "x-amz-meta-cairn-source";
+
+/// In the order in which they give way to the user's metadata.
+const ADDED: [&str; 2] = [SOURCE_ETAG, ORIGIN];
 
 const USER_PREFIX: &str = "x-amz-meta-";
 const TAGS: &str = "x-amz-tagging";
@@ -29,13 +35,17 @@ pub enum TargetObject {
 }
 
 /// The headers that store a version's metadata and tags.
-pub fn headers_for(object: &Object, storage_class: Option<&str>) -> HeaderMap {
+pub fn headers_for(source: &Source, object: &Object, storage_class: Option<&str>) -> HeaderMap {
     let mut all = HeaderMap::new();
     metadata::write_headers(&mut all, &object.description);
     headers::set(&mut all, SOURCE_ETAG, &response::etag(&object.entry));
-    let user = all.iter().filter(|(name, _)| name.as_str().starts_with(USER_PREFIX));
-    if user.map(|(name, value)| name.as_str().len() + value.len()).sum::<usize>() > MAX_USER_BYTES {
-        all.remove(SOURCE_ETAG);
+    headers::set(&mut all, ORIGIN, &format!("{}{}", origin_prefix(source), object.entry.modified));
+    for added in ADDED {
+        let user = all.iter().filter(|(name, _)| name.as_str().starts_with(USER_PREFIX));
+        let bytes: usize = user.map(|(name, value)| name.as_str().len() + value.len()).sum();
+        if bytes > MAX_USER_BYTES {
+            all.remove(added);
+        }
     }
     let optional = [
         (TAGS, &*tags_header(&object.description.tags)),
@@ -46,6 +56,11 @@ pub fn headers_for(object: &Object, storage_class: Option<&str>) -> HeaderMap {
         headers::set(&mut all, name, text);
     }
     all
+}
+
+/// Derived from names alone, so a bucket that is rebuilt after a disaster continues its copy.
+fn origin_prefix(source: &Source) -> String {
+    hex::encode(&ContainerId::of(&source.account, &source.container).0[..8]) + "-"
 }
 
 fn tags_header(tags: &Tags) -> String {
@@ -65,6 +80,18 @@ impl TargetObject {
         Self::Present(sent)
     }
 
+    /// If `source` wrote the current version, the modification time that it had there.
+    pub fn copied_from(&self, source: &Source) -> Option<u64> {
+        let Self::Present(head) = self else { return None };
+        head.get(ORIGIN)?.to_str().ok()?.strip_prefix(&origin_prefix(source))?.parse().ok()
+    }
+
+    /// Whether the copy of another bucket wrote the current version.
+    pub fn has_other_source(&self, source: &Source) -> bool {
+        matches!(self, Self::Present(head) if head.contains_key(ORIGIN))
+            && self.copied_from(source).is_none()
+    }
+
     /// Whether the target has a version's size and ETag, or a delete marker for a delete marker.
     pub fn has_data_of(&self, entry: &ObjectEntry) -> bool {
         match self {
@@ -80,7 +107,7 @@ impl TargetObject {
     pub fn has_metadata(&self, wanted: &HeaderMap) -> bool {
         let Self::Present(head) = self else { return false };
         let all = head.keys().chain(wanted.keys()).map(|name| name.as_str());
-        let user = all.filter(|name| name.starts_with(USER_PREFIX) && *name != SOURCE_ETAG);
+        let user = all.filter(|name| name.starts_with(USER_PREFIX) && !ADDED.contains(name));
         let mut names = user.chain(["content-type"]);
         let is_equal = |name: &str| value(head, name) == value(wanted, name);
         names.all(is_equal)

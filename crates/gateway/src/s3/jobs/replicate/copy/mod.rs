@@ -72,6 +72,11 @@ impl Target for CopyTarget {
     ) -> BoxFuture<'a, Result<PageResult, JobError>> {
         let after = after.map_or("", |position| position.name.as_str());
         let compared = compare::compare(&self.source, &self.bucket, &self.config, after, page);
-        compared.map(|outcome| outcome.map_err(job_error)).boxed()
+        Box::pin(async move {
+            let mut result = compared.await.map_err(job_error)?;
+            // A repair only adds a version there, so it needs no pause.
+            result.diverged.take_if(|_| self.with_history);
+            Ok(result)
+        })
     }
 }

@@ -198,17 +198,22 @@ impl<'a> ObjectCopy<'a> {
         if object.encryption.as_ref().is_some_and(|sealed| sealed.by == KeyHolder::Customer) {
             return unsupported("encrypted with SSE-C");
         }
-        let headers = headers_for(object, self.rule.storage_class.as_deref());
+        let headers = headers_for(self.source, object, self.rule.storage_class.as_deref());
         if !(self.target.has_data_of(&object.entry) && self.target.has_metadata(&headers)) {
+            if self.target.has_other_source(self.source) {
+                let text = "the target has this name from the copy of another bucket; give each bucket its own \
+                            target, or delete the object there";
+                return Err(SendError::failed(FailureReason::Rejected, text));
+            }
             Box::pin(upload(self.source, self.bucket, opened.clone(), headers.clone())).await?;
             self.target = TargetObject::stored(&object.entry, headers);
         }
         Ok(())
     }
 
-    /// Never names a version, so a target with versioning loses nothing.
+    /// Deletes only what this copy wrote. Never names a version, so a target with versioning loses nothing.
     async fn delete(&mut self) -> Result<(), SendError> {
-        if self.rule.deletes && matches!(self.target, TargetObject::Present(_)) {
+        if self.rule.deletes && self.target.copied_from(self.source).is_some() {
             self.bucket.send(self.bucket.request(Method::DELETE, &self.change.name)).await?;
             self.target = TargetObject::Deleted;
         }
