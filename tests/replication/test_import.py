@@ -163,6 +163,19 @@ def test_settings_follow_the_source(minio, store):
     assert early["ServerSideEncryption"] == "AES256" and "ObjectLockMode" not in early
 
 
+def test_a_deny_in_a_bucket_policy_covers_versions(minio, store):
+    old, secret = minio.s3(), {"Bucket": "docs", "Key": "secret"}
+    old.create_bucket(Bucket="docs", ObjectLockEnabledForBucket=True)
+    secret["VersionId"] = old.put_object(**secret)["VersionId"]
+    old.put_bucket_policy(Bucket="docs", Policy=json.dumps({"Version": "2012-10-17", "Statement": [
+        {"Effect": effect, "Principal": "*", "Action": actions, "Resource": "arn:aws:s3:::docs/*"}
+        for effect, actions in [("Allow", ["s3:*"]), ("Deny", ["s3:GetObject", "s3:DeleteObject"])]]}))
+    assert "s3:GetObjectVersion" in str(Import(store, minio.url).finish()["docs"]["notes"])
+    for call in store.anonymous.s3.get_object, store.anonymous.s3.delete_object:
+        with raises_s3_error(403):
+            call(**secret)
+
+
 def test_unsupported_settings_are_differences(minio, store):
     for command in ["mb old/docs", "version enable --exclude-folders old/docs",
                     "ilm rule add --expire-days 9 --expire-all-object-versions old/docs"]:

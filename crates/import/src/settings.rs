@@ -9,6 +9,7 @@ use http::Method;
 use model::{ContainerLock, Properties, Versioning};
 use provider::api::{ApiError, ApiRequest, ApiResult, MAX_XML_BYTES};
 use s3::xml::XmlElement;
+use serde_json::Value;
 use std::cell::RefCell;
 
 /// The subresources that are copied. A replica runs no lifecycle rule. The policy comes late, because it may deny the
@@ -109,6 +110,9 @@ impl Settings {
                     note("the default encryption becomes SSE-S3, in place of SSE-KMS");
                     self.documents.push((name, Some(SSE_S3.into())));
                 }
+                Ok(Some(json)) if name == "policy" && bucket.store.dialect == Dialect::Minio => {
+                    self.documents.push((name, Some(with_implied_actions(json, &note))));
+                }
                 Ok(content) => self.documents.push((name, content)),
                 Err(error) if error.is_transient() => return Err(error),
                 Err(error) => unreadable(name, error),
@@ -185,6 +189,18 @@ impl Settings {
         }
         Ok(())
     }
+}
+
+/// At MinIO, a Deny on objects also covers their versions.
+fn with_implied_actions(json: Bytes, note: &dyn Fn(&str)) -> Bytes {
+    let Ok(Value::Object(mut policy)) = serde_json::from_slice(&json) else { return json };
+    if !String::from_utf8_lossy(&json).contains("\"Deny\"") {
+        return json;
+    }
+    for text in crate::users::add_version_actions(&mut policy) {
+        note(&format!("policy: {text}"));
+    }
+    Value::Object(policy).to_string().into()
 }
 
 pub async fn encrypts_by_default(bucket: &Bucket) -> ApiResult<bool> {
