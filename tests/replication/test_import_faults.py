@@ -172,7 +172,9 @@ def test_a_key_that_cannot_see_locks_proves_nothing(minio, old, store):
         "Action": ["s3:List*", "s3:GetBucket*", "s3:Get*Configuration", "s3:GetObject"],
         "Resource": "arn:aws:s3:::*"}]}""")
     minio.mc(*"admin user svcacct add old root --access-key weak --secret-key weak-secret --policy policy".split())
-    output = Import(store, minio.url, secret='key_id = "weak"\nkey = "weak-secret"').text("--finish", code=1)
+    run = Import(store, minio.url, secret='key_id = "weak"\nkey = "weak-secret"')
+    assert "admin:ExportIAM" in run.text("--users", code=4)
+    output = run.text("--finish", code=1)
     assert all(f"may not read the {what}" in output for what in ("tagging", "retention", "legal-hold"))
     assert "count of objects cannot be read" in output
 
@@ -202,13 +204,41 @@ def test_wrong_input_changes_nothing(minio, old, proxy, run, store):
     proxy.tamper = redirect
     assert "redirects are not followed" in run.text(code=2)
     proxy.behave()
-    swapped = Import(store, minio.url)
-    swapped.arguments[swapped.arguments.index(store.url)] = minio.url
-    assert "check --gateway" in swapped.text("--bucket", "data", code=2)
+    assert "no path" in Import(store, minio.url + "/data").text("--plan", code=2)
+    for url in minio.url, "http://" + store.ready["address"], store.url + "/data":
+        swapped = Import(store, minio.url)
+        swapped.arguments[swapped.arguments.index(store.url)] = url
+        assert "--gateway" in swapped.text("--plan", code=2)
     assert [one["Name"] for one in user.s3.list_buckets()["Buckets"]] == ["used"] and user.keys("used") == ["mine"]
 
     run.run("--bucket", "data")
     assert "from another URL or bucket" in run.text("--bucket", "used=data", code=6)
+    elsewhere = Import(store, proxy.url)
+    elsewhere.arguments[-1] = "other"
+    assert "-a main" in elsewhere.text("--users", code=6) and b"other" not in store.cairn("user", "list")
     run.file.write_text('key_id = "root"\nkey = "wrong"')
     assert "check the key file" in run.text(code=4)
     assert user.keys("data") == ["a", "b", "c"]
+
+
+def test_a_deleted_bucket_is_reported_and_kept(minio, old, run, store):
+    old.create_bucket(Bucket="late")
+    old.put_object(Bucket="late", Key="a")
+    run.run()
+    minio.mc("rb", "--force", "old/late")
+    assert "no longer has" in differences(run.finish(code=1)["late"])[None]
+    assert run.finish("--accept-differences")["late"]["state"] == "accepted"
+    assert store.user().keys("late") == ["a"] and list(run.finish()) == ["data"]
+
+
+def test_only_an_early_promotion_can_be_discarded(old, run, store):
+    new = store.user().s3
+    run.run()
+    store.cairn("replication", "promote", "data", "-a", "main")
+    for key in "a", "mine":
+        new.put_object(Bucket="data", Key=key)
+    assert "--discard" in run.text(code=6)
+    assert run.finish("--discard")["data"]["removed"] == 2
+    assert_equal(old, new, "data")
+    assert run.finish("--discard")["data"]["state"] == "finished"
+    assert "already has objects" in run.text("--discard", "--bucket", "other=data", code=6)

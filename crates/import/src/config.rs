@@ -1,6 +1,6 @@
 //! What to import, from where, and how far.
 
-use model::{AccountName, ContainerName};
+use model::{AccountName, ContainerName, Error};
 use provider::{ProviderKey, api::EndpointConfig};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -25,6 +25,8 @@ pub struct Config {
     pub hidden: BTreeMap<String, BTreeSet<String>>,
     /// Whether MinIO's users are imported too.
     pub users: bool,
+    /// Whether an import continues in a bucket that was promoted early, which loses the changes made since.
+    pub discard: bool,
     /// How far the run goes.
     pub mode: Mode,
     /// Maximum number of concurrent transfers; at least 1.
@@ -33,6 +35,20 @@ pub struct Config {
     pub ignore_etags: bool,
     /// How long to wait, in total, for MinIO's object counts to match its listings. Zero skips the check.
     pub count_wait: Duration,
+}
+
+impl Config {
+    /// Rejects an S3 endpoint with a path, which the server would take for a bucket.
+    pub(crate) fn check_urls(&self) -> Result<(), Error> {
+        let has_path =
+            |endpoint: &EndpointConfig| endpoint.url.trim_end_matches('/').matches('/').count() > 2;
+        let subject = match self.login {
+            SourceLogin::S3(_) if has_path(&self.source) => "the source's URL",
+            _ if has_path(&self.gateway) => "--gateway",
+            _ => return Ok(()),
+        };
+        Err(Error::invalid(format!("{subject} must have no path; select buckets with --bucket")))
+    }
 }
 
 /// The credentials for the source.

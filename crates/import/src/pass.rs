@@ -205,7 +205,7 @@ impl Pass<'_> {
         let source = self.transfers.source;
         let Some(mut current) = source.current(name.as_str()).await? else { return Ok(Vec::new()) };
         let mut versions = Vec::new();
-        for known in stored.iter().map(plan::as_listed) {
+        for known in stored.iter().filter(|entry| plan::is_imported(entry)).map(plan::as_listed) {
             if known.version_id != current.version_id {
                 versions.extend(source.exists(&known).await?.then_some(known));
             } else if [0, seconds(known.modified_micros)]
@@ -252,7 +252,9 @@ impl Pass<'_> {
     ) -> Result<Option<(Change, Data)>, Failure> {
         let (entry, replaces) = match *kind {
             StepKind::Copy { replaces } => (entry.clone(), replaces),
-            StepKind::Remove if self.transfers.source.exists(listed).await? => {
+            StepKind::Remove
+                if plan::is_imported(entry) && self.transfers.source.exists(listed).await? =>
+            {
                 return Err(Failure::Changed);
             }
             StepKind::Remove => {

@@ -92,6 +92,11 @@ fn id(entry: &Entry) -> Option<String> {
     (!entry.is_null).then(|| entry.foreign_id.clone().unwrap_or_else(number))
 }
 
+/// Whether the source may know the entry's id. MinIO rejects that of a version written after an early promotion.
+pub fn is_imported(entry: &Entry) -> bool {
+    entry.is_null || entry.foreign_id.is_some()
+}
+
 fn foreign_etag(entry: &Entry) -> Option<&str> {
     entry.foreign_etag.as_deref().map(|etag| etag.strip_prefix(UNCHECKED).unwrap_or(etag))
 }

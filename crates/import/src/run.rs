@@ -8,7 +8,7 @@ use crate::{
     report::{BucketReport, BucketState, Event, Phase},
     settings::{Settings, encrypts_by_default},
     source::{Bucket, Dialect, Store},
-    target::{Existing, Target},
+    target::{Existing, Target, check_gateway},
     transfer::Transfers,
     users::{self, Users},
 };
@@ -37,7 +37,8 @@ pub fn run<'a>(
     notify: &'a dyn Fn(Event),
 ) -> LocalBoxFuture<'a, Result<(), Error>> {
     Box::pin(async move {
-        config.gateway.check().map_err(at_gateway)?;
+        config.check_urls()?;
+        check_gateway(config).await?;
         if client.cluster().features().await.map_err(at_cluster)?.level < level::REPLICATION {
             return Err(Error::unavailable(format!(
                 "an import needs feature level {}: run `cairn cluster upgrade`",
@@ -91,6 +92,11 @@ impl Import<'_> {
         self.config.source.url.trim_end_matches('/')
     }
 
+    /// With the dialect, a URL that was moved from MinIO to this cluster is another source.
+    fn identity(&self, bucket: &str) -> Peer {
+        Peer::named(format!("{} {} {bucket}", self.source.dialect as u8, self.url()).as_bytes())
+    }
+
     /// Checks all buckets before the first write.
     async fn select_buckets(&self) -> Result<Vec<SelectedBucket>, Error> {
         let mut names = self.config.buckets.clone();
@@ -116,11 +122,16 @@ impl Import<'_> {
                 let advice = "Choose another with --bucket OLD=NEW.";
                 return Err(Error::invalid(format!("{name}: {} {advice}", error.message)));
             }
-            // With the dialect, a URL that was moved from MinIO to this cluster is another source.
-            let identity = Peer::named(
-                format!("{} {} {old}", self.source.dialect as u8, self.url()).as_bytes(),
-            );
+            let identity = self.identity(&old);
             let existing = self.target.inspect(&name, identity).await?;
+            if existing == Existing::Missing && self.source.dialect != Dialect::Swift {
+                self.target.check_name_is_free(&name).await?;
+            }
+            if existing == Existing::Promoted && !self.config.discard {
+                let advice = "--discard continues the import, and undoes all changes since then";
+                let message = format!("bucket {name} was promoted before --finish; {advice}");
+                return Err(error::new(ErrorKind::Conflict, message));
+            }
             let source = Bucket { store: self.source.clone(), name: old, has_versions: false };
             buckets.push(SelectedBucket { source, identity, name, existing });
         }
@@ -137,7 +148,10 @@ impl Import<'_> {
             .source
             .fetch(&|| ApiRequest::new(Method::GET, users::EXPORT_PATH), users::MAX_EXPORT_BYTES)
             .await;
-        let export = export.map_err(|error| about("exporting the users", at_source(error)))?;
+        let export = export.map_err(|error| match error.status {
+            403 => about("--users needs MinIO's root key, or admin:ExportIAM", at_source(error)),
+            _ => about("exporting the users", at_source(error)),
+        })?;
         users::translate(&export, (&key.key_id, &key.key)).map(Some)
     }
 
@@ -155,6 +169,9 @@ impl Import<'_> {
                     .await
                     .map_err(at_cluster)?,
             }));
+        }
+        if self.config.buckets.is_empty() {
+            self.report_deleted_buckets(&buckets).await?;
         }
         for mut bucket in buckets {
             self.report.replace(BucketReport {
@@ -176,6 +193,32 @@ impl Import<'_> {
                     "large objects and symlinks also need the containers that they refer to".into(),
                 );
             }
+            (self.notify)(Event::Bucket(&report));
+        }
+        Ok(())
+    }
+
+    /// Reports the unfinished buckets that the source no longer lists. They may be the only copy, and are kept.
+    async fn report_deleted_buckets(&self, listed: &[SelectedBucket]) -> Result<(), Error> {
+        for replica in self.target.unfinished().await? {
+            let name = &replica.container;
+            if replica.source != Some(self.identity(name.as_str()))
+                || listed.iter().any(|bucket| bucket.name == *name)
+            {
+                continue;
+            }
+            let mut state = BucketState::Different;
+            if self.config.mode == Mode::AcceptDifferences {
+                self.client
+                    .replication(&replica.account, name)
+                    .promote()
+                    .await
+                    .map_err(at_cluster)?;
+                state = BucketState::Accepted;
+            }
+            let mut report =
+                BucketReport { bucket: name.to_string(), state, ..BucketReport::default() };
+            report.bucket_differs("the source no longer has this bucket; the copy is kept".into());
             (self.notify)(Event::Bucket(&report));
         }
         Ok(())
@@ -263,7 +306,8 @@ impl Import<'_> {
                 .await?;
         }
         if *existing != Existing::Importing {
-            self.target.accept(name).await?;
+            let discard = *existing == Existing::Promoted;
+            self.target.accept(name, *identity, discard).await.map_err(at_cluster)?;
             *existing = Existing::Importing;
         }
         self.target.configure(name, &settings, gateway, report).await?;

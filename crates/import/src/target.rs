@@ -19,7 +19,8 @@ use std::cell::RefCell;
 /// The admin that exists in the account while an import runs. Nobody learns its password or secret key.
 const USER: &str = "cairn-import";
 
-/// The internal property with the source of a finished import.
+/// The internal properties with the source of an unfinished and of a finished import.
+const STARTED: &str = "swift:import-started";
 const FINISHED: &str = "swift:import-finished";
 
 /// The prefix of the internal properties that mark the documents and properties that came from the source. Only those
@@ -33,6 +34,8 @@ pub enum Existing {
     Missing,
     Empty,
     Importing,
+    /// Made writable before its import finished.
+    Promoted,
     Finished,
 }
 
@@ -75,10 +78,13 @@ impl<'a> Target<'a> {
                 "is being imported from another URL or bucket"
             }
             Some(_) => "is a replica",
-            None if container.objects > 0 || container.uploading > 0 => "already has objects",
             None if replication.status().await.map_err(at_cluster)?.is_some() => {
                 "has a replication rule"
             }
+            None if container.properties.get(STARTED) == Some(&source.container.to_string()) => {
+                return Ok(Existing::Promoted);
+            }
+            None if container.objects > 0 || container.uploading > 0 => "already has objects",
             None => return Ok(Existing::Empty),
         };
         let message = format!(
@@ -86,6 +92,33 @@ impl<'a> Target<'a> {
             self.account
         );
         Err(error::new(ErrorKind::Conflict, message))
+    }
+
+    /// Fails if another account has an S3 bucket of this name.
+    pub async fn check_name_is_free(&self, bucket: &ContainerName) -> Result<(), Error> {
+        let Some(claim) = self.client.buckets().show(bucket).await.map_err(at_cluster)? else {
+            return Ok(());
+        };
+        let owner = claim.account;
+        match self.client.show_container(&owner, bucket).await {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+            Err(error) => Err(at_cluster(error)),
+            Ok(_) => {
+                let advice = "or choose another name with --bucket OLD=NEW";
+                let message =
+                    format!("bucket {bucket} is in another account: pass -a {owner}, {advice}");
+                Err(error::new(ErrorKind::Conflict, message))
+            }
+        }
+    }
+
+    /// The account's unfinished imports.
+    pub async fn unfinished(&self) -> Result<Vec<model::ReplicaStatus>, Error> {
+        let all = self.client.list_replications(None).await.map_err(at_cluster)?.replicas;
+        Ok(all
+            .into_iter()
+            .filter(|replica| replica.account == *self.account && replica.user == self.user)
+            .collect())
     }
 
     /// Creates an access key, deletes those of earlier runs, and connects to the gateway.
@@ -164,13 +197,17 @@ impl<'a> Target<'a> {
         }
     }
 
-    pub async fn accept(&self, bucket: &ContainerName) -> Result<(), Error> {
+    pub async fn accept(
+        &self,
+        bucket: &ContainerName,
+        source: Peer,
+        discard: bool,
+    ) -> Result<(), client::Error> {
+        self.client.replication(self.account, bucket).accept(&self.user, discard).await?;
         self.client
-            .replication(self.account, bucket)
-            .accept(&self.user, false)
+            .update_container(self.account, bucket)
+            .set(STARTED, source.container.to_string())
             .await
-            .map(drop)
-            .map_err(at_cluster)
     }
 
     /// Copies the documents and properties. The gateway validates the documents.
@@ -234,6 +271,7 @@ impl<'a> Target<'a> {
         let mut update = self
             .client
             .update_container(self.account, bucket)
+            .remove(STARTED)
             .set(FINISHED, source.container.to_string());
         if bytes.is_some() {
             update = update.quota(*bytes);
@@ -244,5 +282,19 @@ impl<'a> Target<'a> {
         let update = marks.fold(update, |update, key| update.remove(key));
         update.set_all(properties.clone()).await?;
         self.client.replication(self.account, bucket).promote().await.map(drop)
+    }
+}
+
+/// Checks without a key that `--gateway` is an S3 gateway of Cairn, by the form of its request ids.
+pub async fn check_gateway(config: &Config) -> Result<(), Error> {
+    let gateway = Store::anonymous(&config.gateway).map_err(at_gateway)?;
+    let headers = match gateway.send(&|| ApiRequest::new(Method::GET, "/")).await {
+        Ok(response) => response.headers,
+        Err(error) if matches!(error.status, 400..500) => *error.headers,
+        Err(error) => return Err(at_gateway(error)),
+    };
+    match headers.get("x-amz-request-id") {
+        Some(id) if id.as_bytes().starts_with(b"tx") => Ok(()),
+        _ => Err(Error::invalid("check --gateway: it must be the S3 port of this cluster")),
     }
 }

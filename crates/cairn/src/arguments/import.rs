@@ -44,6 +44,9 @@ pub struct ImportArgs {
     /// Make the buckets writable even if they differ
     #[arg(long, requires = "finish")]
     pub accept_differences: bool,
+    /// Continue in buckets that were promoted before --finish; their changes since then are lost
+    #[arg(long)]
+    pub discard: bool,
     /// File with objects that the source does not list, one BUCKET/NAME per line
     #[arg(long, value_name = "FILE")]
     pub also: Option<PathBuf>,

@@ -83,6 +83,7 @@ fn config(args: ImportArgs, account: AccountName) -> anyhow::Result<Config> {
         buckets,
         hidden: args.also.as_deref().map(read_hidden).transpose()?.unwrap_or_default(),
         users: args.users,
+        discard: args.discard,
         mode: match (args.plan, args.finish, args.accept_differences) {
             (true, ..) => Mode::Plan,
             (_, false, _) => Mode::Copy,

@@ -38,26 +38,30 @@ pub struct Store {
 }
 
 impl Store {
+    /// A client without credentials.
+    pub fn anonymous(endpoint: &EndpointConfig) -> ApiResult<Self> {
+        let clock = || UNIX_EPOCH.elapsed().unwrap_or_default().as_micros() as u64;
+        let api = ApiClient::new(endpoint, Arc::new(transport::TcpConnector), Arc::new(clock))?;
+        Ok(Self { api, dialect: Dialect::S3, connected: clock(), token: None })
+    }
+
     /// Checks the credentials, and finds out the region and the dialect.
     pub async fn connect(
         endpoint: &EndpointConfig,
         login: &SourceLogin,
         region: &str,
     ) -> ApiResult<Self> {
-        let now = || UNIX_EPOCH.elapsed().unwrap_or_default().as_micros() as u64;
-        let api = ApiClient::new(endpoint, Arc::new(transport::TcpConnector), Arc::new(now))?;
-        let api = match login {
-            SourceLogin::S3(key) => api.with_key(key.clone()).in_region(region),
+        let mut store = Self::anonymous(endpoint)?;
+        match login {
+            SourceLogin::S3(key) => store.api = store.api.with_key(key.clone()).in_region(region),
             SourceLogin::Swift(token) => {
                 return Ok(Self {
-                    api,
                     dialect: Dialect::Swift,
-                    connected: now(),
                     token: Some(token.as_str().into()),
+                    ..store
                 });
             }
-        };
-        let mut store = Self { api, dialect: Dialect::S3, connected: now(), token: None };
+        }
         let (headers, root) =
             match store.send_in_any_region(&|| ApiRequest::new(Method::GET, "/")).await {
                 Ok(response) => (response.headers.clone(), response.xml().await?),
