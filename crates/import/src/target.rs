@@ -290,7 +290,7 @@ pub async fn check_gateway(config: &Config) -> Result<(), Error> {
     let gateway = Store::anonymous(&config.gateway).map_err(at_gateway)?;
     let headers = match gateway.send(&|| ApiRequest::new(Method::GET, "/")).await {
         Ok(response) => response.headers,
-        Err(error) if matches!(error.status, 400..500) => *error.headers,
+        Err(error) if matches!(error.status, 300..500) => *error.headers,
         Err(error) => return Err(at_gateway(error)),
     };
     match headers.get("x-amz-request-id") {
