@@ -14,6 +14,9 @@ use std::{
     ops::Range,
 };
 
+/// Maximum number of changes in a request. The replica may need a write of its log for each, and answers only at the end.
+const BATCH_STEPS: usize = 256;
+
 /// A planned change, with what the source's listing had of its data.
 pub struct Step {
     /// The change.
@@ -78,7 +81,7 @@ impl ReplicaWriter<'_> {
     pub async fn apply(self, steps: Vec<Step>, failures: &mut Failures) -> Result<(), JobError> {
         let (mut batch, mut bytes) = (Vec::new(), 0);
         for step in steps {
-            if step.is_large() || bytes >= BATCH_BYTES as u64 {
+            if step.is_large() || bytes >= BATCH_BYTES as u64 || batch.len() >= BATCH_STEPS {
                 self.apply_small(mem::take(&mut batch), failures).await?;
                 bytes = 0;
             }
