@@ -9,8 +9,9 @@ use model::{LockMode, Version};
 
 /// Plans one object, a page of versions at a time, newest first.
 ///
-/// Readers of the replica see its earlier current version until they see the source's, and none in between. Only a
-/// replaced version is removed together with a write, so a locked version blocks no other change.
+/// Readers of the replica see its earlier current version until they see the source's, and none in between. The write of
+/// the current version also removes the surplus ones, whose quota or content id it may need. Locked versions are removed
+/// alone, so that they block no other change.
 #[derive(Debug, Default)]
 pub struct Planner {
     below: Option<Version>,
@@ -67,8 +68,8 @@ impl Planner {
             self.has_current = true;
             self.ending.take_if(|ending| ending.remove.is_empty());
             if let Some(first) = changes.first_mut().filter(|first| first.sets_current()) {
-                let replaced = surplus.extract_if(.., |stored| replaces(current, stored));
-                first.remove.extend(replaced.map(|stored| stored.version));
+                let replaced = surplus.extract_if(.., |stored| !may_be_locked(stored));
+                first.remove.extend(replaced.take(MAX_REMOVALS).map(|stored| stored.version));
             }
             // The replica keeps the time at which a version was made current only once the newer versions exist.
             if current.current.is_some_and(|current| current.since.is_some()) && !changes.is_empty()
@@ -97,13 +98,6 @@ fn correction(entry: &Entry, stored: &Entry) -> Option<Change> {
     let current = entry.current.and(stored.current);
     (*entry != Entry { current, hash: entry.hash, ..stored.clone() })
         .then(|| Change::update(entry.clone()))
-}
-
-/// Whether a version takes the place of another: as the null version, or with the same content id, which a writer may
-/// choose and which is unique in a bucket.
-fn replaces(entry: &Entry, stored: &Entry) -> bool {
-    let has_same_id = entry.content == stored.content && entry.content.0 != [0; 16];
-    (has_same_id || (entry.is_null && stored.is_null)) && !may_be_locked(stored)
 }
 
 /// Only the replica's clock can tell whether a compliance retention has ended. Other locks yield to a session.

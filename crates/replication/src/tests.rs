@@ -104,8 +104,7 @@ proptest! {
 #[test]
 fn a_new_version_or_an_overwrite_is_one_change() {
     assert_eq!(plan(&[current(2), entry(1)], &[current(1)]), [Change::write(current(2))]);
-    let chosen_id = |version| Entry { content: ContentId([1; 16]), ..current(version) };
-    assert_eq!(plan(&[chosen_id(2)], &[chosen_id(1)])[0].remove, [Version(1)]);
+    assert_eq!(plan(&[current(2)], &[current(1)])[0].remove, [Version(1)]);
     let null = |version| Entry { is_null: true, ..current(version) };
     assert_eq!(
         plan(&[null(2)], &[null(1)]),
@@ -120,7 +119,7 @@ fn a_locked_version_is_removed_alone_and_last() {
     let changes = plan(&[entry(5), current(4)], &[locked, entry(2), entry(1)]);
     assert!(matches!(changes[0].current(), CurrentVersion::Version { version: Version(4), .. }));
     let removed: Vec<_> = changes.iter().map(|change| &change.remove[..]).collect();
-    assert_eq!(removed, [&[][..], &[], &[Version(2), Version(1)], &[Version(3)]]);
+    assert_eq!(removed, [&[Version(2), Version(1)][..], &[], &[Version(3)]]);
 }
 
 #[test]
