@@ -156,7 +156,7 @@ fn promote(
         return Ok(false);
     }
     cx.txn.delete(replica::key(id).into_bytes());
-    (container.role.replica, container.modified) = (false, cx.now());
+    (container.role.replica, container.modified) = (false, container.modified.max(cx.now()));
     container::save(cx, id, container)?;
     job::reschedule_lifecycle(cx, id, container)?;
     Ok(true)

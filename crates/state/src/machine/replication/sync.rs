@@ -19,7 +19,9 @@ use crate::{
     },
     reason::Reason,
 };
-use model::{Description, Foreign, PolicyName, Protection, Version, VersionAttributes};
+use model::{
+    CurrentVersion, Description, Foreign, PolicyName, Protection, Version, VersionAttributes,
+};
 
 const MAX_FOREIGN_BYTES: usize = 1024;
 
@@ -49,9 +51,19 @@ pub(crate) fn sync(
         }
         revisions.set_current(cx, command.current)?;
     }
-    container.modified = cx.now();
+    container.modified = container.modified.max(latest_time(cx.now(), command));
     container::save(cx, object.container, &container)?;
     Ok(CommandResponse::Progress { complete })
+}
+
+/// The source's clock may be ahead, and a rewind skips what is later than the container's last change.
+fn latest_time(now: u64, command: &SyncObject) -> u64 {
+    let attributes = command.write.as_ref().map(|write| &write.attributes);
+    let mut time = attributes.map_or(0, |new| new.created.max(new.modified));
+    if let CurrentVersion::Version { since: Some(since), .. } = command.current {
+        time = time.max(since);
+    }
+    time.clamp(now, now.saturating_add(snapshot::MAX_VERSION_LEAD))
 }
 
 /// Returns whether all were removed. The current version goes last, in the same command that writes its successor.

@@ -109,3 +109,15 @@ fn a_used_container_becomes_a_replica_only_of_its_complete_mirror() {
     site.audited(sync(session, &[], Some(synced(2))));
     assert_eq!(site.version_summary(), "[1] 2");
 }
+
+#[test]
+fn a_container_is_no_older_than_the_versions_from_a_source_whose_clock_is_ahead() {
+    let (mut replica, session) = TestPartition::replica();
+    let (mut ahead, time) = (synced(2), replica.time + SECOND);
+    ahead.attributes.created = time;
+    replica.audited(sync(session, &[], Some(ahead)));
+    replica.audited(sync(session, &[], Some(synced(1))));
+    replica.audited(set_replica(ReplicaAction::Promote));
+    let record = crate::kv::containers::container::read(&replica.memory, &container());
+    assert_eq!(record.unwrap().unwrap().modified, time);
+}
