@@ -31,6 +31,8 @@ pub(crate) struct SourceRecord {
     pub(crate) connected: Option<u64>,
     pub(crate) confirmed: u64,
     pub(crate) error: Option<ReplicationFailure>,
+    /// The turns that have failed since the last one that succeeded or sent a name.
+    pub(crate) failed_turns: u32,
     pub(crate) paused: Option<PauseReason>,
     pub(crate) holder: Option<JobId>,
     /// When the job is due if it has work.

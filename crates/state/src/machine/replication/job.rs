@@ -46,6 +46,9 @@ pub(crate) fn record(
         ReplicationStep::Settle(outcomes) => {
             check(outcomes.len() <= MAX_STEP_NAMES && record.target.is_some())?;
             settle(cx, id, &record, outcomes)?;
+            if outcomes.iter().any(|outcome| outcome.failure.is_none()) {
+                record.failed_turns = 0;
+            }
             record.confirmed = now;
         }
         ReplicationStep::Compare if record.comparison.is_some() => {}
@@ -62,7 +65,8 @@ pub(crate) fn record(
         ReplicationStep::Release { pause, idle, error } => {
             record.lease(None, now.saturating_add(*pause));
             record.idle_due = now.saturating_add(*idle);
-            record.error = error.as_ref().map(|error| counted(cx, error, record.error.as_ref()));
+            record.error = error.as_ref().map(|error| counted(cx, error, record.failed_turns));
+            record.failed_turns = record.error.as_ref().map_or(0, |error| error.attempts);
         }
     }
     kv::put(&mut cx.txn, source::key(id), &record)?;
@@ -74,14 +78,10 @@ fn check(is_valid: bool) -> Result<(), Reason> {
 }
 
 /// A failure with its time and its number of attempts.
-fn counted(
-    cx: &ApplyContext,
-    failure: &ReplicationFailure,
-    before: Option<&ReplicationFailure>,
-) -> ReplicationFailure {
+fn counted(cx: &ApplyContext, failure: &ReplicationFailure, earlier: u32) -> ReplicationFailure {
     let mut failure = ReplicationFailure::new(failure.reason, &failure.message);
     failure.time = cx.now();
-    failure.attempts = before.map_or(1, |before| before.attempts.saturating_add(1));
+    failure.attempts = earlier.saturating_add(1);
     failure
 }
 
@@ -110,7 +110,8 @@ fn settle(
             // Otherwise a name that changes faster than it is sent would keep its first time for ever.
             (None, false) => pointer.since = pointer.since.max(outcome.read.min(cx.now())),
             (Some(failure), true) => {
-                pointer.failure = Some(counted(cx, failure, pointer.failure.as_ref()))
+                let earlier = pointer.failure.as_ref().map_or(0, |failure| failure.attempts);
+                pointer.failure = Some(counted(cx, failure, earlier));
             }
             (Some(_), false) => {}
         }

@@ -73,7 +73,7 @@ fn existing(
 
 /// Forgets the outcome of the last turn, and makes a new one due.
 fn reconnect(cx: &ApplyContext, record: &mut SourceRecord) {
-    (record.connected, record.error) = (None, None);
+    (record.connected, record.error, record.failed_turns) = (None, None, 0);
     record.lease(None, cx.now());
 }
 

@@ -120,6 +120,22 @@ fn a_change_wakes_an_idle_job_but_shortens_no_lease_or_pause() {
 }
 
 #[test]
+fn turns_that_fail_after_connecting_are_counted_until_one_makes_progress() {
+    let mut source = TestPartition::source();
+    let end_turn = |source: &mut TestPartition, error| {
+        source.audited(connected(peer(0)));
+        source.audited(step(ReplicationStep::Release { pause: 0, idle: 0, error }));
+        source.audited(step(TAKE));
+        source.replication().error.map_or(0, |error| error.attempts)
+    };
+    let errors = [failure(), failure(), None, failure()];
+    assert_eq!(errors.map(|error| end_turn(&mut source, error)), [1, 2, 0, 1]);
+    source.store(Rules::S3, 1);
+    source.settle_all(&source.queue(false), None);
+    assert_eq!(end_turn(&mut source, failure()), 1);
+}
+
+#[test]
 fn only_a_change_of_the_rule_or_of_mirrored_settings_ends_the_lease() {
     for (command, ends) in [
         (start("c"), false),
