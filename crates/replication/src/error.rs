@@ -102,7 +102,8 @@ impl From<ApiError> for Error {
             // A proxy or one old gateway may answer like this, so it does not show that the replica is gone.
             (400 | 404 | 405 | 412 | 501, _) => (
                 ErrorKind::Unavailable,
-                "; the target must be the S3 gateway of a Cairn release that has replicas",
+                "; the target must be the S3 gateway of a Cairn release that has replicas; a remote \
+                 for any other store needs mode = \"copy\"",
             ),
             _ => (ErrorKind::Unavailable, ""),
         };

@@ -27,8 +27,10 @@ impl RemoteConfig {
     /// Rejects settings that could never work, and plain HTTP beyond the loopback interface.
     pub fn check(&self) -> Result<(), String> {
         let endpoint = EndpointConfig { allow_http: false, ..self.endpoint() };
-        let has_no_path = self.url.parse().is_ok_and(|url: http::Uri| url.path() == "/");
-        let problem = if endpoint.check().is_err() || !has_no_path {
+        let has_path = self.url.parse().is_ok_and(|url: http::Uri| url.path().len() > 1);
+        let problem = if has_path {
+            "url must have no path; name the bucket in the rule, as in --to REMOTE/BUCKET"
+        } else if endpoint.check().is_err() {
             "url must look like https://b.example:9000; http:// is allowed only for localhost"
         } else if self.accounts.is_empty() {
             "accounts must list the accounts whose buckets may use this remote"
