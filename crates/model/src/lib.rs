@@ -54,7 +54,8 @@ pub use data::protection::{
 };
 pub use data::quota::{Quota, Usage};
 pub use data::replica::{
-    CurrentVersion, Foreign, Peer, ReplicaAction, ReplicaRefusal, ReplicaStatus, VersionAttributes,
+    Checkpoints, CurrentVersion, Foreign, Peer, ReplicaAction, ReplicaRefusal, ReplicaStatus,
+    VersionAttributes,
 };
 pub use data::replication::{
     Change, ChangeOutcome, ChangesQuery, ComparedRange, Comparison, ContainerRole, FailureReason,

@@ -10,7 +10,7 @@ use boxed::boxed;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use http::Method;
-use model::{Hash, JobId, ObjectName, Peer, Version, VersionPosition};
+use model::{Checkpoints, Hash, JobId, ObjectName, Peer, Version, VersionPosition};
 use provider::api::{ApiClient, ApiRequest, ByteStream};
 use std::{collections::BTreeMap, io, sync::Arc};
 
@@ -25,6 +25,7 @@ pub struct Session {
     id: JobId,
     replica: Peer,
     complete_up_to: Option<u64>,
+    checkpoints: Checkpoints,
 }
 
 impl Session {
@@ -32,10 +33,12 @@ impl Session {
     #[boxed]
     pub async fn open(api: ApiClient, bucket: &str, open: Open) -> Result<Self> {
         let request = post(bucket, "open").bytes(wire::frame(&Request::Open(open)));
-        let Reply::Opened { session, replica, complete_up_to } = send(&api, request).await? else {
+        let Reply::Opened { session, replica, complete_up_to, checkpoints } =
+            send(&api, request).await?
+        else {
             return Err(unexpected());
         };
-        Ok(Self { api, bucket: bucket.into(), id: session, replica, complete_up_to })
+        Ok(Self { api, bucket: bucket.into(), id: session, replica, complete_up_to, checkpoints })
     }
 
     /// Checks that a bucket is a replica that accepts the key's user. Changes nothing.
@@ -51,6 +54,11 @@ impl Session {
     /// The last [progress](Self::progress) of earlier sessions.
     pub fn complete_up_to(&self) -> Option<u64> {
         self.complete_up_to
+    }
+
+    /// The replica's checkpoints when the session was opened.
+    pub fn checkpoints(&self) -> Checkpoints {
+        self.checkpoints
     }
 
     /// Lists the entries after a position: at most `limit`, and at most 1,000.
@@ -205,10 +213,10 @@ impl Session {
         done(self.call("abort", Call::AbortUploads).await?)
     }
 
-    /// Records the time before which the replica has every change, in microseconds since 1970.
+    /// Records the time before which the replica has every change, in microseconds since 1970, and a checkpoint.
     #[boxed]
-    pub async fn progress(&self, complete_up_to: Option<u64>) -> Result<()> {
-        done(self.call("progress", Call::Progress { complete_up_to }).await?)
+    pub async fn progress(&self, complete_up_to: Option<u64>, checkpoint: u64) -> Result<()> {
+        done(self.call("progress", Call::Progress { complete_up_to, checkpoint }).await?)
     }
 
     async fn call(&self, label: &str, call: Call) -> Result<Reply> {

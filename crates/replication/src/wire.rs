@@ -6,7 +6,8 @@ use crate::{
     error::{Error, ErrorKind, Result},
 };
 use model::{
-    ContainerLock, Hash, JobId, ObjectName, Peer, UploadId, Version, VersionPosition, Versioning,
+    Checkpoints, ContainerLock, Hash, JobId, ObjectName, Peer, UploadId, Version, VersionPosition,
+    Versioning,
 };
 use serde::{Deserialize, Deserializer, Serialize, de};
 use std::fmt;
@@ -86,6 +87,7 @@ pub enum Call {
     AbortUploads,
     Progress {
         complete_up_to: Option<u64>,
+        checkpoint: u64,
     },
 }
 
@@ -94,7 +96,7 @@ pub enum Call {
 #[allow(missing_docs, reason = "the methods of `Session` describe the results")]
 pub enum Reply {
     Done,
-    Opened { session: JobId, replica: Peer, complete_up_to: Option<u64> },
+    Opened { session: JobId, replica: Peer, complete_up_to: Option<u64>, checkpoints: Checkpoints },
     Pages(Vec<Page>),
     Digest(Option<Hash>),
     Synced(Vec<Result<()>>),

@@ -167,6 +167,8 @@ kinds! {
     Replica = 0x81,
     /// Index of imported revisions by their foreign version id.
     VersionAlias = 0x82,
+    /// What a container remembers of its targets and former sources.
+    ReplicationPeers = 0x83,
 }
 
 /// A type that is stored as the value of a key.

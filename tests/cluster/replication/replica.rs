@@ -110,9 +110,9 @@ fn only_the_last_session_of_the_accepted_user_and_source_is_served() {
     assert_eq!(scene.run(first.list(None, 9)).unwrap_err().kind, ErrorKind::StaleSession);
 
     scene.run(Session::probe(site.s3(), "photos")).unwrap();
-    scene.run(second.progress(Some(5))).unwrap();
+    scene.run(second.progress(Some(5), 6)).unwrap();
     let third = open(&site, "photos", "source").unwrap();
-    assert_eq!(third.complete_up_to(), Some(5));
+    assert_eq!((third.complete_up_to(), third.checkpoints().received), (Some(5), 6));
     for body in [&b""[..], b"<Delete/>", b"CRP\x01\xff\xff\xff\xff", b"CRP\x01\0\0\0\x09short"] {
         let request = ApiRequest::object(Method::POST, "photos", "").query("cairn-replica", "");
         assert_eq!(scene.run(site.s3().send(request.bytes(body))).err().unwrap().status, 400);

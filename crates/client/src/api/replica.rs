@@ -148,10 +148,14 @@ impl ReplicaSession {
         Ok(status.await?.try_into()?)
     }
 
-    /// Sets [`ReplicaStatus::complete_up_to`].
+    /// Sets [`ReplicaStatus::complete_up_to`] and [`model::Checkpoints::received`].
     #[boxed]
-    pub async fn progress(&self, complete_up_to: Option<u64>) -> Result<(), Error> {
-        self.update(Update::Progress(Progress { complete_up_to })).await
+    pub async fn progress(
+        &self,
+        complete_up_to: Option<u64>,
+        checkpoint: u64,
+    ) -> Result<(), Error> {
+        self.update(Update::Progress(Progress { complete_up_to, checkpoint })).await
     }
 
     /// Starts a multipart upload, which outlasts the session. [`SyncData::Parts`] completes it.

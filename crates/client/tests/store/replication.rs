@@ -185,7 +185,7 @@ async fn rejected_writes_leave_a_replica_empty() {
     assert_eq!(details(client).await, []);
     wait_for("the deletion of the chunks", || cluster.chunk_file_count() == 0).await;
 
-    session.progress(Some(77)).await.unwrap();
+    session.progress(Some(77), 78).await.unwrap();
     assert_eq!(stones(client).replication().promote().await.unwrap().complete_up_to, Some(77));
     let error = session.status().await.unwrap_err();
     assert_eq!(error.replica_refusal(), Some(ReplicaRefusal::NotReplica));

@@ -32,6 +32,18 @@ impl Peer {
     }
 }
 
+/// What a replica tells its source, so that a rollback of either one's disks is noticed.
+///
+/// A *checkpoint* is a log time that a source records, and then sends to its replica; 0 stands for none. A source sends
+/// one after it has written objects, and before it takes their names from the queue.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Checkpoints {
+    /// The last checkpoint from the source.
+    pub received: u64,
+    /// For a former source: its own checkpoint that the new source must have received as a replica.
+    pub required: u64,
+}
+
 /// The state of a replica. Times are in microseconds since 1970.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
@@ -50,6 +62,8 @@ pub struct ReplicaStatus {
     pub contact: Option<u64>,
     /// The source's last report of [`ReplicationStatus::complete_up_to`](crate::ReplicationStatus::complete_up_to).
     pub complete_up_to: Option<u64>,
+    /// Its checkpoints.
+    pub checkpoints: Checkpoints,
 }
 
 impl ReplicaStatus {
@@ -68,6 +82,7 @@ impl ReplicaStatus {
             source: None,
             contact: None,
             complete_up_to: None,
+            checkpoints: Checkpoints::default(),
         }
     }
 }
@@ -100,6 +115,8 @@ pub enum ReplicaAction {
         session: JobId,
         /// As [`ReplicaStatus::complete_up_to`].
         complete_up_to: Option<u64>,
+        /// As [`Checkpoints::received`].
+        checkpoint: u64,
     },
     /// Aborts a multipart upload.
     AbortUpload {

@@ -4,8 +4,8 @@
 //! status, so add variants only at the end, and give them a feature level.
 
 use crate::{
-    AccountName, ContainerLock, ContainerName, JobId, ObjectName, Peer, Version, VersionPosition,
-    Versioning,
+    AccountName, Checkpoints, ContainerLock, ContainerName, JobId, ObjectName, Peer, Version,
+    VersionPosition, Versioning,
 };
 use serde::{Deserialize, Serialize};
 
@@ -209,8 +209,8 @@ pub struct ChangeOutcome {
 pub struct Comparison {
     /// Later comparisons have higher numbers.
     pub number: u64,
-    /// Whether none has ended since the rule or the target was new, or data was to be discarded. Differences are
-    /// expected then, also versions that only the replica has.
+    /// Whether none has ended since the rule or the target was new, the target was rolled back, or data was to be
+    /// discarded. Differences are expected then, also versions that only the replica has.
     pub initial: bool,
     /// When it was requested.
     pub started: u64,
@@ -279,7 +279,8 @@ pub enum ReplicationStep {
         lease: u64,
     },
     /// Records that the target has accepted the gateway, which clears the job's error. Another peer or mode than the
-    /// recorded one starts an initial comparison.
+    /// recorded one starts an initial comparison. Pauses the job instead if an earlier rule for this target was removed
+    /// during a pause that [needs `discard`](PauseReason::needs_discard).
     Connected {
         /// The remote's mode.
         mode: ReplicationMode,
@@ -302,6 +303,14 @@ pub enum ReplicationStep {
         idle: u64,
         /// Why the turn failed. `None` clears the job's error.
         error: Option<ReplicationFailure>,
+    },
+    /// Precedes `Connected` in each session of a mirror. Pauses the job if the source lacks data that the replica has, and
+    /// starts an initial comparison if the replica has lost data.
+    Opened {
+        /// The replica's identity.
+        peer: Peer,
+        /// The replica's checkpoints.
+        checkpoints: Checkpoints,
     },
 }
 
@@ -333,10 +342,9 @@ pub struct ReplicationStatus {
     pub mode: Option<ReplicationMode>,
     /// The target's identity, once a gateway has reached it.
     pub peer: Option<Peer>,
-    /// When a gateway last connected to the target.
+    /// When a gateway last connected to the target. This is the last [checkpoint](Checkpoints).
     pub connected: Option<u64>,
-    /// When the job last connected, settled names or compared a range. A job reports no later time to its replica, so a
-    /// replica that knows a later one proves that the source was rolled back.
+    /// When the job last connected, settled names or compared a range.
     pub confirmed: u64,
     /// Why the last turn of the job failed.
     pub error: Option<ReplicationFailure>,

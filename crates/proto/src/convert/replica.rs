@@ -6,8 +6,8 @@ use crate::v1::{
     sync_object_request::{Current, Numbered},
 };
 use model::{
-    ContainerRole, CurrentVersion, DetailsPage, DetailsQuery, Error, Foreign, JobId, Peer,
-    ReplicaStatus, SmallBytes, Version, VersionAttributes, VersionDetails, VersionPosition,
+    Checkpoints, ContainerRole, CurrentVersion, DetailsPage, DetailsQuery, Error, Foreign, JobId,
+    Peer, ReplicaStatus, SmallBytes, Version, VersionAttributes, VersionDetails, VersionPosition,
 };
 
 /// Decodes the identity of a source or a target, which must be present.
@@ -40,6 +40,18 @@ impl From<ContainerRole> for v1::ContainerRole {
     }
 }
 
+impl From<v1::ReplicaCheckpoints> for Checkpoints {
+    fn from(m: v1::ReplicaCheckpoints) -> Self {
+        Self { received: m.received, required: m.required }
+    }
+}
+
+impl From<Checkpoints> for v1::ReplicaCheckpoints {
+    fn from(c: Checkpoints) -> Self {
+        Self { received: c.received, required: c.required }
+    }
+}
+
 impl TryFrom<v1::ReplicaStatus> for ReplicaStatus {
     type Error = Error;
     fn try_from(m: v1::ReplicaStatus) -> Result<Self, Error> {
@@ -48,6 +60,7 @@ impl TryFrom<v1::ReplicaStatus> for ReplicaStatus {
         status.source = m.source.map(TryInto::try_into).transpose()?;
         status.contact = m.contact;
         status.complete_up_to = m.complete_up_to;
+        status.checkpoints = m.checkpoints.unwrap_or_default().into();
         Ok(status)
     }
 }
@@ -62,6 +75,7 @@ impl From<ReplicaStatus> for v1::ReplicaStatus {
             source: s.source.map(Into::into),
             contact: s.contact,
             complete_up_to: s.complete_up_to,
+            checkpoints: Some(s.checkpoints.into()),
         }
     }
 }

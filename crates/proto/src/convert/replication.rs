@@ -7,7 +7,7 @@ use super::{
 };
 use crate::v1::{
     self,
-    record_replication_request::{Compared, Connected, Release, Settle, Step},
+    record_replication_request::{Compared, Connected, Opened, Release, Settle, Step},
     set_replication_request::Action,
 };
 use model::{
@@ -104,6 +104,10 @@ impl TryFrom<Step> for ReplicationStep {
         Ok(match m {
             Step::Take(lease) => Self::Take { lease },
             Step::Renew(lease) => Self::Renew { lease },
+            Step::Opened(m) => Self::Opened {
+                peer: peer_from(m.peer)?,
+                checkpoints: m.checkpoints.unwrap_or_default().into(),
+            },
             Step::Connected(m) => {
                 Self::Connected { mode: mode_from(m.mode)?, peer: peer_from(m.peer)? }
             }
@@ -133,6 +137,10 @@ impl From<ReplicationStep> for Step {
         match step {
             ReplicationStep::Take { lease } => Self::Take(lease),
             ReplicationStep::Renew { lease } => Self::Renew(lease),
+            ReplicationStep::Opened { peer, checkpoints } => Self::Opened(Opened {
+                peer: Some(peer.into()),
+                checkpoints: Some(checkpoints.into()),
+            }),
             ReplicationStep::Connected { mode, peer } => {
                 Self::Connected(Connected { mode: mode as u32, peer: Some(peer.into()) })
             }

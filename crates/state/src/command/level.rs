@@ -180,6 +180,7 @@ impl Command {
                 use model::ReplicationStep::*;
                 let (Take { .. }
                 | Renew { .. }
+                | Opened { .. }
                 | Connected { .. }
                 | Settle(_)
                 | Compare

@@ -1,6 +1,7 @@
 //! Records of replication: a source's rule and queue, a replica's session, and the aliases of imported versions.
 
 pub(crate) mod alias;
+pub(crate) mod peers;
 pub(crate) mod queue;
 pub(crate) mod replica;
 pub(crate) mod source;

@@ -203,6 +203,7 @@ fn replica_status(
     let mut status = ReplicaStatus::new(container.account, container.name, record.user, identity);
     (status.source, status.contact) = (record.source, record.contact);
     status.complete_up_to = record.complete_up_to;
+    status.checkpoints = record.checkpoints;
     Ok(status)
 }
 

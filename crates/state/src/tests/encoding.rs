@@ -121,7 +121,7 @@ fn formats_of_later_levels_stay_as_they_are() {
         ["e56dca21dcf3468b", "fb8e99e86239a1c5"],
         ["cc2866196c815ad0", "46c676f5b41ac6dc"],
         ["f59ba2b0c7acd584", "7851980cdaf891b0"],
-        ["403eccbba33297c5", "5de4f8832a36f558"],
+        ["a353815c1caf2415", "6e6e2ba35b5b264c"],
     ];
     assert_eq!(digests.collect::<Vec<_>>(), recorded);
 }

@@ -3,6 +3,7 @@
 mod details;
 mod queues;
 mod replicas;
+mod rollbacks;
 mod sessions;
 
 use super::{harness::TestPartition, objects::*};
@@ -11,8 +12,8 @@ use crate::{
     SetReplication, SyncObject, SyncedVersion, read,
 };
 use model::{
-    Change, ChangesQuery, ComparedRange, ContainerLock, ContentId, CurrentVersion, DetailsQuery,
-    FailureReason, Hash, JobId, Node, NodeId, Peer, ReplicaAction, ReplicaRefusal,
+    Change, ChangesQuery, Checkpoints, ComparedRange, ContainerLock, ContentId, CurrentVersion,
+    DetailsQuery, FailureReason, Hash, JobId, Node, NodeId, Peer, ReplicaAction, ReplicaRefusal,
     ReplicationAction, ReplicationFailure, ReplicationMode, ReplicationRule, ReplicationStatus,
     ReplicationStep, SmallBytes, Version, VersionAttributes, VersionDetails, Versioning,
 };
@@ -39,6 +40,10 @@ pub(super) fn step(step: ReplicationStep) -> Command {
 /// The other site, after `generation` restores.
 pub(super) fn peer(generation: u64) -> Peer {
     Peer::new(Hash([2; 32]), generation, 0)
+}
+
+pub(super) fn opened(received: u64, required: u64) -> Command {
+    step(ReplicationStep::Opened { peer: peer(0), checkpoints: Checkpoints { received, required } })
 }
 
 pub(super) fn connected(peer: Peer) -> Command {

@@ -84,8 +84,8 @@ async fn run(
             session.put_part(name, upload, is_import, part, body).boxed()
         }
         Call::AbortUploads => session.abort_uploads().boxed(),
-        Call::Progress { complete_up_to } => {
-            session.replica.session(id).progress(complete_up_to).await?;
+        Call::Progress { complete_up_to, checkpoint } => {
+            session.replica.session(id).progress(complete_up_to, checkpoint).await?;
             return Ok(Reply::Done);
         }
     };
@@ -115,6 +115,7 @@ async fn open(
     // The session has set the versioning and the object lock.
     call.gateway.invalidate_container(bucket.account(), bucket.name());
     // Read again, because the previous session may have reported progress meanwhile.
-    let complete_up_to = replica.session(session).status().await?.complete_up_to;
-    Ok(Reply::Opened { session, replica: identity, complete_up_to })
+    let model::ReplicaStatus { complete_up_to, checkpoints, .. } =
+        replica.session(session).status().await?;
+    Ok(Reply::Opened { session, replica: identity, complete_up_to, checkpoints })
 }

@@ -89,9 +89,11 @@ impl Services {
     ) -> Result<v1::Empty, RequestError> {
         let (id, session) = parse_session(&message.session.unwrap_or_default())?;
         let action = match message.update.ok_or_else(|| Error::invalid("the update is missing"))? {
-            Update::Progress(m) => {
-                ReplicaAction::Progress { session, complete_up_to: m.complete_up_to }
-            }
+            Update::Progress(m) => ReplicaAction::Progress {
+                session,
+                complete_up_to: m.complete_up_to,
+                checkpoint: m.checkpoint,
+            },
             Update::AbortUpload(m) => ReplicaAction::AbortUpload {
                 session,
                 object: m.object.parse()?,

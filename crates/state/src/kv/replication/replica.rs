@@ -7,7 +7,7 @@ use crate::{
     reason::Reason,
 };
 use kvstore::Read;
-use model::{ContainerId, JobId, Peer, UserName};
+use model::{Checkpoints, ContainerId, JobId, Peer, UserName};
 use serde::{Deserialize, Serialize};
 
 /// Fields without a comment are as in [`model::ReplicaStatus`].
@@ -21,6 +21,7 @@ pub(crate) struct ReplicaRecord {
     pub(crate) session: Option<(JobId, u64)>,
     pub(crate) contact: Option<u64>,
     pub(crate) complete_up_to: Option<u64>,
+    pub(crate) checkpoints: Checkpoints,
     pub(crate) reserved: Option<Reserved>,
 }
 

@@ -1,6 +1,9 @@
 //! The rule of a source, and the state of its job. Writes of objects touch only the queue, never this record.
 
-use super::queue::{self, Queue};
+use super::{
+    peers,
+    queue::{self, Queue},
+};
 use crate::{
     Fatal, MAX_REMOVED, Reserved,
     error::ApplyError,
@@ -79,6 +82,11 @@ impl SourceRecord {
         (self.holder, self.busy_due, self.idle_due) = (holder, due, due);
     }
 
+    /// Pauses the job, and ends the lease.
+    pub(crate) fn set_paused(&mut self, reason: PauseReason) {
+        (self.paused, self.holder, self.error) = (Some(reason), None, None);
+    }
+
     /// The initial comparison, until it ends.
     pub(crate) fn initial(&self) -> Option<&Comparison> {
         self.comparison.as_ref().filter(|comparison| comparison.initial)
@@ -128,6 +136,10 @@ pub(crate) fn remove(
     (id, container): (&ContainerId, &mut ContainerRecord),
 ) -> Result<bool, Fatal> {
     let Some(mut record) = read(txn, id)? else { return Ok(true) };
+    let paused = record.pause(super::generation(txn)?).filter(|reason| reason.needs_discard());
+    if let (Some(_), Some((_, peer))) = (paused, record.target) {
+        peers::update(txn, id, peer, |history| history.paused = paused)?;
+    }
     container.role.rule = None;
     kv::put(txn, container::key(id), container)?;
     let complete = queue::clear(txn, id, MAX_REMOVED as usize)?;

@@ -175,6 +175,7 @@ pub(crate) fn delete(
     if !source::remove(&mut cx.txn, (id, &mut container))? {
         return Ok(CommandResponse::ContainerDeleted { complete: false });
     }
+    kv::replication::peers::remove(&mut cx.txn, id)?;
     let (aborted, next) = orphan_parts::abort_some(cx, (id, &mut container))?;
     if aborted > 0 {
         kv::put(&mut cx.txn, container::key(id), &container)?;

@@ -6,6 +6,7 @@ use crate::{
     kv::{
         self,
         replication::{
+            peers,
             queue::{self, Queue},
             source::{self, SourceRecord},
         },
@@ -14,8 +15,8 @@ use crate::{
     reason::Reason,
 };
 use model::{
-    ChangeOutcome, ComparedRange, Comparison, ContainerId, MAX_STEP_NAMES, PauseReason,
-    ReplicationFailure, ReplicationStep,
+    ChangeOutcome, ComparedRange, Comparison, ContainerId, MAX_STEP_NAMES, PauseReason, Peer,
+    ReplicationFailure, ReplicationMode, ReplicationStep,
 };
 
 /// Maximum number of differing names that a comparison keeps.
@@ -35,19 +36,23 @@ pub(crate) fn record(
             check(*lease <= MAX_JOB_LEASE)?;
             record.lease(Some(*holder), now.saturating_add(*lease));
         }
-        ReplicationStep::Connected { mode, peer } => {
-            let target = (*mode, *peer);
-            // Without a recorded target, an initial comparison is about to begin in any case.
-            if record.target.replace(target).is_some_and(|before| before != target) {
+        ReplicationStep::Opened { peer, checkpoints } => {
+            let history = peers::read(&cx.txn, id, *peer)?;
+            let lacks_data =
+                checkpoints.received > history.issued || checkpoints.required > history.received;
+            if lacks_data && !record.discard {
+                record.set_paused(PauseReason::Diverged);
+            } else if checkpoints.received < history.settled {
                 compare(cx, &mut record, true);
             }
-            (record.connected, record.confirmed, record.error) = (Some(now), now, None);
         }
+        ReplicationStep::Connected { mode, peer } => connect(cx, id, &mut record, (*mode, *peer))?,
         ReplicationStep::Settle(outcomes) => {
             check(outcomes.len() <= MAX_STEP_NAMES && record.target.is_some())?;
             settle(cx, id, &record, outcomes)?;
             if outcomes.iter().any(|outcome| outcome.failure.is_none()) {
                 record.failed_turns = 0;
+                require_checkpoint(cx, id, &record)?;
             }
             record.confirmed = now;
         }
@@ -55,12 +60,15 @@ pub(crate) fn record(
         ReplicationStep::Compare => compare(cx, &mut record, false),
         ReplicationStep::Compared(range) => {
             check(range.differing.len() <= MAX_STEP_NAMES && record.target.is_some())?;
+            if record.initial().is_some() {
+                require_checkpoint(cx, id, &record)?;
+            }
             compared(cx, id, &mut record, range)?;
             record.confirmed = now;
         }
         ReplicationStep::Pause(reason) => {
             check(*reason != PauseReason::Stopping)?;
-            (record.paused, record.holder, record.error) = (Some(*reason), None, None);
+            record.set_paused(*reason);
         }
         ReplicationStep::Release { pause, idle, error } => {
             record.lease(None, now.saturating_add(*pause));
@@ -71,6 +79,35 @@ pub(crate) fn record(
     }
     kv::put(&mut cx.txn, source::key(id), &record)?;
     Ok(CommandResponse::Done)
+}
+
+fn connect(
+    cx: &mut ApplyContext,
+    id: &ContainerId,
+    record: &mut SourceRecord,
+    (mode, peer): (ReplicationMode, Peer),
+) -> Result<(), Fatal> {
+    if let Some(reason) = peers::read(&cx.txn, id, peer)?.paused.filter(|_| !record.discard) {
+        record.set_paused(reason);
+        return Ok(());
+    }
+    // Without a recorded target, an initial comparison is about to begin in any case.
+    if record.target.replace((mode, peer)).is_some_and(|before| before != (mode, peer)) {
+        compare(cx, record, true);
+    }
+    let now = cx.now();
+    (record.connected, record.confirmed, record.error) = (Some(now), now, None);
+    peers::update(&mut cx.txn, id, peer, |history| (history.issued, history.paused) = (now, None))
+}
+
+/// Records that a replica without the last checkpoint lacks data. A job that cannot deliver a checkpoint ends its turn.
+fn require_checkpoint(
+    cx: &mut ApplyContext,
+    id: &ContainerId,
+    record: &SourceRecord,
+) -> Result<(), Fatal> {
+    let Some((ReplicationMode::Mirror, peer)) = record.target else { return Ok(()) };
+    peers::update(&mut cx.txn, id, peer, |history| history.settled = history.issued)
 }
 
 fn check(is_valid: bool) -> Result<(), Reason> {

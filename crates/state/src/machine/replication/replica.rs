@@ -8,7 +8,7 @@ use crate::{
         containers::container::{self as containers, ContainerRecord},
         objects::version,
         replication::{
-            generation, identity,
+            generation, identity, peers,
             queue::Queue,
             replica::{self, ReplicaRecord},
             source,
@@ -23,7 +23,8 @@ use crate::{
     reason::Reason,
 };
 use model::{
-    ContainerId, Frozen, JobId, PauseReason, Peer, ReplicaAction, ReplicationMode, UserName,
+    Checkpoints, ContainerId, Frozen, JobId, PauseReason, Peer, ReplicaAction, ReplicationMode,
+    UserName,
 };
 
 pub(crate) fn set(
@@ -45,9 +46,10 @@ pub(crate) fn set(
             lock::check_versioning(&container)?;
             session
         }
-        ReplicaAction::Progress { session, complete_up_to } => {
+        ReplicaAction::Progress { session, complete_up_to, checkpoint } => {
             let mut record = replica::existing(&cx.txn, (id, &container), Some(session))?;
             (record.contact, record.complete_up_to) = (Some(cx.now()), complete_up_to);
+            record.checkpoints = Checkpoints { received: checkpoint, required: 0 };
             kv::put(&mut cx.txn, replica::key(id), &record)?;
             progress(true)
         }
@@ -73,15 +75,21 @@ fn accept(
     let record = match replica::read(&cx.txn, id)?.filter(|_| !discard) {
         Some(before) if before.user == *user => before,
         Some(before) => ReplicaRecord { user: user.clone(), session: None, ..before },
-        None => ReplicaRecord {
-            user: user.clone(),
-            accepted: cx.index,
-            source: if discard { None } else { safe_source(cx, id, container)? },
-            session: None,
-            contact: None,
-            complete_up_to: None,
-            reserved: None,
-        },
+        None => {
+            let source = if discard { None } else { safe_source(cx, id, container)? };
+            let history = source.map(|peer| peers::read(&cx.txn, id, peer)).transpose()?;
+            let required = history.map_or(0, |history| history.settled);
+            ReplicaRecord {
+                user: user.clone(),
+                accepted: cx.index,
+                source,
+                session: None,
+                contact: None,
+                complete_up_to: None,
+                checkpoints: Checkpoints { received: 0, required },
+                reserved: None,
+            }
+        }
     };
     if !source::remove(&mut cx.txn, (id, container))? {
         return Ok(false);
@@ -154,6 +162,11 @@ fn promote(
     if orphan_parts::abort_some(cx, (id, container))?.1.is_some() {
         kv::put(&mut cx.txn, replica::key(id), &ReplicaRecord { session: None, ..record })?;
         return Ok(false);
+    }
+    if let (Some(peer), received @ 1..) = (record.source, record.checkpoints.received) {
+        peers::update(&mut cx.txn, id, peer, |history| {
+            (history.received, history.paused) = (received, None);
+        })?;
     }
     cx.txn.delete(replica::key(id).into_bytes());
     (container.role.replica, container.modified) = (false, container.modified.max(cx.now()));

@@ -216,7 +216,8 @@ fn the_audit_notices_each_missing_record() {
     source.store(Rules::S3, 1);
     replica.audited(sync(session, &[], Some(synced(1))));
     for partition in [source, replica] {
-        for key in partition.memory.0.keys().filter(|key| key[0] >= RecordKind::Replication as u8) {
+        let audited = RecordKind::Replication as u8..=RecordKind::VersionAlias as u8;
+        for key in partition.memory.0.keys().filter(|key| audited.contains(&key[0])) {
             let mut damaged = partition.memory.clone();
             damaged.0.remove(key);
             assert!(!read::audit_replication(&damaged).unwrap().is_empty(), "{key:?}");

@@ -59,7 +59,11 @@ fn a_session_ends_with_the_next_one_a_restore_or_another_user() {
         replica.audited(accept(false));
         let before = read::replica_session(&replica.memory, &container(), session).unwrap();
         replica.audited(command);
-        let progress = set_replica(ReplicaAction::Progress { session, complete_up_to: Some(1) });
+        let progress = set_replica(ReplicaAction::Progress {
+            session,
+            complete_up_to: Some(1),
+            checkpoint: 2,
+        });
         for late in [progress, sync(session, &[], None).into()] {
             assert_eq!(replica.refusal(late), ReplicaRefusal::SessionEnded);
         }

@@ -33,7 +33,7 @@ pub(super) fn commands() -> Vec<Command> {
             ..sync(session, &[2], Some(synced(1)))
         }
         .into(),
-        set_replica(ReplicaAction::Progress { session, complete_up_to: Some(7) }),
+        set_replica(ReplicaAction::Progress { session, complete_up_to: Some(7), checkpoint: 8 }),
         set_replica(ReplicaAction::Promote),
         start("c"),
         step(TAKE),
@@ -42,6 +42,7 @@ pub(super) fn commands() -> Vec<Command> {
         step(ReplicationStep::Settle(vec![outcome])),
         step(ReplicationStep::Renew { lease: 5 }),
         step(ReplicationStep::Compare),
+        opened(0, 8),
         step(ReplicationStep::Release { pause: 0, idle: 9, error: failure() }),
         step(TAKE),
         step(ReplicationStep::Pause(PauseReason::Diverged)),

@@ -184,6 +184,12 @@ impl<'a> QueueSender<'a> {
             }
             settled.push(change.outcome(failure));
         }
+        if settled.iter().any(|outcome| outcome.failure.is_none())
+            && let Err(error) = self.target.checkpoint().await
+        {
+            settled.retain(|outcome| outcome.failure.is_some());
+            result = result.and(Err(error));
+        }
         for outcomes in settled.chunks(MAX_STEP_NAMES) {
             self.source.record(ReplicationStep::Settle(outcomes.to_vec())).await?;
         }

@@ -77,7 +77,22 @@ impl Source {
 
     /// Reads the current status. Fails if the lease has ended.
     pub async fn leased_status(&self) -> Result<ReplicationStatus, JobError> {
-        let status = self.read_status().await?;
+        self.check_lease(self.read_status().await?)
+    }
+
+    /// As [`Self::record`], but fails if the step has paused the job, or the lease has ended since.
+    pub async fn record_leased(
+        &self,
+        step: ReplicationStep,
+    ) -> Result<ReplicationStatus, JobError> {
+        let status = self.record(step).await?;
+        if let Some(reason) = status.paused {
+            tracing::warn!(?reason, "replication is paused; see `cairn replication status`");
+        }
+        self.check_lease(status)
+    }
+
+    fn check_lease(&self, status: ReplicationStatus) -> Result<ReplicationStatus, JobError> {
         let is_leased = status.holder == Some(self.holder) && status.paused.is_none();
         if is_leased { Ok(status) } else { Err(JobError::LeaseLost) }
     }
@@ -131,8 +146,13 @@ pub trait Target: Send + Sync {
         false
     }
 
-    /// Tells the target up to which time it is complete.
-    fn report(&self, _complete_up_to: Option<u64>) -> BoxFuture<'_, Result<(), JobError>> {
+    /// Tells the target up to which time it is complete, and the checkpoint of a `Connected` step.
+    fn report(&self, _status: &ReplicationStatus) -> BoxFuture<'_, Result<(), JobError>> {
+        async { Ok(()) }.boxed()
+    }
+
+    /// Records and reports a new [checkpoint](model::Checkpoints). Must succeed before sent names are settled.
+    fn checkpoint(&self) -> BoxFuture<'_, Result<(), JobError>> {
         async { Ok(()) }.boxed()
     }
 

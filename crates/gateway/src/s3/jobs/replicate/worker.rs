@@ -83,15 +83,13 @@ async fn advance(
     Ok(true)
 }
 
-/// Records the contact at the source, and tells the target up to which time it is complete. That time is never after the
-/// recorded contact, so a replica that knows a later time proves that the source has lost writes.
+/// Records the contact at the source, and tells the target up to which time it is complete.
 async fn report(
     source: &Source,
     target: &dyn Target,
     connected: &ReplicationStep,
 ) -> Result<Option<u64>, JobError> {
-    let status = source.record(connected.clone()).await?;
-    let complete_up_to = status.complete_up_to.min(Some(status.confirmed));
-    target.report(complete_up_to).await?;
-    Ok(complete_up_to)
+    let status = source.record_leased(connected.clone()).await?;
+    target.report(&status).await?;
+    Ok(status.complete_up_to)
 }

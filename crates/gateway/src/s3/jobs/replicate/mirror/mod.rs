@@ -5,13 +5,10 @@ mod error;
 mod plan;
 mod transfer;
 
-use super::{
-    retries::micros,
-    target::{JobError, PageResult, SendOutcome, Source, Target},
-};
+use super::target::{JobError, PageResult, SendOutcome, Source, Target};
 use futures::{FutureExt, TryFutureExt, future::BoxFuture, stream::BoxStream};
 use model::{
-    Change, DetailsPage, FailureReason, PauseReason, Peer, ReplicationStatus, ReplicationStep,
+    Change, DetailsPage, FailureReason, Peer, ReplicationMode, ReplicationStatus, ReplicationStep,
     VersionPosition,
 };
 use provider::api::ApiClient;
@@ -42,9 +39,8 @@ impl Mirror {
                 error.into()
             }
         })?;
-        if !discard {
-            check_rollback(&source, &session).await?;
-        }
+        let (peer, checkpoints) = (session.replica(), session.checkpoints());
+        source.record_leased(ReplicationStep::Opened { peer, checkpoints }).await?;
         Ok(Self { source, session })
     }
 
@@ -52,27 +48,6 @@ impl Mirror {
     pub fn peer(&self) -> Peer {
         self.session.replica()
     }
-}
-
-/// Notices a site that was started from an old disk image, which keeps its generation.
-async fn check_rollback(source: &Source, session: &Session) -> Result<(), JobError> {
-    let ReplicationStatus { peer, started, confirmed, complete_up_to, .. } = source.status;
-    let reported = session.complete_up_to();
-    if reported > Some(if peer.is_some() { confirmed } else { started }) {
-        tracing::warn!(
-            "the replica is ahead of this bucket, whose disks must have been rolled back"
-        );
-        return Err(JobError::Pause(PauseReason::Diverged));
-    }
-    // An interrupted turn loses its last report, so this is only a suspicion.
-    let tolerance = micros(3 * source.tuning().poll);
-    if peer == Some(session.replica())
-        && reported.map(|time| time.saturating_add(tolerance)) < complete_up_to.min(Some(confirmed))
-    {
-        tracing::info!("the replica lacks the last reports of progress; starting a comparison");
-        source.record(ReplicationStep::Compare).await?;
-    }
-    Ok(())
 }
 
 impl Target for Mirror {
@@ -92,8 +67,22 @@ impl Target for Mirror {
         true
     }
 
-    fn report(&self, complete_up_to: Option<u64>) -> BoxFuture<'_, Result<(), JobError>> {
-        self.session.progress(complete_up_to).err_into().boxed()
+    fn report(&self, status: &ReplicationStatus) -> BoxFuture<'_, Result<(), JobError>> {
+        // The replica's own time stays true during an initial comparison. Only an unexpected difference disproves it.
+        let mut comparisons = status.comparison.iter().chain(&status.compared);
+        let is_disproved = comparisons.any(|it| !it.initial && it.differing > 0);
+        let earlier = self.session.complete_up_to().filter(|_| !is_disproved);
+        let complete_up_to = status.complete_up_to.min(status.connected).or(earlier);
+        self.session.progress(complete_up_to, status.connected.unwrap_or(0)).err_into().boxed()
+    }
+
+    fn checkpoint(&self) -> BoxFuture<'_, Result<(), JobError>> {
+        let step = ReplicationStep::Connected { mode: ReplicationMode::Mirror, peer: self.peer() };
+        async move {
+            let status = self.source.record_leased(step).await?;
+            self.report(&status).await
+        }
+        .boxed()
     }
 
     fn clean_up(&self) -> BoxFuture<'_, Result<(), JobError>> {
