@@ -46,5 +46,9 @@ pub async fn compare_page(
         differing: result.differing,
         ..range
     };
+    if range.ended {
+        // A `promote` right after `verify` must print a time that covers the verified data.
+        target.checkpoint().await?;
+    }
     source.record(ReplicationStep::Compared(range)).await.map(drop)
 }
