@@ -29,6 +29,7 @@ mod power_cuts;
 mod released;
 mod remote_volumes;
 mod repair;
+mod replication;
 mod s3_clients;
 mod server;
 mod small_objects;
