@@ -84,7 +84,7 @@ fn bad_commands_change_nothing() {
         (partition.build_part(upload, 0, 1).into(), Invalid),
         (partition.build_part(upload, 10_001, 1).into(), Invalid),
         (StorePart { size: 2, ..partition.build_part(upload, 1, 1) }.into(), Invalid),
-        (StorePart { job: Some(JOB), ..partition.build_part(upload, 1, 1) }.into(), NotFound),
+        (StorePart { job: Some(JOB), ..partition.build_part(upload, 1, 1) }.into(), Conflict),
         (CreateUpload { description: long, ..create() }.into(), Invalid),
         (CreateUpload { lock: Lock { retention: None, hold: true }, ..create() }.into(), Invalid),
         (reused_blob.into(), Conflict),
