@@ -205,6 +205,15 @@ def test_a_wrong_key_is_reported_and_loses_no_change(sites):
     assert a.contents() == b.contents()
 
 
+def test_a_forgotten_flag_does_not_turn_deletions_on(sites):
+    a, b = sites
+    b.cairn("bucket", "create", BUCKET)
+    a.replication("start", "--to", "copy", "--prefix", "a/", "--keep-deleted")
+    assert "--keep-deleted" in a.replication("start", "--to", "copy", "--prefix", "a/", code=6)
+    assert a.replication("status")["selection"] == 'prefix "a/" without deletions'
+    assert a.replication("start", "--to", "copy", "--keep-deleted")["selection"] == "all objects without deletions"
+
+
 def test_no_loop_forms(sites):
     a, b = sites
     a.put("from A")

@@ -6,6 +6,7 @@ use super::{
 };
 use anyhow::{Context, Result, anyhow, bail};
 use model::{AccountName, ContainerName, ReplicationRule, ReplicationStatus, UserName};
+use s3::replication::ReplicationConfig;
 use std::collections::BTreeSet;
 use toml::de::DeValue;
 
@@ -27,6 +28,31 @@ pub fn rule(
 /// Whether a new rule would abandon a target that is in use. A misspelt target never was.
 pub fn changes_target(old: &ReplicationStatus, new: &ReplicationRule) -> bool {
     old.peer.is_some() && (old.rule.remote != new.remote || old.rule.bucket != new.bucket)
+}
+
+/// Whether a new rule would delete objects at a target that has kept them so far.
+pub fn begins_deleting(old: &ReplicationStatus, new: &ReplicationRule) -> bool {
+    let has = |rule, deletes| selection(rule).iter().any(|selected| selected.1 == deletes);
+    old.peer.is_some() && has(&old.rule, false) && has(new, true)
+}
+
+/// The prefixes of a rule, each with whether deletions are replicated.
+fn selection(rule: &ReplicationRule) -> Vec<(String, bool)> {
+    ReplicationConfig::from_rule(rule).map(|config| config.prefixes()).unwrap_or_default()
+}
+
+/// The same as text, such as `prefix "a/" without deletions`.
+pub fn selection_text(rule: &ReplicationRule) -> String {
+    let text = |(prefix, deletes): (String, bool)| {
+        let objects =
+            if prefix.is_empty() { "all objects".to_owned() } else { format!("prefix {prefix:?}") };
+        format!("{objects} {} deletions", if deletes { "with" } else { "without" })
+    };
+    selection(rule)
+        .into_iter()
+        .map(text)
+        .reduce(|all, next| all + ", " + &next)
+        .unwrap_or_else(|| "nothing".to_owned())
 }
 
 /// Parses `ACCOUNT:USER`, or `USER` of the bucket's account.

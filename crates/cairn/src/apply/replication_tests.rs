@@ -51,6 +51,10 @@ fn leaving_a_target_needs_a_confirmation() {
     for fields in ["replication.to = 'c'", "replication = false"] {
         assert!(steps(fields, &state).ends_with("needs --confirm logs)"), "{fields}");
     }
+    let keeping =
+        bucket("replication = { to = 'b', keep_deleted = true }").unwrap().buckets.remove(0);
+    logs(&mut state).replication.as_mut().unwrap().rule = keeping.replication.flatten().unwrap();
+    assert!(steps(RULE, &state).ends_with("needs --confirm logs)"));
 }
 
 #[test]

@@ -5,7 +5,7 @@ use super::Planner;
 use crate::apply::{
     declarations::DeclaredBucket,
     observed::ObservedBucket,
-    replication::changes_target,
+    replication::{begins_deleting, changes_target, selection_text},
     step::{BucketChange, Operation, Step},
 };
 use anyhow::{Result, ensure};
@@ -26,9 +26,13 @@ impl<'a> Planner<'a, '_> {
                     observed.replica.is_none(),
                     "bucket {name} is a replica: promote it, or remove `replication`"
                 );
-                let note = if old.is_some() { ", replacing the current rule" } else { "" };
+                let note = old
+                    .map(|_| format!(" of {}, replacing the current rule", selection_text(rule)))
+                    .unwrap_or_default();
                 let detail = format!("replication to {}/{}{note}", rule.remote, rule.bucket);
-                let is_risky = has_objects && old.is_some_and(|old| changes_target(old, rule));
+                let is_risky = has_objects
+                    && old
+                        .is_some_and(|old| changes_target(old, rule) || begins_deleting(old, rule));
                 (BucketChange::Replication(Some(rule.clone())), detail, is_risky)
             }
             (Some(None), _) if old.is_some() => {

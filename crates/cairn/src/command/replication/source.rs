@@ -5,20 +5,21 @@ use super::{
     view::StatusView,
 };
 use crate::{
-    apply::replication::{changes_target, rule},
+    apply::replication::{begins_deleting, changes_target, rule, selection_text},
     arguments::StartArgs,
     failure::usage,
     output::{printable, words::format_count},
 };
 use anyhow::{Result, ensure};
-use model::{ErrorKind, PauseReason, ReplicationStatus};
+use model::{ErrorKind, PauseReason, ReplicationMode, ReplicationStatus};
 use std::time::Duration;
 
 pub async fn start(bucket: &Bucket, args: &StartArgs) -> Result<()> {
     let rule =
         rule(&bucket.name, &args.to, args.prefixes.iter().cloned().collect(), args.keep_deleted)
             .map_err(|error| usage!("{error}"))?;
-    if let Some(old) = bucket.replication.status().await?.filter(|old| changes_target(old, &rule)) {
+    let old = bucket.replication.status().await?;
+    if let Some(old) = old.as_ref().filter(|old| changes_target(old, &rule)) {
         let text = format!(
             "is replicated to {}/{}, and can have only one target: first run `cairn replication stop {}`",
             old.rule.remote,
@@ -27,7 +28,17 @@ pub async fn start(bucket: &Bucket, args: &StartArgs) -> Result<()> {
         );
         return Err(bucket.error(ErrorKind::Conflict, &text));
     }
-    report_contact(bucket, bucket.replication.start(rule).await?, args.wait.0).await
+    if old.as_ref().is_some_and(|old| begins_deleting(old, &rule)) {
+        let text = "is copied without deletions: pass --keep-deleted. To delete at the target too, \
+                    first run `cairn replication stop`";
+        return Err(bucket.error(ErrorKind::Conflict, text));
+    }
+    let status = bucket.replication.start(rule).await?;
+    if let Some(old) = old.filter(|old| old.rule != status.rule).map(|old| old.rule) {
+        let text = format!("{} to {}/{}", selection_text(&old), old.remote, old.bucket);
+        bucket.output.note(&format!("note: replaced the rule for {}", printable(&text)));
+    }
+    report_contact(bucket, status, args.wait.0).await
 }
 
 pub async fn resume(bucket: &Bucket, discard: bool, wait: Duration) -> Result<()> {
@@ -49,6 +60,11 @@ async fn report_contact(
             status.connected.is_some(),
             "the rule is stored, but no gateway has reached the target yet: check that a gateway of \
              this release is running, and then `cairn replication status`"
+        );
+    }
+    if status.mode == Some(ReplicationMode::Copy) {
+        bucket.output.note(
+            "note: a copy overwrites objects of the same name: give each source its own target",
         );
     }
     Ok(bucket.output.show(&StatusView::of_source(&status), StatusView::text)?)

@@ -1,9 +1,12 @@
 //! The status of a source or a replica, as text and JSON.
 
-use crate::output::{
-    Table, printable,
-    time::{format_duration, rfc3339, rfc3339_micros},
-    words::{format_count, format_number},
+use crate::{
+    apply::replication::selection_text,
+    output::{
+        Table, printable,
+        time::{format_duration, rfc3339, rfc3339_micros},
+        words::{format_count, format_number},
+    },
 };
 use diagnosis::{Note, ReplicationReport};
 use model::{
@@ -22,6 +25,8 @@ pub struct StatusView {
     state: Option<&'static str>,
     target: Option<String>,
     mode: Option<ReplicationMode>,
+    /// The prefixes, and whether deletions are replicated. Null in a listing of all accounts.
+    selection: Option<String>,
     user: Option<String>,
     pub complete_up_to: Option<String>,
     lag_seconds: Option<u64>,
@@ -58,6 +63,7 @@ impl StatusView {
             state: Some(report.state),
             target: Some(report.target),
             mode: status.mode,
+            selection: (!status.rule.document.is_empty()).then(|| selection_text(&status.rule)),
             complete_up_to: status.complete_up_to.map(rfc3339_micros),
             lag_seconds: Some(report.lag_seconds),
             queued: Some(status.queued),
@@ -98,6 +104,7 @@ impl StatusView {
         let fields = [
             (self.role, Some(path)),
             ("target", self.target_text()),
+            ("replicates", self.selection.clone()),
             ("written by", self.user.clone()),
             ("state", Some(state.to_owned())),
             ("complete up to", Some(self.complete_text())),
@@ -162,7 +169,7 @@ fn comparison_text(comparison: &Comparison) -> String {
     match comparison.initial {
         true => {
             format!(
-                "{time}: {versions}, {} new to the target",
+                "{time}: {versions}, {} differed at first",
                 format_count(comparison.differing, "object")
             )
         }
@@ -199,8 +206,9 @@ impl<'a> ChangeView<'a> {
 
 /// A line for each change.
 pub fn change_lines(changes: &[Change]) -> String {
-    let line = |ChangeView { name, since, failure, .. }| {
-        let failure = failure.map(|text| format!("  FAILED: {text}")).unwrap_or_default();
+    let line = |ChangeView { name, since, failure, reason }| {
+        let cause = if reason == Some(FailureReason::Full) { " (target full)" } else { "" };
+        let failure = failure.map(|text| format!("  FAILED{cause}: {text}")).unwrap_or_default();
         printable(&format!("{since}  {name}{failure}")) + "\n"
     };
     changes.iter().map(ChangeView::of).map(line).collect()
