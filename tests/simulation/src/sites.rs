@@ -57,6 +57,8 @@ pub enum Incident {
     Copy,
     /// The replica is restored from a backup.
     ReplicaRestored,
+    /// The replica's machines return to images of their disks.
+    ReplicaRolledBack,
     /// The source is restored from a backup.
     SourceRestored,
     /// The source's machines return to images of their disks.
@@ -71,13 +73,14 @@ pub enum Incident {
 
 impl Incident {
     /// All incidents. Consecutive seeds take them in turn.
-    pub const ALL: [Self; 9] = {
+    pub const ALL: [Self; 10] = {
         use Incident::*;
         [
             PlantedDifference,
             Interruption,
             Copy,
             ReplicaRestored,
+            ReplicaRolledBack,
             SourceRestored,
             SourceRolledBack,
             Failover,

@@ -49,6 +49,7 @@ impl Operator {
                 outcome = self.resume_copy(), if self.options.has_faults() => outcome?,
             },
             Incident::ReplicaRestored => self.restore(B).await?,
+            Incident::ReplicaRolledBack => self.roll_back_replica().await?,
             Incident::SourceRestored => self.restore_source().await?,
             Incident::SourceRolledBack => self.roll_back_source().await?,
             Incident::Failover => self.fail_over().await?,
@@ -122,7 +123,7 @@ impl Operator {
         let versions = &state.objects[&name].versions;
         let victim = versions.values().nth(self.below(versions.len()));
         let removes = victim.is_some_and(|facts| facts.data.is_none() || self.one_in(2));
-        self.tracker.lock()[B].has_foreign_writes = true;
+        self.tracker.lock()[B].is_altered = true;
         let plant = || async {
             let replica = self.replication(B);
             let (session, _) =
@@ -148,25 +149,15 @@ impl Operator {
             let is_unchanged = self.state(A).objects == state.objects;
             self.observer.report(Invariant::CaughtUp, fault.filter(|_| is_unchanged));
         } else {
-            self.find_divergence().await?;
+            let source = self.replication(A);
+            retry("verify", || source.verify()).await?;
+            self.await_pause(PauseReason::Diverged).await?;
             self.discard_newer_data().await?;
         }
         self.observer.count("planted differences found");
         self.settle(A).await?;
-        self.tracker.lock()[B].has_foreign_writes = false;
+        self.tracker.lock()[B].is_altered = false;
         Ok(())
-    }
-
-    /// Requests a comparison, which must pause the job unless it has paused already.
-    async fn find_divergence(&self) -> Outcome {
-        let verify = || async {
-            match self.replication(A).verify().await {
-                Ok(_) | Err(client::Error::Conflict(_)) => Ok(()),
-                Err(error) => Err(error),
-            }
-        };
-        retry("verify", verify).await?;
-        self.await_pause(PauseReason::Diverged).await
     }
 
     async fn interrupt(&self) -> Outcome {
@@ -239,16 +230,41 @@ impl Operator {
         self.keep_either_site().await
     }
 
-    async fn roll_back_source(&self) -> Outcome {
-        self.during_load(A, self.order(Order::TakeImages)).await;
+    /// Takes images of a site under load, and lets both sites get ahead of them.
+    async fn outdate_images(&self, site: Site) -> Outcome {
+        self.during_load(A, self.order(Order::TakeImages(site))).await;
         self.order(Order::StopFaults).await;
         let name = NAMES[4].parse()?;
         retry("a PUT", || self.at(A).bucket.put_object(&name, self.at(A).data())).await?;
         self.settle(A).await?;
-        self.await_report(self.state(A).time).await?;
-        self.order(Order::RollBack).await;
+        self.await_report(self.state(A).time).await
+    }
+
+    /// The source must notice and repair the loss without a request for a comparison.
+    async fn roll_back_replica(&self) -> Outcome {
+        self.outdate_images(B).await?;
+        self.order(Order::PowerOff(B)).await;
         self.write(A, 1, 0).await;
-        self.find_divergence().await?;
+        self.until("the end of the session", A, |source, _| {
+            source.source.as_ref().is_some_and(|status| status.holder.is_none())
+        })
+        .await?;
+        self.tracker.lock()[B].is_altered = true;
+        self.order(Order::RollBack(B)).await;
+        self.await_report(self.state(A).time).await?;
+        self.tracker.lock()[B].is_altered = false;
+        Ok(())
+    }
+
+    async fn roll_back_source(&self) -> Outcome {
+        self.outdate_images(A).await?;
+        self.order(Order::RollBack(A)).await;
+        self.write(A, 1, 0).await;
+        self.await_pause(PauseReason::Diverged).await?;
+        if self.one_in(3) {
+            self.restart_rule().await?;
+            self.await_pause(PauseReason::Diverged).await?;
+        }
         self.keep_either_site().await
     }
 

@@ -59,10 +59,10 @@ pub enum Order {
     PowerOn(Site),
     /// Replaces a site's only metadata node with one that is restored from this backup. The gateways keep running.
     Restore(Site, Vec<u8>),
-    /// Takes images of the first site's disks.
-    TakeImages,
-    /// Restarts the first site from those images.
-    RollBack,
+    /// Takes images of a site's disks.
+    TakeImages(Site),
+    /// Restarts the site from those images.
+    RollBack(Site),
 }
 
 /// The operator, with the clients of both sites.
@@ -189,7 +189,7 @@ impl Operator {
     /// Stores versions with foreign ids at the first site, as an import does.
     pub(super) async fn import(&self, lock: Option<ContainerLock>) -> Outcome {
         let replica = self.replication(Site::A);
-        self.tracker.lock()[Site::A].has_foreign_writes = true;
+        self.tracker.lock()[Site::A].is_altered = true;
         self.accept(Site::A, false).await?;
         let (session, _) =
             replica.open(Peer::named(b"old"), false, Versioning::Unlimited, lock).await?;
@@ -211,7 +211,7 @@ impl Operator {
             sync.write(attributes, data).md5(true).await?;
         }
         replica.promote().await?;
-        self.tracker.lock()[Site::A].has_foreign_writes = false;
+        self.tracker.lock()[Site::A].is_altered = false;
         Ok(())
     }
 

@@ -27,8 +27,8 @@ pub struct TrackedBucket {
     pub timeline: Vec<(u64, Objects)>,
     /// Set while the site is a source that has lost its newest data. Its replica must not follow it then.
     pub is_outdated: bool,
-    /// Set while the site is a replica with writes that did not come from the other site.
-    pub has_foreign_writes: bool,
+    /// Set while the site is a replica that has changed without the other site.
+    pub is_altered: bool,
     positions: Positions,
 }
 
@@ -68,7 +68,7 @@ impl SiteTracker {
         observer.report(Invariant::Queued, queued::check(&before, after));
         observer.report(Invariant::Aliases, aliases::check(view, &id, &after.objects)?);
         observer.report(Invariant::Locked, object_lock::check_compliance(&before, after));
-        if here.has_foreign_writes || there.has_foreign_writes {
+        if here.is_altered || there.is_altered {
             return Ok(());
         }
         observer.report(Invariant::Forward, here.positions.check(&before, after, &there.timeline));

@@ -149,18 +149,17 @@ impl ScenarioRunner<'_, '_> {
                 node.receive_backup(&backup);
                 self.cluster.start(node.name());
             }
-            Order::TakeImages => {
-                sites.images = Site::A.select(&all).iter().map(|it| it.copy()).collect()
+            Order::TakeImages(site) => {
+                sites.images = site.select(&all).iter().map(|it| it.copy()).collect()
             }
-            Order::RollBack => {
-                self.carry_out(Order::PowerOff(Site::A), sites);
-                sites.record_restore(Site::A);
-                Site::A
-                    .select(&all)
+            Order::RollBack(site) => {
+                self.carry_out(Order::PowerOff(site), sites);
+                sites.record_restore(site);
+                site.select(&all)
                     .iter()
                     .zip(&sites.images)
                     .for_each(|(it, image)| it.restore(image));
-                self.carry_out(Order::PowerOn(Site::A), sites);
+                self.carry_out(Order::PowerOn(site), sites);
             }
         }
     }
