@@ -80,7 +80,7 @@ def start_cairn(stack: contextlib.ExitStack, root: Path, machines: int, options:
     return Contender("Cairn", urls, pids, key["access_key"], key["secret_key"], is_packed)
 
 
-def start_minio(stack: contextlib.ExitStack, root: Path, machines: int) -> Contender:
+def start_minio(stack: contextlib.ExitStack, root: Path, machines: int, host: str = MINIO_HOST) -> Contender:
     user, password = "bench", secrets.token_hex(16)
     environment = {
         "PATH": os.environ["PATH"],
@@ -94,11 +94,11 @@ def start_minio(stack: contextlib.ExitStack, root: Path, machines: int) -> Conte
         "MINIO_ROOTDRIVE_THRESHOLD_SIZE": "1MiB",
     }
     ports = [int(address.rpartition(":")[2]) for address in free_addresses(machines)]
-    urls = [f"http://{MINIO_HOST}:{port}" for port in ports]
+    urls = [f"http://{host}:{port}" for port in ports]
     drives = [f"{urls[disk % machines] if machines > 1 else ''}{root}/disk{disk}" for disk in range(DISKS)]
     log, processes = stack.enter_context((root / "log").open("wb")), []
     for port in ports:
-        command = [os.environ["CAIRN_MINIO"], "server", "--address", f"{MINIO_HOST}:{port}", *drives]
+        command = [os.environ["CAIRN_MINIO"], "server", "--address", f"{host}:{port}", *drives]
         processes.append(stack.enter_context(subprocess.Popen(command, env=environment, stdout=log, stderr=log)))
         stack.callback(processes[-1].kill)
 
@@ -106,11 +106,11 @@ def start_minio(stack: contextlib.ExitStack, root: Path, machines: int) -> Conte
         is_running = all(process.poll() is None for process in processes)
         expect(is_running, f"MinIO has ended: {(root / 'log').read_text()[-1000:]}")
         with socket.socket() as probe:
-            if probe.connect_ex((MINIO_HOST, port)):
+            if probe.connect_ex((host, port)):
                 return False
         # In a cluster, `maintenance` also requires all drives of the other machines.
         path = "/minio/health/cluster" + "?maintenance=true" * (machines > 1)
-        return Http(f"http://{MINIO_HOST}:{port}").ask("GET", path).status == 200
+        return Http(f"http://{host}:{port}").ask("GET", path).status == 200
 
     eventually("MinIO serves", lambda: all(map(is_ready, ports)), 0.5)
     return Contender("MinIO", urls, [process.pid for process in processes], user, password)
