@@ -178,7 +178,7 @@ impl Operator {
         self.start(A, Mirror).await
     }
 
-    /// A late request can win at a plain bucket until the next comparison, which only reports an extra object.
+    /// A late request can win at a plain bucket until the next comparison.
     async fn copy(&self) -> Outcome {
         self.load_and_settle().await?;
         let before = self.state(A).objects;
@@ -189,7 +189,10 @@ impl Operator {
             self.observer.count("copies that a late request made differ");
         }
         let is_unexplained = comparison.differing + extra > 0 && !self.options.has_faults();
-        if is_unexplained || comparison.extra != extra && self.state(A).objects == before {
+        // An object that the copy wrote itself counts as a difference, and is deleted.
+        let is_noticed =
+            (comparison.extra..=comparison.extra + comparison.differing).contains(&extra);
+        if is_unexplained || !is_noticed && self.state(A).objects == before {
             return Err(format!(
                 "the copy has {extra} extra objects, and verify gives {comparison:?}"
             )
@@ -322,7 +325,9 @@ impl Operator {
         self.write(A, self.options.operations / 2, 0).await;
         let mut timeline = self.tracker.lock()[A].timeline.clone();
         // Imported versions are older than their log entries, so take none of the first moments.
-        let moment = timeline.swap_remove((4 + self.below(8)).min(timeline.len() - 1));
+        let time = timeline[(4 + self.below(8)).min(timeline.len() - 1)].0;
+        // Several changes can share a log time, and a rewind includes all of them.
+        let moment = timeline.swap_remove(timeline.partition_point(|moment| moment.0 <= time) - 1);
         self.order(Order::StartFaults).await;
         self.idle(1500).await;
         let undo = self.rewind(A, moment).await?;
