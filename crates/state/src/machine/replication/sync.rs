@@ -43,8 +43,10 @@ pub(crate) fn sync(
             check(cx, &revisions, attributes)?;
             match body {
                 Some(body) => {
+                    let current = revisions.keeping_current(attributes.version);
                     remove(cx, &mut revisions, attributes.version, command.delete_grace)?;
                     insert(cx, &mut revisions, attributes, body, used)?;
+                    revisions.set_current(cx, current)?;
                 }
                 None => update(cx, &mut revisions, attributes)?,
             }

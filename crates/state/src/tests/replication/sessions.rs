@@ -23,11 +23,14 @@ fn with_body(number: u64, body: ImportBody) -> Option<SyncedVersion> {
 }
 
 #[test]
-fn no_version_becomes_current_unless_the_session_says_so() {
+fn the_current_version_changes_only_if_the_session_sets_or_removes_it() {
     let (mut replica, session) = TestPartition::replica();
     for (remove, write, current, expected) in [
         (&[][..], Some(2), CurrentVersion::Unchanged, "2"),
         (&[], Some(1), CurrentVersion::Newest, "[2] 1"),
+        (&[], Some(2), CurrentVersion::Unchanged, "[2] 1"),
+        (&[], Some(3), CurrentVersion::Unchanged, "3 [2] 1"),
+        (&[], Some(2), CurrentVersion::Unchanged, "3 [2] 1"),
         (&[], Some(3), CurrentVersion::Unchanged, "3 [2] 1"),
         (&[2, 9], None, CurrentVersion::Unchanged, "3 1"),
     ] {

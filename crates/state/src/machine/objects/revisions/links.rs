@@ -38,6 +38,17 @@ impl ObjectRevisions<'_> {
         self.link(cx, RevisionLinks { current, ..self.links() })
     }
 
+    /// The argument of [`Self::set_current`] that keeps `version` current, if it is, after it is written anew.
+    pub(crate) fn keeping_current(&self, version: Version) -> CurrentVersion {
+        match self.links().current {
+            Some(CurrentLink { version: current, since, until }) if current == Some(version) => {
+                CurrentVersion::Version { version, since: Some(since), until }
+            }
+            None if self.newest_version() == Some(version) => CurrentVersion::Newest,
+            _ => CurrentVersion::Unchanged,
+        }
+    }
+
     /// Sets the current version of a replica's object. No id changes.
     pub(crate) fn set_current(
         &mut self,
