@@ -16,7 +16,6 @@ use model::{LockMode, Version};
 pub struct Planner {
     below: Option<Version>,
     is_done: bool,
-    /// Whether a page has had the source's current version.
     has_current: bool,
     /// The change that ends the replica's current version. It waits for the source's current version, or the last page.
     ending: Option<Change>,
@@ -31,6 +30,11 @@ impl Planner {
     /// Whether all versions are planned.
     pub fn is_done(&self) -> bool {
         self.is_done
+    }
+
+    /// Whether the source's current version is planned. A page of the source is planned only as far as the replica's reaches.
+    pub fn has_current(&self) -> bool {
+        self.has_current
     }
 
     /// Takes the next page of each side, and returns changes that must be applied in order, before the next pages are

@@ -123,6 +123,17 @@ fn a_locked_version_is_removed_alone_and_last() {
 }
 
 #[test]
+fn a_current_version_beyond_the_replicas_page_is_not_planned_yet() {
+    let (source, replica) = ([entry(3), current(1)], [current(3), entry(2), entry(1)]);
+    let mut planner = Planner::default();
+    for has_current in [false, true] {
+        let below = planner.below();
+        planner.next(page(&source, below, 2), page(&replica, below, 2));
+        assert_eq!(planner.has_current(), has_current);
+    }
+}
+
+#[test]
 fn an_empty_truncated_page_removes_nothing() {
     let (mut planner, empty) = (Planner::default(), Page { entries: Vec::new(), truncated: true });
     assert_eq!(planner.next(empty, page(&[current(1)], None, 9)), []);

@@ -78,12 +78,12 @@ async fn send_together(
 async fn send_alone(writer: ReplicaWriter<'_>, name: &ObjectName) -> Result<(), SendError> {
     let ReplicaWriter { source, session } = writer;
     let _slot = source.stream_slot().await;
-    let (mut planner, mut failures, mut has_current) =
-        (Planner::default(), Failures::default(), false);
+    let (mut planner, mut failures) = (Planner::default(), Failures::default());
     while !planner.is_done() && !failures.has_stopped(name) {
         let below = planner.below();
         let page = versions_of(source, name, below, false).await?;
-        has_current |= page.versions.iter().any(|details| details.entry.latest);
+        let has_current =
+            planner.has_current() || page.versions.iter().any(|details| details.entry.latest);
         // The current version may have moved to a page that is already done. The replica must not lose its own then.
         let seems_deleted = below.is_some() && page.next.is_none() && !has_current;
         if seems_deleted && !versions_of(source, name, None, true).await?.versions.is_empty() {
