@@ -30,7 +30,7 @@ impl ReplicationReport {
         let state = match status {
             _ if status.paused.is_some() => "paused",
             _ if status.error.is_some() || status.failed > 0 => "failing",
-            _ if status.peer.is_none() => "starting",
+            _ if status.peer.is_none() || status.connected.is_none() => "starting",
             _ if status.complete_up_to.is_none() && status.comparison.is_some() => "comparing",
             _ if status.complete_up_to.is_none() || status.queued > 0 => "behind",
             _ => "current",
@@ -82,7 +82,7 @@ mod tests {
         let mut status =
             ReplicationStatus::new("acme".parse().unwrap(), "photos".parse().unwrap(), rule);
         (status.time, status.complete_up_to) = (MAX_LAG, Some(MAX_LAG));
-        status.peer = Some(Peer::named(b"b"));
+        (status.peer, status.connected) = (Some(Peer::named(b"b")), Some(MAX_LAG));
         change(&mut status);
         let report = ReplicationReport::new(&status);
         let mut words = vec![report.state];
@@ -96,6 +96,7 @@ mod tests {
         let state = |change: fn(&mut ReplicationStatus)| describe(change).0;
         assert_eq!(state(|_| {}), "current");
         assert_eq!(state(|s| s.peer = None), "starting");
+        assert_eq!(state(|s| s.connected = None), "starting");
         assert_eq!(state(|s| s.complete_up_to = None), "behind");
         assert_eq!(
             state(|s| (s.complete_up_to, s.comparison) = (None, Some(Comparison::default()))),

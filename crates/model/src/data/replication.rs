@@ -342,7 +342,8 @@ pub struct ReplicationStatus {
     pub mode: Option<ReplicationMode>,
     /// The target's identity, once a gateway has reached it.
     pub peer: Option<Peer>,
-    /// When a gateway last connected to the target. This is the last [checkpoint](Checkpoints).
+    /// When a gateway last connected to the target. This is the last [checkpoint](Checkpoints). `None` while a changed
+    /// rule or setting awaits a new connection.
     pub connected: Option<u64>,
     /// When the job last connected, settled names or compared a range.
     pub confirmed: u64,

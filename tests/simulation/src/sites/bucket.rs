@@ -157,8 +157,9 @@ impl BucketState {
 
     /// Whether this is a source with nothing left to send, compare or expire.
     pub fn is_settled(&self) -> bool {
-        let is_idle =
-            |it: &ReplicationStatus| it.complete_up_to.is_some() && it.comparison.is_none();
+        let is_idle = |it: &ReplicationStatus| {
+            it.connected.is_some() && it.complete_up_to.is_some() && it.comparison.is_none()
+        };
         self.source.as_ref().is_some_and(is_idle)
             && self.queued.is_empty()
             && self.entries.iter().all(|entry| entry.expires().or(entry.current_until).is_none())

@@ -122,10 +122,14 @@ pub(crate) fn running(
     Ok(record.ok_or(Reason::JobNotAvailable)?)
 }
 
-/// Ends the lease and makes the job due, so that a new session brings the container's settings to the replica.
+/// Ends the lease and makes the job due, so that a new session brings the container's settings to the replica. Until
+/// then the job is not connected, and the time up to which the target is complete stands still.
 pub(crate) fn interrupt(txn: &mut Txn, id: &ContainerId, now: u64) -> Result<(), Fatal> {
     let Some(mut record) = read(txn, id)? else { return Ok(()) };
     record.lease(None, now);
+    if record.connected.take().is_some() && record.error.is_none() {
+        record.confirmed = now;
+    }
     kv::put(txn, key(id), &record)
 }
 

@@ -151,6 +151,21 @@ fn only_a_change_of_the_rule_or_of_mirrored_settings_ends_the_lease() {
 }
 
 #[test]
+fn a_target_is_not_complete_before_it_has_the_mirrored_settings() {
+    for command in [set_versioning(Versioning::Paused).into(), lock_container(None)] {
+        let mut source = TestPartition::source();
+        source.audited(command);
+        let changed = source.replication().time;
+        source.time += SECOND;
+        source.audited(step(TAKE));
+        let complete_up_to = source.replication().complete_up_to;
+        assert!(complete_up_to.is_some_and(|time| time < changed), "{complete_up_to:?}");
+        source.audited(connected(peer(0)));
+        assert!(source.replication().complete_up_to > Some(changed));
+    }
+}
+
+#[test]
 fn a_restored_or_diverged_source_waits_for_discard() {
     for cause in [restore(), step(ReplicationStep::Pause(PauseReason::Diverged))] {
         let mut source = TestPartition::source();
