@@ -38,9 +38,10 @@ pub(crate) fn record(
         }
         ReplicationStep::Opened { peer, checkpoints } => {
             let history = peers::read(&cx.txn, id, *peer)?;
-            let lacks_data =
-                checkpoints.received > history.issued || checkpoints.required > history.received;
-            if lacks_data && !record.discard {
+            // `discard` gives up the checkpoints from before the next connection. A disk image may keep the flag.
+            let is_outdated = checkpoints.received > history.issued
+                && (!record.discard || record.target.is_some());
+            if is_outdated || (checkpoints.required > history.received && !record.discard) {
                 record.set_paused(PauseReason::Diverged);
             } else if checkpoints.received < history.settled {
                 compare(cx, &mut record, true);

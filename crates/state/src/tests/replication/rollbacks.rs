@@ -47,6 +47,20 @@ fn an_unknown_checkpoint_pauses_a_source_in_spite_of_a_failed_name_or_a_new_rule
 }
 
 #[test]
+fn discard_does_not_cover_what_the_replica_receives_afterwards() {
+    let mut source = TestPartition::source();
+    let unknown = source.checkpoint() + 1;
+    let resume = set_rule(ReplicationAction::Resume { discard: true });
+    for command in [opened(unknown, 0), resume, step(TAKE), opened(unknown, 0)] {
+        source.audited(command);
+    }
+    let last = source.checkpoint();
+    assert!(source.replication().discard);
+    assert_eq!(source.status_after(opened(unknown, 0)).paused, None);
+    assert_eq!(source.status_after(opened(last + 1, 0)).paused, Some(PauseReason::Diverged));
+}
+
+#[test]
 fn a_pause_that_needs_discard_outlasts_the_rule() {
     for cause in [restore(), step(ReplicationStep::Pause(PauseReason::Diverged))] {
         let mut source = TestPartition::source();
