@@ -225,6 +225,8 @@ def test_objects_of_others_are_neither_deleted_nor_taken_from_another_copy(sites
     second.put("index", b"second")
     second.start(copy.rule())
     second.wait_for_status("index", "FAILED")
+    second.put("index", b"first", Tagging="of=second")
+    second.wait_for_status("index", "FAILED")
     second.source.delete_object(Bucket=second.bucket, Key="index")
     second.wait()
     report = copy.run("verify")
@@ -232,7 +234,8 @@ def test_objects_of_others_are_neither_deleted_nor_taken_from_another_copy(sites
     assert [copy.read(copy.target, key)[0] for key in ("index", "gone")] == [b"first", b"precious"]
 
 
-def test_a_comparison_pauses_a_source_whose_disks_were_rolled_back(sites, tmp_path):
+@pytest.mark.parametrize("is_queued", [False, True])
+def test_a_source_whose_disks_were_rolled_back_pauses(sites, tmp_path, is_queued):
     copy, store = Copy(sites, "minio"), sites[0]
 
     def replace_while_stopped(source, destination):
@@ -245,7 +248,13 @@ def test_a_comparison_pauses_a_source_whose_disks_were_rolled_back(sites, tmp_pa
     copy.put("k", b"old")
     copy.start()
     copy.wait()
+    if is_queued:
+        # Another bucket's mark keeps the name in the queue.
+        copy.target.put_object(Bucket=copy.bucket, Key="k", Metadata={"cairn-source": "other"})
+        copy.put("k", b"queued")
+        copy.wait_for_status("k", "FAILED")
     replace_while_stopped(store.data, tmp_path)
+    copy.target.delete_object(Bucket=copy.bucket, Key="k")
     copy.put("k", b"newer")
     copy.wait()
     replace_while_stopped(tmp_path, store.data)

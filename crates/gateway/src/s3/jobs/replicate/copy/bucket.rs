@@ -48,13 +48,13 @@ impl TargetBucket {
         }
     }
 
-    /// Whether versioning is enabled. It is assumed if the store does not tell.
-    pub async fn keeps_versions(&self) -> ApiResult<bool> {
+    /// Whether versioning is enabled; `None` if the store does not tell.
+    pub async fn keeps_versions(&self) -> ApiResult<Option<bool>> {
         let request = ApiRequest::object(Method::GET, &self.name, "").query("versioning", "");
         match self.send(request).await {
-            Ok(response) => Ok(response.xml().await?.text_of("Status")? == Some("Enabled")),
+            Ok(response) => Ok(Some(response.xml().await?.text_of("Status")? == Some("Enabled"))),
             Err(error) if error.is_transient() => Err(error),
-            Err(_) => Ok(true),
+            Err(_) => Ok(None),
         }
     }
 }

@@ -26,8 +26,8 @@ struct CopyTarget {
     source: Arc<Source>,
     config: ReplicationConfig,
     bucket: TargetBucket,
-    /// Whether both sides keep versions.
-    with_history: bool,
+    /// Whether both sides keep versions; `None` if the target does not tell.
+    with_history: Option<bool>,
 }
 
 /// Checks the key and the bucket, and that the copy is no loop.
@@ -43,8 +43,11 @@ pub async fn open(source: Arc<Source>, api: ApiClient) -> Result<Box<dyn Target>
         .map_err(|error| JobError::retry(FailureReason::Unsupported, &error.message))?;
     probe(api.clone(), &config).await.map_err(job_error)?;
     let bucket = TargetBucket::new(api, &config.bucket);
-    let with_history =
-        source.status.versioning.has_ids() && bucket.keeps_versions().await.map_err(job_error)?;
+    let with_history = if source.status.versioning.has_ids() {
+        bucket.keeps_versions().await.map_err(job_error)?
+    } else {
+        Some(false)
+    };
     Ok(Box::new(CopyTarget { source, config, bucket, with_history }))
 }
 
@@ -55,7 +58,7 @@ impl CopyTarget {
         };
         let _slot = self.source.slot().await;
         let copy = ObjectCopy::new(&self.source, &self.bucket, rule, &mut change);
-        let outcome = copy.run(self.with_history).boxed().await;
+        let outcome = copy.run(self.with_history != Some(false)).boxed().await;
         (change, outcome)
     }
 }
@@ -75,7 +78,7 @@ impl Target for CopyTarget {
         Box::pin(async move {
             let mut result = compared.await.map_err(job_error)?;
             // A repair only adds a version there, so it needs no pause.
-            result.diverged.take_if(|_| self.with_history);
+            result.diverged.take_if(|_| self.with_history == Some(true));
             Ok(result)
         })
     }

@@ -11,7 +11,7 @@ use crate::{
 };
 use client::{KeyHolder, ObjectEntry, OpenObject, Version};
 use http::Method;
-use model::{Change, DetailsQuery, FailureReason, VersionPosition};
+use model::{Change, DetailsQuery, FailureReason, PauseReason, VersionPosition};
 use s3::{replication::PrefixRule, settings::tags};
 use std::collections::VecDeque;
 
@@ -66,6 +66,9 @@ impl<'a> ObjectCopy<'a> {
             Err(error) if is_deleted && is_invalid_name(&error) => return Ok(()),
             head => head?,
         };
+        if current.as_ref().is_some_and(|entry| self.is_outdated(entry)) {
+            return Err(JobError::Pause(PauseReason::Diverged).into());
+        }
         let history = if with_history { self.send_history(current.as_ref()).await } else { Ok(()) };
         match &history {
             // An old version that may never arrive fails the name, but does not hold the current version back.
@@ -81,6 +84,16 @@ impl<'a> ObjectCopy<'a> {
         history?;
         self.change.sent = self.change.sent.max(current.map(|entry| entry.version));
         Ok(())
+    }
+
+    /// Whether the name was queued in a disk image that is older than the target's object. With versioning that cannot
+    /// be told from the deletion of the newest version.
+    fn is_outdated(&self, current: &ObjectEntry) -> bool {
+        let status = &self.source.status;
+        let changed = current.current_since.max(Some(current.modified.max(self.change.since)));
+        !status.discard
+            && !status.versioning.has_ids()
+            && self.target.copied_from(self.source) > changed
     }
 
     fn query(&self, after: Option<VersionPosition>) -> DetailsQuery {
@@ -198,13 +211,13 @@ impl<'a> ObjectCopy<'a> {
         if object.encryption.as_ref().is_some_and(|sealed| sealed.by == KeyHolder::Customer) {
             return unsupported("encrypted with SSE-C");
         }
+        if self.target.has_other_source(self.source) {
+            let text = "the target has this name from the copy of another bucket; give each bucket its own \
+                        target, or delete the object there";
+            return Err(SendError::failed(FailureReason::Rejected, text));
+        }
         let headers = headers_for(self.source, object, self.rule.storage_class.as_deref());
         if !(self.target.has_data_of(&object.entry) && self.target.has_metadata(&headers)) {
-            if self.target.has_other_source(self.source) {
-                let text = "the target has this name from the copy of another bucket; give each bucket its own \
-                            target, or delete the object there";
-                return Err(SendError::failed(FailureReason::Rejected, text));
-            }
             Box::pin(upload(self.source, self.bucket, opened.clone(), headers.clone())).await?;
             self.target = TargetObject::stored(&object.entry, headers);
         }
