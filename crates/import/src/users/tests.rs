@@ -66,7 +66,16 @@ fn a_deny_on_objects_covers_their_versions() {
     let deny = policy("Deny", &["s3:*ete?bject", "s3:Get*", "s3:ListBucket"]);
     let users = translated(json!({"policies": {"keep": deny}}));
     let text = users.identities[0].document().unwrap();
-    assert!(text.contains(r#""s3:ListBucket","s3:DeleteObjectVersion"]"#), "{text}");
+    assert!(text.contains(r#""s3:DeleteObjectVersion","s3:ListBucketVersions"]"#), "{text}");
+}
+
+#[test]
+fn only_the_literal_right_to_read_versions_covers_current_objects() {
+    for (action, covers) in [("s3:GetObjectVersion", true), ("s3:GetObjectVersion*", false)] {
+        let users = translated(json!({"policies": {"read": policy("Allow", &[action])}}));
+        let text = users.identities[0].document().unwrap();
+        assert_eq!(text.contains(r#""s3:GetObject""#), covers, "{text}");
+    }
 }
 
 #[test]

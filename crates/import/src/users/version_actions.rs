@@ -28,7 +28,12 @@ pub fn add_version_actions(policy: &mut Map<String, Value>) -> Vec<String> {
         for (action, implied) in IMPLIED {
             // MinIO lists versions with either action, and deletes a version only if neither action is denied.
             let applies = match implied {
-                LIST_VERSIONS => denies == is_inverted,
+                // A Deny must also cover the action that an Allow gains.
+                LIST_VERSIONS => denies || !is_inverted,
+                // MinIO derives this one from no wildcard.
+                "s3:GetObject" if denies == is_inverted => {
+                    texts(&statement[element]).any(|it| it == action)
+                }
                 DELETE_VERSION => !(denies && is_inverted),
                 // MinIO has no other way to publish a bucket.
                 _ if action == "s3:PutBucketPolicy" => denies != is_inverted,
