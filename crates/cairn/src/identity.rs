@@ -2,21 +2,11 @@
 
 use client::{Client, Error};
 use diagnosis::words;
-use model::{AccountName, Identity, Limits, iam::MAX_POLICY_VERSIONS};
+use model::{AccountName, Limits};
 use s3::access::WebTrust;
 
 /// The maximum attempts to write a provider's record that others change at the same time.
 const MAX_ATTEMPTS: usize = 8;
-
-/// Makes `document` the text of a named policy. The oldest version makes room if necessary.
-pub fn set_document(policy: &mut Identity, document: &str, now_micros: u64) {
-    if policy.document() != Some(document) {
-        policy.default_version = policy.add_version(document.to_owned(), now_micros);
-        if policy.versions.len() > MAX_POLICY_VERSIONS {
-            policy.versions.pop_first();
-        }
-    }
-}
 
 /// The cluster's time, in microseconds since 1970.
 pub fn now_micros(client: &Client) -> u64 {

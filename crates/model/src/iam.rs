@@ -229,6 +229,16 @@ impl Identity {
         self.versions.insert(self.last_version, PolicyVersion { document, created });
         self.last_version
     }
+
+    /// Makes `document` the text of a named policy. The oldest version makes room if necessary.
+    pub fn set_document(&mut self, document: &str, created: u64) {
+        if self.document() != Some(document) {
+            self.default_version = self.add_version(document.to_owned(), created);
+            if self.versions.len() > MAX_POLICY_VERSIONS {
+                self.versions.pop_first();
+            }
+        }
+    }
 }
 
 impl Limits {

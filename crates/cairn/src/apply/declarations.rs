@@ -2,7 +2,7 @@
 //!
 //! An `origin` is the file and line, or the variable, that messages name.
 
-use crate::{failure::usage, identity::set_document};
+use crate::failure::usage;
 use model::{
     AccessKeyId, AccountName, ContainerLock, ContainerName, DocumentKind, Identity, IdentityName,
     Limits, PolicyName, ReplicationRule, Role, SecretKey, UserKey, UserName,
@@ -112,7 +112,7 @@ impl DeclaredIdentity {
     pub fn apply_to(&self, identity: &mut Identity, now_micros: u64) {
         let fields = &self.fields;
         if let Some(document) = &fields.document {
-            set_document(identity, document, now_micros);
+            identity.set_document(document, now_micros);
         }
         identity.groups = fields.groups.as_ref().unwrap_or(&identity.groups).clone();
         identity.policies = fields.policies.as_ref().unwrap_or(&identity.policies).clone();

@@ -8,7 +8,7 @@ use boxed::boxed;
 use client::{Client, Error};
 use model::{
     AccessKey, AccountName, ErrorKind, Identity, IdentityKind, IdentityName, Role, Subject,
-    UserName, iam::MAX_POLICY_VERSIONS,
+    UserName,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -99,14 +99,8 @@ impl Target<'_> {
         let mut identity = stored.clone().unwrap_or_else(|| Identity::new(name));
         identity.description.clone_from(&self.description);
         (identity.groups, identity.policies) = (wanted.groups.clone(), wanted.policies.clone());
-        if let Some(version) = wanted.versions.values().next()
-            && identity.document() != wanted.document()
-        {
-            identity.default_version =
-                identity.add_version(version.document.clone(), version.created);
-            if identity.versions.len() > MAX_POLICY_VERSIONS {
-                identity.versions.pop_first();
-            }
+        if let Some(version) = wanted.versions.values().next() {
+            identity.set_document(&version.document, version.created);
         }
         if stored.is_none() && user.is_some() {
             iam.create_user(&identity).await?;

@@ -5,7 +5,7 @@ use crate::{
     arguments::IdentityArg,
     command::{auth::key::read_policy_file, common::unused_account},
     failure::usage,
-    identity::{now_micros, set_document},
+    identity::now_micros,
     output::Output,
 };
 use anyhow::Result;
@@ -80,6 +80,6 @@ async fn store(client: &Client, name: IdentityName, document: &str) -> Result<(I
     let stored = client.iam().get(&name).await?;
     let is_new = stored.is_none();
     let mut policy = stored.unwrap_or_else(|| Identity::new(name));
-    set_document(&mut policy, document, now_micros(client));
+    policy.set_document(document, now_micros(client));
     Ok((client.iam().put(&policy).await?, is_new))
 }
