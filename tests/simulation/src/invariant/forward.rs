@@ -37,6 +37,8 @@ impl Positions {
                 {
                     Some(steps) => *position += steps,
                     None if is_new => {}
+                    // The source's null version has arrived before the removal of one that only the replica has.
+                    None if earlier.explains(object, on) => {}
                     None => {
                         let (from, to) = (earlier.describe(on), object.describe(on));
                         return Some(format!(

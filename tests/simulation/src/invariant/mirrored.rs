@@ -11,6 +11,11 @@ pub fn check(
     timeline: &Timeline,
     target: &BucketState,
 ) -> Option<String> {
+    // Until the next session, the replica's own time is about the discarded history, whose clock may have been ahead.
+    let status = source.and_then(|source| source.source.as_ref());
+    if status.is_some_and(|status| status.discard && status.peer.is_none()) {
+        return None;
+    }
     let source = source.filter(|source| source.is_mirrored_to(target));
     let at_source = source.and_then(|source| source.source.as_ref()?.complete_up_to);
     let time = target.replica.as_ref()?.complete_up_to.max(at_source);

@@ -42,6 +42,8 @@ struct State {
     late: Vec<(u64, Request<Bytes>)>,
     /// The number of late requests that have no response yet.
     unanswered: usize,
+    /// The paths of the late requests that change tags.
+    late_tags: Vec<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -70,7 +72,8 @@ impl SiteLink {
             compare_every: Duration::from_secs(if rng.one_in(5) { 5 } else { 24 * 3600 }),
             page: [2, 3, 7, 1000][rng.below(4) as usize],
         };
-        let state = State { rng, fault_odds: 0, late: Vec::new(), unanswered: 0 };
+        let state =
+            State { rng, fault_odds: 0, late: Vec::new(), unanswered: 0, late_tags: Vec::new() };
         Self { tuning, observer: observer.clone(), state: Arc::new(Mutex::new(state)) }
     }
 
@@ -106,6 +109,11 @@ impl SiteLink {
     /// Whether a late request may still take effect.
     pub fn has_late_requests(&self) -> bool {
         self.state.lock().unanswered > 0
+    }
+
+    /// Whether a late request may have left old tags on a copied object.
+    pub fn has_delayed_tags(&self, path: &str) -> bool {
+        self.state.lock().late_tags.iter().any(|late| late == path)
     }
 
     /// Delivers the late requests when they are due. Must run on a host that never crashes.
@@ -153,6 +161,9 @@ impl SiteLink {
             }
             LinkFault::Late => {
                 let state = &mut *self.state.lock();
+                if request.uri().query() == Some("tagging=") {
+                    state.late_tags.push(request.uri().path().to_owned());
+                }
                 state.late.push((self.observer.now() + delay.as_micros() as u64, request));
                 state.unanswered += 1;
             }

@@ -358,10 +358,13 @@ impl Operator {
                     }
                 })
             };
-            let responses = try_join(get(source), get(source.other())).await?;
+            let mut responses = <[_; 2]>::from(try_join(get(source), get(source.other())).await?);
+            // The comparison of a copy does not cover tags.
+            for response in responses.iter_mut().filter(|_| self.link.has_delayed_tags(path)) {
+                response.headers_mut().remove("x-amz-tagging-count");
+            }
             self.observer.count("versions read at both sites");
-            caught_up::check_reads(path, mode, &responses.into())
-                .map_or(Ok(()), |fault| Err(fault.into()))
+            caught_up::check_reads(path, mode, &responses).map_or(Ok(()), |fault| Err(fault.into()))
         };
         try_join_all(paths.into_iter().map(compare)).await.map(drop)
     }
