@@ -45,7 +45,7 @@ impl Route<'_> {
 
     pub fn paused(&self, reason: PauseReason) -> Note {
         let choose_a_side = format!(
-            "to keep the target's data, fail over to it; to overwrite it, run {}",
+            "to keep the target's data, fail over to a mirror, or download from a copy; to overwrite that data, run {}",
             self.command("resume", " --discard")
         );
         let (cause, step) = match reason {

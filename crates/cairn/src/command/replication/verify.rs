@@ -90,7 +90,7 @@ impl VerdictView {
             ),
         };
         if self.left_out > 0 {
-            text += &format!("; {} left out", format_count(self.left_out, "queued object"));
+            text += &format!("; {} left out", format_count(self.left_out, "unsent object"));
         }
         if self.extra > 0 {
             text += &format!("; {} only at the target", format_count(self.extra, "object"));
