@@ -78,7 +78,7 @@ def kills(old: str, new: str, scratch: str) -> None:
     }
     for number, (moment, has_come) in enumerate(moments.items()):
         answers, data = unpack(ARCHIVE, f"{scratch}/{number}"), f"{scratch}/{number}/store"
-        with start_server(new, data, "--log", "warn,cairn=info,cairn_client::level=debug") as server:
+        with start_server(new, data, "--log", "warn,cairn=info,cairn_client=debug") as server:
             eventually(moment, lambda: has_come(Path(data), server), pause=0.0001)
             server.kill()
         left = [copy.name for copy in Path(data).glob("meta-before-*")]
