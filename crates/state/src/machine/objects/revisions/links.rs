@@ -38,7 +38,7 @@ impl ObjectRevisions<'_> {
         self.link(cx, RevisionLinks { current, ..self.links() })
     }
 
-    /// The argument of [`Self::set_current`] that keeps `version` current, if it is, after it is written anew.
+    /// The argument of [`Self::set_current`] that keeps `version` current, if it is, after it is rewritten.
     pub(crate) fn keeping_current(&self, version: Version) -> CurrentVersion {
         match self.links().current {
             Some(CurrentLink { version: current, since, until }) if current == Some(version) => {
