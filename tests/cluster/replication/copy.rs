@@ -110,6 +110,29 @@ fn a_copy_gets_each_version_once_and_is_repaired() {
 }
 
 #[test]
+fn a_rolled_back_source_pauses_if_the_target_hides_its_versioning() {
+    let scene = Scene::new();
+    let (mut a, b) = Site::pair(&scene);
+    create_versioned(&a, "photos");
+    text(&b, request("PUT /photos"));
+    let policy = r#"{"Version": "2012-10-17", "Statement": [{"Effect": "Deny", "Principal": "*",
+        "Action": "s3:GetBucketVersioning", "Resource": "arn:aws:s3:::photos"}]}"#;
+    text(&b, request("PUT /photos?policy").document(policy));
+    assert_eq!(send(&b, request("GET /photos?versioning")).unwrap_err().code, "AccessDenied");
+    a.put("photos", "name", b"old");
+    a.run("replication start photos --to copy/photos").ok();
+    a.wait_until_idle();
+
+    a.take_image();
+    a.put("photos", "name", b"newer");
+    a.wait_until_idle();
+    a.roll_back();
+    assert_eq!(a.run("replication verify photos").code, Some(1));
+    a.wait_for_status("photos", |status| status["paused"] == "diverged");
+    assert_eq!(b.get("photos", "name").unwrap(), b"newer");
+}
+
+#[test]
 fn s3_shows_and_accepts_only_the_alias_of_an_imported_version() {
     let scene = Scene::new();
     let site = &Site::single(&scene);

@@ -26,20 +26,20 @@ impl Site<'_> {
         self.restart();
     }
 
-    fn take_image(&mut self) {
+    pub(super) fn take_image(&mut self) {
         self.server.kill();
         copy(&self.scene.path(self.name), &self.scene.path("image"));
         self.restart();
     }
 
-    fn roll_back(&mut self) {
+    pub(super) fn roll_back(&mut self) {
         self.server.kill();
         replace(&self.scene.path(self.name), &self.scene.path("image"));
         self.restart();
     }
 
     /// Waits until the job of `photos` has sent and reported everything, and has released its lease.
-    fn wait_until_idle(&self) -> ReplicationStatus {
+    pub(super) fn wait_until_idle(&self) -> ReplicationStatus {
         let (account, container, _) = names("photos", "any");
         eventually("the job is idle", TIMEOUT, || {
             let status = self.scene.run(self.client.replication(&account, &container).status());
