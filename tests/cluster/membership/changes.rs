@@ -90,6 +90,11 @@ fn dead_node_and_running_leader_are_replaced() {
     cluster.kill(DaemonId::Meta(0));
     cluster.restart(&[DaemonId::Meta(0)]);
     cluster.restart(&[successor]);
+    load.wait_for_progress();
+    let outage_history = load.finish(&scene);
+
+    // From here on, a majority of the voters keeps running.
+    let load = WriteLoad::start(&scene, &client, 2, "THREECOPIES", 2);
     operator.run("cairn member replace node3:7800").ok();
     operator.run(THREE_VOTERS).ok();
     load.wait_for_progress();
@@ -108,12 +113,12 @@ fn dead_node_and_running_leader_are_replaced() {
     load.wait_for_progress();
     let removed_log = cluster.expect_startup_failure(leaving).log;
     assert!(removed_log.contains("no longer a member"), "{removed_log}");
-    let history = load.finish(&scene);
-    eprintln!(
-        "two nodes replaced: the longest stall of a write was {:.2?}",
-        history.longest_write()
-    );
-    history.check(&scene, &client);
+    for (scenario, history) in
+        [("the majority lost", outage_history), ("two nodes replaced", load.finish(&scene))]
+    {
+        eprintln!("{scenario}: the longest stall was {:.2?}", history.longest_write());
+        history.check(&scene, &client);
+    }
 }
 
 #[test]
