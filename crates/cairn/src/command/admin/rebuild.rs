@@ -22,6 +22,9 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 /// How long a rebuild may stall, with no repair running, before the command gives up.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// How long the report of a finished rebuild waits for the last repairs to be counted.
+const COUNT_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// The minimum elapsed time for an estimate.
 const ESTIMATE_AFTER: Duration = Duration::from_secs(10);
 
@@ -97,6 +100,7 @@ async fn wait_for_rebuild(
     let (mut initial_repaired, mut last_printed_at, mut last_progress_at) =
         (None, None::<Instant>, Instant::now());
     let mut previous_progress = (0, 0);
+    let mut last_unfinished_at = started;
     loop {
         // Errors from a leader change or a node that is down are transient.
         let mut view = match fetch_progress(client, volume).await {
@@ -109,7 +113,10 @@ async fn wait_for_rebuild(
         };
         let initial_repaired = *initial_repaired.get_or_insert(view.repaired);
         view.estimate = estimate(&view, initial_repaired, started.elapsed());
-        if no_wait || view.done {
+        if !view.done {
+            last_unfinished_at = Instant::now();
+        }
+        if no_wait || view.is_final(last_unfinished_at.elapsed()) {
             output.show(&view, text)?;
             return Ok(Exit::Ok);
         }
@@ -130,6 +137,11 @@ async fn wait_for_rebuild(
 }
 
 impl RebuildView {
+    /// Whether this view is the final report. A repair leaves the queue a moment before it counts as `repaired`.
+    fn is_final(&self, done_for: Duration) -> bool {
+        self.done && (self.active == 0 || done_for >= COUNT_TIMEOUT)
+    }
+
     /// Whether none of the remaining repairs can proceed.
     fn is_stuck(&self) -> bool {
         let stuck = self.without_target + self.unreadable;
@@ -271,6 +283,15 @@ fn text(view: &RebuildView) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_final_report_waits_for_the_last_repairs_to_be_counted() {
+        let view = |done, active| RebuildView { done, active, ..RebuildView::new(VolumeId(1)) };
+        assert!(view(true, 0).is_final(Duration::ZERO));
+        assert!(!view(true, 6).is_final(POLL_INTERVAL));
+        assert!(view(true, 6).is_final(COUNT_TIMEOUT), "a stale count must not block the command");
+        assert!(!view(false, 0).is_final(COUNT_TIMEOUT));
+    }
 
     #[test]
     fn an_estimate_needs_measured_progress() {
