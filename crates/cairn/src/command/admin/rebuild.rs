@@ -186,8 +186,9 @@ async fn fetch_progress(client: &Client, volume: VolumeId) -> Result<RebuildView
         };
         let search = replica.searches.iter().find(|s| s.volume == volume);
         match search {
-            Some(SearchStatus { done: is_searched, permille, chunks, .. }) => {
-                done &= is_searched;
+            Some(SearchStatus { done: is_searched, permille, chunks, left, .. }) => {
+                // `repairs_queued` may have been read before the search queued its last chunks.
+                done &= *is_searched && *left == 0;
                 searched += permille;
                 view.found += chunks;
             }
