@@ -6,10 +6,13 @@
 ulimit -n 8192 || exit 99
 read -r NATIVE SWIFT <<<"$(ports 2)"
 # The server detects this limit as it would a cgroup's, and an allocation beyond it kills the server.
-start server prlimit --data=$((512 << 20)) "$CAIRN" server --data "$T/data" --listen "127.0.0.1:$NATIVE" \
+start server prlimit --data=$((512 << 20)): "$CAIRN" server --data "$T/data" --listen "127.0.0.1:$NATIVE" \
     --swift-listen "127.0.0.1:$SWIFT" --s3-listen none --cdn-listen none --console-listen none
 export CAIRN_CREDENTIALS=$T/data/credentials.toml
 within 60 curl -sf -o /dev/null "http://127.0.0.1:$SWIFT/healthcheck" || exit 99
+# Unlike a cgroup, this limit counts untouched stack: 2 MiB for each of up to 128 disk threads. The server has chosen
+# its budgets by now, so allow for the stacks.
+prlimit --pid "${PID[server]}" --data=$(((512 + 128 * 2) << 20)) || exit 99
 for user in busy:alice other:bob; do
     "$CAIRN" user create "$user" --role admin --key "the key of $user" >/dev/null || exit 99
 done
