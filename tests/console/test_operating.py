@@ -151,6 +151,8 @@ def test_a_goal_is_refused_planned_and_reached(new_tab: Callable[[str], Tab], tm
     with Console(tmp_path / "data", "--default-policy", "SINGLE") as server:
         server.put("c", "o", content := os.urandom(200_000))
         server.cli("worker", "set", "reencode", "--pause", "1h")
+        # A plan needs a redundancy scan that includes the object.
+        server.cli("cluster", "health", "--wait", "1m")
         tab = new_tab(server.url)
         tab.enter(server.link())
         tab.open("redundancy?hosts=1&disks=2")
