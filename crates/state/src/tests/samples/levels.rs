@@ -64,6 +64,7 @@ pub(in crate::tests) fn commands_of_level(level: u32) -> Vec<Command> {
             super::iam::commands(),
         ]
         .concat(),
+        13 => Vec::new(),
         _ => panic!("level {level} needs samples"),
     }
 }
