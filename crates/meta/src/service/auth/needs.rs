@@ -44,6 +44,8 @@ pub(super) struct Need<'a> {
     pub(super) bucket: Option<&'a str>,
     /// The position in a bulk deletion.
     pub(super) item: Option<usize>,
+    /// Whether only a bucket whose versioning is on or suspended needs the action.
+    pub(super) if_versioned: bool,
 }
 
 impl<'a> Need<'a> {
@@ -57,7 +59,7 @@ impl<'a> Need<'a> {
             _ if action.starts_with("s3:Get") || action.starts_with("s3:List") => Right::Read,
             _ => Right::Write,
         };
-        Self { action, scope, right, bucket: None, item: None }
+        Self { action, scope, right, bucket: None, item: None, if_versioned: false }
     }
 }
 

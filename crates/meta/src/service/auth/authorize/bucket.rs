@@ -59,6 +59,9 @@ impl BucketDecider<'_> {
     }
 
     fn evaluate(&self, need: &Need<'_>) -> Result<(), Failure> {
+        if need.if_versioned && !self.is_versioned()? {
+            return Ok(());
+        }
         let settings = &*self.bucket.settings;
         let of_upload = self.upload_data()?;
         let data = of_upload.as_ref().unwrap_or(&self.needs.data);
@@ -101,6 +104,12 @@ impl BucketDecider<'_> {
             return Ok(());
         }
         Err(denial(need.action, decision).into())
+    }
+
+    fn is_versioned(&self) -> Result<bool, Failure> {
+        let Some((id, _)) = &self.bucket.name else { return Ok(false) };
+        let container = read::find_container(&*self.bucket.view, id)?;
+        Ok(container.is_some_and(|container| container.versioning.has_ids()))
     }
 
     /// The library names the current version by its number once a read has begun, and GetObject is enough for that.

@@ -47,6 +47,7 @@ impl<'a> Needs<'a> {
             },
             CommitRequest => {
                 self.put(current, m.delete_at.is_some());
+                self.append(current, m.mode());
                 self.precondition(m.precondition.as_ref());
                 self.stores_data = true;
             },
@@ -103,6 +104,13 @@ impl<'a> Needs<'a> {
     fn put(&mut self, scope: Scope<'a>, sets_expiry: bool) {
         self.add(PUT, scope);
         self.add_if(sets_expiry, &[DELETE, DELETE_VERSION], scope);
+    }
+
+    /// An append changes a version in place, so the earlier state is lost as if the version were deleted.
+    fn append(&mut self, scope: Scope<'a>, mode: v1::CommitMode) {
+        if mode == v1::CommitMode::Append {
+            self.actions.push(Need { if_versioned: true, ..Need::new(DELETE_VERSION, scope) });
+        }
     }
 
     fn discard_data(&mut self, scope: Scope<'a>) {
