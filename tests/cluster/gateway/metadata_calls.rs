@@ -6,6 +6,10 @@ use std::collections::BTreeMap;
 
 const EXPIRY_HEADER: &str = "x-delete-at: 9000000000\r\n";
 
+/// The calls that daemons make in the background, or whenever a cached record expires.
+const PERIODIC_CALLS: [&str; 5] =
+    ["due_jobs", "get_map", "heartbeat", "resolve_principal", "show_user"];
+
 impl TestGateway {
     /// The counters of metadata calls, by their labels.
     fn metadata_call_counters(&self) -> BTreeMap<String, usize> {
@@ -13,8 +17,7 @@ impl TestGateway {
         let lines = metrics
             .lines()
             .filter_map(|line| line.strip_prefix("cairn_metadata_calls_total{call=\""));
-        // The gateway polls for jobs in the background, at any time.
-        let lines = lines.filter(|line| !line.starts_with("due_jobs"));
+        let lines = lines.filter(|line| !PERIODIC_CALLS.iter().any(|call| line.starts_with(call)));
         let counters = lines.map(|line| line.rsplit_once(' ').unwrap());
         counters.map(|(labels, count)| (labels.to_owned(), count.parse().unwrap())).collect()
     }

@@ -2,13 +2,12 @@
 
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, error_status, read_failed, unexpected_result},
+    service::{Services, read_failed, unexpected_result},
 };
 use kvstore::Read;
 use model::{AccountName, Error, Identity, IdentityName, KmsKey, KmsKeyRef, PoliciesBind, UserKey};
 use proto::{Message, v1};
 use state::{Command, CommandResponse, Failure, PutIdentity, read};
-use tonic::{Request, Response, Status};
 
 /// A page of names ends once it has this many, or once the records behind them have this size.
 const PAGE_NAMES: usize = 500;
@@ -85,7 +84,7 @@ fn convert<T>(items: impl IntoIterator<Item: Into<T>>) -> Vec<T> {
 }
 
 impl Services {
-    async fn put_identity(
+    pub(crate) async fn put_identity(
         &self,
         message: v1::PutIdentityRequest,
     ) -> Result<v1::Identity, RequestError> {
@@ -112,7 +111,7 @@ impl Services {
         }
     }
 
-    async fn delete_identity(
+    pub(crate) async fn delete_identity(
         &self,
         message: v1::DeleteIdentityRequest,
     ) -> Result<v1::Empty, RequestError> {
@@ -123,7 +122,7 @@ impl Services {
         Ok(v1::Empty {})
     }
 
-    async fn set_policies_bind(
+    pub(crate) async fn set_policies_bind(
         &self,
         message: v1::SetPoliciesBindRequest,
     ) -> Result<v1::Empty, RequestError> {
@@ -133,7 +132,10 @@ impl Services {
         Ok(v1::Empty {})
     }
 
-    async fn put_kms_key(&self, message: v1::PutKmsKeyRequest) -> Result<v1::KmsKey, RequestError> {
+    pub(crate) async fn put_kms_key(
+        &self,
+        message: v1::PutKmsKeyRequest,
+    ) -> Result<v1::KmsKey, RequestError> {
         let sent = message.key.unwrap_or_default();
         let key = KmsKey::try_from(sent.clone())?;
         key.check()?;
@@ -147,46 +149,68 @@ impl Services {
     }
 }
 
-macro_rules! calls {
-    (reads { $($read:ident: $query:ident => $result:ident;)* }
-     writes { $($write:ident: $request:ident => $response:ident;)* }) => {
-        #[tonic::async_trait]
-        impl v1::iam_server::Iam for Services {
-            $(async fn $read(
-                &self,
-                request: Request<v1::$query>,
-            ) -> Result<Response<v1::$result>, Status> {
-                let view = self.node.directory().linearizable_view().await.map_err(error_status)?;
-                let result = $read(&*view, request.into_inner()).map_err(read_failed);
-                result.map(Response::new).map_err(error_status)
-            })*
-
-            $(async fn $write(
-                &self,
-                request: Request<v1::$request>,
-            ) -> Result<Response<v1::$response>, Status> {
-                let result = Services::$write(self, request.into_inner()).await;
-                result.map(Response::new).map_err(error_status)
-            })*
-        }
-    };
-}
-
-calls! {
-    reads {
-        get_identity: IdentityName => IdentityPage;
-        list_identities: IdentityName => IdentityPage;
-        list_identity_names: IdentityName => IdentityPage;
-        list_holders: IdentityName => IdentityNames;
-        resolve_principal: IdentityName => ResolvePrincipalResponse;
-        list_numbered_accounts: ListNumberedAccountsRequest => ListAccountsResponse;
-        get_kms_key: GetKmsKeyRequest => KmsKeyPage;
-        list_kms_keys: ListKmsKeysRequest => KmsKeyPage;
+impl Services {
+    pub(crate) async fn get_identity(
+        &self,
+        message: v1::IdentityName,
+    ) -> Result<v1::IdentityPage, RequestError> {
+        get_identity(&*self.node.directory().linearizable_view().await?, message)
+            .map_err(read_failed)
     }
-    writes {
-        put_identity: PutIdentityRequest => Identity;
-        delete_identity: DeleteIdentityRequest => Empty;
-        set_policies_bind: SetPoliciesBindRequest => Empty;
-        put_kms_key: PutKmsKeyRequest => KmsKey;
+
+    pub(crate) async fn list_identities(
+        &self,
+        message: v1::IdentityName,
+    ) -> Result<v1::IdentityPage, RequestError> {
+        list_identities(&*self.node.directory().linearizable_view().await?, message)
+            .map_err(read_failed)
+    }
+
+    pub(crate) async fn list_identity_names(
+        &self,
+        message: v1::IdentityName,
+    ) -> Result<v1::IdentityPage, RequestError> {
+        list_identity_names(&*self.node.directory().linearizable_view().await?, message)
+            .map_err(read_failed)
+    }
+
+    pub(crate) async fn list_holders(
+        &self,
+        message: v1::IdentityName,
+    ) -> Result<v1::IdentityNames, RequestError> {
+        list_holders(&*self.node.directory().linearizable_view().await?, message)
+            .map_err(read_failed)
+    }
+
+    pub(crate) async fn resolve_principal(
+        &self,
+        message: v1::IdentityName,
+    ) -> Result<v1::ResolvePrincipalResponse, RequestError> {
+        resolve_principal(&*self.node.directory().linearizable_view().await?, message)
+            .map_err(read_failed)
+    }
+
+    pub(crate) async fn list_numbered_accounts(
+        &self,
+        message: v1::ListNumberedAccountsRequest,
+    ) -> Result<v1::ListAccountsResponse, RequestError> {
+        list_numbered_accounts(&*self.node.directory().linearizable_view().await?, message)
+            .map_err(read_failed)
+    }
+
+    pub(crate) async fn get_kms_key(
+        &self,
+        message: v1::GetKmsKeyRequest,
+    ) -> Result<v1::KmsKeyPage, RequestError> {
+        get_kms_key(&*self.node.directory().linearizable_view().await?, message)
+            .map_err(read_failed)
+    }
+
+    pub(crate) async fn list_kms_keys(
+        &self,
+        message: v1::ListKmsKeysRequest,
+    ) -> Result<v1::KmsKeyPage, RequestError> {
+        list_kms_keys(&*self.node.directory().linearizable_view().await?, message)
+            .map_err(read_failed)
     }
 }

@@ -1,15 +1,15 @@
 //! The gRPC services of a metadata node. A handler validates its request, turns it into a command or a read on the
 //! right partition, and converts the result to a response.
 //!
-//! The handlers are in `objects`, `containers`, `auth` and `cluster`. `metadata` dispatches the calls on accounts,
-//! containers and objects, and `compat` has the code for clients of earlier releases.
+//! The handlers are in `objects`, `containers`, `auth` and `cluster`. `calls` dispatches to them, and `compat`
+//! has the code for clients of earlier releases.
 
 mod auth;
+mod calls;
 mod cluster;
 mod compat;
 mod containers;
 mod iam;
-mod metadata;
 pub(crate) mod objects;
 
 use crate::{

@@ -2,21 +2,20 @@
 
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, error_status, read_failed, unexpected_result},
+    service::{Services, read_failed, unexpected_result},
 };
 use model::{AccessKey, Error, Right, UserName, level};
 use proto::v1;
 use state::{AccessKeyRef, Command, CommandResponse, PutAccessKey, read};
-use tonic::{Request, Response, Status};
+use tonic::Request;
 use transport::{AdmittedCall, Caller, denied};
 
-/// Returns the message, and the user to whose keys the caller is restricted. Operators and daemons are unrestricted.
-fn restrict<T>(request: Request<T>) -> Result<(T, Option<UserName>), Error> {
-    let (_, extensions, message) = request.into_parts();
-    let admitted = extensions.get::<AdmittedCall>().ok_or_else(denied)?;
+/// The user to whose keys the caller is restricted. Operators and daemons are unrestricted.
+pub(crate) fn restricted_to<T>(request: &Request<T>) -> Result<Option<UserName>, Error> {
+    let admitted = request.extensions().get::<AdmittedCall>().ok_or_else(denied)?;
     match &admitted.caller {
-        _ if admitted.has_right(Right::Cluster) => Ok((message, None)),
-        Caller::User(claims) => Ok((message, Some(claims.user.clone()))),
+        _ if admitted.has_right(Right::Cluster) => Ok(None),
+        Caller::User(claims) => Ok(Some(claims.user.clone())),
         _ => Err(denied()),
     }
 }
@@ -32,11 +31,12 @@ fn key_ref(
 }
 
 impl Services {
-    async fn create_access_key(
+    pub(crate) async fn create_access_key(
         &self,
-        request: Request<v1::CreateAccessKeyRequest>,
+        message: v1::CreateAccessKeyRequest,
+        restricted_to: Result<Option<UserName>, Error>,
     ) -> Result<v1::AccessKey, RequestError> {
-        let (message, restricted_to) = restrict(request)?;
+        let restricted_to = restricted_to?;
         let is_own =
             restricted_to.is_some() && self.node.directory().feature_level() >= level::QUOTAS;
         let (id, user) = (message.id.parse()?, parse_permitted_user(&message.user, restricted_to)?);
@@ -57,11 +57,12 @@ impl Services {
         }
     }
 
-    async fn update_access_key(
+    pub(crate) async fn update_access_key(
         &self,
-        request: Request<v1::UpdateAccessKeyRequest>,
+        message: v1::UpdateAccessKeyRequest,
+        restricted_to: Result<Option<UserName>, Error>,
     ) -> Result<v1::Empty, RequestError> {
-        let (message, restricted_to) = restrict(request)?;
+        let restricted_to = restricted_to?;
         let command = Command::PutAccessKey(PutAccessKey::Existing {
             key: key_ref(&message.id, restricted_to, message.acting_user)?,
             enabled: message.enabled,
@@ -71,22 +72,24 @@ impl Services {
         Ok(v1::Empty {})
     }
 
-    async fn delete_access_key(
+    pub(crate) async fn delete_access_key(
         &self,
-        request: Request<v1::DeleteAccessKeyRequest>,
+        message: v1::DeleteAccessKeyRequest,
+        restricted_to: Result<Option<UserName>, Error>,
     ) -> Result<v1::Empty, RequestError> {
-        let (message, restricted_to) = restrict(request)?;
+        let restricted_to = restricted_to?;
         let command =
             Command::DeleteAccessKey(key_ref(&message.id, restricted_to, message.acting_user)?);
         self.propose(self.node.directory(), &message.request_id, command).await?;
         Ok(v1::Empty {})
     }
 
-    async fn list_access_keys(
+    pub(crate) async fn list_access_keys(
         &self,
-        request: Request<v1::ListAccessKeysRequest>,
+        message: v1::ListAccessKeysRequest,
+        restricted_to: Result<Option<UserName>, Error>,
     ) -> Result<v1::ListAccessKeysResponse, RequestError> {
-        let (message, restricted_to) = restrict(request)?;
+        let restricted_to = restricted_to?;
         let user = match &message.user {
             Some(user) => Some(parse_permitted_user(user, restricted_to)?),
             None => restricted_to,
@@ -99,11 +102,10 @@ impl Services {
         Ok(v1::ListAccessKeysResponse { keys, truncated })
     }
 
-    async fn check_secret_key(
+    pub(crate) async fn check_secret_key(
         &self,
-        request: Request<v1::CheckSecretKeyRequest>,
+        message: v1::CheckSecretKeyRequest,
     ) -> Result<v1::CheckSecretKeyResponse, RequestError> {
-        let message = request.into_inner();
         let id = message.id.parse()?;
         let found = {
             let view = self.node.directory().linearizable_view().await?;
@@ -119,11 +121,10 @@ impl Services {
         Ok(v1::CheckSecretKeyResponse { matches })
     }
 
-    async fn set_secret_key(
+    pub(crate) async fn set_secret_key(
         &self,
-        request: Request<v1::SetSecretKeyRequest>,
+        message: v1::SetSecretKeyRequest,
     ) -> Result<v1::Empty, RequestError> {
-        let message = request.into_inner();
         let (id, user) = (message.id.parse()?, message.user.parse()?);
         let secret = message.secret.parse()?;
         let master = self.master_key().await?;
@@ -133,11 +134,11 @@ impl Services {
         Ok(v1::Empty {})
     }
 
-    async fn find_access_key(
+    pub(crate) async fn find_access_key(
         &self,
-        request: Request<v1::FindAccessKeyRequest>,
+        message: v1::FindAccessKeyRequest,
     ) -> Result<v1::FindAccessKeyResponse, RequestError> {
-        let id = request.into_inner().id.parse()?;
+        let id = message.id.parse()?;
         let view = self.node.directory().linearizable_view().await?;
         let access_key = read::find_access_key(&*view, &id).map_err(read_failed)?;
         Ok(access_key.map_or_else(Default::default, |(key, secret)| v1::FindAccessKeyResponse {
@@ -155,32 +156,4 @@ fn parse_permitted_user(name: &str, restricted_to: Option<UserName>) -> Result<U
     } else {
         Ok(user)
     }
-}
-
-macro_rules! calls {
-    ($($name:ident: $request:ident => $response:ident;)*) => {
-        #[tonic::async_trait]
-        impl v1::keys_server::Keys for Services {
-            $(
-                async fn $name(
-                    &self,
-                    request: Request<v1::$request>,
-                ) -> Result<Response<v1::$response>, Status> {
-                    Services::$name(self, request).await.map(Response::new).map_err(error_status)
-                }
-            )*
-        }
-    };
-}
-
-calls! {
-    create_access_key: CreateAccessKeyRequest => AccessKey;
-    update_access_key: UpdateAccessKeyRequest => Empty;
-    delete_access_key: DeleteAccessKeyRequest => Empty;
-    list_access_keys: ListAccessKeysRequest => ListAccessKeysResponse;
-    check_secret_key: CheckSecretKeyRequest => CheckSecretKeyResponse;
-    set_secret_key: SetSecretKeyRequest => Empty;
-    find_access_key: FindAccessKeyRequest => FindAccessKeyResponse;
-    get_master_key: Empty => MasterKey;
-    put_master_key: PutMasterKeyRequest => Empty;
 }

@@ -68,6 +68,11 @@ pub(crate) fn check_kms(
     user.check_not_denied(action, Some(account), &format!("key/{key}"))
 }
 
+/// The extensions that [`check_kms`] reads.
+pub(crate) fn extensions<T>(request: &Request<T>) -> Extensions {
+    request.extensions().clone()
+}
+
 pub(crate) fn denied_items<T>(request: &Request<T>) -> DeniedItems {
     let user = request.extensions().get::<AuthorizedUser>();
     user.map(|user| user.denied_items.clone()).unwrap_or_default()

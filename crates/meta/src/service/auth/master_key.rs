@@ -8,7 +8,6 @@ use crate::{
 use model::{Error, ErrorKind, Sealed, Subject};
 use proto::v1;
 use state::{Command, PutMasterKey};
-use tonic::Request;
 use transport::SealingKey;
 
 impl Services {
@@ -16,10 +15,7 @@ impl Services {
         Ok(self.sealing_key().open_master(&self.sealed_master_keys().await?)?)
     }
 
-    pub(crate) async fn get_master_key(
-        &self,
-        _: Request<v1::Empty>,
-    ) -> Result<v1::MasterKey, RequestError> {
+    pub(crate) async fn get_master_key(&self, _: v1::Empty) -> Result<v1::MasterKey, RequestError> {
         Ok(v1::MasterKey {
             seals: self.sealed_master_keys().await?.into_iter().map(|seal| seal.0).collect(),
         })
@@ -27,9 +23,8 @@ impl Services {
 
     pub(crate) async fn put_master_key(
         &self,
-        request: Request<v1::PutMasterKeyRequest>,
+        message: v1::PutMasterKeyRequest,
     ) -> Result<v1::Empty, RequestError> {
-        let message = request.into_inner();
         let sealed = |list: Vec<_>| list.into_iter().map(Sealed).collect();
         let put = PutMasterKey { expected: sealed(message.expected), seals: sealed(message.seals) };
         self.node.directory().check_is_leader()?;

@@ -4,12 +4,18 @@ use crate::{
     consensus::partition::RequestError,
     service::{Services, read_failed, unexpected_result},
 };
-use model::{Hash, RequestId, TokenKind};
+use model::{Error, Hash, RequestId, TokenKind};
 use proto::v1;
 use state::{Command, CommandResponse, read};
+use tonic::Request;
+
+/// Whether a request came over the network without TLS.
+pub(crate) fn is_plaintext<T>(request: &Request<T>) -> bool {
+    request.extensions().get::<transport::PlaintextMarker>().is_some()
+}
 
 impl Services {
-    pub(crate) async fn put_token(
+    pub(crate) async fn create_token(
         &self,
         message: v1::CreateTokenRequest,
     ) -> Result<v1::CreateTokenResponse, RequestError> {
@@ -27,10 +33,14 @@ impl Services {
         Ok(v1::CreateTokenResponse { public_key: self.node.keys.secret.public_key().0.to_vec() })
     }
 
-    pub(crate) async fn redeem(
+    pub(crate) async fn redeem_token(
         &self,
         message: v1::RedeemTokenRequest,
+        is_plaintext: bool,
     ) -> Result<v1::RedeemTokenResponse, RequestError> {
+        if is_plaintext && !message.console {
+            return Err(Error::invalid("a join token can be redeemed only over TLS").into());
+        }
         let (directory, hash) = (self.node.directory(), blake3::hash(&message.secret));
         // A retry gets the recorded result only if it presents the same token.
         let request = blake3::keyed_hash(

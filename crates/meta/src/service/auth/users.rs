@@ -3,7 +3,7 @@
 use super::rights::is_daemon;
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, compat::predates, error_status, read_failed},
+    service::{Services, compat::predates, read_failed},
 };
 use model::{
     AccountName, Error, ErrorKind, IdentityName, KeyHash, Protocol, Subject, UserKey, UserName,
@@ -12,7 +12,7 @@ use model::{
 use proto::{convert::role_from, v1};
 use state::{Command, PutUser};
 use std::{net::IpAddr, sync::Arc};
-use tonic::{Request, Response, Status};
+use tonic::Request;
 use transport::{Caller, Claims, SupervisedCall, denied};
 
 /// Maximum users per page.
@@ -30,14 +30,23 @@ pub(super) fn login_origin(call: &SupervisedCall, message: &v1::LoginRequest) ->
     }
 }
 
+pub(crate) fn supervised_call<T>(request: &Request<T>) -> Option<Arc<SupervisedCall>> {
+    request.extensions().get().cloned()
+}
+
+/// Whether the caller is a gateway of a release without identity policies.
+pub(crate) fn ignores_policies<T>(request: &Request<T>) -> bool {
+    is_daemon(request) && predates(request.metadata(), level::IAM)
+}
+
 impl Services {
     /// Issues a token to a caller who presents a user's key. An unknown user and a wrong key are indistinguishable.
-    async fn log_in(
+    pub(crate) async fn login(
         &self,
-        request: Request<v1::LoginRequest>,
+        message: v1::LoginRequest,
+        call: Option<Arc<SupervisedCall>>,
     ) -> Result<v1::LoginResponse, RequestError> {
-        let (_, extensions, message) = request.into_parts();
-        let call = extensions.get::<Arc<SupervisedCall>>().ok_or_else(denied)?;
+        let call = &call.ok_or_else(denied)?;
         let rejected = || {
             Error::new(ErrorKind::Unauthenticated, Subject::User, "the user or the key is wrong")
         };
@@ -100,7 +109,10 @@ impl Services {
         Ok(is_valid)
     }
 
-    async fn write_user(&self, message: v1::PutUserRequest) -> Result<v1::Empty, RequestError> {
+    pub(crate) async fn put_user(
+        &self,
+        message: v1::PutUserRequest,
+    ) -> Result<v1::Empty, RequestError> {
         let name: UserName = message.name.parse()?;
         let role = role_from(message.role());
         if let Some(role) = role {
@@ -134,11 +146,15 @@ impl Services {
         Ok(self.node.key_checker.hash(name, key, self.node.seams.random_bytes()).await?)
     }
 
-    async fn find_user(&self, request: Request<v1::UserRequest>) -> Result<v1::User, RequestError> {
-        let name: UserName = request.get_ref().name.parse()?;
+    pub(crate) async fn show_user(
+        &self,
+        message: v1::UserRequest,
+        ignores_policies: bool,
+    ) -> Result<v1::User, RequestError> {
+        let name: UserName = message.name.parse()?;
         let view = self.node.directory().linearizable_view().await?;
         // An older gateway would ignore the user's policies. It rejects the requests of a user whom it cannot find.
-        if is_daemon(&request) && predates(request.metadata(), level::IAM) {
+        if ignores_policies {
             let principal = state::read::resolve_principal(&*view, &IdentityName::of_user(&name));
             if principal.map_err(read_failed)?.is_some_and(|user| !user.policies.is_empty()) {
                 let message =
@@ -151,7 +167,7 @@ impl Services {
         Ok(record.ok_or_else(not_found)?.0.into())
     }
 
-    async fn find_users(
+    pub(crate) async fn list_users(
         &self,
         message: v1::ListUsersRequest,
     ) -> Result<v1::ListUsersResponse, RequestError> {
@@ -166,47 +182,12 @@ impl Services {
         Ok(v1::ListUsersResponse { users, truncated })
     }
 
-    async fn remove_user(&self, message: v1::DeleteUserRequest) -> Result<v1::Empty, RequestError> {
+    pub(crate) async fn delete_user(
+        &self,
+        message: v1::DeleteUserRequest,
+    ) -> Result<v1::Empty, RequestError> {
         let command = Command::DeleteUser { name: message.name.parse()? };
         self.propose(self.node.directory(), &message.request_id, command).await?;
         Ok(v1::Empty {})
-    }
-}
-
-#[tonic::async_trait]
-impl v1::users_server::Users for Services {
-    async fn login(
-        &self,
-        request: Request<v1::LoginRequest>,
-    ) -> Result<Response<v1::LoginResponse>, Status> {
-        self.log_in(request).await.map(Response::new).map_err(error_status)
-    }
-
-    async fn put_user(
-        &self,
-        request: Request<v1::PutUserRequest>,
-    ) -> Result<Response<v1::Empty>, Status> {
-        self.write_user(request.into_inner()).await.map(Response::new).map_err(error_status)
-    }
-
-    async fn show_user(
-        &self,
-        request: Request<v1::UserRequest>,
-    ) -> Result<Response<v1::User>, Status> {
-        self.find_user(request).await.map(Response::new).map_err(error_status)
-    }
-
-    async fn list_users(
-        &self,
-        request: Request<v1::ListUsersRequest>,
-    ) -> Result<Response<v1::ListUsersResponse>, Status> {
-        self.find_users(request.into_inner()).await.map(Response::new).map_err(error_status)
-    }
-
-    async fn delete_user(
-        &self,
-        request: Request<v1::DeleteUserRequest>,
-    ) -> Result<Response<v1::Empty>, Status> {
-        self.remove_user(request.into_inner()).await.map(Response::new).map_err(error_status)
     }
 }

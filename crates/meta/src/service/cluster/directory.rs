@@ -2,17 +2,16 @@
 
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, error_status, feature_level_error, read_failed, unexpected_result},
+    service::{Services, feature_level_error, read_failed, unexpected_result},
     worker::status::status_to_proto,
 };
 use model::{
     Administrative, ChunkName, ClusterId, ClusterMap, Error, ErrorKind, PartitionId, Policy,
     Subject, Vitals, VolumeId, VolumeReport, Worker, level,
 };
-use proto::v1::{self, directory_server::Directory, heartbeat_response::Noted};
+use proto::v1::{self, heartbeat_response::Noted};
 use state::{Command, CommandResponse, OpenVolume, RegisterVolume};
 use std::{collections::BTreeSet, sync::Arc};
-use tonic::{Request, Response, Status};
 
 /// A chunk server whose clock is off by more than this is reported.
 const CLOCK_SLACK_SECONDS: i64 = 5;
@@ -23,7 +22,14 @@ impl Services {
         Ok(self.node.registry.map()?)
     }
 
-    async fn register(
+    pub(crate) async fn register_volume(
+        &self,
+        message: v1::RegisterVolumeRequest,
+    ) -> Result<v1::RegisterVolumeResponse, RequestError> {
+        self.register_volume_kind(message).await
+    }
+
+    pub(crate) async fn register_volume_kind(
         &self,
         message: v1::RegisterVolumeRequest,
     ) -> Result<v1::RegisterVolumeResponse, RequestError> {
@@ -116,10 +122,10 @@ impl Services {
         Ok(v1::RegisterVolumeResponse { id: id.0, cluster: map.cluster.0.to_vec() })
     }
 
-    fn handle_heartbeat(
+    pub(crate) async fn heartbeat(
         &self,
         message: v1::HeartbeatRequest,
-    ) -> Result<v1::HeartbeatResponse, Error> {
+    ) -> Result<v1::HeartbeatResponse, RequestError> {
         let map = self.node.registry.logged_map()?;
         let generation = self.node.generation(&map)?;
         if message.era != generation.number {
@@ -203,7 +209,7 @@ impl Services {
         Ok(handled)
     }
 
-    async fn set_volume_state(
+    pub(crate) async fn set_volume(
         &self,
         message: v1::SetVolumeRequest,
     ) -> Result<v1::Empty, RequestError> {
@@ -237,7 +243,7 @@ impl Services {
         Err(Error::new(ErrorKind::Conflict, Subject::Volume, message).into())
     }
 
-    async fn set_cluster_policy(
+    pub(crate) async fn set_policy(
         &self,
         message: v1::SetPolicyRequest,
     ) -> Result<v1::Empty, RequestError> {
@@ -248,7 +254,7 @@ impl Services {
         Ok(v1::Empty {})
     }
 
-    async fn set_class(
+    pub(crate) async fn set_policy_class(
         &self,
         message: v1::SetPolicyClassRequest,
     ) -> Result<v1::Empty, RequestError> {
@@ -265,7 +271,7 @@ impl Services {
         Ok(v1::Empty {})
     }
 
-    async fn upgrade_partition(
+    pub(crate) async fn raise_level(
         &self,
         message: v1::RaiseLevelRequest,
     ) -> Result<v1::Empty, RequestError> {
@@ -283,97 +289,36 @@ impl Services {
         self.propose(partition, &request_id, Command::RaiseFeatureLevel { level }).await?;
         Ok(v1::Empty {})
     }
-}
 
-#[tonic::async_trait]
-impl Directory for Services {
-    async fn raise_level(
+    pub(crate) async fn get_map(
         &self,
-        request: Request<v1::RaiseLevelRequest>,
-    ) -> Result<Response<v1::Empty>, Status> {
-        self.upgrade_partition(request.into_inner()).await.map(Response::new).map_err(error_status)
-    }
-
-    async fn get_map(
-        &self,
-        request: Request<v1::GetMapRequest>,
-    ) -> Result<Response<v1::ClusterMap>, Status> {
-        if request.into_inner().leader {
-            drop(self.node.directory().linearizable_view().await.map_err(error_status)?);
+        message: v1::GetMapRequest,
+    ) -> Result<v1::ClusterMap, RequestError> {
+        if message.leader {
+            drop(self.node.directory().linearizable_view().await?);
         }
-        let (map, goals) = self.node.registry.map_and_goals().map_err(error_status)?;
+        let (map, goals) = self.node.registry.map_and_goals()?;
         let goals = Some(Arc::unwrap_or_clone(goals).into());
         let time = self.node.cluster_time().unwrap_or(0);
         let small_bytes = self.announced_inline_limit();
         // Read after the map, so that the setting is never older than the epoch.
         let view = self.node.directory().local_view();
-        let failed = |failure| error_status(read_failed(failure));
-        let level = state::read::status(&*view).map_err(failed)?.feature_level;
-        let bind = state::read::policies_bind(&*view).map_err(failed)?;
-        Ok(Response::new(v1::ClusterMap {
+        let level = state::read::status(&*view).map_err(read_failed)?.feature_level;
+        let bind = state::read::policies_bind(&*view).map_err(read_failed)?;
+        Ok(v1::ClusterMap {
             time,
             small_bytes,
             goals,
             level,
             policies_bind_all: bind == model::PoliciesBind::All,
             ..ClusterMap::clone(&map).into()
-        }))
+        })
     }
 
-    async fn register_volume(
+    pub(crate) async fn get_status(
         &self,
-        request: Request<v1::RegisterVolumeRequest>,
-    ) -> Result<Response<v1::RegisterVolumeResponse>, Status> {
-        self.register(request.into_inner()).await.map(Response::new).map_err(error_status)
-    }
-
-    async fn register_volume_kind(
-        &self,
-        request: Request<v1::RegisterVolumeRequest>,
-    ) -> Result<Response<v1::RegisterVolumeResponse>, Status> {
-        self.register_volume(request).await
-    }
-
-    async fn set_policy_class(
-        &self,
-        request: Request<v1::SetPolicyClassRequest>,
-    ) -> Result<Response<v1::Empty>, Status> {
-        self.set_class(request.into_inner()).await.map(Response::new).map_err(error_status)
-    }
-
-    async fn heartbeat(
-        &self,
-        request: Request<v1::HeartbeatRequest>,
-    ) -> Result<Response<v1::HeartbeatResponse>, Status> {
-        self.handle_heartbeat(request.into_inner()).map(Response::new).map_err(error_status)
-    }
-
-    async fn set_volume(
-        &self,
-        request: Request<v1::SetVolumeRequest>,
-    ) -> Result<Response<v1::Empty>, Status> {
-        self.set_volume_state(request.into_inner()).await.map(Response::new).map_err(error_status)
-    }
-
-    async fn set_policy(
-        &self,
-        request: Request<v1::SetPolicyRequest>,
-    ) -> Result<Response<v1::Empty>, Status> {
-        self.set_cluster_policy(request.into_inner()).await.map(Response::new).map_err(error_status)
-    }
-
-    async fn get_status(
-        &self,
-        _: Request<v1::GetStatusRequest>,
-    ) -> Result<Response<v1::NodeStatus>, Status> {
-        let status = self.node.status().map_err(error_status)?;
-        Ok(Response::new(status_to_proto(status, self.node.config.audit.problem())))
-    }
-
-    async fn list_lost_objects(
-        &self,
-        request: Request<v1::ListLostObjectsRequest>,
-    ) -> Result<Response<v1::ListLostObjectsResponse>, Status> {
-        self.lost_objects(request.into_inner()).await.map(Response::new).map_err(error_status)
+        _: v1::GetStatusRequest,
+    ) -> Result<v1::NodeStatus, RequestError> {
+        Ok(status_to_proto(self.node.status()?, self.node.config.audit.problem()))
     }
 }

@@ -6,7 +6,7 @@ use proto::v1;
 use state::{Command, SetGoal};
 
 impl Services {
-    pub(super) async fn change_goal(
+    pub(crate) async fn set_goal(
         &self,
         message: v1::SetGoalRequest,
     ) -> Result<v1::Empty, RequestError> {

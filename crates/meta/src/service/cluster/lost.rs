@@ -17,7 +17,7 @@ use std::ops::Bound;
 const PAGE_SIZE: usize = 1000;
 
 impl Services {
-    pub(crate) async fn lost_objects(
+    pub(crate) async fn list_lost_objects(
         &self,
         message: v1::ListLostObjectsRequest,
     ) -> Result<v1::ListLostObjectsResponse, RequestError> {

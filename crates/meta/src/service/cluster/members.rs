@@ -2,13 +2,12 @@
 
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, error_status, feature_level_error, read_failed},
+    service::{Services, feature_level_error, read_failed},
 };
 use model::{Error, Members, NodeId, level};
-use proto::v1::{self, membership_server::Membership};
+use proto::v1;
 use state::{Command, SetMembers, read};
 use std::net::SocketAddr;
-use tonic::{Request, Response, Status};
 
 /// Maximum clock skew of a joining node, in microseconds.
 const CLOCK_SLACK: u64 = 1_000_000;
@@ -16,6 +15,13 @@ const CLOCK_SLACK: u64 = 1_000_000;
 impl Services {
     async fn members(&self) -> Result<Members, RequestError> {
         read::members(&*self.node.directory().linearizable_view().await?).map_err(read_failed)
+    }
+
+    pub(crate) async fn get_members(
+        &self,
+        _: v1::Empty,
+    ) -> Result<v1::MembersReport, RequestError> {
+        Ok(self.node.report_members(&self.members().await?).await.into())
     }
 
     /// Changes the members, one change at a time.
@@ -38,7 +44,7 @@ impl Services {
         Ok(members)
     }
 
-    async fn add_member(&self, joiner: v1::JoinRequest) -> Result<v1::Empty, RequestError> {
+    pub(crate) async fn join(&self, joiner: v1::JoinRequest) -> Result<v1::Empty, RequestError> {
         self.node.directory().check_is_leader()?;
         self.check_joiner(&joiner)?;
         let v1::JoinRequest { id, address, .. } = joiner;
@@ -87,7 +93,7 @@ impl Services {
         Ok(())
     }
 
-    async fn remove_members(
+    pub(crate) async fn change_members(
         &self,
         request: v1::ChangeMembersRequest,
     ) -> Result<v1::ChangeMembersResponse, RequestError> {
@@ -111,45 +117,4 @@ impl Services {
 fn is_loopback(address: &str) -> bool {
     address.starts_with("localhost:")
         || address.parse::<SocketAddr>().is_ok_and(|socket| socket.ip().is_loopback())
-}
-
-#[tonic::async_trait]
-impl Membership for Services {
-    async fn join(&self, request: Request<v1::JoinRequest>) -> Result<Response<v1::Empty>, Status> {
-        self.add_member(request.into_inner()).await.map(Response::new).map_err(error_status)
-    }
-
-    async fn get_members(
-        &self,
-        _: Request<v1::Empty>,
-    ) -> Result<Response<v1::MembersReport>, Status> {
-        let members = self.members().await.map_err(error_status)?;
-        Ok(Response::new(self.node.report_members(&members).await.into()))
-    }
-
-    async fn change_members(
-        &self,
-        request: Request<v1::ChangeMembersRequest>,
-    ) -> Result<Response<v1::ChangeMembersResponse>, Status> {
-        self.remove_members(request.into_inner()).await.map(Response::new).map_err(error_status)
-    }
-
-    async fn create_token(
-        &self,
-        request: Request<v1::CreateTokenRequest>,
-    ) -> Result<Response<v1::CreateTokenResponse>, Status> {
-        self.put_token(request.into_inner()).await.map(Response::new).map_err(error_status)
-    }
-
-    async fn redeem_token(
-        &self,
-        request: Request<v1::RedeemTokenRequest>,
-    ) -> Result<Response<v1::RedeemTokenResponse>, Status> {
-        if !request.get_ref().console
-            && request.extensions().get::<transport::PlaintextMarker>().is_some()
-        {
-            return Err(error_status(Error::invalid("a join token can be redeemed only over TLS")));
-        }
-        self.redeem(request.into_inner()).await.map(Response::new).map_err(error_status)
-    }
 }

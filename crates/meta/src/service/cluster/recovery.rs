@@ -7,20 +7,45 @@ use crate::{
 };
 use futures::{StreamExt, stream::BoxStream};
 use model::{Administrative, BlobId, ClusterMap, Error, ErrorKind, PartitionId, Recovery, Subject};
-use proto::v1::{self, recoveries_server::Recoveries};
+use proto::v1;
 use state::{Command, read};
-use tonic::{Request, Response, Status};
+use tonic::Status;
 
 /// A page of unclaimed blobs ends with the blob that brings it to this many chunks.
 const PAGE_CHUNKS: usize = 1000;
 
+pub(crate) type BackupStream = BoxStream<'static, Result<v1::BackupPart, Status>>;
+
 impl Services {
+    pub(crate) async fn backup(&self, _: v1::Empty) -> Result<BackupStream, RequestError> {
+        self.node.directory().check_is_leader()?;
+        let parts = self.node.backup()?;
+        Ok(parts.map(|part| part.map(|data| v1::BackupPart { data }).map_err(error_status)).boxed())
+    }
+
+    pub(crate) async fn get_recovery(
+        &self,
+        message: v1::GetRecoveryRequest,
+    ) -> Result<v1::GetRecoveryResponse, RequestError> {
+        let recovery = self.recovery(message.partition).await?.map(Into::into);
+        let older_generation = self.node.workers.older_generation.lock().clone();
+        let disobeying = older_generation.volumes.into_iter().map(|id| id.0).collect();
+        Ok(v1::GetRecoveryResponse {
+            recovery,
+            disobeying,
+            obeyed: older_generation.nodes.into_iter().collect(),
+        })
+    }
+
     async fn recovery(&self, partition: u32) -> Result<Option<Recovery>, RequestError> {
         read::recovery(&*self.node.partition(PartitionId(partition))?.linearizable_view().await?)
             .map_err(read_failed)
     }
 
-    async fn finish(&self, message: v1::FinishRecoveryRequest) -> Result<v1::Empty, RequestError> {
+    pub(crate) async fn finish_recovery(
+        &self,
+        message: v1::FinishRecoveryRequest,
+    ) -> Result<v1::Empty, RequestError> {
         let recovery = self.recovery(message.partition).await?.ok_or_else(never_restored)?;
         let partition = self.node.partition(PartitionId(message.partition))?;
         if recovery.finished.is_none() && partition.id() != PartitionId::DIRECTORY {
@@ -34,7 +59,7 @@ impl Services {
         Ok(v1::Empty {})
     }
 
-    async fn list_unclaimed_page(
+    pub(crate) async fn list_unclaimed(
         &self,
         message: v1::ListUnclaimedRequest,
     ) -> Result<v1::ListUnclaimedResponse, RequestError> {
@@ -107,55 +132,4 @@ fn never_restored() -> Error {
 
 fn conflict(why: String) -> Error {
     Error::new(ErrorKind::Conflict, Subject::Request, why)
-}
-
-#[tonic::async_trait]
-impl Recoveries for Services {
-    async fn backup(
-        &self,
-        _: Request<v1::Empty>,
-    ) -> Result<Response<BoxStream<'static, Result<v1::BackupPart, Status>>>, Status> {
-        self.node.directory().check_is_leader().map_err(error_status)?;
-        let parts = self.node.backup().map_err(error_status)?;
-        Ok(Response::new(
-            parts
-                .map(|part| part.map(|data| v1::BackupPart { data }).map_err(error_status))
-                .boxed(),
-        ))
-    }
-
-    async fn get_recovery(
-        &self,
-        request: Request<v1::GetRecoveryRequest>,
-    ) -> Result<Response<v1::GetRecoveryResponse>, Status> {
-        let recovery = self
-            .recovery(request.into_inner().partition)
-            .await
-            .map_err(error_status)?
-            .map(Into::into);
-        let older_generation = self.node.workers.older_generation.lock().clone();
-        let disobeying = older_generation.volumes.into_iter().map(|id| id.0).collect();
-        Ok(Response::new(v1::GetRecoveryResponse {
-            recovery,
-            disobeying,
-            obeyed: older_generation.nodes.into_iter().collect(),
-        }))
-    }
-
-    async fn finish_recovery(
-        &self,
-        request: Request<v1::FinishRecoveryRequest>,
-    ) -> Result<Response<v1::Empty>, Status> {
-        self.finish(request.into_inner()).await.map(Response::new).map_err(error_status)
-    }
-
-    async fn list_unclaimed(
-        &self,
-        request: Request<v1::ListUnclaimedRequest>,
-    ) -> Result<Response<v1::ListUnclaimedResponse>, Status> {
-        self.list_unclaimed_page(request.into_inner())
-            .await
-            .map(Response::new)
-            .map_err(error_status)
-    }
 }

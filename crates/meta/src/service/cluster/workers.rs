@@ -3,23 +3,41 @@
 use crate::{
     consensus::partition::RequestError,
     node::chunk_rpc::find_volume,
-    service::{Services, error_status, read_failed},
+    service::{Services, read_failed},
     worker::{PartitionLeader, reconcile::listing::VolumeArea},
 };
 use futures::future::try_join_all;
 use model::{BlobId, ChunkName, Error, PartitionId, Volume, VolumeId, WorkerChange, WorkerId};
 use proto::{
     convert::setting_to,
-    v1::{self, list_garbage_response::Chunk, mark_volume_request, upkeep_server::Upkeep},
+    v1::{self, list_garbage_response::Chunk, mark_volume_request},
 };
 use state::{Command, SetWorker, VolumeMark, read::ChunkVerdict};
-use tonic::{Request, Response, Status};
 
 /// A page of garbage ends with the blob that brings it to this many chunks.
 const GARBAGE_PAGE: usize = 100;
 
 impl Services {
-    async fn change_worker(
+    pub(crate) async fn get_upkeep(
+        &self,
+        message: v1::GetUpkeepRequest,
+    ) -> Result<v1::UpkeepReport, RequestError> {
+        let v1::GetUpkeepRequest { count, probe } = message;
+        if count || probe {
+            self.node.probe_volumes().await?;
+        }
+        if count {
+            for PartitionLeader { partition, .. } in self.node.led_partitions() {
+                self.node
+                    .workers
+                    .census
+                    .request(partition.id(), *partition.watch_applied().borrow());
+            }
+        }
+        Ok(self.node.worker_report()?.into())
+    }
+
+    pub(crate) async fn set_worker(
         &self,
         message: v1::SetWorkerRequest,
     ) -> Result<v1::SetWorkerResponse, RequestError> {
@@ -41,7 +59,7 @@ impl Services {
         Ok(v1::SetWorkerResponse { setting: Some(setting_to(worker, settings.by_id(worker))) })
     }
 
-    async fn set_volume_mark(
+    pub(crate) async fn mark_volume(
         &self,
         message: v1::MarkVolumeRequest,
     ) -> Result<v1::Empty, RequestError> {
@@ -54,7 +72,7 @@ impl Services {
         Ok(v1::Empty {})
     }
 
-    async fn list_garbage_page(
+    pub(crate) async fn list_garbage(
         &self,
         message: v1::ListGarbageRequest,
     ) -> Result<v1::ListGarbageResponse, RequestError> {
@@ -127,55 +145,5 @@ impl Services {
             Err(error) if error.kind == model::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(error),
         }
-    }
-}
-
-#[tonic::async_trait]
-impl Upkeep for Services {
-    async fn get_upkeep(
-        &self,
-        request: Request<v1::GetUpkeepRequest>,
-    ) -> Result<Response<v1::UpkeepReport>, Status> {
-        let v1::GetUpkeepRequest { count, probe } = request.into_inner();
-        if count || probe {
-            self.node.probe_volumes().await.map_err(error_status)?;
-        }
-        if count {
-            for PartitionLeader { partition, .. } in self.node.led_partitions() {
-                self.node
-                    .workers
-                    .census
-                    .request(partition.id(), *partition.watch_applied().borrow());
-            }
-        }
-        Ok(Response::new(self.node.worker_report().map_err(error_status)?.into()))
-    }
-
-    async fn set_worker(
-        &self,
-        request: Request<v1::SetWorkerRequest>,
-    ) -> Result<Response<v1::SetWorkerResponse>, Status> {
-        self.change_worker(request.into_inner()).await.map(Response::new).map_err(error_status)
-    }
-
-    async fn set_goal(
-        &self,
-        request: Request<v1::SetGoalRequest>,
-    ) -> Result<Response<v1::Empty>, Status> {
-        self.change_goal(request.into_inner()).await.map(Response::new).map_err(error_status)
-    }
-
-    async fn mark_volume(
-        &self,
-        request: Request<v1::MarkVolumeRequest>,
-    ) -> Result<Response<v1::Empty>, Status> {
-        self.set_volume_mark(request.into_inner()).await.map(Response::new).map_err(error_status)
-    }
-
-    async fn list_garbage(
-        &self,
-        request: Request<v1::ListGarbageRequest>,
-    ) -> Result<Response<v1::ListGarbageResponse>, Status> {
-        self.list_garbage_page(request.into_inner()).await.map(Response::new).map_err(error_status)
     }
 }

@@ -6,8 +6,7 @@
 use crate::{
     consensus::partition::{Partition, RequestError},
     service::{
-        Services, auth::caller::check_kms, error_status, feature_level_error, parse_container,
-        read_failed,
+        Services, auth::caller::check_kms, feature_level_error, parse_container, read_failed,
     },
 };
 use cipher::{DataKey, KeyId, StreamId, StreamKey, WrappingKey};
@@ -17,41 +16,25 @@ use model::{
 };
 use proto::{
     convert::{lookup_from, part_number},
-    v1::{self, data_keys_server::DataKeys},
+    v1,
 };
 use s3::{object::encryption::kms_key_name, settings::BucketSettings};
 use state::read;
-use tonic::{Extensions, Request, Response, Status};
+use tonic::Extensions;
 
 const DECRYPT: &str = "kms:Decrypt";
 const GENERATE: &str = "kms:GenerateDataKey";
 
-#[tonic::async_trait]
-impl DataKeys for Services {
-    async fn get_data_key(
-        &self,
-        request: Request<v1::LocateRequest>,
-    ) -> Result<Response<v1::DataKey>, Status> {
-        let (_, caller, message) = request.into_parts();
-        self.key_of_version(&caller, message).await.map(Response::new).map_err(error_status)
-    }
-
-    async fn generate_data_key(
-        &self,
-        request: Request<v1::GenerateDataKeyRequest>,
-    ) -> Result<Response<v1::StreamKey>, Status> {
-        let (_, caller, message) = request.into_parts();
-        let StreamKey { sealed, salt, key } =
-            self.new_stream_key(&caller, message).await.map_err(error_status)?;
-        Ok(Response::new(v1::StreamKey {
-            sealed: Some(sealed.into()),
-            salt: salt.into(),
-            key: key.into(),
-        }))
-    }
-}
-
 impl Services {
+    pub(crate) async fn generate_data_key(
+        &self,
+        message: v1::GenerateDataKeyRequest,
+        caller: Extensions,
+    ) -> Result<v1::StreamKey, RequestError> {
+        let StreamKey { sealed, salt, key } = self.new_stream_key(&caller, message).await?;
+        Ok(v1::StreamKey { sealed: Some(sealed.into()), salt: salt.into(), key: key.into() })
+    }
+
     /// Returns the up-to-date replica of a container's partition, on the directory's leader.
     async fn caught_up_partition(
         &self,
@@ -64,10 +47,10 @@ impl Services {
         Ok(partition)
     }
 
-    async fn key_of_version(
+    pub(crate) async fn get_data_key(
         &self,
-        caller: &Extensions,
         message: v1::LocateRequest,
+        caller: Extensions,
     ) -> Result<v1::DataKey, RequestError> {
         let (_, _, container) = parse_container(&message.account, &message.container)?;
         let (name, lookup) = (message.object.parse()?, lookup_from(&message)?);
@@ -76,7 +59,7 @@ impl Services {
         let Some(sealed) = object.map_err(read_failed)?.encryption else {
             return Ok(v1::DataKey::default());
         };
-        let key = self.open_data_key(caller, DECRYPT, &sealed).await?;
+        let key = self.open_data_key(&caller, DECRYPT, &sealed).await?;
         Ok(v1::DataKey { key: key.reveal().to_vec(), sealed: Some(sealed.into()) })
     }
 

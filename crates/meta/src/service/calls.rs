@@ -1,21 +1,22 @@
-//! The `Metadata`, `Uploads`, `Buckets`, `Replication` and `Replicas` services. Each call is authorized and passed to its
-//! handler, and each error is converted to a gRPC status.
+//! Serves every RPC of a metadata node, except those between peers. Each call is checked, measured, and passed to the
+//! handler that has the RPC's name. The `Supervisor` has already run for the calls that the gate sent to it.
 
 use super::{
     Services,
     auth::{
-        caller::denied_items,
+        access_keys::restricted_to,
+        caller::{denied_items, extensions},
         rights::{admit, highest_right, is_daemon, right_to_see},
+        tokens::is_plaintext,
+        users::{ignores_policies, supervised_call},
     },
+    cluster::recovery::BackupStream,
     compat::{part_links::predates_reencoding, rejected_requests::LegacyRequest},
     error_status,
     objects::quota::quota_account,
 };
 use metrics::{Counter, Histogram};
-use proto::v1::{
-    self, buckets_server::Buckets, metadata_server::Metadata, replicas_server::Replicas,
-    replication_server::Replication, uploads_server::Uploads,
-};
+use proto::v1::*;
 use std::{sync::OnceLock, time::Duration};
 use tonic::{Request, Response, Status};
 
@@ -47,14 +48,14 @@ impl CallMetrics {
 
 /// Implements a service. `with` lists functions of the request whose results are passed to the handler too.
 macro_rules! calls {
-    ($service:ident: $($name:ident: $request:ident => $response:ident $(with $($fact:ident),+)?;)*) => {
+    ($service:path: $($name:ident: $request:ident => $response:ident $(with $($fact:ident),+)?;)*) => {
         #[tonic::async_trait]
         impl $service for Services {
             $(
                 async fn $name(
                     &self,
-                    request: Request<v1::$request>,
-                ) -> Result<Response<v1::$response>, Status> {
+                    request: Request<$request>,
+                ) -> Result<Response<$response>, Status> {
                     let started = tokio::time::Instant::now();
                     let legacy_request = LegacyRequest::of(&request);
                     $($(let $fact = $fact(&request);)+)?
@@ -73,7 +74,7 @@ macro_rules! calls {
 }
 
 calls! {
-    Metadata:
+    metadata_server::Metadata:
     create_account: CreateAccountRequest => CreatedResponse;
     show_account: AccountRequest => Account with right_to_see;
     update_account: UpdateAccountRequest => Empty with highest_right;
@@ -130,7 +131,7 @@ calls! {
 }
 
 calls! {
-    Uploads:
+    uploads_server::Uploads:
     create_upload: CreateUploadRequest => CreateUploadResponse with is_daemon;
     store_part: StorePartRequest => Part with quota_account, is_daemon;
     complete_upload: CompleteUploadRequest => CommitResponse with quota_account;
@@ -141,7 +142,7 @@ calls! {
 }
 
 calls! {
-    Buckets:
+    buckets_server::Buckets:
     claim_bucket: ClaimBucketRequest => Claim;
     show_claim: ShowClaimRequest => ShowClaimResponse;
     release_bucket: ReleaseBucketRequest => Empty;
@@ -156,7 +157,7 @@ calls! {
 }
 
 calls! {
-    Replication:
+    replication_server::Replication:
     show_replication: ShowReplicationRequest => Replications;
     list_replications: ListReplicationsRequest => Replications;
     set_replication: SetReplicationRequest => StepResponse;
@@ -166,7 +167,7 @@ calls! {
 }
 
 calls! {
-    Replicas:
+    replicas_server::Replicas:
     accept_replica: AcceptReplicaRequest => StepResponse with highest_right;
     promote_replica: PromoteReplicaRequest => StepResponse;
     open_session: OpenSessionRequest => OpenSessionResponse;
@@ -175,4 +176,88 @@ calls! {
     sync_object: SyncObjectRequest => SmallResponse with quota_account;
     list_version_details: ListVersionDetailsRequest => DetailsPage;
     look_up_aliases: LookUpAliasesRequest => LookUpAliasesResponse;
+}
+
+calls! {
+    data_keys_server::DataKeys:
+    get_data_key: LocateRequest => DataKey with extensions;
+    generate_data_key: GenerateDataKeyRequest => StreamKey with extensions;
+}
+
+calls! {
+    users_server::Users:
+    login: LoginRequest => LoginResponse with supervised_call;
+    put_user: PutUserRequest => Empty;
+    show_user: UserRequest => User with ignores_policies;
+    list_users: ListUsersRequest => ListUsersResponse;
+    delete_user: DeleteUserRequest => Empty;
+}
+
+calls! {
+    keys_server::Keys:
+    create_access_key: CreateAccessKeyRequest => AccessKey with restricted_to;
+    update_access_key: UpdateAccessKeyRequest => Empty with restricted_to;
+    delete_access_key: DeleteAccessKeyRequest => Empty with restricted_to;
+    list_access_keys: ListAccessKeysRequest => ListAccessKeysResponse with restricted_to;
+    check_secret_key: CheckSecretKeyRequest => CheckSecretKeyResponse;
+    set_secret_key: SetSecretKeyRequest => Empty;
+    find_access_key: FindAccessKeyRequest => FindAccessKeyResponse;
+    get_master_key: Empty => MasterKey;
+    put_master_key: PutMasterKeyRequest => Empty;
+}
+
+calls! {
+    iam_server::Iam:
+    get_identity: IdentityName => IdentityPage;
+    list_identities: IdentityName => IdentityPage;
+    list_identity_names: IdentityName => IdentityPage;
+    list_holders: IdentityName => IdentityNames;
+    put_identity: PutIdentityRequest => Identity;
+    delete_identity: DeleteIdentityRequest => Empty;
+    resolve_principal: IdentityName => ResolvePrincipalResponse;
+    list_numbered_accounts: ListNumberedAccountsRequest => ListAccountsResponse;
+    set_policies_bind: SetPoliciesBindRequest => Empty;
+    get_kms_key: GetKmsKeyRequest => KmsKeyPage;
+    list_kms_keys: ListKmsKeysRequest => KmsKeyPage;
+    put_kms_key: PutKmsKeyRequest => KmsKey;
+}
+
+calls! {
+    directory_server::Directory:
+    get_map: GetMapRequest => ClusterMap;
+    register_volume: RegisterVolumeRequest => RegisterVolumeResponse;
+    register_volume_kind: RegisterVolumeRequest => RegisterVolumeResponse;
+    heartbeat: HeartbeatRequest => HeartbeatResponse;
+    set_volume: SetVolumeRequest => Empty;
+    set_policy: SetPolicyRequest => Empty;
+    set_policy_class: SetPolicyClassRequest => Empty;
+    get_status: GetStatusRequest => NodeStatus;
+    list_lost_objects: ListLostObjectsRequest => ListLostObjectsResponse;
+    raise_level: RaiseLevelRequest => Empty;
+}
+
+calls! {
+    upkeep_server::Upkeep:
+    get_upkeep: GetUpkeepRequest => UpkeepReport;
+    set_worker: SetWorkerRequest => SetWorkerResponse;
+    set_goal: SetGoalRequest => Empty;
+    mark_volume: MarkVolumeRequest => Empty;
+    list_garbage: ListGarbageRequest => ListGarbageResponse;
+}
+
+calls! {
+    membership_server::Membership:
+    join: JoinRequest => Empty;
+    get_members: Empty => MembersReport;
+    change_members: ChangeMembersRequest => ChangeMembersResponse;
+    create_token: CreateTokenRequest => CreateTokenResponse;
+    redeem_token: RedeemTokenRequest => RedeemTokenResponse with is_plaintext;
+}
+
+calls! {
+    recoveries_server::Recoveries:
+    backup: Empty => BackupStream;
+    get_recovery: GetRecoveryRequest => GetRecoveryResponse;
+    finish_recovery: FinishRecoveryRequest => Empty;
+    list_unclaimed: ListUnclaimedRequest => ListUnclaimedResponse;
 }
