@@ -43,8 +43,18 @@ fn a_store_of_the_second_release_opens_and_answers_as_before() {
 }
 
 #[test]
+fn a_store_of_the_third_release_opens_and_answers_as_before() {
+    check("store.py", "f114170.tar.xz");
+}
+
+#[test]
 fn the_fields_and_metrics_of_the_second_release_are_there() {
     check("fields.py", "ba7f173-fields.txt");
+}
+
+#[test]
+fn the_fields_and_metrics_of_the_third_release_are_there() {
+    check("fields.py", "f114170-fields.txt");
 }
 
 #[test]

@@ -69,6 +69,43 @@ backup check backup
 container flush c
 """
 
+# The commands that release 0.3 added. They run after the others.
+COMMANDS_OF_0_3 = """
+iam policy put acme:read policy.json
+iam policy list
+iam policy show acme:read
+iam group create acme:readers --attach read
+iam user set acme:ada --join readers
+iam user show acme:ada
+iam group show acme:readers
+iam group list
+iam role create acme:analyst --issuer https://sso.example --audience cairn --claim groups=data --attach read
+iam role show acme:analyst
+iam role list
+iam limit acme:ada --requests 500
+iam check acme:ada s3:GetObject c/o
+iam revoke acme:analyst --role
+kms create acme:payroll
+kms rotate acme:payroll
+kms disable acme:payroll
+kms list
+apply store.toml --plan
+apply store.toml
+object put c o large
+object change-policy c o TWOCOPIES --wait 100s
+container rewind c --to 2020-01-01T00:00:00Z
+redundancy set --disk-failures 2 --force --plan
+redundancy set --disk-failures 2 --force --yes
+redundancy show --wait 100s
+cluster set --policies-bind all --plan
+replication accept replica --user ada --account acme
+replication status replica --account acme
+replication promote replica --account acme
+account set acme --quota 1GiB
+"""
+
+POLICY = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "s3:GetObject", "Resource": "*"}]}
+
 TYPES = {bool: "boolean", int: "number", float: "number", str: "string", list: "list", dict: "object"}
 
 
@@ -87,7 +124,11 @@ def fields(path: str, value: Any) -> Iterator[str]:
             yield from fields(f"{path}[]", inner)
 
 
-def printed(server: Server) -> set[str]:
+def printed(server: Server, file: Path) -> set[str]:
+    """Runs the commands of the release whose fields the file has."""
+    commands = COMMANDS if file.name.startswith("ba7f173") else COMMANDS + COMMANDS_OF_0_3
+    Path("policy.json").write_text(json.dumps(POLICY))
+    Path("store.toml").write_text("[account.shop.bucket.logs]\n")
     Path("small").write_bytes(b"small")
     Path("large").write_bytes(b"large" * 40_000)
     Path("tree").mkdir()
@@ -96,7 +137,7 @@ def printed(server: Server) -> set[str]:
     found = set(fields("server | ", ready))
     for api in ("s3", "swift"):
         Http(ready[api]).ask("GET", "/v1/AUTH_acme")
-    for command in COMMANDS.strip().splitlines():
+    for command in filter(None, commands.splitlines()):
         done = server.run(*command.split(), "--json")
         expect(not done.returncode, f"cairn {command}: {done.stderr.decode()}")
         for line in done.stdout.splitlines():
@@ -121,7 +162,7 @@ def new_server(binary: str) -> Iterator[Server]:
 
 def record(binary: str, file: Path) -> None:
     with new_server(binary) as server:
-        found = printed(server)
+        found = printed(server, file)
         eventually("the last gauges are set", lambda: any("cairn_worker" in it for it in metrics(server)), pause=0.5)
         found |= metrics(server)
     typed = {line.rpartition(": ")[0] for line in found}
@@ -133,7 +174,7 @@ def check(binary: str, file: Path) -> None:
     promised = set(file.read_text().splitlines())
     promised_metrics = {line for line in promised if line.startswith("metric | ")}
     with new_server(binary) as server:
-        found = printed(server)
+        found = printed(server, file)
         unknown = tuple(line[:-1] + below for line in found if line.endswith("*") for below in (".", "[]", ":"))
         gone = sorted(line for line in promised - promised_metrics - found if not line.startswith(unknown))
         expect(not gone, "\n".join(["these fields are gone, or have another type:", *gone]))

@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from collections.abc import Callable
 from pathlib import Path
 
 import cluster
@@ -15,10 +16,11 @@ import replication
 import second
 import single
 import small
+import third
 from processes import Failed
 
 TREE = Path(__file__).resolve().parents[2]
-RELEASES = {
+RELEASES: dict[str, dict[str, Callable[[str, str, str], None]]] = {
     "9e4b56e": {
         "cluster": cluster.upgrade,
         "unraised": single.unraised,
@@ -34,6 +36,12 @@ RELEASES = {
         "restore": reencoding.restore,
         "reencoding": reencoding.old_clients,
         "replication": replication.old_clients,
+    },
+    "f114170": {
+        "cluster": third.upgrade,
+        "back": third.back,
+        "s3": second.s3,
+        "rights": third.rights,
     },
 }
 

@@ -43,10 +43,10 @@ def key_pair(user: str) -> tuple[str, str]:
     return f"TEST{name}", f"test-secret-of-{name}"
 
 
-def client(server: Server, user: str) -> Any:
+def client(server: Server, user: str, service: str = "s3") -> Any:
     access_key, secret_key = key_pair(user)
     return boto3.client(
-        "s3",
+        service,
         endpoint_url=server.daemon.ready()["s3"],
         region_name="us-east-1",
         aws_access_key_id=access_key,
@@ -55,7 +55,7 @@ def client(server: Server, user: str) -> Any:
     )
 
 
-def policy(**statement: str) -> str:
+def policy(**statement: Any) -> str:
     return json.dumps({"Version": "2012-10-17", "Statement": [{"Effect": "Allow", **statement}]})
 
 
@@ -168,7 +168,7 @@ def look(server: Server) -> Answers:
 def make(binary: str, archive: str, encrypted_parts: Sequence[int] = (20_000,)) -> None:
     """Encrypted parts do not compress, so an archive that is kept in git has only a short one."""
     with tempfile.TemporaryDirectory() as scratch:
-        data, answers = f"{scratch}/store", Path(scratch, "answers.json")
+        data = f"{scratch}/store"
         with Server(binary, data, "--pack-after=1s", "--partitions=2") as server:
             fill(server, encrypted_parts)
             locate = ("object", "locate", "plain", "small/1", "--account", "acme")
@@ -178,12 +178,19 @@ def make(binary: str, archive: str, encrypted_parts: Sequence[int] = (20_000,)) 
             for bucket in ("plain", "encrypted"):
                 s3.put_object(Bucket=bucket, Key="not packed", Body=content("not packed", 3000))
             server.daemon.kill()
+        pack_with_answers(binary, archive, data, look)
+
+
+def pack_with_answers(binary: str, archive: str, data: str, look: Callable[[Server], Answers]) -> None:
+    """A copy gives the answers, so the packed store stays as its killed server left it."""
+    with tempfile.TemporaryDirectory() as scratch:
+        answers = Path(scratch, "answers.json")
         with Server(binary, shutil.copytree(data, f"{scratch}/copy")) as server:
             answers.write_text(json.dumps(look(server), indent=1, sort_keys=True))
         pack(archive, data, answers)
 
 
-def check(binary: str, archive: str) -> None:
+def check(binary: str, archive: str, look: Callable[[Server], Answers] = look) -> None:
     with tempfile.TemporaryDirectory() as scratch:
         before = unpack(archive, scratch)
         for attempt in ("opened", "opened again"):

@@ -14,12 +14,12 @@ ARCHIVE = str(Path(__file__).with_name("ba7f173.tar.xz"))
 LEVEL = 11
 
 
-def upgrade(old: str, new: str, scratch: str) -> None:
+def upgrade(old: str, new: str, scratch: str, old_level: int = LEVEL) -> None:
     """every daemon of a cluster is replaced under load"""
     with contextlib.ExitStack() as stack:
         # Hashes are read from snapshots. After small contents the state is compacted, and snapshots become rare.
         cluster = Cluster(old, new, scratch, stack, "--small-bytes=0")
-        eventually("the old release has raised its cluster", lambda: level(cluster) == LEVEL, pause=0.5)
+        eventually("the old release has raised its cluster", lambda: level(cluster) == old_level, pause=0.5)
         writers = cluster.writers([cluster.old.swift, cluster.new.swift])
         for count, meta in enumerate(cluster.metas, 1):
             if count > 1:
@@ -30,10 +30,10 @@ def upgrade(old: str, new: str, scratch: str) -> None:
         with under_load(writers):
             cluster.replace(cluster.gateways[1])
             cluster.replace(cluster.chunks[0])
-        expect(level(cluster) == LEVEL, "the cluster raised its level by itself")
+        expect(level(cluster) == old_level, "the cluster raised its level by itself")
         with under_load(writers):
             levels = cluster.new.cli("cluster", "upgrade")
-            expect(levels["from"] == LEVEL < levels["to"], f"the upgrade went {levels}")
+            expect(levels["from"] == old_level < levels["to"], f"the upgrade went {levels}")
         # Old chunk servers and an old gateway serve the raised cluster.
         with under_load(writers):
             cluster.begin_slow_drain()
@@ -48,9 +48,9 @@ def level(cluster: Cluster) -> int | None:
     return int(levels["current"]) if levels else None
 
 
-def back(old: str, new: str, scratch: str) -> None:
+def back(old: str, new: str, scratch: str, archive: str = ARCHIVE) -> None:
     """the released store is raised, written to, refused by its release, and put back"""
-    answers, data = unpack(ARCHIVE, scratch), f"{scratch}/store"
+    answers, data = unpack(archive, scratch), f"{scratch}/store"
     with Server(new, data) as store:
         compare(answers, store, "raised")
         store.cli("object", "put", "plain", "new", "-", "-a", "alpha", data=b"new")

@@ -19,6 +19,11 @@ def test_a_store_of_release_0_2_responds_as_before():
     run_script("s3_store.py", "check", binary(), RELEASED / "ba7f173-s3.tar.xz")
 
 
+@pytest.mark.parametrize("kind", ["s3", "rights"])
+def test_a_store_of_release_0_3_responds_as_before(kind):
+    run_script(f"{kind}_store.py", "check", binary(), RELEASED / f"f114170-{kind}.tar.xz")
+
+
 @pytest.mark.timeout(900)
 def test_metadata_of_release_0_2_is_restored_after_two_conversions():
     run_script("reencoding.py", "restore", binary())

@@ -313,9 +313,13 @@ fn remotes_are_checked() {
 }
 
 #[test]
-fn the_settings_of_release_0_2_are_still_understood() {
-    let released = file(include_str!("../../../../tests/released/ba7f173.toml")).unwrap();
-    released.policies().unwrap();
+fn the_settings_of_earlier_releases_are_still_understood() {
+    for text in [
+        include_str!("../../../../tests/released/ba7f173.toml"),
+        include_str!("../../../../tests/released/f114170.toml"),
+    ] {
+        file(text).unwrap().policies().unwrap();
+    }
 }
 
 #[test]
