@@ -1,28 +1,66 @@
 //! Objects that have too few chunks left to be read.
+//!
+//! The census and the repairs only name suspects. Operators delete what this list names, so the chunk servers verify the
+//! remaining chunks of each suspect first.
 
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, objects::verify::metachunks_holding, read_failed},
+    node::chunk_rpc::{MISSING, VerifyResult},
+    service::{Services, read_failed},
 };
+use futures::future::join_all;
 use kvstore::Read;
-use model::{BlobId, ContainerId, ObjectName, PartitionId, SmallPlace, Version};
+use model::{
+    BlobId, ChunkName, ClusterMap, ContainerId, Liveness, ObjectName, PartitionId, SmallPlace,
+    Version,
+};
 use proto::v1::{self, list_lost_objects_response::Object};
 use state::{
     Failure,
-    read::{self, SmallObjectInfo},
+    read::{self, RepairMetachunk, SmallObjectInfo},
 };
-use std::ops::Bound;
+use std::{
+    ops::{Bound, Range},
+    time::Duration,
+};
+use stripe::StripeGeometry;
+use tokio::time::{Instant, timeout};
 
 /// A page ends after this many metachunks, or with the metachunk that brings it to this many objects.
 const PAGE_SIZE: usize = 1000;
+
+/// A page also ends with the metachunk that takes it past this time, so that the response comes in time.
+const PAGE_TIME: Duration = Duration::from_secs(1);
+
+/// A chunk that is not verified in this time counts as unavailable, as it would for a reader.
+const VERIFY_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// A metachunk that may be unreadable, and the objects with data in it.
+struct Suspect {
+    blob: BlobId,
+    index: u32,
+    metachunk: RepairMetachunk,
+    /// An object of a pack has its range in the metachunk. Any other object needs the whole metachunk.
+    objects: Vec<(Object, Option<Range<u64>>)>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum ChunkState {
+    Intact,
+    /// Some of its blocks may still be readable.
+    Damaged,
+    Unavailable,
+}
 
 impl Services {
     pub(crate) async fn list_lost_objects(
         &self,
         message: v1::ListLostObjectsRequest,
     ) -> Result<v1::ListLostObjectsResponse, RequestError> {
+        let started = Instant::now();
         let partition = self.node.partition(PartitionId(message.partition))?;
-        let view = partition.linearizable_view().await?;
+        partition.linearizable_view().await?;
+        let map = self.node.registry.map()?;
         let after = match message.after {
             Some(after) => Some((BlobId::try_from(&after.blob[..])?, after.metachunk)),
             None => None,
@@ -40,48 +78,137 @@ impl Services {
             }
             false => self.node.repairs.progress(partition.id()).unreadable(after, PAGE_SIZE),
         };
-        let (mut objects, mut next) = (Vec::new(), None);
+        let mut page = v1::ListLostObjectsResponse::default();
         for (count, (blob, metachunk)) in (1..).zip(metachunks) {
-            // A metachunk that was repaired meanwhile is not lost.
-            let entry = match message.counted {
-                true => read::entry_for(&*view, blob, metachunk),
-                false => read::queued_repair(&*view, &blob, metachunk),
-            };
-            if let Some(entry) = entry.map_err(read_failed)? {
-                objects.extend(objects_in_metachunk(&*view, &entry).map_err(read_failed)?);
+            let suspect = find_suspect(&*partition.local_view(), blob, metachunk, message.counted);
+            if let Some(suspect) = suspect.map_err(read_failed)? {
+                page.objects.extend(self.unreadable_objects_of(suspect, &map).await);
             }
-            if count == PAGE_SIZE || objects.len() >= PAGE_SIZE {
-                next = Some(v1::LostMetachunk { blob: blob.0.to_vec(), metachunk });
+            if count == PAGE_SIZE
+                || page.objects.len() >= PAGE_SIZE
+                || started.elapsed() > PAGE_TIME
+            {
+                page.next = Some(v1::LostMetachunk { blob: blob.0.to_vec(), metachunk });
                 break;
             }
         }
-        objects.dedup();
-        Ok(v1::ListLostObjectsResponse { objects, next })
+        page.objects.dedup();
+        Ok(page)
     }
+
+    async fn unreadable_objects_of(&self, suspect: Suspect, map: &ClusterMap) -> Vec<Object> {
+        let chunks = self.verify_suspect(&suspect, map).await;
+        let count = |state| chunks.iter().filter(|chunk| **chunk == state).count();
+        let geometry = StripeGeometry::new(suspect.metachunk.method);
+        if count(ChunkState::Intact) >= geometry.data() {
+            return Vec::new();
+        }
+        let may_decode = count(ChunkState::Intact) + count(ChunkState::Damaged) >= geometry.data();
+        let mut unreadable = Vec::new();
+        for (object, range) in suspect.objects {
+            let Some(range) = range else {
+                unreadable.push(object);
+                continue;
+            };
+            // A packed object needs only the data chunks that hold its bytes.
+            let stripes = geometry.range(suspect.metachunk.locations.length, range);
+            let mut needed: Vec<&ChunkState> = Vec::new();
+            for stripe in stripes {
+                needed.extend(stripe.fragments().filter_map(|(position, _)| chunks.get(position)));
+            }
+            let is_readable = if needed.iter().all(|state| **state == ChunkState::Intact) {
+                true
+            } else if may_decode || !needed.contains(&&ChunkState::Unavailable) {
+                // Only a read shows whether the damage is in this object's blocks.
+                self.can_read_packed(&object).await
+            } else {
+                false
+            };
+            if !is_readable {
+                unreadable.push(object);
+            }
+        }
+        unreadable
+    }
+
+    /// The state of each chunk, by position.
+    async fn verify_suspect(&self, suspect: &Suspect, map: &ClusterMap) -> Vec<ChunkState> {
+        let RepairMetachunk { origin, method, locations, .. } = &suspect.metachunk;
+        let serving = |id| map.volume(id).filter(|volume| volume.liveness == Liveness::Up);
+        let volumes: Vec<_> = locations.volumes.iter().map(|id| id.and_then(serving)).collect();
+        let is_pack = suspect.objects.iter().any(|(_, range)| range.is_some());
+        if !is_pack && volumes.iter().flatten().count() < method.data() {
+            return vec![ChunkState::Unavailable; volumes.len()];
+        }
+        let checks = (0u8..).zip(volumes).map(|(position, volume)| async move {
+            let Some(volume) = volume else { return ChunkState::Unavailable };
+            let write = locations.write_of(position);
+            let name = ChunkName { blob: suspect.blob, metachunk: suspect.index, position, write };
+            match timeout(VERIFY_TIMEOUT, self.node.verify_chunk(volume, name, *origin)).await {
+                Ok(VerifyResult::Intact) => ChunkState::Intact,
+                Ok(VerifyResult::Lost(reason)) if reason != MISSING => ChunkState::Damaged,
+                _ => ChunkState::Unavailable,
+            }
+        });
+        join_all(checks).await
+    }
+
+    async fn can_read_packed(&self, object: &Object) -> bool {
+        let request = v1::LocateRequest {
+            account: object.account.clone(),
+            container: object.container.clone(),
+            object: object.object.clone(),
+            version: Some(object.version),
+            cipher_text: true,
+            small: true,
+            ..Default::default()
+        };
+        // For a caller that is no daemon, the node reads the object from its pack.
+        Box::pin(self.locate(request, false)).await.is_ok()
+    }
+}
+
+/// `None` if the metachunk was deleted meanwhile, or has left the repair queue that named it.
+fn find_suspect(
+    view: &dyn Read,
+    blob: BlobId,
+    index: u32,
+    from_census: bool,
+) -> Result<Option<Suspect>, Failure> {
+    let entry = match from_census {
+        true => read::entry_for(view, blob, index)?,
+        false => read::queued_repair(view, &blob, index)?,
+    };
+    let Some(entry) = entry else { return Ok(None) };
+    let Some(metachunk) = read::metachunk_of_repair(view, &entry)? else { return Ok(None) };
+    let objects = objects_in_metachunk(view, &entry)?;
+    Ok(Some(Suspect { blob, index, metachunk, objects }))
 }
 
 /// The objects with data in a metachunk. The hidden target of an unfinished snapshot has no objects yet.
 fn objects_in_metachunk(
     view: &dyn Read,
     repair: &read::RepairRecord,
-) -> Result<Vec<Object>, Failure> {
-    let (blob, metachunk) = (&repair.blob, repair.metachunk);
-    let Some(pack) = read::find_pack(view, blob)? else {
+) -> Result<Vec<(Object, Option<Range<u64>>)>, Failure> {
+    let Some(pack) = read::find_pack(view, &repair.blob)? else {
         let Some(version) = read::repaired_version(view, repair)? else { return Ok(Vec::new()) };
-        return Ok(Vec::from_iter(describe_object(
-            view,
-            &repair.container,
-            &repair.object,
-            version,
-        )?));
+        let object = describe_object(view, &repair.container, &repair.object, version)?;
+        return Ok(object.into_iter().map(|object| (object, None)).collect());
     };
+    let offset_of = |index: u32| -> u64 {
+        pack.extent.metachunks.iter().take(index as usize).map(|earlier| earlier.length).sum()
+    };
+    let start = offset_of(repair.metachunk);
+    let end = offset_of(repair.metachunk + 1);
     let mut objects = Vec::new();
     // The packer limits the number of objects in a pack.
-    for SmallObjectInfo { at, size, .. } in read::pack_objects(view, blob, usize::MAX)? {
+    for SmallObjectInfo { at, size, .. } in read::pack_objects(view, &repair.blob, usize::MAX)? {
         if let SmallPlace::Packed { offset, .. } = at.location
-            && metachunks_holding(&pack.extent, offset, size).any(|(index, _)| index == metachunk)
+            && offset < end
+            && start < offset + size
+            && let Some(object) = describe_object(view, &at.container, &at.object, at.version)?
         {
-            objects.extend(describe_object(view, &at.container, &at.object, at.version)?);
+            objects.push((object, Some(offset.saturating_sub(start)..offset + size - start)));
         }
     }
     Ok(objects)
