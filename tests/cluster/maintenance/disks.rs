@@ -165,7 +165,6 @@ fn server_survives_dead_disks_and_one_command_replaces_them() {
     // The new disk may be mounted before or after the command.
     let _early = TestMount::new(&scene, "c", 128);
     run(store, &format!("volume rebuild {c} {d} {alive} --no-wait")).assert_error(6, &["is up"]);
-    run(store, "host rebuild host --no-wait").assert_error(6, &["is up"]);
     wait_for_state(store, c, "down, in");
     assert!(!volumes[2].join("volume.json").exists(), "the old volume is not marked out yet");
     assert_eq!(run(store, &format!("volume rebuild {c} {d} --no-wait --json")).lines().len(), 2);

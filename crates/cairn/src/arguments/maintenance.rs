@@ -149,8 +149,13 @@ pub enum HostAction {
         #[command(flatten)]
         options: MoveArgs,
     },
-    /// Mark all volumes of a lost host out and rebuild their chunks on other hosts
-    #[command(after_help = "Example: cairn host rebuild chunk4")]
+    /// Mark the volumes of a lost host out and rebuild their chunks elsewhere
+    #[command(after_help = "\
+If only some of the host's volumes are down, the others stay in service. A new machine can therefore
+take the name of the lost one first. --force also gives up working volumes, except those of such a
+new machine.
+
+Example: cairn host rebuild chunk4")]
     Rebuild {
         /// Host, rack or site, as written in volume locations
         host: String,

@@ -8,7 +8,7 @@ use crate::{
     output::{Output, time},
 };
 use diagnosis::{domain, volumes_in};
-use model::{Administrative, VolumeId};
+use model::{Administrative, Liveness, Volume, VolumeId};
 use serde::Serialize;
 use std::time::Duration;
 
@@ -39,7 +39,15 @@ pub async fn run(command: HostCommand, output: Output) -> anyhow::Result<Exit> {
             return moves::drain(&cluster, &volumes, options, output).await;
         }
         HostAction::Rebuild { options, .. } => {
-            return rebuild::run(&client, &all_volumes, options, output).await;
+            let of_host: Vec<_> = volumes_in(&map, &host).collect();
+            let lost = lost_volumes(&of_host, options.force);
+            let kept = all_volumes.iter().filter(|id| !lost.contains(id)).map(ToString::to_string);
+            let kept = Vec::from_iter(kept).join(" ");
+            if !kept.is_empty() {
+                output
+                    .note(&format!("these volumes of {host} are up, and stay in service: {kept}"));
+            }
+            return rebuild::run(&client, &lost, options, output).await;
         }
         HostAction::Remove { .. } => return volume::remove(&client, &all_volumes, output).await,
         HostAction::Pause { time, .. } => time.0.as_secs().max(1),
@@ -60,4 +68,22 @@ pub async fn run(command: HostCommand, output: Output) -> anyhow::Result<Exit> {
         },
     )?;
     Ok(Exit::Ok)
+}
+
+/// The volumes that `host rebuild` gives up. A new machine may have taken over the host's name, so working volumes are
+/// kept if the host also has volumes that are down. `force` gives up those that are not a successor's.
+fn lost_volumes(of_host: &[&Volume], force: bool) -> Vec<VolumeId> {
+    let down: Vec<_> = of_host.iter().filter(|volume| volume.liveness != Liveness::Up).collect();
+    let is_successor = |volume: &Volume| {
+        let replaces_one = down.iter().any(|old| old.location == volume.location);
+        let is_elsewhere = down.iter().all(|old| old.address != volume.address);
+        down.iter().all(|old| old.id < volume.id) && (replaces_one || is_elsewhere)
+    };
+    let is_lost = |volume: &Volume| {
+        down.is_empty()
+            || volume.liveness != Liveness::Up
+            || volume.administrative == Administrative::Out
+            || (force && !is_successor(volume))
+    };
+    of_host.iter().filter(|volume| is_lost(volume)).map(|volume| volume.id).collect()
 }

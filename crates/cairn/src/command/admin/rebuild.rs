@@ -72,7 +72,10 @@ pub async fn run(
     pending.sort_by_key(|volume| volume.liveness != Liveness::Up);
     for volume in pending {
         client.cluster().rebuild_volume(volume.id, options.force).await?;
-        if volume.liveness == Liveness::Down && !volume.is_remote() {
+        let up = || map.volumes.iter().filter(|other| other.liveness == Liveness::Up);
+        let server_runs = up().any(|other| other.address == volume.address);
+        let is_replaced = up().any(|other| other.location == volume.location);
+        if server_runs && !is_replaced && !volume.is_remote() {
             output.note(&format!(
                 "the path of volume {} stays unused until a new disk is mounted there. To use a \
                  directory that is not a mount point, remove the path from volumes.json in the \
