@@ -18,8 +18,25 @@ pub async fn bind(address: &ListenAddress, flag: &str) -> anyhow::Result<(TcpLis
         _ => anyhow::Error::new(error).context(format!("cannot listen on {listen}")),
     })?;
     let bound = listener.local_addr().context("the listener has no address")?;
+    if let Some(problem) = hidden_loopback(listen, bound, flag) {
+        tracing::warn!("{problem}");
+    }
     let advertised = advertised(address, bound)?;
     Ok((listener, advertised))
+}
+
+/// Describes a host name that stands for a loopback address although it does not say so. Debian's installer gives a
+/// machine's own name the address 127.0.1.1.
+pub fn hidden_loopback(address: &str, resolved: SocketAddr, flag: &str) -> Option<String> {
+    let (host, _) = address.rsplit_once(':')?;
+    let is_plain = host == "localhost" || address.parse::<SocketAddr>().is_ok();
+    let ip = resolved.ip();
+    (ip.is_loopback() && !is_plain).then(|| {
+        format!(
+            "{flag} {address} is the loopback address {ip} on this machine, so other machines cannot \
+             connect: give {host} its real address in /etc/hosts, or listen on that address"
+        )
+    })
 }
 
 /// The address to advertise.
@@ -64,6 +81,18 @@ mod tests {
         assert_eq!(reported, listener.local_addr().unwrap().to_string());
         let error = bind(&address(&reported, None), "--swift-listen").await.unwrap_err();
         assert!(error.to_string().contains("another port with --swift-listen"), "{error}");
+    }
+
+    #[test]
+    fn only_a_name_can_hide_a_loopback_address() {
+        let problem =
+            |address, bound: &str| hidden_loopback(address, bound.parse().unwrap(), "--listen");
+        let text = problem("node1:7800", "127.0.1.1:7800").unwrap();
+        assert!(text.contains("loopback address 127.0.1.1"), "{text}");
+        assert_eq!(problem("node1:7800", "192.0.2.1:7800"), None);
+        for plain in ["localhost:7800", "127.0.1.1:7800", "[::1]:7800"] {
+            assert_eq!(problem(plain, "127.0.1.1:7800"), None, "{plain}");
+        }
     }
 
     #[test]

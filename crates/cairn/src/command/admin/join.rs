@@ -4,7 +4,7 @@ use crate::{
     arguments::{JoinCommand, MachineRole, TokenCommand},
     command::common::session,
     config::VolumeSpec,
-    daemon::{DataDir, shell_quote},
+    daemon::{DataDir, hidden_loopback, shell_quote},
     failure::usage,
     output::Output,
 };
@@ -14,9 +14,11 @@ use clap::ValueEnum;
 use client::{OneTimeToken, PublicKey, TokenKind};
 use serde::Serialize;
 use std::{
+    net::SocketAddr,
     path::{Path, PathBuf},
     time::Duration,
 };
+use tokio::net::{TcpStream, lookup_host};
 use toml::{Table, Value};
 
 const PREFIX: &str = "cairn1-";
@@ -67,14 +69,17 @@ pub async fn token(command: TokenCommand, output: Output) -> anyhow::Result<()> 
         cluster.map().await?.nodes.iter().map(|node| node.address.clone()).collect();
     addresses.sort();
     addresses.dedup();
-    if addresses
-        .iter()
-        .any(|address| address.starts_with("127.") || address.starts_with("localhost:"))
-    {
-        output.note(
-            "other machines cannot reach this cluster on a loopback address: restart it with \
-         another --listen, then create a new token",
-        );
+    for address in &addresses {
+        let Some(loopback) = resolve_loopback(address).await else { continue };
+        let problem = match hidden_loopback(address, loopback, "--listen") {
+            Some(_) if listens_on_all_addresses(loopback.port()).await => continue,
+            Some(problem) => format!("{problem}. Restart the node"),
+            None => "other machines cannot reach this cluster on a loopback address: restart it \
+                     with another --listen"
+                .to_owned(),
+        };
+        output.note(&format!("{problem}, then create a new token"));
+        break;
     }
     let view = JoinTokenView {
         token: JoinToken { token, role, addresses }.encode(),
@@ -82,6 +87,30 @@ pub async fn token(command: TokenCommand, output: Output) -> anyhow::Result<()> 
         seconds: lifetime.0.as_secs(),
     };
     Ok(output.show(&view, |view| view.token.clone())?)
+}
+
+/// The address that a daemon on this machine would listen on, if that is a loopback address.
+async fn resolve_loopback(address: &str) -> Option<SocketAddr> {
+    lookup_host(address).await.ok()?.next().filter(|resolved| resolved.ip().is_loopback())
+}
+
+/// Only a wildcard listener accepts a connection at a loopback address that nobody has configured.
+async fn listens_on_all_addresses(port: u16) -> bool {
+    TcpStream::connect(SocketAddr::from(([127, 255, 255, 254], port))).await.is_ok()
+}
+
+/// Rejects a listening address that the cluster's other machines could not reach.
+async fn check_listen_address(listen: &str, cluster: &[String]) -> anyhow::Result<()> {
+    let loopback = resolve_loopback(listen).await;
+    let Some(problem) = loopback.and_then(|it| hidden_loopback(listen, it, "--listen")) else {
+        return Ok(());
+    };
+    for address in cluster {
+        if resolve_loopback(address).await.is_none() {
+            return Err(usage!("{problem}. The token is still valid"));
+        }
+    }
+    Ok(())
 }
 
 pub async fn join(command: JoinCommand, output: Output) -> anyhow::Result<()> {
@@ -92,9 +121,12 @@ pub async fn join(command: JoinCommand, output: Output) -> anyhow::Result<()> {
         secret: PathBuf,
     }
     let invalid_token =
-        || usage!("invalid join token: copy the whole line that `cairn token` printed");
+        || usage!("invalid join token: copy the whole line that `cairn token --role ROLE` printed");
     let join_token = JoinToken::parse(&command.token).ok_or_else(invalid_token)?;
     // The token is single-use, so run all local checks first.
+    if join_token.role != MachineRole::Gateway {
+        check_listen_address(&command.listen, &join_token.addresses).await?;
+    }
     let data = DataDir::open(&command.data)?;
     let (role, config, secret) =
         (join_token.role, data.path().join("cairn.toml"), data.path().join("secret"));
@@ -118,6 +150,11 @@ pub async fn join(command: JoinCommand, output: Output) -> anyhow::Result<()> {
     output.show(&JoinView { role, config, secret }, |joined| {
         format!("This machine has the cluster's secret and settings. Start it with:\n  cairn {} --config {}", role.name(), shell_quote(&joined.config))
     })?;
+    if matches!(role, MachineRole::Server | MachineRole::Meta) {
+        output.note(
+            "If this machine replaces another, start it, and then run as an operator:\n  cairn member replace OLD_HOST:PORT",
+        );
+    }
     if role != MachineRole::Gateway {
         output.note(
             "Once all new machines run, let the stored objects use them. As an operator, run:\n  cairn redundancy set",
