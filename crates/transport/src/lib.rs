@@ -53,5 +53,5 @@ pub use pool::{ERROR_KIND, HttpPool, PoolError, SHORT_READ, SHORT_READ_BYTES};
 pub use seal::SealingKey;
 pub use secret::Secret;
 pub use time::ClusterTime;
-pub use tls::{PublicKey, TlsConnector};
+pub use tls::{OTHER_PUBLIC_KEY, PublicKey, TlsConnector};
 pub use token::{Claims, Delegation, TokenKey};

@@ -41,6 +41,10 @@ const WRITE_BYTES: usize = 160 * 1024;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// Part of the error of a connection to a daemon whose key is not trusted.
+pub const OTHER_PUBLIC_KEY: &str = "the daemon presented another public key than expected: its cluster secret \
+     differs from the one that this secret file or these credentials belong to";
+
 /// The public key that a cluster's daemons present.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PublicKey(pub [u8; 32]);
@@ -175,11 +179,9 @@ impl ServerCertVerifier for PinnedKeyVerifier {
         _: &[u8],
         _: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        let mismatch = "the daemon presented another public key than expected: it belongs to another \
-             cluster, or the key was changed";
         match self.keys.iter().any(|key| key.der() == presented.as_ref()) {
             true => Ok(ServerCertVerified::assertion()),
-            false => Err(rustls::Error::General(mismatch.to_owned())),
+            false => Err(rustls::Error::General(OTHER_PUBLIC_KEY.to_owned())),
         }
     }
 

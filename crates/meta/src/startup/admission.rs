@@ -94,11 +94,16 @@ impl Node {
             }
             if last_logged.elapsed() >= ANNOUNCE_INTERVAL {
                 last_logged = Instant::now();
+                let advice = if round.distrusted.is_empty() {
+                    "If a majority is permanently lost, stop this node, run `cairn backup --offline \
+                     DIR --out FILE` and follow the manual's restore"
+                } else {
+                    "They run, but this server's secret differs from the cluster's, or they require \
+                     TLS: give every server the same --secret file and --cluster-tls"
+                };
                 tracing::warn!(
                     silent = ?round.silent,
-                    "waiting for other metadata nodes to admit this one. If a majority is \
-                     permanently lost, stop this node and run `cairn backup --offline` and \
-                     `cairn restore`"
+                    "waiting for other metadata nodes to admit this one. {advice}"
                 );
             }
             round.advance().await?;

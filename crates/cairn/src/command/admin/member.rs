@@ -12,7 +12,8 @@ use serde::Serialize;
 use std::time::Duration;
 
 const NO_MAJORITY: &str = "a majority of the metadata nodes must be reachable. If they are permanently lost, stop the \
- rest, and run `cairn backup --offline` and `cairn restore`";
+ rest, and run `cairn backup --offline DIR --out FILE` and \
+ `cairn restore FILE --data DIR --address HOST:PORT`";
 
 /// A node, for `--json`. Its id is a string, because it exceeds the integer range of many parsers.
 #[derive(Serialize)]
@@ -115,7 +116,7 @@ fn check_goals(
         return Ok(());
     }
     let message = format!(
-        "the redundancy goal of {policy} needs {needed} members: use `cairn member replace`, or first \
+        "the redundancy goal of {policy} needs {needed} members: use `cairn member replace OLD_HOST:PORT`, or first \
          lower --host-failures with `cairn redundancy set --policy {policy}`"
     );
     Err(model::Error::new(ErrorKind::Conflict, Subject::Node, message))
@@ -152,10 +153,11 @@ fn removal_advice(volumes: &[&Volume], is_empty: impl Fn(VolumeId) -> bool) -> S
 }
 
 fn with_majority_hint(error: Error) -> anyhow::Error {
+    let text = error.to_string();
+    let has_other_cause =
+        text.contains(proto::NEEDS_LEVEL) || text.contains(transport::OTHER_PUBLIC_KEY);
     match error {
-        Error::Unavailable(_) if !error.to_string().contains(proto::NEEDS_LEVEL) => {
-            anyhow::Error::new(error).context(NO_MAJORITY)
-        }
+        Error::Unavailable(_) if !has_other_cause => anyhow::Error::new(error).context(NO_MAJORITY),
         error => error.into(),
     }
 }
@@ -215,7 +217,7 @@ fn list(report: &MembersReport, output: Output) -> anyhow::Result<()> {
             table.row([printable(address), (*state).to_owned(), copied, leads.to_string(), id.clone(), trouble]);
         }
         let hint = "\nA waiting node becomes a voter when a second node joins, or with `cairn member \
-         replace`.\n";
+         replace OLD_HOST:PORT`.\n";
         table.render() + if views.iter().any(|view| view.state == "waiting") { hint } else { "" }
     })?)
 }

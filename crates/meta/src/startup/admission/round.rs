@@ -29,6 +29,8 @@ enum PeerVerdict {
     Rejects(AdmissionError),
     /// The peer did not respond, or its response decides nothing, so it is asked again. Holds the reason.
     Undecided(String),
+    /// The peer runs, but one side does not accept the other's keys. It is asked again.
+    Distrusted(String),
 }
 
 pub(super) struct AdmissionRound {
@@ -45,6 +47,8 @@ pub(super) struct AdmissionRound {
     agreed: BTreeMap<u64, bool>,
     /// Why peers have given no verdict yet, by address.
     pub(super) silent: BTreeMap<String, String>,
+    /// Those of them that run with another cluster secret, or require TLS.
+    pub(super) distrusted: BTreeSet<String>,
 }
 
 impl AdmissionRound {
@@ -59,6 +63,7 @@ impl AdmissionRound {
             reached,
             agreed,
             silent,
+            distrusted: BTreeSet::new(),
         }
     }
 
@@ -103,7 +108,7 @@ impl AdmissionRound {
             self.calls.spawn(async move {
                 let response =
                     ask_peer(node, &peer, takes_part).await.unwrap_or_else(PeerVerdict::Undecided);
-                if matches!(response, PeerVerdict::Undecided(_)) {
+                if matches!(response, PeerVerdict::Undecided(_) | PeerVerdict::Distrusted(_)) {
                     tokio::time::sleep(RETRY_DELAY).await;
                 }
                 (peer, response)
@@ -114,6 +119,7 @@ impl AdmissionRound {
             Some(Ok(ended)) = self.calls.join_next() => ended,
             () = tokio::time::sleep(RETRY_DELAY) => return Ok(()),
         };
+        self.distrusted.remove(&peer.1);
         match response {
             PeerVerdict::Agrees { id, is_member } => {
                 self.silent.remove(&peer.1);
@@ -123,6 +129,11 @@ impl AdmissionRound {
             PeerVerdict::Rejects(error) => return Err(error),
             PeerVerdict::Undecided(why) => {
                 self.asked.remove(&peer);
+                self.silent.insert(peer.1, why);
+            }
+            PeerVerdict::Distrusted(why) => {
+                self.asked.remove(&peer);
+                self.distrusted.insert(peer.1.clone());
                 self.silent.insert(peer.1, why);
             }
         }
@@ -148,6 +159,12 @@ async fn ask_peer(
                 "{address} reports: {}",
                 error.message
             ))))
+        }
+        Err(error)
+            if error.kind == ErrorKind::Unauthenticated
+                || error.message.contains(transport::OTHER_PUBLIC_KEY) =>
+        {
+            Ok(PeerVerdict::Distrusted(error.message))
         }
         Err(error) => Err(error.message),
     }
