@@ -106,7 +106,7 @@ fn health_advice(health: &Health, warnings: &[Warning], hosts: HostLoss) -> Advi
         note("count", format!("recent objects may not be included yet: {SCAN_RUNNING}"), None)
     });
     let notes = findings
-        .chain(replication::shortened(warnings.iter().map(Warning::note).collect()))
+        .chain(replication::shortened(warnings.iter().map(|it| it.note_among(warnings)).collect()))
         .chain(packing_note(health))
         .chain(scanning)
         .chain([headroom_note(health), checks_note(health), backup_note(health)]);

@@ -17,9 +17,11 @@ use std::collections::BTreeMap;
 /// The policy of a goal for which the operator names none.
 pub(crate) const STANDARD: &str = "STANDARD";
 
-/// The options of `cairn redundancy set` that select a goal.
-pub(crate) fn goal_flags(policy: &PolicyName, Failures { hosts, disks }: Failures) -> String {
-    let flags = format!("--host-failures {hosts} --disk-failures {disks}");
+/// The options of `cairn redundancy set` that select a goal. A goal about disks needs `--force` if volumes share one.
+pub(crate) fn goal_flags(policy: &PolicyName, failures: Failures, shared_disks: bool) -> String {
+    let Failures { hosts, disks } = failures;
+    let force = if shared_disks && disks > 0 { " --force" } else { "" };
+    let flags = format!("--host-failures {hosts} --disk-failures {disks}{force}");
     if policy.as_str() == STANDARD { flags } else { format!("{flags} --policy {policy}") }
 }
 

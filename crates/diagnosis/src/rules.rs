@@ -240,8 +240,14 @@ impl ProblemFinder<'_> {
         let mut checked = BTreeSet::new();
         for policy in [default].into_iter().chain(used) {
             let (role, alternative) = match policy.name == default.name {
-                true => ("the default policy", "choose another default with `cairn policy set`"),
-                false => ("a bucket's policy", "choose another with `cairn bucket set --policy`"),
+                true => (
+                    "the default policy",
+                    "choose another default with `cairn policy set POLICY --default`",
+                ),
+                false => (
+                    "a bucket's policy",
+                    "choose another with `cairn bucket set BUCKET -a ACCOUNT --policy POLICY`",
+                ),
             };
             let small = policy.small.as_ref().and_then(|small| map.policy(&small.policy).ok());
             let small = small.map(|small| ("the small-object policy", small));

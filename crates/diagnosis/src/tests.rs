@@ -219,7 +219,7 @@ fn unwritable_policy_is_a_problem_once_a_container_uses_it() {
         reported[0].text.contains("WIDE cannot be written: it needs 7 volumes"),
         "{reported:?}"
     );
-    assert!(reported[0].text.contains("cairn bucket set --policy"), "{reported:?}");
+    assert!(reported[0].text.contains("--policy POLICY`"), "{reported:?}");
     nodes[0].replicas[2].policies = name("EC42");
     nodes[0].replicas[1].policies = name("GONE");
     assert_eq!(kinds(&map, &nodes), []);

@@ -45,9 +45,9 @@ pub enum Error {
         "the data directory {path} is quarantined: {why}. It may lack changes that this node \
          has acknowledged, so the node stays out of the cluster. If you have a newer copy of \
          the directory, use that. Otherwise empty the directory, start the node with \
-         `--join`, and run `cairn member replace`. To restore all metadata nodes from copies, \
+         `--join`, and run `cairn member replace OLD_HOST:PORT`. To restore all metadata nodes from copies, \
          use copies that were made while all nodes were stopped, or run `cairn backup \
-         --offline` on the copies and restore that backup"
+         --offline DIR --out FILE` on the copies and restore that backup"
     )]
     Quarantined {
         /// The data directory.

@@ -2,6 +2,16 @@
 
 use std::io;
 
+/// Quotes a name, so that a command in a message works when it is pasted into a shell.
+pub fn shell_word(name: &str) -> String {
+    let is_plain = |c: char| c.is_alphanumeric() || "/._-:".contains(c);
+    if !name.is_empty() && name.chars().all(is_plain) {
+        name.to_owned()
+    } else {
+        format!("'{}'", name.replace('\'', r"'\''"))
+    }
+}
+
 /// Decodes UTF-8, or UTF-16 with a byte order mark as Windows writes it. The mark is dropped.
 ///
 /// # Errors

@@ -92,9 +92,10 @@ impl From<ApiError> for Error {
                 return Self::new(ErrorKind::Source, error.message);
             }
             (401 | 403, _) | (_, "AuthorizationHeaderMalformed") => (ErrorKind::Denied, ""),
-            (_, "NoSuchBucket") => {
-                (ErrorKind::Unavailable, "; `cairn replication accept` at the target creates it")
-            }
+            (_, "NoSuchBucket") => (
+                ErrorKind::Unavailable,
+                "; `cairn replication accept BUCKET -a ACCOUNT --user USER` at the target creates it",
+            ),
             (_, "SlowDown") => (ErrorKind::Busy, ""),
             (413, _) => {
                 (ErrorKind::Rejected, "; a proxy before the target limits the size of requests")

@@ -173,7 +173,7 @@ reasons! {
     MasterKeyChanged => Conflict, Request,
         "another request changed the master key: try again";
     InvalidToken => Denied, Request,
-        "the token is wrong, used or expired: `cairn token` makes a new one";
+        "the token is wrong, used or expired: `cairn token --role ROLE` makes a new one";
     InvalidTokenLifetime => Invalid, Request,
         "the lifetime of a token must be between one second and one day";
     TooManyTokens { max: usize } => Conflict, Request,
@@ -567,7 +567,7 @@ reasons! {
         "the cluster map changed after the plan was made: run `cairn redundancy set` again";
     GoalAtProvider => Invalid, Policy,
         "a provider's bucket cannot have a redundancy goal: choose a volume class of disks, or use \
-         `cairn policy set`";
+         `cairn policy set POLICY METHOD`";
     TooLittleParity { method: Method, failures: Failures } => Invalid, Policy,
         format!(
             "{method} cannot survive the loss of {} and {}: choose a code with more parity",
@@ -631,22 +631,22 @@ reasons! {
     ReplicaNotEmpty { container: ContainerName } => Conflict, Container,
         format!(
             "bucket {container} has objects that a source would remove: use an empty bucket, or give \
-             them up with `cairn replication accept --discard`"
+             them up with `cairn replication accept {container} -a ACCOUNT --user USER --discard`"
         );
     UnsentChanges { container: ContainerName, names: u64 } => Conflict, Container,
         format!(
             "bucket {container} has unsent changes of {}: save them, and then run \
-             `cairn replication accept --discard`",
+             `cairn replication accept {container} -a ACCOUNT --user USER --discard`",
             count(names, "object")
         );
     NoReplicationRule { container: ContainerName } => NotFound, Request,
-        format!("bucket {container} has no replication rule: `cairn replication start` sets one");
+        format!("bucket {container} has no replication rule: `cairn replication start {container} -a ACCOUNT --to REMOTE` sets one");
     InvalidReplicationTarget => Invalid, Request,
         "the names of the remote and of its bucket must have 1 to 256 bytes each";
     ResumeNeedsDiscard { container: ContainerName } => Conflict, Container,
         format!(
             "the target of bucket {container} may have the only copy of newer data: promote the \
-             target, or give that data up with `cairn replication resume --discard`"
+             target, or give that data up with `cairn replication resume {container} -a ACCOUNT --discard`"
         );
     InvalidReplicationStep => Invalid, Request,
         format!(

@@ -82,7 +82,7 @@ pub struct PlaintextMarker;
 pub struct PeerAddress(pub IpAddr);
 
 const TLS_REQUIRED: &str = "this cluster requires TLS: pass `--cluster-tls used` to daemons and commands that use \
- the cluster secret, and add the public key line from `cairn secret status` to credentials \
+ the cluster secret, and add the public key line from `cairn secret status FILE` to credentials \
  files";
 
 /// The size of a connection's read buffer. A `Bytes` slice keeps its whole buffer in memory, so with larger buffers

@@ -65,7 +65,7 @@ impl SealingKey {
         key.map(Self::new).ok_or_else(|| {
             let message = "this cluster secret does not open the master key, which S3 needs: run `cairn \
              secret change OLD NEW` with the previous secret file as OLD, or `cairn secret \
-             reset` if that file is lost";
+             reset FILE --lose-keys` if that file is lost";
             Error::new(ErrorKind::Conflict, Subject::Request, message)
         })
     }

@@ -35,7 +35,7 @@ impl Secret {
     pub fn read(path: &Path) -> Result<Self, SecretError> {
         Self::parse(&read_private(path)?).ok_or_else(|| SecretError::Malformed {
             path: path.into(),
-            expected: "a cluster secret (64 hexadecimal digits; further lines come from `cairn secret next`)",
+            expected: "a cluster secret (64 hexadecimal digits; further lines come from `cairn secret next FILE`)",
         })
     }
 

@@ -60,7 +60,8 @@ fn account_quota_accepts_units() {
     run("account set beta --quota 1KiB").assert_error(5, &["beta", "cairn account create"]);
     run("account create beta --quota 1KiB").ok();
     run("account create beta --quota 1KiB").ok();
-    run("account create beta --quota 2KiB").assert_error(6, &["cairn account set --quota"]);
+    run("account create beta --quota 2KiB")
+        .assert_error(6, &["cairn account set beta --quota 2048"]);
     assert_eq!(quota(), "1024");
     run("account set beta -p quota-bytes=1.5TiB").assert_error(2, &["--quota"]);
     run("account set beta -p quota-bytes=1 --quota 2").assert_error(2, &["twice"]);

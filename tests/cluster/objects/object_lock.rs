@@ -144,7 +144,9 @@ fn new_versions_get_the_default_retention_of_their_container() {
     shell.assert_prints("container show c", "by default governance for 2 days");
 
     shell.put("plain o", "bytes");
-    shell.run("container create plain --lock").assert_error(6, &["bucket set --lock"]);
+    shell
+        .run("container create plain --lock")
+        .assert_error(6, &["bucket set plain -a default --lock"]);
     shell.run("container set plain --lock").assert_error(6, &["versions"]);
     shell.run("object lock plain o --legal-hold").assert_error(2, &["lock"]);
     shell.run("object link plain o plain l --legal-hold").assert_error(2, &["lock"]);

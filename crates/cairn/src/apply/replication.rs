@@ -84,7 +84,9 @@ pub(super) fn replica_field(account: &AccountName, value: &DeValue) -> Result<Us
     match (value.as_table().map(|table| table.len()), value.get("user")) {
         (Some(1), Some(user)) => user_name(account, string(user.get_ref())?),
         _ => {
-            bail!("expected {{ user = \"NAME\" }}; only `cairn replication promote` ends a replica")
+            bail!(
+                "expected {{ user = \"NAME\" }}; only `cairn replication promote BUCKET -a ACCOUNT` ends a replica"
+            )
         }
     }
 }

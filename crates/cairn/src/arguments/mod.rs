@@ -232,4 +232,6 @@ impl ConnectionArgs {
 }
 
 #[cfg(test)]
+mod advice_tests;
+#[cfg(test)]
 mod tests;

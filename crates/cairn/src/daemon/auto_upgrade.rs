@@ -56,9 +56,5 @@ pub async fn copy_before_upgrade(config: &Config) -> anyhow::Result<()> {
 
 /// Quotes a path for a shell.
 pub fn shell_quote(path: &Path) -> String {
-    let path = path.display().to_string();
-    match path.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c)) {
-        true => path,
-        false => format!("'{}'", path.replace('\'', r"'\''")),
-    }
+    model::text::shell_word(&path.to_string_lossy())
 }

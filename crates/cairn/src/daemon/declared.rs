@@ -86,7 +86,10 @@ async fn apply_once(
         Ok(())
     };
     for step in apply::converge(client, declarations, options, steps, &mut log).await? {
-        tracing::warn!("{}: skipped a change that only `cairn apply` makes: {step}", step.origin);
+        tracing::warn!(
+            "{}: skipped a change that only `cairn apply FILE` makes: {step}",
+            step.origin
+        );
     }
     Ok(())
 }

@@ -60,7 +60,8 @@ pub async fn heartbeat_failure(
         Ok(Err(error)) if error.kind == model::ErrorKind::Conflict => anyhow::Error::new(error)
             .context(
                 "the cluster rejected all of these volumes (if it was bootstrapped in place of \
-             lost metadata, stop it, and run `cairn restore` or `cairn rescue` into an empty \
+             lost metadata, stop it, and run `cairn restore FILE --data DIR --address HOST:PORT` or \
+             `cairn rescue VOLUME... --data DIR --address HOST:PORT` into an empty \
              directory)",
             ),
         Ok(Err(error)) => {

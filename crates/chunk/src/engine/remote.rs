@@ -312,7 +312,7 @@ fn check_identity(
         )),
         None => Err(format!(
             "it held the volume {ours}, but has no {IDENTITY_FILE} now: correct its URL, or \
-             restore its files. If they are permanently lost, run `cairn volume rebuild`, and \
+             restore its files. If they are permanently lost, run `cairn volume rebuild VOLUME`, and \
              remove the volume's local directory on the server"
         )),
     }

@@ -160,7 +160,7 @@ impl Cluster {
             true => Error::unavailable(format!(
                 "metadata node {} does not respond ({}): check that it is running and \
                  reachable, and restart it if it hangs; if it is lost, replace it with `cairn \
-                 member replace`",
+                 member replace OLD_HOST:PORT`",
                 node.id, failure.error
             )),
             false => failure.error.into(),

@@ -188,18 +188,26 @@ impl RewindContainer {
     async fn checked_container(&self) -> Result<Container, Error> {
         let (container, role) =
             self.client.show_container_with_role(&self.account, &self.container).await?;
+        let account = model::text::shell_word(self.account.as_str());
+        let bucket = format!("{} -a {account}", model::text::shell_word(self.container.as_str()));
         let problem = match container.versioning {
             _ if role.replica => {
-                "is a replica: rewind its source, or first run `cairn replication promote`"
+                format!(
+                    "is a replica: rewind its source, or first run `cairn replication promote {bucket}`"
+                )
             }
             Versioning::Unlimited | Versioning::Keep(_) => return Ok(container),
             Versioning::Newest(_) | Versioning::Paused => {
-                "does not keep every version, so a rewind would delete versions: first run \
-                 `cairn bucket set --versioning unlimited`"
+                format!(
+                    "does not keep every version, so a rewind would delete versions: first run \
+                 `cairn bucket set {bucket} --versioning unlimited`"
+                )
             }
             Versioning::Disabled | Versioning::Suspended => {
-                "has no versioning, so it keeps no earlier versions. To be able to rewind from now \
-                 on, run `cairn bucket set --versioning unlimited`"
+                format!(
+                    "has no versioning, so it keeps no earlier versions. To be able to rewind from now \
+                 on, run `cairn bucket set {bucket} --versioning unlimited`"
+                )
             }
         };
         let message = format!("bucket {} {problem}", self.container);

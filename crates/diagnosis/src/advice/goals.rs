@@ -108,10 +108,17 @@ impl GoalStatus {
         // The verdict has the numbers of `BelowGoal`, and its remedy matters only if re-encoding does not suffice.
         let adds_news =
             |warning: &&Warning| !matches!(warning, Warning::BelowGoal { bytes_to_move: 0, .. });
-        notes.extend(self.warnings.iter().filter(adds_news).map(Warning::note));
+        notes.extend(
+            self.warnings
+                .iter()
+                .filter(adds_news)
+                .map(|warning| warning.note_for(self.shared_disks)),
+        );
         notes.extend(replaces_note(&self.policy, &self.replaces));
-        let command =
-            format!("run cairn redundancy set {}", goal_flags(&self.policy, self.failures));
+        let command = format!(
+            "run cairn redundancy set {}",
+            goal_flags(&self.policy, self.failures, self.shared_disks)
+        );
         notes.extend(omits_note(&self.omits, &command));
         let uncounted = sizes(&[
             (self.inline_bytes, "of small objects that are in the metadata until they are packed"),

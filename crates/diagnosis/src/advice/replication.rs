@@ -4,6 +4,7 @@ use super::{Note, note};
 use crate::words::{format_count, format_duration};
 use model::{
     AccountName, ContainerName, FailureReason, PauseReason, ReplicationFailure, ReplicationStatus,
+    text::shell_word,
 };
 
 const LABEL: &str = "sites";
@@ -21,7 +22,9 @@ impl Route<'_> {
     }
 
     fn command(&self, action: &str, flags: &str) -> String {
-        format!("`cairn replication {action} {} -a {}{flags}`", self.1, self.0)
+        let account = shell_word(self.0.as_str());
+        let bucket = shell_word(self.1.as_str());
+        format!("`cairn replication {action} {bucket} -a {account}{flags}`")
     }
 
     pub fn behind(&self, lag_seconds: u64, queued: u64) -> Note {
@@ -80,9 +83,11 @@ fn remedy(reason: FailureReason) -> &'static str {
         FailureReason::Denied => "check the remote's key_file, and its user's rights at the target",
         FailureReason::ClockSkew => "synchronize the clocks of both sites",
         FailureReason::NoBucket => {
-            "create the bucket at the target; for a mirror, with `cairn replication accept`"
+            "create the bucket at the target; for a mirror, with `cairn replication accept BUCKET -a ACCOUNT --user USER`"
         }
-        FailureReason::NotReplica => "run `cairn replication accept` at the target",
+        FailureReason::NotReplica => {
+            "run `cairn replication accept BUCKET -a ACCOUNT --user USER` at the target"
+        }
         FailureReason::Loop => "choose a target that has no replication rule",
         FailureReason::Full => "free some space at the target, or raise its quota",
         FailureReason::Unsupported => "change the rule, or the remote's mode",

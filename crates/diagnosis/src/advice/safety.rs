@@ -94,7 +94,10 @@ impl SafetyReport {
                     | Warning::PoliciesBindS3
             )
         };
-        self.warnings.iter().filter(is_setup).any(|warning| warning.note() == *note)
+        self.warnings
+            .iter()
+            .filter(is_setup)
+            .any(|warning| warning.note_among(&self.warnings) == *note)
     }
 }
 

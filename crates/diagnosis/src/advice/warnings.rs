@@ -6,11 +6,22 @@ use crate::{
     goal::goal_flags,
     words::{format_bytes, format_count, format_method},
 };
-use model::{Failures, PolicyName};
 
 impl Warning {
     /// The warning and its next step as text.
     pub fn note(&self) -> Note {
+        self.note_for(false)
+    }
+
+    /// Like [`Self::note`], with a next step that fits the cluster's other warnings.
+    pub(super) fn note_among(&self, all: &[Warning]) -> Note {
+        self.note_for(all.iter().any(|other| matches!(other, Self::SharedDisk { .. })))
+    }
+
+    pub(super) fn note_for(&self, shared_disks: bool) -> Note {
+        let set_command = |policy, failures| {
+            format!("`cairn redundancy set {}`", goal_flags(policy, failures, shared_disks))
+        };
         match self {
             Self::SharedDisk { all: true, .. } => note(
                 "disks",
@@ -80,10 +91,6 @@ impl Warning {
             ),
         }
     }
-}
-
-fn set_command(policy: &PolicyName, failures: Failures) -> String {
-    format!("`cairn redundancy set {}`", goal_flags(policy, failures))
 }
 
 /// The disks and hosts that resolve a `HostNeeded` warning, as in `add 1 disk to node2 and 1 host with 2 disks`.

@@ -118,7 +118,10 @@ impl Survey {
         let failures = goal.failures;
         let code = hardware.code_for(&goal, base.method).map_err(|missing| {
             let possible = match recommendation(&hardware, &goal, Some(failures), base.method) {
-                Some(nearest) => format!("Possible now: {}", goal_flags(&goal.policy, nearest)),
+                Some(nearest) => format!(
+                    "Possible now: {}",
+                    goal_flags(&goal.policy, nearest, hardware.shares_disks())
+                ),
                 None => "Add disks first".to_owned(),
             };
             conflict(format!("this goal needs {missing}. {possible}"))

@@ -95,7 +95,7 @@ impl Survey {
                 reason: format!("the goal of {policy} comes from a backup, and may be outdated"),
                 remedy: format!(
                     "confirm it with `cairn redundancy set {}`, or set another",
-                    goal_flags(&policy, failures)
+                    goal_flags(&policy, failures, hardware.shares_disks())
                 ),
             }),
             false => self.reencode_stuck(),

@@ -29,7 +29,7 @@ pub async fn run(call: &mut QueryCall<'_>) -> Result<()> {
     else {
         return Err(denied(
             "the IAM API works within the caller's account, and operators and resellers have none; \
-             use `cairn iam`, or assume a role of the account",
+             use `cairn iam --help`, or assume a role of the account",
         ));
     };
     let has_target = matches!(

@@ -63,7 +63,7 @@ impl Gateway {
         let start = cache.begin();
         let found = self.client.iam().kms_key(account, &KmsKeyRef::Name(name.to_owned())).await?;
         let key = Arc::new(found.ok_or_else(|| {
-            let text = format!("KMS key {account}:{name} does not exist: see `cairn kms create`");
+            let text = format!("KMS key {account}:{name} does not exist: an operator creates it with `cairn kms create {account}:{name}`");
             rejection(ErrorKind::Invalid, text)
         })?);
         cache.insert(start, cache_key, key.clone());

@@ -99,6 +99,6 @@ pub fn unpack(zip: &[u8], mut bytes_left: usize) -> Result<Files, Error> {
 fn unreadable(cause: &str) -> Error {
     Error::invalid(format!(
         "cannot read MinIO's export of its users: {cause}. Import without --users, and declare the \
-         users with `cairn apply`"
+         users with `cairn apply FILE`"
     ))
 }

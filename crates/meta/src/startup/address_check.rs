@@ -130,7 +130,7 @@ impl Node {
                 ?members,
                 "the setting `peers` or `join` has addresses of no known member. They are \
                  used only to find members that have moved; add a new member with `cairn \
-                 join`"
+                 join TOKEN --listen HOST:PORT`"
             );
         }
     }

@@ -70,7 +70,7 @@ impl Members {
         if self.waiting().count() >= MAX_WAITING {
             return Err(conflict(format!(
                 "{MAX_WAITING} nodes are already waiting to become voters; remove one with \
-                 `cairn member remove`"
+                 `cairn member remove HOST:PORT`"
             )));
         }
         self.nodes.push(Member { id, address: address.to_owned(), leaving: false });
@@ -91,7 +91,7 @@ impl Members {
         if self.remaining_voters().len() + self.waiting().count() < self.size as usize {
             return Err(conflict(format!(
                 "no node is waiting to replace {name}; first add one with `cairn token \
-                 --role meta` and `cairn join`"
+                 --role meta` and `cairn join TOKEN --listen HOST:PORT`"
             )));
         }
         Ok(())
@@ -110,7 +110,8 @@ impl Members {
             return Err(conflict(format!(
                 "cannot remove {} of {} voters in one step: remove at most two at a time, \
                  and keep one. If a majority is lost, recover from the remaining nodes with \
-                 `cairn backup --offline` and `cairn restore`",
+                 `cairn backup --offline DIR --out FILE` and \
+                 `cairn restore FILE --data DIR --address HOST:PORT`",
                 before.len() - remaining.len(),
                 before.len()
             )));
@@ -118,7 +119,7 @@ impl Members {
         if remaining.len().is_multiple_of(2) {
             return Err(conflict(format!(
                 "{} voters would tolerate no more failures than {}: remove two at a time, or \
-                 replace one with `cairn member replace`",
+                 replace one with `cairn member replace OLD_HOST:PORT`",
                 remaining.len(),
                 remaining.len() - 1
             )));

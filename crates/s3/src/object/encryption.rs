@@ -177,7 +177,7 @@ pub fn check_bucket_key(key: &KmsKey, enabled: Option<bool>) -> Result<()> {
 /// The error for `aws:kms` without a key.
 pub fn no_kms_key() -> Error {
     Code::InvalidArgument.because(
-        "aws:kms needs the ID of a key, which the operator creates with `cairn kms create`. To \
+        "aws:kms needs the ID of a key, which the operator creates with `cairn kms create ACCOUNT:NAME`. To \
          encrypt with the cluster's key, use AES256.",
     )
 }

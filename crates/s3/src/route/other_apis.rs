@@ -5,7 +5,7 @@ use super::names::hosted_bucket;
 use crate::query::Query;
 use http::{HeaderMap, Method, Uri, header};
 
-const ADMIN: &str = "MinIO's admin API: use `cairn user`, `cairn key`, `cairn bucket set` and `cairn cluster \
+const ADMIN: &str = "MinIO's admin API: use `cairn user --help`, `cairn key --help`, `cairn bucket set --help` and `cairn cluster \
  status`";
 const METRICS: &str = "MinIO's metrics API: scrape /metrics on each daemon's own port";
 
@@ -73,7 +73,7 @@ impl OtherApi {
             "/health/ready" | "/minio/health/ready" => Self::Health(HealthProbe::Ready),
             "/minio/health/cluster" if query().get("maintenance") == Some("true") => {
                 Self::Unsupported(
-                    "MinIO's check for maintenance: use `cairn cluster health --require-tolerance`",
+                    "MinIO's check for maintenance: use `cairn cluster health --require-tolerance 1`",
                 )
             }
             "/minio/health/cluster" => Self::Health(HealthProbe::Write),

@@ -41,7 +41,7 @@ const BUCKET_EXTENSIONS: [(&str, &str); 9] = [
     ("replication-reset-status", MINIO_REPLICATION),
 ];
 
-const MINIO_REPLICATION: &str = "MinIO's calls for replication: use `cairn replication`";
+const MINIO_REPLICATION: &str = "MinIO's calls for replication: use `cairn replication --help`";
 
 /// The parameters of MinIO's object extensions.
 const OBJECT_EXTENSIONS: [(&str, &str); 1] = [("lambdaArn", "Object Lambda")];

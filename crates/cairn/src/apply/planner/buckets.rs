@@ -42,7 +42,7 @@ impl<'a> Planner<'a, '_> {
         let is_frozen = container.is_some_and(|container| container.frozen == Frozen::Forever);
         ensure!(
             !is_frozen || self.steps.len() == steps_before,
-            "bucket {name} is frozen: thaw it with `cairn bucket set --thaw`"
+            "bucket {name} is frozen: thaw it with `cairn bucket set {name} -a ACCOUNT --thaw`"
         );
         Ok(())
     }

@@ -47,7 +47,7 @@ impl<'a> Planner<'a, '_> {
                 ensure!(
                     !(is_writable && has_objects),
                     "bucket {name} has objects and is no replica, as after a failover: remove \
-                     `replica`, or run `cairn replication accept`"
+                     `replica`, or run `cairn replication accept {name} -a ACCOUNT --user {user}`"
                 );
                 let detail = format!("read-only replica, written by {user}");
                 (BucketChange::Replica(user.clone()), detail, is_writable)

@@ -37,7 +37,10 @@ pub async fn drain(
         (!is_finished).then(|| format!("{} left", words::format_count(chunks_left, "chunk")))
     };
     let survey = waiting::until_done(cluster, wait, output, pending_reason).await?;
-    anyhow::ensure!(!is_cancelled(&survey), "the drain was cancelled by `cairn volume unlock`");
+    anyhow::ensure!(
+        !is_cancelled(&survey),
+        "the drain was cancelled by `cairn volume unlock VOLUME`"
+    );
     for id in volumes {
         output.note(&format!("volume {id} is empty: remove it with `cairn volume remove {id}`"));
     }

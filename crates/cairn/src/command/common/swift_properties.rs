@@ -23,7 +23,7 @@ pub fn check_cross_account_copy(
     let message = format!(
         "{} is a {kind}: its data is in other objects of account {}, which a copy in account \
          {} could not read. Nothing was copied: copy it within its account, or download it \
-         with `cairn object get` and upload that",
+         with `cairn object get BUCKET OBJECT` and upload that",
         printable(object.as_str()),
         printable(account.as_str()),
         printable(to_account.as_str()),

@@ -132,7 +132,7 @@ pub async fn run(command: AccountCommand, output: Output) -> anyhow::Result<Exit
             output.show(&view, |view| format!("flushed account {}", printable(view.account)))?;
             output.note(
                 "warning: only the list of buckets was cleared. Their data remains, even after \
-                 `cairn account delete`; `cairn account refresh --all` lists them again",
+                 `cairn account delete ACCOUNT`; `cairn account refresh --all` lists them again",
             );
         }
         AccountAction::Set { account, change, quota } => {
@@ -183,8 +183,8 @@ async fn create(
         && quota_of(&client.show_account(account).await?) != Some(quota)
     {
         let message = format!(
-            "account {} exists without this quota: change it with `cairn account set --quota`",
-            printable(account.as_str())
+            "account {0} exists without this quota: change it with `cairn account set {0} --quota {quota}`",
+            printable(&model::text::shell_word(account.as_str()))
         );
         let error = model::Error::new(ErrorKind::AlreadyExists, Subject::Account, message);
         return Err(client::Error::AlreadyExists(error));
@@ -221,7 +221,7 @@ fn advise_creation(error: client::Error) -> client::Error {
     match error {
         client::Error::NoSuchAccount(mut error) => {
             error.message.push_str(
-                "; create it with `cairn account create` (creating a user does not create its account)",
+                "; create it with `cairn account create ACCOUNT` (creating a user does not create its account)",
             );
             client::Error::NoSuchAccount(error)
         }

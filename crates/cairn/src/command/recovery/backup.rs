@@ -124,7 +124,7 @@ pub async fn restore_node(
         output.note(
             "warning: rights are as they were at the backup. Deleted users and access keys work again; \
              newer policies, Denies and changes of KMS keys are lost. All temporary keys have ended. \
-             Repeat those changes, or run `cairn apply`, before clients connect",
+             Repeat those changes, or run `cairn apply FILE`, before clients connect",
         );
     }
     Ok(output.show(&restored, |restored| {

@@ -75,7 +75,7 @@ fn pending_step(report: &RecoveryReport) -> Option<String> {
         ([_, ..], _) => Some(format!("searching {}", volumes(searching))),
         (_, [_, ..]) => Some(format!(
             "no response from {}: start the chunk servers, or mark lost volumes out with \
-             `cairn volume rebuild`",
+             `cairn volume rebuild VOLUME`",
             volumes(silent)
         )),
         _ if report.searched.is_empty() => Some(
@@ -114,7 +114,7 @@ fn text(report: &RecoveryReport) -> String {
     lines.push(match (report.finished, pending_step(report)) {
         (Some(finished), _) => format!("finished    {}", format_time(finished)),
         (None, Some(step)) => format!("next        {step}"),
-        (None, None) => "next        Check that `cairn volume list` has every disk: the backup lacks those added later.\n            `cairn recovery claim` salvages unclaimed data; `cairn recovery finish` lets the rest be deleted."
+        (None, None) => "next        Check that `cairn volume list` has every disk: the backup lacks those added later.\n            `cairn recovery claim BUCKET` salvages unclaimed data; `cairn recovery finish` lets the rest be deleted."
             .to_owned(),
     });
     lines.join("\n")

@@ -27,7 +27,8 @@ impl Bucket {
 
     /// The name and the account as arguments, for a command in a message.
     pub fn arguments(&self) -> String {
-        printable(&format!("{} -a {}", self.name, self.account))
+        let name = model::text::shell_word(self.name.as_str());
+        printable(&format!("{name} -a {}", model::text::shell_word(self.account.as_str())))
     }
 
     /// The status of a bucket that must have a rule.

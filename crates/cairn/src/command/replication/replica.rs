@@ -43,7 +43,9 @@ pub async fn accept(bucket: &Bucket, user: &str, discard: bool) -> Result<()> {
 async fn check_user(bucket: &Bucket, name: &UserName) -> Result<()> {
     match bucket.client.users().list(name.account()).await {
         Ok(users) if users.iter().all(|user| user.name != *name) => {
-            let message = format!("there is no user {name}: create it with `cairn user create`");
+            let message = format!(
+                "there is no user {name}: create it with `cairn user create {name} --role admin`"
+            );
             Err(model::Error::new(ErrorKind::NotFound, Subject::User, message).into())
         }
         Ok(_) | Err(Error::Denied(_)) => Ok(()),

@@ -29,9 +29,12 @@ pub async fn start(bucket: &Bucket, args: &StartArgs) -> Result<()> {
         return Err(bucket.error(ErrorKind::Conflict, &text));
     }
     if old.as_ref().is_some_and(|old| begins_deleting(old, &rule)) {
-        let text = "is copied without deletions: pass --keep-deleted. To delete at the target too, \
-                    first run `cairn replication stop`";
-        return Err(bucket.error(ErrorKind::Conflict, text));
+        let text = format!(
+            "is copied without deletions: pass --keep-deleted. To delete at the target too, \
+             first run `cairn replication stop {}`",
+            bucket.arguments()
+        );
+        return Err(bucket.error(ErrorKind::Conflict, &text));
     }
     let status = bucket.replication.start(rule).await?;
     if let Some(old) = old.filter(|old| old.rule != status.rule).map(|old| old.rule) {
@@ -72,8 +75,11 @@ async fn report_contact(
 
 pub async fn stop(bucket: &Bucket, discard: bool) -> Result<()> {
     if bucket.replication.replica().await?.is_some() {
-        let text = "is a replica: stop at its source, or end it with `cairn replication promote`";
-        return Err(bucket.error(ErrorKind::Conflict, text));
+        let text = format!(
+            "is a replica: stop at its source, or end it with `cairn replication promote {}`",
+            bucket.arguments()
+        );
+        return Err(bucket.error(ErrorKind::Conflict, &text));
     }
     let status = bucket.replication.status().await?;
     let in_use =

@@ -66,7 +66,10 @@ pub async fn facts(request: &UserRequest, bucket: &UserBucket<'_>) -> Result<Opt
         }
     } else if let Some(replica) = replication.replica().await? {
         facts
-            .add_text("state", "read-only replica, until `cairn replication promote`")
+            .add_text(
+                "state",
+                "read-only replica, until `cairn replication promote BUCKET -a ACCOUNT`",
+            )
             .add_name("written by", &replica.user.to_string())
             .add_text("complete up to", &time(replica.complete_up_to, "unknown"))
             .add_text("last contact", &time(replica.contact, "none"));

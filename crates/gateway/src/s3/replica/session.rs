@@ -42,7 +42,7 @@ pub fn check_user(call: &S3Call, status: &ReplicaStatus) -> Result<()> {
     let ReplicaStatus { container, user, .. } = status;
     let message = format!(
         "the replica {container} accepts only the user {user}: use a key of that user, or name \
-         another user with `cairn replication accept`"
+         another user with `cairn replication accept {container} -a ACCOUNT --user USER`"
     );
     Err(ReplicaError::new(ErrorKind::Denied, message))
 }

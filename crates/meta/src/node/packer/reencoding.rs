@@ -40,7 +40,9 @@ impl Node {
             return Some(AWAITS_RECOVERY.to_owned());
         }
         if self.registry.settings().pause_by_id(WorkerId::Reencode, self.time()).is_some() {
-            return Some("re-encoding is paused until `cairn worker resume reencode`".to_owned());
+            return Some(
+                "re-encoding is paused until `cairn worker set reencode --resume`".to_owned(),
+            );
         }
         let (view, at) = (
             partition.local_view(),

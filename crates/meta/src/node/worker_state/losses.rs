@@ -77,7 +77,7 @@ fn pause_reason(map: &ClusterMap) -> Option<String> {
         format!(
             "repair is paused because {down} of {total} volumes are down, which suggests a \
              network or power failure. Bring them back, or mark the lost ones out with `cairn \
-             volume rebuild`"
+             volume rebuild VOLUME`"
         )
     })
 }

@@ -66,7 +66,7 @@ fn check_voters(voters: usize, failures: Failures) -> Result<(), Error> {
     if voters < needed {
         return Err(Error::invalid(format!(
             "surviving the loss of {failures} needs {needed} voting metadata nodes, but the \
-             cluster has {voters}: add nodes with `cairn token --role meta` and `cairn join`"
+             cluster has {voters}: add nodes with `cairn token --role meta` and `cairn join TOKEN --listen HOST:PORT`"
         )));
     }
     Ok(())

@@ -107,7 +107,7 @@ fn check_finish(map: &ClusterMap, recovery: &Recovery, force: bool) -> Result<()
     if !unsearched.is_empty() || recovery.pass.is_none() {
         return Err(format!(
             "not every volume has been searched yet ({}): see `cairn recovery show`. Mark \
-             permanently lost volumes out with `cairn volume rebuild`",
+             permanently lost volumes out with `cairn volume rebuild VOLUME`",
             unsearched.join(", ")
         ));
     }
@@ -119,7 +119,7 @@ fn check_finish(map: &ClusterMap, recovery: &Recovery, force: bool) -> Result<()
         ),
         (_, 1..) if !force => {
             Err("some unclaimed chunks belong to buckets with object lock: salvage their objects \
-             with `cairn recovery claim`, then finish with --force"
+             with `cairn recovery claim BUCKET`, then finish with --force"
                 .to_owned())
         }
         _ => Ok(()),

@@ -91,8 +91,10 @@ impl Services {
             return Ok(v1::ListGarbageResponse::default());
         };
         if listing.volumes.is_empty() {
-            let why =
-                format!("cannot list the chunks of volume {}: see `cairn volume show`", volume.id);
+            let why = format!(
+                "cannot list the chunks of volume {0}: see `cairn volume show {0}`",
+                volume.id
+            );
             return Err(Error::new(model::ErrorKind::Conflict, model::Subject::Volume, why).into());
         }
         let (mut chunks, mut next): (Vec<ChunkName>, _) = match area {

@@ -51,7 +51,7 @@ pub async fn run(command: SecretCommand, output: Output) -> anyhow::Result<()> {
         SecretAction::Reset { connection, file, lose_keys: _ } => {
             let keys = session::open_for_users(&connection)?.client.access_keys();
             keys.reset_master_key(&Secret::read(&file)?.sealing_key()).await?;
-            (1, "created a new master key: replace every access key with `cairn key`")
+            (1, "created a new master key: replace every access key with `cairn key create USER`")
         }
     };
     Ok(output.show(&MasterKeyView { secrets }, |_| text.to_owned())?)

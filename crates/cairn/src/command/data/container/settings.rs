@@ -83,9 +83,9 @@ pub async fn create(
             && !has_lock(client, account, container, lock).await?
         {
             let message = format!(
-                "bucket {} exists without this lock: change it with `cairn bucket set \
-                 --lock`",
-                printable(container.as_str())
+                "bucket {0} exists without this lock: change it with `cairn bucket set {0} -a {1} --lock`",
+                printable(&model::text::shell_word(container.as_str())),
+                printable(&model::text::shell_word(account.as_str()))
             );
             return Err(
                 model::Error::new(ErrorKind::AlreadyExists, Subject::Container, message).into()
@@ -126,7 +126,7 @@ pub async fn set(
     if quota == Some(0) {
         return Err(usage!(
             "a quota must be at least 1 byte; to remove it, run `cairn bucket unset \
-             --quota`"
+             BUCKET --quota`"
         ));
     }
     let name = input::container(&container)?;

@@ -89,7 +89,9 @@ async fn failure_verdict(
     }
     let head = context.client.head_object(&context.account, &container, &object);
     Ok(match head.version(current.entry.version).trust(client::TrustLevel::Readable).await {
-        Ok(true) => "can be read, but lacks chunks: `cairn object repair` rebuilds them",
+        Ok(true) => {
+            "can be read, but lacks chunks: `cairn object repair BUCKET OBJECT` rebuilds them"
+        }
         Ok(false) => UNREADABLE,
         Err(_) => "exists, but lacks chunks",
     })

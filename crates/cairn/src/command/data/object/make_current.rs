@@ -17,7 +17,7 @@ pub async fn run(
     let (container, object) = parse_names(args)?;
     // The argument parser cannot require `--version`, because `--content` also selects a version.
     let version = args.version.map(Version).ok_or_else(|| {
-        usage!("no version given: pass --version; `cairn object list --versions` shows them")
+        usage!("no version given: pass --version; `cairn object list BUCKET --versions` shows them")
     })?;
     let mut call = context.client.make_current(&context.account, &container, &object, version);
     let mut text = format!("version {version} of {} is current", printable(object.as_str()));

@@ -210,7 +210,7 @@ impl ObjectContext {
             }
             Some(kind) => format!(
                 "{name} is a {kind}: its data is in other objects. Download it with `cairn \
-                 object get`, upload it again with `cairn object put`, and change that"
+                 object get BUCKET OBJECT`, upload it again with `cairn object put BUCKET OBJECT FILE`, and change that"
             ),
         };
         Err(model::Error::new(ErrorKind::Conflict, Subject::Object, message).into())

@@ -59,7 +59,7 @@ impl ChunkTable {
         if entry.size > MAX_OBJECT_BYTES {
             return Some(message(
                 "the object has too many chunks for this page: check them with `cairn object \
-                 explain`",
+                 explain BUCKET OBJECT -a ACCOUNT`",
             ));
         }
         let client = request.client().until(Instant::now() + EXPLAIN_TIMEOUT);

@@ -65,7 +65,7 @@ pub async fn run(context: &ObjectContext, args: PutArgs) -> anyhow::Result<()> {
     if locks::requested_version_lock(&args.lock, &context.client, context.output).await?.is_some() {
         return Err(usage!(
             "-r skips unchanged files and would leave them unlocked: give the bucket a \
-             default retention with `cairn bucket set --lock`"
+             default retention with `cairn bucket set BUCKET --lock`"
         ));
     }
     let properties = input::properties(&args.properties)?;
