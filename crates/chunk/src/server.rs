@@ -2,7 +2,10 @@
 
 use crate::{
     ChunkDependencies, Config, VolumeConfig, VolumeOpenError,
-    api::{grpc::ControlService, http::ChunkHandler},
+    api::{
+        grpc::ControlService,
+        http::{ChunkHandler, SharedDirectory},
+    },
     jobs::{
         heartbeat::{self, DirectoryApi},
         probe,
@@ -32,6 +35,7 @@ pub struct ChunkServer {
     reloader: Arc<tokio::sync::Mutex<VolumeSetReloader>>,
     /// The cluster's time, against which capabilities are checked for expiry.
     time: ClusterTime,
+    directory: SharedDirectory,
     /// The lock that keeps other servers out of the data directory.
     _lock: Arc<dyn Send + Sync>,
 }
@@ -70,7 +74,15 @@ impl ChunkServer {
         let reloader = VolumeSetReloader::new(volumes.clone(), context.clone(), config.volumes);
         let (reloader, time) = (Arc::new(reloader.into()), ClusterTime::default());
         let (address, context) = (config.address, Arc::new(context));
-        Ok(Self { volumes, address, context, reloader, time, _lock: lock })
+        Ok(Self {
+            volumes,
+            address,
+            context,
+            reloader,
+            time,
+            directory: Arc::default(),
+            _lock: lock,
+        })
     }
 
     /// Switches to this list of volumes. Healthy volumes are not disturbed; failed or unserved ones are reopened. An
@@ -123,7 +135,8 @@ impl ChunkServer {
     /// The HTTP handler for chunk data. It admits daemons, and clients with capabilities signed by `key`.
     pub fn http_handler(&self, key: CapabilityKey) -> ChunkHandler {
         let now = self.clock();
-        ChunkHandler::new(self.volumes.clone(), key, Arc::new(move || now() / 1000))
+        let now_millis = Arc::new(move || now() / 1000);
+        ChunkHandler::new(self.volumes.clone(), key, now_millis, self.directory.clone())
     }
 
     /// The control service. Rebuilds read their sources from other servers through `pool`.
@@ -165,6 +178,7 @@ impl ChunkServer {
         directory: Arc<dyn DirectoryApi>,
         shutdown: impl Future<Output = ()> + Send + 'static,
     ) -> impl Future<Output = Result<(), model::Error>> + Send + 'static {
+        *self.directory.lock() = Some(directory.clone());
         let scrub_settings = ScrubSettings { workers: Arc::default(), now: Arc::new(self.clock()) };
         let context = heartbeat::HeartbeatContext {
             address: self.address.clone(),

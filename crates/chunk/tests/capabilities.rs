@@ -38,7 +38,8 @@ async fn a_capability_allows_only_its_verb() {
         ("PUT", Verbs::PUT, StatusCode::CREATED),
         ("GET", Verbs::GET, StatusCode::OK),
         ("HEAD", Verbs::GET, StatusCode::OK),
-        ("DELETE", Verbs::DELETE, StatusCode::NO_CONTENT),
+        // A deletion also needs the metadata nodes, and this server has none.
+        ("DELETE", Verbs::DELETE, StatusCode::SERVICE_UNAVAILABLE),
     ] {
         for other in [Verbs::PUT, Verbs::GET, Verbs::COPY, Verbs::DELETE] {
             if other != verb {

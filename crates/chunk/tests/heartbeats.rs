@@ -47,6 +47,13 @@ impl DirectoryApi for FakeDirectory {
         }
     }
 
+    async fn release_chunk(&self, _: VolumeId, chunk: model::ChunkName) -> Result<(), Error> {
+        if chunk == support::name(1) {
+            return Ok(());
+        }
+        Err(Error::new(model::ErrorKind::Denied, model::Subject::Chunk, "it is committed"))
+    }
+
     async fn heartbeat(
         &self,
         address: &str,
@@ -404,4 +411,24 @@ async fn chunks_that_a_read_misses_or_cannot_read_are_reported() {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     assert_eq!(directory.last_heartbeat().damaged, [bad_sector, bad_inode, missing]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_capability_deletes_only_what_the_metadata_releases() {
+    let fixture = ServerFixture::new().await;
+    for chunk in [support::name(1), support::name(2)] {
+        fixture.put(&chunk, support::chunk(&chunk, chunk.blob, 100)).await;
+    }
+    // The volume keeps its ID while the heartbeats are not polled.
+    let directory = Arc::new(FakeDirectory::default());
+    let _heartbeats = fixture.server.run_heartbeats(directory, std::future::pending());
+    for (chunk, status) in [(support::name(1), 204), (support::name(2), 403)] {
+        let capability =
+            support::capabilities().mint(&chunk.blob, VolumeId(1), Verbs::DELETE, u64::MAX);
+        let request =
+            support::anonymous_request("DELETE", &chunk).header(CAPABILITY, capability.to_text());
+        let response = fixture.send(request.body(Full::new(Bytes::new())).unwrap()).await;
+        assert_eq!(response.status.as_u16(), status);
+    }
+    assert_eq!(fixture.chunks().len(), 1);
 }

@@ -173,6 +173,7 @@ impl RebuildFixture {
             length: self.length as u64,
             sources: sources.map(source).collect(),
             deadline: 20_000,
+            origin_write: None,
         }
     }
 
@@ -347,6 +348,20 @@ async fn rebuilds_are_idempotent_and_clone_a_local_replica() {
     let error = fixture.rebuild(request).await.unwrap_err();
     assert_eq!(error.code(), Code::AlreadyExists, "{error}");
     assert_eq!(std::fs::read(path).unwrap(), b"not a chunk");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_chunk_that_no_chunk_map_references_is_not_cloned() {
+    let fixture = RebuildFixture::new("ec/algo=rs_vand,k=4,m=2", 5 * BLOCK).await;
+    let (planted, bytes) = encode(fixture.method, fixture.length, ORIGIN).swap_remove(1);
+    fixture.put(fixture.spare_volume(), &planted, bytes).await;
+    let without_sources = |write, origin_write| v1::RebuildChunkRequest {
+        origin_write: Some(origin_write),
+        ..fixture.request(1, write, 0)
+    };
+    fixture.rebuild(without_sources(5, 0)).await.unwrap_err();
+    fixture.rebuild(without_sources(6, planted.write.0)).await.unwrap();
+    fixture.assert_rebuilt(1, 6);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -60,7 +60,8 @@ pub use object::{
     locate_any, locate_without_parts, metachunks, overhead, resolve_content, show_object,
 };
 pub use reconcile::{
-    ChunkVerdict, ListedChunks, ReconcileResult, StrayChunk, judge, judge_queued, reconcile_chunks,
+    ChunkVerdict, ListedChunks, ReconcileResult, StrayChunk, find_metachunk, is_abandoned, judge,
+    judge_queued, reconcile_chunks,
 };
 pub use repair::{
     RepairMetachunk, entry_for, least_tolerance, lost_volumes, metachunk_of_repair, queued_chunks,

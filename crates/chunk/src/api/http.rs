@@ -14,7 +14,8 @@
 //!
 //! Daemons may do everything. Other callers send a capability for the method in `x-cairn-capability`; GET
 //! and HEAD share one. COPY needs a read capability there, and one to create the copy in
-//! `x-cairn-destination-capability`. PUT and GET count against the memory share of the account in
+//! `x-cairn-destination-capability`. A DELETE with a capability also needs the consent of the blob's partition, which
+//! aborts an open upload and protects committed chunks. PUT and GET count against the memory share of the account in
 //! `x-cairn-account`; beyond that share the response is 503.
 
 mod authorization;
@@ -24,6 +25,7 @@ mod put;
 mod response;
 mod target;
 
+pub(crate) use authorization::SharedDirectory;
 pub use response::{BYTES, KIND, ORIGIN};
 
 use crate::volume::{Volume, set::VolumeSet};
@@ -55,13 +57,14 @@ impl HttpHandler for ChunkHandler {
 impl ChunkHandler {
     /// Creates a handler that admits daemons, and clients with capabilities signed by `key`. `now` returns
     /// milliseconds since 1970.
-    pub fn new(
+    pub(crate) fn new(
         volumes: Arc<VolumeSet>,
         key: CapabilityKey,
         now: Arc<dyn Fn() -> u64 + Send + Sync>,
+        directory: SharedDirectory,
     ) -> Self {
         let memory = Budget::new(memory::DEFAULT_BYTES);
-        Self { volumes, authorizer: CapabilityChecker::new(key, now), memory }
+        Self { volumes, authorizer: CapabilityChecker::new(key, now, directory), memory }
     }
 
     /// Sets the budget from which reads and writes reserve their memory.
@@ -103,7 +106,7 @@ impl ChunkHandler {
     {
         let target = ChunkTarget::parse(&parts.uri)?;
         // Authorize before any lookup, so that a rejection does not reveal what exists.
-        self.authorizer.check(parts, &target)?;
+        self.authorizer.check(parts, &target).await?;
         let volume = self.volumes.get(target.volume).map_err(|no_volume| {
             // The volume may be one that failed to open. Its chunks are then unavailable, not lost.
             match self.volumes.unserved().is_empty() {

@@ -38,6 +38,9 @@ pub trait DirectoryApi: Send + Sync + 'static {
         address: &str,
         heartbeats: Vec<VolumeHeartbeat>,
     ) -> Result<HeartbeatReply, Error>;
+
+    /// Succeeds if a user may delete a chunk, because no version will ever need it.
+    async fn release_chunk(&self, volume: VolumeId, chunk: ChunkName) -> Result<(), Error>;
 }
 
 /// The directory's response to a heartbeat.

@@ -20,7 +20,8 @@ use crate::{
 };
 use bytes::Bytes;
 use model::{ChunkName, Error, ErrorKind, Subject};
-use std::{sync::Arc, time::Duration};
+use parking_lot::Mutex;
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 use stripe::{BlockSeed, ChunkVerifier, StoredFooter, StripeGeometry, StripesHash};
 use stripes::SourceSet;
 use tasks::{RebuildHandle, RebuildRegistry};
@@ -36,6 +37,9 @@ const MAX_DEADLINE: Duration = Duration::from_secs(10 * 60);
 
 /// Maximum candidates examined for a local replica to clone.
 const MAX_REPLICA_CANDIDATES: usize = 8;
+
+/// Maximum names of rebuilt chunks that are remembered.
+const MAX_REMEMBERED: usize = 1024;
 
 /// The result of a rebuild.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -55,13 +59,15 @@ pub struct Rebuilder {
     pool: HttpPool,
     permits: Arc<Semaphore>,
     tasks: RebuildRegistry,
+    /// The chunks that were rebuilt last. Their chunk maps may not reference them yet.
+    rebuilt: Arc<Mutex<VecDeque<ChunkName>>>,
 }
 
 impl Rebuilder {
     /// Creates a rebuilder for `volumes` that reads sources through `pool`.
     pub fn new(volumes: Arc<VolumeSet>, pool: HttpPool) -> Self {
         let permits = Arc::new(Semaphore::new(MAX_CONCURRENT_REBUILDS));
-        Self { volumes, pool, permits, tasks: RebuildRegistry::default() }
+        Self { volumes, pool, permits, tasks: RebuildRegistry::default(), rebuilt: Arc::default() }
     }
 
     /// Waits for a slot and rebuilds a chunk. If the caller cancels, the chunk ends up complete or absent.
@@ -125,6 +131,7 @@ impl Rebuilder {
                 }
                 PreparedChunk::Written(writer, last_slices, rebuilt) => {
                     writer.finish(last_slices).await?;
+                    self.remember(spec.name);
                     metrics::counter!("cairn_chunk_rebuilds_total").increment(1);
                     metrics::counter!("cairn_chunk_rebuild_bytes_total").increment(rebuilt.bytes);
                     return Ok(rebuilt);
@@ -133,18 +140,33 @@ impl Rebuilder {
         }
     }
 
+    fn remember(&self, name: ChunkName) {
+        let mut rebuilt = self.rebuilt.lock();
+        rebuilt.push_front(name);
+        rebuilt.truncate(MAX_REMEMBERED);
+    }
+
+    /// Whether a local chunk may be cloned. A writer's capability can store any bytes under another write id, with
+    /// valid checksums.
+    fn is_trusted(&self, spec: &RebuildSpec, name: &ChunkName) -> bool {
+        let Some(write) = spec.origin_write else { return true };
+        let is_of_origin = name.blob == spec.origin && name.write == write;
+        is_of_origin || self.rebuilt.lock().contains(name)
+    }
+
     async fn prepare(
         &self,
         volume: &Volume,
         spec: &RebuildSpec,
         use_replicas: bool,
     ) -> Result<PreparedChunk, Error> {
-        let candidates = replica_candidates(volume, spec).await?;
+        let mut candidates = replica_candidates(volume, spec).await?;
         // A chunk that an earlier call has rebuilt is itself a candidate, if a local index has it.
         let may_exist = !candidates.is_empty() || volume.remote.is_some();
         if may_exist && let Some(bytes) = existing_length(volume, spec).await? {
             return Ok(PreparedChunk::Exists(bytes));
         }
+        candidates.retain(|name| self.is_trusted(spec, name));
         if use_replicas && let Some(replica) = find_replica(volume, spec, candidates).await {
             return Ok(PreparedChunk::Replica(replica));
         }

@@ -279,6 +279,7 @@ impl Directory for ScriptedServer {
         register_volume_kind: RegisterVolumeRequest => RegisterVolumeResponse;
         set_policy_class: SetPolicyClassRequest => Empty;
         heartbeat: HeartbeatRequest => HeartbeatResponse;
+        release_chunk: ReleaseChunkRequest => Empty;
         set_volume: SetVolumeRequest => Empty;
         set_policy: SetPolicyRequest => Empty;
         list_lost_objects: ListLostObjectsRequest => ListLostObjectsResponse;

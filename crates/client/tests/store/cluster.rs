@@ -413,6 +413,13 @@ impl DirectoryApi for DirectoryStub {
         Ok(RegistrationReply { id: VolumeId(response.id), cluster })
     }
 
+    async fn release_chunk(&self, volume: VolumeId, chunk: model::ChunkName) -> Result<(), Error> {
+        let request =
+            v1::ReleaseChunkRequest { chunk: chunk.to_string(), volume: volume.0, era: 0 };
+        let response = self.0.clone().release_chunk(request).await;
+        response.map(drop).map_err(|status| proto::from_status(&status))
+    }
+
     async fn heartbeat(
         &self,
         address: &str,

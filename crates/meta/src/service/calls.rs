@@ -234,6 +234,7 @@ calls! {
     get_status: GetStatusRequest => NodeStatus;
     list_lost_objects: ListLostObjectsRequest => ListLostObjectsResponse;
     raise_level: RaiseLevelRequest => Empty;
+    release_chunk: ReleaseChunkRequest => Empty;
 }
 
 calls! {

@@ -12,6 +12,7 @@ use crate::{
         chunks::{
             chunk_map,
             owner::{self, BlobOwner},
+            tombstone::{self, BlobTombstone},
         },
         partition::PartitionRecord,
     },
@@ -122,18 +123,41 @@ pub fn judge_queued(
     judge_with_watermark(view, u64::MAX, chunk, volume)
 }
 
+/// Whether the writer of a chunk may delete it: its upload was aborted, or was committed without this chunk. A chunk
+/// that a repair or a move has replaced may still be the last copy.
+pub fn is_abandoned(view: &dyn Read, chunk: ChunkName, volume: VolumeId) -> Result<bool, Failure> {
+    if blob_owner(view, &chunk.blob)?.is_none() {
+        let tombstone: Option<BlobTombstone> =
+            kv::get(view, tombstone::key(&chunk.blob).as_bytes())?;
+        return Ok(tombstone.is_some_and(|tombstone| !tombstone.committed));
+    }
+    let Some(metachunk) = find_metachunk(view, &chunk.blob, chunk.metachunk)? else {
+        return Ok(false);
+    };
+    let is_of_upload = chunk.write == metachunk.write;
+    let is_replaced = metachunk.write_of(chunk.position) != metachunk.write;
+    let is_referenced = metachunk.volumes.get(usize::from(chunk.position)) == Some(&Some(volume));
+    Ok(is_of_upload && !is_replaced && !is_referenced)
+}
+
+/// A metachunk of a blob, if a version, part or pack has it.
+pub fn find_metachunk(
+    view: &dyn Read,
+    blob: &BlobId,
+    number: u32,
+) -> Result<Option<Metachunk>, Failure> {
+    let Some(owner) = blob_owner(view, blob)? else { return Ok(None) };
+    let Some(extent) = owner.extent(view, blob)? else { return Ok(None) };
+    Ok(chunk_map::read_metachunk(view, &extent, number)?)
+}
+
 fn judge_with_watermark(
     view: &dyn Read,
     watermark: u64,
     chunk: ChunkName,
     volume: VolumeId,
 ) -> Result<ChunkVerdict, Failure> {
-    let owner = blob_owner(view, &chunk.blob)?;
-    let extent = owner.map(|owner| owner.extent(view, &chunk.blob)).transpose()?.flatten();
-    let metachunk = extent
-        .map(|extent| chunk_map::read_metachunk(view, &extent, chunk.metachunk))
-        .transpose()?
-        .flatten();
+    let metachunk = find_metachunk(view, &chunk.blob, chunk.metachunk)?;
     decide(view, watermark, metachunk.as_ref(), (chunk, volume))
 }
 

@@ -5,26 +5,40 @@ use super::{
     response::header_text,
     target::{ChunkTarget, destination},
 };
+use crate::jobs::heartbeat::DirectoryApi;
 use http::{HeaderMap, HeaderName, request::Parts};
 use model::{BlobId, Error, ErrorKind, Subject, VolumeId};
+use parking_lot::Mutex;
 use std::sync::Arc;
 use transport::{
     ANY_VOLUME, CAPABILITY, Caller, Capability, CapabilityKey, DESTINATION_CAPABILITY, Verbs,
 };
+
+/// The metadata nodes of a server, from the start of its heartbeats.
+pub(crate) type SharedDirectory = Arc<Mutex<Option<Arc<dyn DirectoryApi>>>>;
 
 /// Admits daemons, and other callers within their capabilities.
 #[derive(Clone)]
 pub(super) struct CapabilityChecker {
     key: CapabilityKey,
     now: Arc<dyn Fn() -> u64 + Send + Sync>,
+    directory: SharedDirectory,
 }
 
 impl CapabilityChecker {
-    pub(super) fn new(key: CapabilityKey, now: Arc<dyn Fn() -> u64 + Send + Sync>) -> Self {
-        Self { key, now }
+    pub(super) fn new(
+        key: CapabilityKey,
+        now: Arc<dyn Fn() -> u64 + Send + Sync>,
+        directory: SharedDirectory,
+    ) -> Self {
+        Self { key, now, directory }
     }
 
-    pub(super) fn check(&self, parts: &Parts, target: &ChunkTarget) -> Result<(), ChunkHttpError> {
+    pub(super) async fn check(
+        &self,
+        parts: &Parts,
+        target: &ChunkTarget,
+    ) -> Result<(), ChunkHttpError> {
         let verb = match parts.method.as_str() {
             "PUT" => Verbs::PUT,
             "GET" | "HEAD" | "COPY" => Verbs::GET,
@@ -39,6 +53,13 @@ impl CapabilityChecker {
         if parts.method.as_str() == "COPY" {
             let blob = destination(headers)?.blob;
             self.check_one(headers, &DESTINATION_CAPABILITY, &blob, volume, Verbs::COPY)?;
+        }
+        // The capability was issued before the commit, so only the metadata knows whether a version needs the chunk.
+        if verb == Verbs::DELETE {
+            let directory = self.directory.lock().clone();
+            let unknown =
+                || Error::unavailable("the server has not reached the metadata nodes yet");
+            directory.ok_or_else(unknown)?.release_chunk(volume, target.chunk).await?;
         }
         Ok(())
     }

@@ -4,7 +4,7 @@ use super::{DirectoryApi, HeartbeatReply, RegistrationReply, VolumeHeartbeat, Vo
 use crate::volume::{generation::GenerationFence, set::VolumeSet};
 use async_trait::async_trait;
 use futures::{StreamExt, stream::FuturesUnordered};
-use model::{ClusterId, ClusterMap, Error, VolumeId};
+use model::{ChunkName, ClusterId, ClusterMap, Error, VolumeId};
 use parking_lot::Mutex;
 use proto::v1::{self, directory_client::DirectoryClient};
 use std::{
@@ -13,7 +13,7 @@ use std::{
     time::Duration,
 };
 use tokio::time::{Instant, timeout_at};
-use tonic::service::interceptor::InterceptedService;
+use tonic::{Response, Status, service::interceptor::InterceptedService};
 use transport::{AccessKey, AuthInterceptor, Channel, Connect};
 
 type Connection = InterceptedService<Channel, AuthInterceptor>;
@@ -181,14 +181,18 @@ impl DirectoryConnection {
         }
     }
 
-    /// Attempts the registration through all nodes, staggered, because the first ones may be permanently gone.
-    async fn register_once(
+    /// Attempts a call through all nodes, staggered, because the first ones may be permanently gone.
+    async fn call_leader<T, Fut>(
         &self,
-        request: &v1::RegisterVolumeRequest,
-    ) -> Result<v1::RegisterVolumeResponse, Error> {
+        call: impl Fn(DirectoryClient<Connection>) -> Fut,
+    ) -> Result<T, Error>
+    where
+        Fut: Future<Output = Result<Response<T>, Status>>,
+    {
+        let call = &call;
         let attempt = |(index, address)| async move {
             tokio::time::sleep(STAGGER * index).await;
-            self.register_via(address, request).await
+            self.call_via(address, call).await
         };
         let mut responses: FuturesUnordered<_> = (0..).zip(self.nodes()).map(attempt).collect();
         let mut last_error = Error::unavailable("no metadata node is known");
@@ -201,19 +205,18 @@ impl DirectoryConnection {
         Err(last_error)
     }
 
-    /// Sends the request to a node, and follows its redirects to the leader.
-    async fn register_via(
+    /// Calls a node, and follows its redirects to the leader.
+    async fn call_via<T, Fut>(
         &self,
         mut address: String,
-        request: &v1::RegisterVolumeRequest,
-    ) -> Result<v1::RegisterVolumeResponse, Error> {
+        call: &impl Fn(DirectoryClient<Connection>) -> Fut,
+    ) -> Result<T, Error>
+    where
+        Fut: Future<Output = Result<Response<T>, Status>>,
+    {
         let mut hops = 0;
         loop {
-            let mut node = self.client(&address)?;
-            let response = match request.kind.as_ref().is_some_and(|kind| !kind.class.is_empty()) {
-                true => node.register_volume_kind(request.clone()).await,
-                false => node.register_volume(request.clone()).await,
-            };
+            let response = call(self.client(&address)?).await;
             let status = match response {
                 Ok(response) => return Ok(response.into_inner()),
                 Err(status) => status,
@@ -252,7 +255,18 @@ impl DirectoryApi for DirectoryConnection {
             drive: Some(registration.drive.into()),
             kind: Some(registration.kind.into()),
         };
-        let response = self.register_once(&request).await;
+        let has_class = request.kind.as_ref().is_some_and(|kind| !kind.class.is_empty());
+        let register = |mut node: DirectoryClient<Connection>| {
+            let request = request.clone();
+            async move {
+                if has_class {
+                    node.register_volume_kind(request).await
+                } else {
+                    node.register_volume(request).await
+                }
+            }
+        };
+        let response = self.call_leader(register).await;
         if response.is_err() {
             // Only heartbeat responses carry the generation, and unregistered volumes send no heartbeats.
             let _ = self.heartbeat(&request.address, Vec::new()).await;
@@ -262,6 +276,16 @@ impl DirectoryApi for DirectoryConnection {
             id: VolumeId(response.id),
             cluster: ClusterId::try_from(&response.cluster[..])?,
         })
+    }
+
+    async fn release_chunk(&self, volume: VolumeId, chunk: ChunkName) -> Result<(), Error> {
+        let era = self.generation.current().number;
+        let release = |mut node: DirectoryClient<Connection>| {
+            let request =
+                v1::ReleaseChunkRequest { chunk: chunk.to_string(), volume: volume.0, era };
+            async move { node.release_chunk(request).await }
+        };
+        self.call_leader(release).await.map(drop)
     }
 
     async fn heartbeat(

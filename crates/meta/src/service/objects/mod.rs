@@ -10,6 +10,7 @@ pub(crate) mod locate;
 pub(crate) mod multipart;
 pub(crate) mod prepare;
 pub(crate) mod quota;
+mod release;
 mod sync;
 pub(crate) mod transitions;
 pub(crate) mod update;

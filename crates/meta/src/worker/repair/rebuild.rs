@@ -12,7 +12,7 @@ use model::{ChunkName, ClusterMap, Error, ErrorKind, VolumeId, WriteId};
 use proto::v1::{self, rebuild_chunk_request::Source};
 use state::{
     AnnouncedChunk, Command, SwapChunk,
-    read::{RepairMetachunk, RepairRecord},
+    read::{self, RepairMetachunk, RepairRecord},
 };
 use std::time::Duration;
 
@@ -141,8 +141,19 @@ impl RebuildTask<'_> {
             sources: sources.collect(),
             deadline: DEADLINE.as_millis() as u64,
             era: self.leader.node.registry.generation()?,
+            origin_write: Some(self.origin_write(chunk, target).map_or(0, |write| write.0)),
         };
         self.leader.node.rebuild_chunk(find_volume(self.map, target)?, request).await
+    }
+
+    /// The write id of the chunk whose file a link may share. A stale result only costs space.
+    fn origin_write(&self, chunk: ChunkName, target: VolumeId) -> Option<WriteId> {
+        let origin = &self.metachunk.origin;
+        let view = self.leader.node.partition_for_slot(origin.slot()).ok()?.local_view();
+        let metachunk = read::find_metachunk(&*view, origin, chunk.metachunk).ok()??;
+        let is_on_target =
+            metachunk.volumes.get(usize::from(chunk.position)) == Some(&Some(target));
+        is_on_target.then(|| metachunk.write_of(chunk.position))
     }
 
     async fn abandon(&self, chunk: ChunkName) {

@@ -69,6 +69,7 @@ impl Service for FakeNode {
         get_status: GetStatusRequest => NodeStatus;
         list_lost_objects: ListLostObjectsRequest => ListLostObjectsResponse;
         raise_level: RaiseLevelRequest => Empty;
+        release_chunk: ReleaseChunkRequest => Empty;
     }
 }
 

@@ -1,0 +1,38 @@
+//! Decides whether a user may delete a chunk. A chunk server asks, because a capability outlives the commit.
+
+use crate::{
+    consensus::partition::RequestError,
+    service::{Services, read_failed},
+};
+use model::{ChunkName, Error, ErrorKind, Subject, VolumeId};
+use proto::v1;
+use state::{Command, read};
+
+impl Services {
+    pub(crate) async fn release_chunk(
+        &self,
+        message: v1::ReleaseChunkRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        let chunk: ChunkName = message.chunk.parse()?;
+        let blob = chunk.blob;
+        let partition = self.node.partition_for_slot(blob.slot())?;
+        let mut view = partition.linearizable_view().await?;
+        // Restored metadata lacks the commits since its backup.
+        if partition.recovery().is_some() || message.era != self.node.registry.generation()? {
+            let why = "no chunk can be deleted during a recovery: see `cairn recovery show`";
+            return Err(Error::new(ErrorKind::Conflict, Subject::Chunk, why).into());
+        }
+        let is_committed = read::blob_owner(&*view, &blob).map_err(read_failed)?.is_some();
+        let is_closed = is_committed || read::has_tombstone(&*view, &blob).map_err(read_failed)?;
+        if !is_closed {
+            // The abort fails if a commit came first, and no commit can follow it.
+            partition.propose(self.node.now(), None, Command::Abort { blob }).await?;
+            view = partition.linearizable_view().await?;
+        }
+        if read::is_abandoned(&*view, chunk, VolumeId(message.volume)).map_err(read_failed)? {
+            return Ok(v1::Empty {});
+        }
+        let why = format!("chunk {chunk} is committed: delete its object instead");
+        Err(Error::new(ErrorKind::Denied, Subject::Chunk, why).into())
+    }
+}
