@@ -9,8 +9,8 @@ pub use status::GoalStatus;
 
 use crate::{Survey, WorkerHealth, leaders};
 use model::{
-    Class, DataKind, Failures, Goal, GoalCount, Goals, Method, PolicyName, StoredData, Worker,
-    WorkerId,
+    Class, DataKind, Encoding, Failures, Goal, GoalCount, Goals, Method, PolicyName, StoredData,
+    Worker, WorkerId,
 };
 use std::collections::BTreeMap;
 
@@ -63,6 +63,27 @@ impl Survey {
         self.censuses().flat_map(|census| &census.stored)
     }
 
+    /// Compares data with a goal that has this code and class.
+    fn goal_count<'a>(
+        &self,
+        data: impl IntoIterator<Item = &'a StoredData>,
+        goal: &Goal,
+        method: Method,
+        class: Option<&Class>,
+    ) -> GoalCount {
+        let new = Encoding { method, class };
+        GoalCount::of(data, goal, method, class, |data| self.is_weakened(data, new))
+    }
+
+    /// Whether `new` has less redundancy than some data. Inline data counts with the parity of its policy.
+    fn is_weakened(&self, data: &StoredData, new: Encoding<'_>) -> bool {
+        let Some(method) = data.method else {
+            let policy = self.map.policy(&data.policy);
+            return policy.is_ok_and(|policy| self.map.parity(new) < policy.method.parity());
+        };
+        self.map.weakens(Encoding { method, class: data.class.as_ref() }, new)
+    }
+
     /// The data of objects, without open uploads.
     fn object_data(&self) -> impl Iterator<Item = &StoredData> + Clone {
         self.stored().filter(|data| data.kind != DataKind::Upload)
@@ -85,7 +106,7 @@ impl Survey {
         for (id, report) in &self.partitions {
             let data = report.census.iter().flat_map(|census| &census.stored);
             *bytes_by_node.entry(leaders.get(id).map(|leader| leader.0)).or_default() +=
-                GoalCount::of(data, goal, method, class).rewrite_bytes;
+                self.goal_count(data, goal, method, class).rewrite_bytes;
         }
         bytes_by_node.into_values().max()?.checked_div(self.settings.rate_by_id(WorkerId::Reencode))
     }

@@ -1,8 +1,8 @@
 //! Counts how many lost volumes the metachunks survive: now, and after the loss of each host, rack and site.
 
 use model::{
-    BlobId, Census, DataKind, Extent, ExtentUse, Load, Margin, PolicyCount, PolicyName, Spread,
-    StoredData, Volume, VolumeId,
+    BlobId, Census, DataKind, Extent, ExtentUse, Load, LockedData, Margin, PolicyCount, PolicyName,
+    Spread, StoredData, Volume, VolumeId,
 };
 use placement::FailureDomains;
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,11 +33,11 @@ impl CensusBuilder {
     #[cfg(test)]
     pub(crate) fn add(&mut self, extent: &Extent, queued: &BTreeMap<u32, u32>) {
         let usage = ExtentUse { kind: DataKind::Plain, objects: 1, bytes: extent.length() };
-        self.add_extent(extent, usage, extent.method.into(), queued);
+        self.add_extent(extent, usage, LockedData::default(), extent.method.into(), queued);
     }
 
     /// Counts a version whose data is inline.
-    pub fn add_inline(&mut self, policy: PolicyName, bytes: u64) {
+    pub fn add_inline(&mut self, policy: PolicyName, bytes: u64, is_locked: bool) {
         let (method, class, margins, stored_bytes) = Default::default();
         let kind = DataKind::Inline;
         self.add_stored(StoredData {
@@ -49,6 +49,11 @@ impl CensusBuilder {
             objects: 1,
             bytes,
             stored_bytes,
+            locked: if is_locked {
+                LockedData { objects: 1, bytes }
+            } else {
+                LockedData::default()
+            },
         });
     }
 
@@ -63,6 +68,7 @@ impl CensusBuilder {
         sum.objects += data.objects;
         sum.bytes += data.bytes;
         sum.stored_bytes += data.stored_bytes;
+        sum.locked += data.locked;
     }
 
     /// Counts a chunk map. `queued` maps a metachunk's index to the bitmask of its positions that are queued for
@@ -71,6 +77,7 @@ impl CensusBuilder {
         &mut self,
         extent: &Extent,
         usage: ExtentUse,
+        locked: LockedData,
         spread: Spread,
         queued: &BTreeMap<u32, u32>,
     ) {
@@ -90,6 +97,7 @@ impl CensusBuilder {
             objects: usage.objects,
             bytes: usage.bytes,
             stored_bytes: stored.sum(),
+            locked,
         });
         self.add_metachunks(extent, spread, queued);
     }

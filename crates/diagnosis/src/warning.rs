@@ -91,6 +91,14 @@ pub enum Warning {
     },
     /// Bucket policies and public access blocks bind S3 alone, as before the cluster's upgrade.
     PoliciesBindS3,
+    /// Objects have less parity than the default policy, and no minimum keeps users from choosing that.
+    #[non_exhaustive]
+    NoMinParity {
+        /// The policy with the least parity that holds objects.
+        policy: PolicyName,
+        /// The recommended minimum: the default policy's parity.
+        parity: usize,
+    },
     /// A metadata node cannot write or upload its audit log.
     AuditLogFailing {
         /// The node's address.
@@ -167,6 +175,7 @@ impl Warning {
             Self::CheaperCode { .. } => "cheaper_code",
             Self::StrongerGoal { .. } => "stronger_goal",
             Self::PoliciesBindS3 => "policies_bind_s3",
+            Self::NoMinParity { .. } => "no_min_parity",
             Self::AuditLogFailing { .. } => "audit_log_failing",
             Self::ReplicationBehind { .. } => "replication_behind",
             Self::ReplicationFailed { .. } => "replication_failed",
@@ -183,6 +192,28 @@ impl Survey {
         let rows = rows.filter(|(_, row)| goals.covering(&row.policy).is_none());
         let hosts = rows.filter_map(|(index, row)| self.host_needed(health, index, row));
         self.shared_disks().into_iter().chain(hosts).chain(self.goal_warnings()).collect()
+    }
+
+    /// Recommends a minimum parity once users have chosen a policy below the default.
+    #[doc(hidden)]
+    pub fn min_parity_warning(&self) -> Option<Warning> {
+        let goals = self.goals();
+        let map = &self.map;
+        let parity_of = |name: &PolicyName| {
+            let policy = map.policy(goals.resolve(name)).ok()?;
+            Some(map.parity(map.encoding_for(policy)))
+        };
+        let default = map.policy(goals.resolve(&map.default_policy)).ok()?;
+        let is_chosen = |name: &&PolicyName| {
+            let is_for_small = default.small.as_ref().is_some_and(|small| small.policy == **name);
+            !is_for_small && !goals.former_defaults.contains_key(*name)
+        };
+        let used = self.censuses().flat_map(|census| &census.stored).map(|data| &data.policy);
+        let used = used.filter(is_chosen).filter_map(|name| Some((parity_of(name)?, name)));
+        let (least, policy) = used.min()?;
+        let parity = default.method.parity();
+        (goals.min_parity == 0 && least < parity)
+            .then(|| Warning::NoMinParity { policy: policy.clone(), parity })
     }
 
     pub(crate) fn shared_disks(&self) -> Vec<Warning> {

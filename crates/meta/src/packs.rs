@@ -4,6 +4,7 @@
 //! through [`PackerBackend`]. A node without a packer accepts no inline data.
 
 mod handle;
+mod locks;
 mod placement;
 mod redundancy;
 mod reencode;

@@ -6,4 +6,5 @@ pub(crate) mod goal;
 pub(crate) mod location;
 pub(crate) mod map;
 pub(crate) mod members;
+pub(crate) mod redundancy;
 pub(crate) mod volume_status;

@@ -64,3 +64,9 @@ pub const AUTHENTICATED_ENCRYPTION: u32 = 12;
 
 /// The feature level of replication, replicas and the aliases of imported versions.
 pub const REPLICATION: u32 = 12;
+
+/// The feature level from which no conversion lowers the redundancy of a locked version, and of the minimum parity.
+pub const KEPT_REDUNDANCY: u32 = 13;
+
+/// The feature level from which a version records when its data was last changed.
+pub const DATA_TIMES: u32 = 13;

@@ -35,6 +35,7 @@ pub use cluster::map::{
     Administrative, ClusterMap, Liveness, Node, Partition, PartitionTable, Volume, VolumeReport,
 };
 pub use cluster::members::{MAX_VOTERS, Member, MemberReport, Members, MembersReport};
+pub use cluster::redundancy::Encoding;
 pub use cluster::volume_status::{Drive, ScrubStatus, Standing, Vitals};
 pub use data::bucket::{Claim, DocumentKind, Documents, MAX_DOCUMENT_BYTES};
 pub use data::chunk::{ChunkName, Extent, Metachunk};
@@ -84,7 +85,9 @@ pub use maintenance::passes::{PassCounts, Passes, Stage, WorkerPass};
 pub use maintenance::recovery::{
     BACKUPS_CONTAINER, EncryptionMark, Label, Recovery, RecoveryPass, Remains, SYSTEM_ACCOUNT,
 };
-pub use maintenance::stored::{DataKind, ExtentUse, GoalCount, HostMargins, StoredData};
+pub use maintenance::stored::{
+    DataKind, ExtentUse, GoalCount, HostMargins, LockedData, StoredData,
+};
 pub use maintenance::worker::{
     Unit, Worker, WorkerChange, WorkerId, WorkerSetting, WorkerSettings,
 };

@@ -50,7 +50,8 @@ impl PackJob {
         blobs: &BlobAccess,
         config: &Config,
     ) -> Result<Option<BlobId>, Error> {
-        let placer = blobs.partition.begin_blob(self.policy.clone(), self.purpose).await?;
+        let policy = blobs.partition.policy_for_inline(&self.policy, &self.inline)?;
+        let placer = blobs.partition.begin_blob(policy, self.purpose).await?;
         let mut draft = self.gather(blobs, config).await?;
         let parts = draft.take_parts()?;
         let Some((_, first)) = draft.objects().first() else { return Ok(None) };

@@ -6,6 +6,7 @@
 //! |---|---|
 //! | `segment` | which bytes one step rewrites (pure) |
 //! | `limits` | the concurrency and the rate that the partitions of a node share |
+//! | `locks` | the data that must keep its redundancy |
 //! | `convert` | the steps that rewrite a version, an extent or packs |
 //! | `jobs` | running jobs, and the retries of failed ones |
 //! | `requests` | finds the work of transitions, in turns by account |
@@ -15,6 +16,7 @@ mod convert;
 mod goals;
 mod jobs;
 mod limits;
+mod locks;
 mod requests;
 mod segment;
 

@@ -90,7 +90,9 @@ async fn unpack(blobs: &BlobAccess, requested: &SmallObjectInfo) -> Result<(), E
     };
     let Some(source) = partition.source(object.at.location)? else { return Ok(()) };
     let policy = match &source {
-        SmallSource::Waiting { .. } => partition.policy(&object.policy)?,
+        SmallSource::Waiting { number, .. } => {
+            partition.policy_for_inline(&partition.policy(&object.policy)?, &[*number])?
+        }
         SmallSource::Packed { extent, .. } => policy_of(extent),
     };
     let placer = partition.begin_blob(policy, BlobPurpose::Unpack).await?;

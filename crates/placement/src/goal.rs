@@ -59,6 +59,14 @@ impl GoalRules {
         })
     }
 
+    /// Whether the code of an extent's goal has less redundancy than the extent. Locked versions then keep their code.
+    pub fn weakens(&self, extent: &Extent) -> bool {
+        let goal = self.goals.covering(&extent.policy);
+        goal.and_then(|goal| self.map.policy(&goal.policy).ok()).is_some_and(|policy| {
+            self.map.weakens(self.map.encoding_of(extent), self.map.encoding_for(policy))
+        })
+    }
+
     /// The spread that moves aim at. A goal moves no extent that it is going to rewrite.
     pub fn spread(&self, extent: &Extent) -> Spread {
         match self.needs_rewrite(extent) {

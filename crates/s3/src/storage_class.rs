@@ -51,13 +51,19 @@ pub struct StorageClasses {
 impl StorageClasses {
     /// The policy that `STANDARD` stands for.
     pub fn standard<'a>(&'a self, bucket: Option<&'a PolicyName>) -> &'a PolicyName {
+        let bucket = bucket.filter(|policy| self.goals.allows(&self.map, policy));
         self.goals.resolve(bucket.unwrap_or(&self.map.default_policy))
     }
 
     /// The policy that stores an object of this size if `requested`, or else the default policy, is asked for.
     pub fn choose(&self, requested: Option<&PolicyName>, size: Option<u64>) -> Option<&Policy> {
-        let policy = self.map.choose_policy(Some(self.standard(requested)), None, size).ok()?;
-        self.map.policy(self.goals.resolve(&policy.name)).ok()
+        self.goals.choose_policy(&self.map, None, requested, size).ok()
+    }
+
+    /// The policies that a write or a lifecycle rule may name: those with the cluster's minimum parity.
+    pub fn available(&self) -> impl Iterator<Item = &PolicyName> {
+        let names = self.map.policies.iter().map(|policy| &policy.name);
+        names.filter(|name| self.goals.allows(&self.map, name))
     }
 
     /// The class of a version or an upload that has `policy`, and was `created` at this time in microseconds.
@@ -78,12 +84,11 @@ impl StorageClasses {
     /// The policy for a write with this `x-amz-storage-class`. `None` stands for the bucket's policy, which also
     /// serves AWS's undefined classes if they differ from `STANDARD` in price alone.
     pub fn for_write(&self, class: &str) -> Result<Option<&PolicyName>, Error> {
-        let names = || self.map.policies.iter().map(|policy| &policy.name);
-        match names().find(|name| name.as_str() == class) {
+        match self.available().find(|name| name.as_str() == class) {
             _ if class == STANDARD => Ok(None),
             Some(name) => Ok(Some(name)),
             None if coldness(class).is_some() && !is_archive(class) => Ok(None),
-            None => Err(undefined(class, names())),
+            None => Err(undefined(class, self.available())),
         }
     }
 }

@@ -3,6 +3,7 @@
 mod access_key;
 mod bucket;
 mod container;
+mod conversion;
 mod directory;
 mod growth;
 mod iam;
@@ -30,6 +31,7 @@ use serde::{Deserialize, Serialize};
 pub use access_key::{AccessKeyRef, PutAccessKey, PutMasterKey};
 pub use bucket::{ClaimBucket, DatedState, ExpectedJob, MAX_EVENT_BATCH, PutDocument, RecordJob};
 pub use container::{CorrectCounters, Flush, MAX_REMOVED, Purge, PurgeCursor, SetFrozen};
+pub use conversion::{Conversion, RatedConversion};
 pub use directory::{InitCluster, PutUser, RegisterVolume};
 pub use iam::PutIdentity;
 pub use lock::{FlushUnlocked, LockContainer, LockObject};
@@ -410,6 +412,21 @@ pub enum Command {
     SetReplica(SetReplica),
     /// Changes an object of a replica. Returns `Progress`.
     SyncObject(Box<SyncObject>),
+    /// A conversion, with the data that it would weaken. Returns the conversion's response.
+    RatedConversion(RatedConversion),
+    /// Sets the least parity that new data may have. Returns `Done`.
+    SetMinParity(u8),
+}
+
+impl From<Conversion> for Command {
+    fn from(conversion: Conversion) -> Self {
+        match conversion {
+            Conversion::ReplaceExtent(command) => Self::ReplaceExtent(command),
+            Conversion::StorePack(command) => Self::StorePack(command),
+            Conversion::Unpack(command) => Self::Unpack(command),
+            Conversion::FinishTransition(command) => Self::FinishTransition(command),
+        }
+    }
 }
 
 /// Changes of properties, applied in this order: `clear`, `remove`, `set`.

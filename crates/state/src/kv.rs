@@ -169,6 +169,9 @@ kinds! {
     VersionAlias = 0x82,
     /// What a container remembers of its targets and former sources.
     ReplicationPeers = 0x83,
+    /// A code that a policy had before it got less parity.
+    FormerCode = 0x84,
+    MinParity = 0x85,
 }
 
 /// A type that is stored as the value of a key.

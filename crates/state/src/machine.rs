@@ -15,20 +15,24 @@ pub(crate) mod request;
 pub(crate) mod validate;
 
 use crate::{
-    Command, CommandResponse, Entry, EntryBatch, Fatal, Reply,
+    Command, CommandResponse, Conversion, Entry, EntryBatch, Fatal, RatedConversion, Reply,
     compat::commands,
     error::ApplyError,
     kv::partition::PartitionRecord,
     machine::{
         accounts::{account, bucket_name, outbox, quota, totals},
         admin::{
-            access_key, class, cluster, goal, identity, kms_key, members, recovery, user, volume,
-            worker,
+            access_key, class, cluster, goal, identity, kms_key, members, recovery, redundancy,
+            user, volume, worker,
         },
         chunks::{blob, deletion, rebuild, repair, replace, scan, staging},
         containers::{configuration, container, empty, job, purge, snapshot},
         multipart::{orphan_parts, upload},
-        objects::{commit, expiry, lock, metadata, object, transition, truncate},
+        objects::{
+            commit, expiry,
+            lock::{self, Rating},
+            metadata, object, transition, truncate,
+        },
         packs::{inline, pack},
     },
     reason::Reason,
@@ -248,8 +252,8 @@ fn execute(cx: &mut ApplyContext, command: &Command) -> Result<CommandResponse, 
         Command::PutDocument(command) => configuration::put(cx, command),
         Command::EventsDone { container, through } => job::events_done(cx, container, *through),
         Command::RecordJob(command) => job::record(cx, command),
-        Command::StorePack(command) => pack::store(cx, command),
-        Command::Unpack(command) => inline::unpack(cx, command),
+        Command::StorePack(command) => pack::store(cx, command, Rating::ByParity),
+        Command::Unpack(command) => inline::unpack(cx, command, Rating::ByParity),
         Command::AdvanceWorker(command) => worker::advance(cx, command),
         Command::SetWorker(command) => worker::set(cx, command),
         Command::OpenVolume(open) => {
@@ -270,8 +274,10 @@ fn execute(cx: &mut ApplyContext, command: &Command) -> Result<CommandResponse, 
         }
         Command::WithinQuota(within) => execute(cx, &within.command),
         Command::QueueTransition(command) => transition::queue(cx, command),
-        Command::FinishTransition(command) => transition::finish(cx, command),
-        Command::ReplaceExtent(command) => reencode::replace(cx, command),
+        Command::FinishTransition(command) => transition::finish(cx, command, Rating::ByParity),
+        Command::ReplaceExtent(command) => reencode::replace(cx, command, Rating::ByParity),
+        Command::RatedConversion(command) => convert(cx, command),
+        Command::SetMinParity(parity) => redundancy::set_min_parity(cx, *parity),
         Command::SetGoal(command) => goal::set(cx, command),
         Command::PutIdentity(command) => identity::put(cx, command),
         Command::DeleteIdentity { name, revision } => identity::delete(cx, name, *revision),
@@ -281,6 +287,16 @@ fn execute(cx: &mut ApplyContext, command: &Command) -> Result<CommandResponse, 
         Command::RecordReplication(command) => replication::job::record(cx, command),
         Command::SetReplica(command) => replication::replica::set(cx, command),
         Command::SyncObject(command) => replication::sync::sync(cx, command),
+    }
+}
+
+fn convert(cx: &mut ApplyContext, rated: &RatedConversion) -> Result<CommandResponse, ApplyError> {
+    let rating = Rating::Weakens(&rated.weakened);
+    match &rated.conversion {
+        Conversion::ReplaceExtent(command) => reencode::replace(cx, command, rating),
+        Conversion::StorePack(command) => pack::store(cx, command, rating),
+        Conversion::Unpack(command) => inline::unpack(cx, command, rating),
+        Conversion::FinishTransition(command) => transition::finish(cx, command, rating),
     }
 }
 

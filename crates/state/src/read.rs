@@ -33,6 +33,7 @@ mod user;
 mod worker;
 
 pub use crate::kv::{
+    admin::goal::FormerCode,
     chunks::{owner::BlobOwner, repair::RepairRecord, scan::VolumeScan},
     packs::pack::PackUse,
     partition::SmallCounters,
@@ -42,7 +43,7 @@ pub(crate) use account::existing as existing_account;
 pub use account::{account_quota, account_usage, list_accounts, list_containers, show_account};
 pub use audit::{audit_small, small_objects};
 pub use bucket::{bucket_configuration, claim};
-pub use cluster::{cluster_map, goals, volume_by_identity, volume_starts};
+pub use cluster::{cluster_map, former_codes, goals, volume_by_identity, volume_starts};
 pub use container::{
     find_container, find_containers, list_objects, list_snapshot_target, policies_in_use,
     show_container, show_snapshot_target,
@@ -56,8 +57,9 @@ pub use job::{due_jobs, events, jobs, jobs_of};
 pub use members::{invalid_token, members, token};
 pub(crate) use object::extents_of;
 pub use object::{
-    ExtentOutline, VersionOutline, blob_owner, find_chunk, has_tombstone, list_extents, locate,
-    locate_any, locate_without_parts, metachunks, overhead, resolve_content, show_object,
+    ExtentOutline, VersionOutline, blob_owner, data_modified, find_chunk, has_tombstone,
+    list_extents, locate, locate_any, locate_without_parts, metachunks, overhead, resolve_content,
+    show_object,
 };
 pub use reconcile::{
     ChunkVerdict, ListedChunks, ReconcileResult, StrayChunk, find_metachunk, is_abandoned, judge,
@@ -87,7 +89,7 @@ pub use recovery::{RecordInventory, adoptions, is_unclaimed, listed_containers, 
 pub(crate) use reencode::OwnedExtent;
 pub use reencode::{
     Adoptable, ExtentSource, Transition, VersionContent, adoptable, blob_extent, extent_source,
-    transition, transitions, version_content,
+    lock_and_policy, transition, transitions, version_content,
 };
 pub use replication::{
     alias, audit_replication, changes, container_role, event_alias, replica, replica_session,

@@ -661,6 +661,12 @@ reasons! {
         format!("version {version} of object {object} already has this foreign version id");
     VersionZero => Invalid, Object,
         "a version cannot have the number 0";
+    BelowMinParity { policy: PolicyName, min: u8 } => Conflict, Policy,
+        format!(
+            "the default policy and each new goal must have the minimum parity, and policy {policy} \
+             would have less than {min}: choose a stronger code, or a lower `cairn cluster set \
+             --min-parity`"
+        );
 }
 
 impl Reason {

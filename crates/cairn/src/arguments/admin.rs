@@ -64,24 +64,33 @@ Example: cairn cluster upgrade")]
         #[arg(long, value_name = "NODE")]
         without: Vec<u64>,
     },
-    /// Choose the APIs that bucket policies and public access blocks bind
+    /// Set the minimum parity, or the APIs that bucket policies bind
     #[command(after_help = "\
-A new cluster has `all`. An upgraded cluster keeps `s3`, so Swift, the console, the command line and
-the libraries ignore these settings until you switch. The command first lists the affected buckets.
+--policies-bind: a new cluster has `all`. An upgraded cluster keeps `s3`, so Swift, the console, the
+command line and the libraries ignore bucket policies and public access blocks until you switch. The
+command first lists the affected buckets.
+
+--min-parity: nobody can store or convert objects so that they survive fewer lost disks. The
+default is 0, which allows every policy.
 
 Examples:
   cairn cluster set --policies-bind all --plan
-  cairn cluster set --policies-bind all")]
+  cairn cluster set --policies-bind all
+  cairn cluster set --min-parity 2")]
     Set(ClusterSettings),
 }
 
 /// `cairn cluster set`.
 #[derive(Debug, Args)]
+#[command(group = clap::ArgGroup::new("setting").required(true))]
 pub struct ClusterSettings {
     /// `all` for every API, or `s3` for S3 alone
-    #[arg(long, value_name = "APIS")]
-    pub policies_bind: model::PoliciesBind,
-    /// List the affected buckets, and change nothing
+    #[arg(long, value_name = "APIS", group = "setting")]
+    pub policies_bind: Option<model::PoliciesBind>,
+    /// The least number of lost disks that new objects must survive
+    #[arg(long, value_name = "NUMBER", group = "setting")]
+    pub min_parity: Option<u8>,
+    /// Show the effect, and change nothing
     #[arg(long)]
     pub plan: bool,
     /// Do not ask for confirmation

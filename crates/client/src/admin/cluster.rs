@@ -124,6 +124,9 @@ impl Cluster {
         let features = self.cached_features();
         let can_switch = features.level >= level::IAM && features.policies_bind == PoliciesBind::S3;
         let mut warnings = Vec::from_iter(can_switch.then_some(Warning::PoliciesBindS3));
+        if features.level >= level::KEPT_REDUNDANCY {
+            warnings.extend(survey.min_parity_warning());
+        }
         for node in &survey.map.nodes {
             if survey.nodes.iter().any(|status| status.id == node.id)
                 && let Ok(status) = self.fetch_node_status(node).await

@@ -40,4 +40,18 @@ impl Cluster {
             .await?;
         Ok(())
     }
+
+    /// Sets the least parity that new data may have; 0 allows every policy. Stored objects keep their code.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if the default policy has less parity.
+    #[boxed]
+    pub async fn set_min_parity(&self, parity: u8) -> Result<(), Error> {
+        let request_id = self.metadata.request_id();
+        let request = v1::SetMinParityRequest { request_id, parity: parity.into() };
+        let level = level::KEPT_REDUNDANCY;
+        call!(self.metadata, DIRECTORY, Write, UpkeepClient::set_min_parity, request, level)
+            .await?;
+        Ok(())
+    }
 }

@@ -25,6 +25,7 @@ impl GoalPlan {
             note("space", self.space_text(), None),
             note("work", self.work_text(), None),
         ];
+        notes.extend(locked_note(self.locked_objects, self.locked_bytes));
         notes.extend(replaces_note(policy, &self.replaces));
         notes.extend(omits_note(&self.omits, "add"));
         notes.extend(metadata_note(self.voters));
@@ -36,6 +37,11 @@ impl GoalPlan {
             let size = format_bytes(self.weakened_bytes);
             let text = format!("{size} will survive the loss of fewer hosts or disks than now");
             notes.push(note("warning", text, None));
+        }
+        if self.locks_block_drain {
+            let text = "locked versions need the volumes that leave, and will block their drain";
+            let step = "choose a goal with as much parity as they have, or keep the volumes until the locks end";
+            notes.push(note("warning", text.to_owned(), step.to_owned()));
         }
         for name in &self.blocking {
             let text = format!("{name} needs the volumes that leave, and will block their drain");
@@ -114,6 +120,7 @@ impl GoalStatus {
                 .filter(adds_news)
                 .map(|warning| warning.note_for(self.shared_disks)),
         );
+        notes.extend(locked_note(self.locked_objects, self.locked_bytes));
         notes.extend(replaces_note(&self.policy, &self.replaces));
         let command = format!(
             "run cairn redundancy set {}",
@@ -198,6 +205,14 @@ fn code_text(failures: Failures, method: Method, class: Option<&Class>) -> Strin
 fn sizes(entries: &[(u64, &str)]) -> Vec<String> {
     let nonzero = entries.iter().filter(|(bytes, _)| *bytes > 0);
     nonzero.map(|(bytes, text)| format!("{} {text}", format_bytes(*bytes))).collect()
+}
+
+fn locked_note(objects: u64, bytes: u64) -> Option<Note> {
+    let versions = format_count(objects, "locked version");
+    let size = format_bytes(bytes);
+    let text =
+        format!("the goal's code is weaker, so it skips {versions} ({size}) while the locks last");
+    (bytes > 0).then(|| note("locked", text, None))
 }
 
 fn replaces_note(policy: &PolicyName, replaces: &BTreeSet<PolicyName>) -> Option<Note> {

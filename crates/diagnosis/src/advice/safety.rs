@@ -92,6 +92,7 @@ impl SafetyReport {
                     | Warning::CheaperCode { .. }
                     | Warning::StrongerGoal { .. }
                     | Warning::PoliciesBindS3
+                    | Warning::NoMinParity { .. }
             )
         };
         self.warnings

@@ -70,6 +70,11 @@ impl Warning {
                     .to_owned(),
                 "run `cairn cluster set --policies-bind all`; with --plan, it only lists the affected buckets".to_owned(),
             ),
+            Self::NoMinParity { policy, parity } => note(
+                "access",
+                format!("any writer can choose less redundancy than the default, and policy {policy} is in use"),
+                format!("to forbid that, run `cairn cluster set --min-parity {parity}`"),
+            ),
             Self::AuditLogFailing { node, reason } => note(
                 "audit",
                 format!("metadata node {node}: {reason}"),

@@ -6,7 +6,7 @@ use crate::{
     stop::strip_port,
     words::{format_bytes, format_count},
 };
-use model::{Administrative, Class, Failures, Goal, GoalCount, Method, Node, Volume, VolumeId};
+use model::{Administrative, Class, Failures, Goal, Method, Node, Volume, VolumeId};
 use placement::{CodeChoice, assess_code, choose_code};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -183,9 +183,9 @@ impl Hardware<'_> {
     /// 90 % full.
     fn missing_bytes(&self, goal: &Goal, code: &CodeChoice) -> u64 {
         let Self { survey, class, .. } = *self;
-        let count = GoalCount::of(survey.stored(), goal, code.method, class);
+        let count = survey.goal_count(survey.stored(), goal, code.method, class);
         let in_class = survey.stored().filter(|data| data.class.as_ref() == class);
-        let freed = GoalCount::of(in_class, goal, code.method, class).stored_bytes;
+        let freed = survey.goal_count(in_class, goal, code.method, class).stored_bytes;
         let staying: BTreeSet<_> = self.volumes.iter().map(|volume| volume.id).collect();
         let leaving = survey.pool(class).filter(|volume| !staying.contains(&volume.id));
         let displaced: u64 = leaving.map(|volume| survey.load(volume.id).bytes).sum();

@@ -3,8 +3,8 @@
 use super::{STANDARD, goal_flags, hardware::Hardware, implies};
 use crate::{Survey, domain, health::is_target, volumes_in};
 use model::{
-    Class, Error, ErrorKind, Failures, Goal, GoalCount, Goals, Method, Policy, PolicyName, Subject,
-    Volume, VolumeId, WorkerId,
+    Class, Encoding, Error, ErrorKind, Failures, Goal, Goals, Method, Policy, PolicyName,
+    StoredData, Subject, Volume, VolumeId, WorkerId,
 };
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -65,6 +65,12 @@ pub struct GoalPlan {
     pub bytes_to_move: u64,
     /// The data that survives the loss of more disks or more hosts now than afterwards.
     pub weakened_bytes: u64,
+    /// The locked versions that keep their code until their locks end, because the new code has less redundancy.
+    pub locked_objects: u64,
+    /// Their size.
+    pub locked_bytes: u64,
+    /// Whether their code needs the leaving volumes, so that they block the drain.
+    pub locks_block_drain: bool,
     /// The hard links and snapshots that get their own copy.
     pub linked_bytes: u64,
     /// The disk space of rewritten packs, which is freed only after `pack_grace`.
@@ -134,7 +140,7 @@ impl Survey {
         }
 
         let method = code.method;
-        let count = GoalCount::of(self.stored(), &goal, method, class);
+        let count = self.goal_count(self.stored(), &goal, method, class);
         let encoded =
             self.object_data().filter(|data| data.method.is_some() && goal.covers(&data.policy));
         let fatal_hosts = (1..=Failures::MAX_HOSTS)
@@ -143,6 +149,11 @@ impl Survey {
             data.method.is_some_and(|old| old.parity() > method.parity())
                 || fatal_hosts.is_some_and(|hosts| data.margins[usize::from(hosts)] >= 0)
         });
+        let kept_bytes = |data: &StoredData| {
+            if self.is_weakened(data, Encoding { method, class }) { data.locked.bytes } else { 0 }
+        };
+        let locks_block_drain =
+            encoded.clone().any(|data| kept_bytes(data) > 0 && self.needs_volumes(data, &leaving));
         let lowest = |a: [i32; 3], b: [i32; 3]| [0, 1, 2].map(|hosts| a[hosts].min(b[hosts]));
         let unavailable = hardware.volumes.iter().filter(|volume| !is_target(volume));
         Ok(GoalPlan {
@@ -160,7 +171,10 @@ impl Survey {
             margins: encoded.map(|data| data.margins).reduce(lowest),
             bytes_to_rewrite: count.rewrite_bytes,
             bytes_to_move: count.move_bytes,
-            weakened_bytes: weakened.map(|data| data.bytes).sum(),
+            weakened_bytes: weakened.map(|data| data.bytes.saturating_sub(kept_bytes(data))).sum(),
+            locked_objects: count.kept.objects,
+            locked_bytes: count.kept.bytes,
+            locks_block_drain,
             linked_bytes: count.linked_bytes,
             old_pack_bytes: count.old_pack_bytes,
             stored_before: count.stored_bytes,
@@ -177,11 +191,14 @@ impl Survey {
         })
     }
 
+    /// Whether the code of some data is too wide for the volumes that stay.
+    fn needs_volumes(&self, data: &StoredData, leaving: &[VolumeId]) -> bool {
+        let left = || self.hardware(data.class.as_ref(), leaving).volumes.len();
+        !leaving.is_empty() && data.method.is_some_and(|method| method.width() > left())
+    }
+
     fn blocking_policies(&self, goal: &Goal, leaving: &[VolumeId]) -> BTreeSet<PolicyName> {
-        let too_wide = self.object_data().filter(|data| {
-            let left = || self.hardware(data.class.as_ref(), leaving).volumes.len();
-            !leaving.is_empty() && data.method.is_some_and(|method| method.width() > left())
-        });
+        let too_wide = self.object_data().filter(|data| self.needs_volumes(data, leaving));
         let of_goals = self.goals_that_need(leaving).map(|other| other.policy);
         let names = too_wide.map(|data| data.policy.clone()).chain(of_goals);
         names.filter(|name| !goal.covers(name)).collect()

@@ -9,7 +9,7 @@ use crate::{
     Kind, Survey, Warning,
     words::{format_bytes, format_method},
 };
-use model::{Class, Failures, Goal, GoalCount, Goals, Method, PolicyName, WorkerId};
+use model::{Class, Failures, Goal, Goals, Method, PolicyName, WorkerId};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,8 +45,12 @@ pub struct GoalStatus {
     pub bytes: u64,
     /// The data that would not survive the failures.
     pub bytes_below: u64,
-    /// The data that still has another code or volume class.
+    /// The data that still has to get another code or volume class.
     pub bytes_to_rewrite: u64,
+    /// The locked versions that keep their code until their locks end, because the goal's code has less redundancy.
+    pub locked_objects: u64,
+    /// Their size.
+    pub locked_bytes: u64,
     /// The data that re-encoding has skipped, for all goals and transitions.
     pub stuck_bytes: u64,
     /// The small objects that are not packed yet. They are as durable as the metadata.
@@ -73,7 +77,7 @@ impl Survey {
         let (method, class) =
             (self.map.policy(&policy).ok()?.method, self.map.classes.get(&policy));
         let (count, hardware) =
-            (GoalCount::of(self.stored(), goal, method, class), self.hardware(class, &[]));
+            (self.goal_count(self.stored(), goal, method, class), self.hardware(class, &[]));
         // Restored chunk maps may name chunks that are gone, and a repair can find a loss that no chunk map shows.
         let is_in_doubt = |kind| matches!(kind, Kind::Recovering | Kind::ObjectsLost);
         let exact = self.is_exact()
@@ -112,6 +116,8 @@ impl Survey {
             bytes: count.bytes,
             bytes_below: count.below_bytes,
             bytes_to_rewrite: count.rewrite_bytes,
+            locked_objects: count.kept.objects,
+            locked_bytes: count.kept.bytes,
             stuck_bytes: self.stuck_bytes(),
             inline_bytes: count.inline_bytes,
             upload_bytes: count.upload_bytes,

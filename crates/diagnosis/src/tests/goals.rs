@@ -29,6 +29,7 @@ fn cluster(hosts: u32, disks: u32) -> Survey {
         method: Some(Method::Copies { copies: 3 }),
         class: None,
         kind: DataKind::Plain,
+        locked: Default::default(),
         margins: [2, -1, -1],
         objects: 10,
         bytes: 100 * GIB,

@@ -125,8 +125,8 @@ impl ClusterAccess {
                     let level = query_level(self.client()).await.map_err(Error::from)?;
                     let classes =
                         self.gateway.storage_classes_uncached().await.map_err(Error::from)?;
-                    let policies = classes.map.policies.iter().map(|policy| policy.name.clone());
-                    rules.check_transitions(&Vec::from_iter(policies), level)?;
+                    rules
+                        .check_transitions(&Vec::from_iter(classes.available().cloned()), level)?;
                 }
             }
             S3BucketConfig::Encryption(encryption) => {

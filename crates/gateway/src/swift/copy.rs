@@ -226,9 +226,11 @@ async fn store(
         _ => None,
     };
     // A different policy requires the data to be rewritten.
-    let goals = &call.gateway.storage_classes().await?.goals;
-    let same_policy = (destination.policy.as_ref())
-        .is_none_or(|policy| goals.resolve(policy) == goals.resolve(&entry.policy));
+    let classes = call.gateway.storage_classes().await?;
+    let goals = &classes.goals;
+    let same_policy = goals.allows(&classes.map, &entry.policy)
+        && (destination.policy.as_ref())
+            .is_none_or(|policy| goals.resolve(policy) == goals.resolve(&entry.policy));
     let sealed = resolved.object.encryption.as_ref();
     let key = Box::pin(call.gateway.key_for_copy(sealed, destination, call.target.object.as_ref()))
         .await?;

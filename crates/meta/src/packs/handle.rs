@@ -13,7 +13,7 @@ use model::{
 };
 use proto::v1;
 use state::{
-    Command, CommandResponse, Failure, PackMove, StorePack, Unpack,
+    Command, CommandResponse, Conversion, Failure, PackMove, StorePack, Unpack,
     read::{self, SmallCounters, SmallObjectInfo, SmallSource, StoredPack, UnpackedObject},
 };
 use tokio::sync::watch;
@@ -181,15 +181,21 @@ impl PartitionHandle {
         moves: &[PackMove],
         relabel: &[PolicyName],
     ) -> Result<usize, Error> {
+        let map = self.node.registry.map()?;
+        let places = moves.iter().map(|next| next.from.location);
+        let effect = self.effect_on_small(places, &extent.policy, map.encoding_of(extent))?;
+        let mut permitted = Vec::new();
+        for next in moves {
+            if !(effect.weakens(next.from.location) && self.is_locked(&next.from.key())?) {
+                permitted.push(next.clone());
+            }
+        }
         let mut moved = 0;
-        for command in StorePack::split(
-            extent,
-            data_bytes,
-            moves.iter().cloned(),
-            self.pack_grace_micros(extent.blob),
-        ) {
+        for command in
+            StorePack::split(extent, data_bytes, permitted, self.pack_grace_micros(extent.blob))
+        {
             let command = StorePack { relabel: relabel.to_vec(), ..command };
-            match self.propose(Command::StorePack(Box::new(command))).await {
+            match self.propose_conversion(Conversion::StorePack(Box::new(command)), &effect).await {
                 Ok(CommandResponse::Moved { contents, .. }) => moved += contents as usize,
                 Ok(_) => {
                     return Err(Error::internal(
@@ -213,8 +219,12 @@ impl PartitionHandle {
         extent: Extent,
     ) -> Result<bool, Error> {
         let (from, delete_grace) = (small_object.at.clone(), self.pack_grace_micros(extent.blob));
+        let map = self.node.registry.map()?;
+        let new = map.encoding_of(&extent);
+        let effect = self.effect_on_small([from.location], &small_object.policy, new)?;
+        self.check_lock(&from.key(), &effect)?;
         let unpack = Unpack { from, extent, delete_grace, reserved: None };
-        match self.propose(Command::Unpack(Box::new(unpack))).await {
+        match self.propose_conversion(Conversion::Unpack(Box::new(unpack)), &effect).await {
             Err(error) if error.kind == ErrorKind::Conflict => Ok(false),
             response => response.map(|_| true),
         }

@@ -1,20 +1,24 @@
 //! The access of the worker `reencode` to one partition.
 
-use super::{BlobPlacer, BlobPurpose, handle::to_error};
+use super::{BlobPlacer, BlobPurpose, handle::to_error, locks::Effect};
 use crate::node::packer::{
     PartitionHandle,
     reencoding::{AWAITS_RECOVERY, ReencodeData, ReencodeItem},
 };
 use model::{
     AccountName, Administrative, BlobId, ClusterMap, ContainerId, Error, ErrorKind, Extent,
-    Failures, Goal, Method, Policy, PolicyName, ReencodeStatus, Subject, Volume, WorkerId, level,
+    Failures, Goal, Method, Policy, PolicyName, ReencodeStatus, SmallPlace, Subject, Volume,
+    WorkerId, level,
 };
 use placement::{FailureDomains, GoalRules};
 use state::{
-    Command, FinishTransition, VersionKey,
+    Conversion, FinishTransition, VersionKey,
     read::{self, ChunkMapCursor, ExtentSource, Transition, VersionContent},
 };
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 /// Records and metachunks in one page of a goal's walk.
 const PAGE_RECORDS: usize = 2048;
@@ -38,6 +42,11 @@ impl ReencodeTarget {
     /// Whether an extent has the policy's code and volume class already.
     pub fn is_met_by(&self, extent: &Extent) -> bool {
         extent.method == self.policy.method && self.has_class(extent)
+    }
+
+    /// Whether the policy has less redundancy than an extent.
+    pub fn weakens(&self, extent: &Extent) -> bool {
+        self.map.weakens(self.map.encoding_of(extent), self.map.encoding_for(&self.policy))
     }
 
     /// Rejects re-encoding that would make a nearly full volume class fuller.
@@ -149,15 +158,21 @@ impl PartitionHandle {
     ) -> Result<(Vec<(ReencodeData, PolicyName)>, Option<ChunkMapCursor>), Error> {
         let ((map, goals), partition) =
             (self.node.registry.map_and_goals()?, self.partition.clone());
+        let now = self.node.time();
         let scan = move || {
             let (rules, view) = (GoalRules::new(map, goals.clone()), partition.local_view());
             let (page, mut found) = (read::chunk_maps(&*view, &after, PAGE_RECORDS)?, Vec::new());
+            // The job for a pack looks at the lock of each object.
+            let locks =
+                page.locks.iter().filter(|(blob, lock, _)| !blob.is_pack() && lock.binds(now));
+            let locked = BTreeSet::from_iter(locks.map(|(blob, ..)| *blob));
             for (extent, usage) in page.extents.iter().zip(&page.uses) {
                 if let Some(goal) = goals.covering(&extent.policy)
                     && !goals.is_dormant(goal)
                     && usage.kind.follows_goals()
                     && rules.needs_rewrite(extent)
                     && rules.margin(extent) <= margin
+                    && !(locked.contains(&extent.blob) && rules.weakens(extent))
                 {
                     let data = match read::find_pack(&*view, &extent.blob)? {
                         Some(_) => ReencodeData::Pack(extent.blob),
@@ -260,8 +275,12 @@ impl PartitionHandle {
         keep: u32,
         new: Extent,
     ) -> Result<(), Error> {
+        let effect = self.effect_on_extent(&source.extent, &new)?;
+        self.check_lock(&source.at, &effect)?;
         let command = source.replace(keep, new, self.node.config.delete_grace.as_micros() as u64);
-        self.propose(Command::ReplaceExtent(Box::new(command))).await.map(drop)
+        self.propose_conversion(Conversion::ReplaceExtent(Box::new(command)), &effect)
+            .await
+            .map(drop)
     }
 
     /// Gives the name `policy` to the extents in `rename`, and ends the request if all of the version's data has it.
@@ -272,20 +291,30 @@ impl PartitionHandle {
         policy: &PolicyName,
         mut rename: Vec<BlobId>,
     ) -> Result<(), Error> {
+        let effect = self.effect_of_renaming(at, policy)?;
+        self.check_lock(at, &effect)?;
         loop {
             let batch = rename.split_off(rename.len().saturating_sub(state::MAX_EXTENTS));
             let (at, request, policy) = (at.clone(), request.clone(), policy.clone());
-            self.propose(Command::FinishTransition(FinishTransition {
-                at,
-                request,
-                policy,
-                rename: batch,
-            }))
-            .await?;
+            let finish = FinishTransition { at, request, policy, rename: batch };
+            self.propose_conversion(Conversion::FinishTransition(finish), &effect).await?;
             if rename.is_empty() {
                 return Ok(());
             }
         }
+    }
+
+    /// Inline data is packed later, in the code of the policy that it has then.
+    fn effect_of_renaming(&self, at: &VersionKey, policy: &PolicyName) -> Result<Effect, Error> {
+        if let VersionContent::Small(object) = self.version_content(at)?
+            && matches!(object.at.location, SmallPlace::Waiting { .. })
+            && object.policy != *policy
+        {
+            let ReencodeTarget { policy, map } = self.target(policy)?;
+            let new = map.encoding_for(&policy);
+            return self.effect_on_small([object.at.location], &object.policy, new);
+        }
+        Ok(Effect::default())
     }
 
     /// Publishes the worker's state for operators, and the reason of each stuck item for users.

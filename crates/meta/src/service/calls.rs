@@ -242,6 +242,7 @@ calls! {
     get_upkeep: GetUpkeepRequest => UpkeepReport;
     set_worker: SetWorkerRequest => SetWorkerResponse;
     set_goal: SetGoalRequest => Empty;
+    set_min_parity: SetMinParityRequest => Empty;
     mark_volume: MarkVolumeRequest => Empty;
     list_garbage: ListGarbageRequest => ListGarbageResponse;
 }

@@ -105,7 +105,7 @@ impl GoalFixture {
         let report = self.leader.report().unwrap();
         let message = v1::upkeep_report::Partition::from(report.clone());
         assert_eq!(message.try_into(), Ok(report.clone()));
-        GoalCount::of(&report.census.unwrap().stored, &self.goal(0, 2), CODE, None)
+        GoalCount::of(&report.census.unwrap().stored, &self.goal(0, 2), CODE, None, |_| false)
     }
 
     async fn stop(self) {

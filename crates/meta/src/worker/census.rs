@@ -7,7 +7,7 @@ use crate::{
     storage::goal_watch::GoalCheck,
 };
 use diagnosis::CensusBuilder;
-use model::{ClusterMap, Error, PartitionReport, VolumeId, Worker};
+use model::{BlobId, ClusterMap, Error, LockedData, PartitionReport, VolumeId, Worker};
 use placement::GoalRules;
 use state::read::{self, ChunkMapCursor};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -116,6 +116,8 @@ struct CensusScan {
     builder: CensusBuilder,
     check: Arc<GoalCheck>,
     outdated: BTreeMap<i32, u64>,
+    /// The locked data of the extents and packs that the scan has not reached yet.
+    locked: BTreeMap<BlobId, LockedData>,
     has_goal_work: bool,
     alarms: u64,
     cursor: ChunkMapCursor,
@@ -174,6 +176,7 @@ impl CensusWorker {
             builder: CensusBuilder::new(&map.volumes, inputs.unavailable_volumes.clone()),
             check,
             outdated: BTreeMap::new(),
+            locked: BTreeMap::new(),
             has_goal_work: false,
             alarms,
             cursor: ChunkMapCursor::default(),
@@ -192,24 +195,37 @@ impl CensusScan {
         let (start, mut chunks) = (Instant::now(), 0);
         let page = read::chunk_maps(view, &self.cursor, STEP_RECORDS)?;
         let has_queue = read::status(view)?.repairs > 0;
-        for (policy, bytes) in page.inline {
-            self.builder.add_inline(policy, bytes);
+        for (policy, bytes, lock) in page.inline {
+            self.builder.add_inline(policy, bytes, lock.binds(self.began));
+        }
+        for (blob, lock, data) in page.locks {
+            if lock.binds(self.began) {
+                *self.locked.entry(blob).or_default() += data;
+            }
         }
         let rules = &self.check.rules;
         for (extent, usage) in page.extents.iter().zip(page.uses) {
             let queued =
                 has_queue.then(|| read::queued_positions(view, &extent.blob)).transpose()?;
+            let mut locked = self.locked.remove(&extent.blob).unwrap_or_default();
+            // Objects may have left a pack since the scan saw them.
+            locked.objects = locked.objects.min(usage.objects);
+            locked.bytes = locked.bytes.min(usage.bytes);
             self.builder.add_extent(
                 extent,
                 usage,
+                locked,
                 rules.spread(extent),
                 &queued.unwrap_or_default(),
             );
+            chunks += (extent.metachunks.len() * extent.method.width()) as u64;
+            if locked.bytes == usage.bytes && rules.weakens(extent) {
+                continue;
+            }
             self.has_goal_work = self.has_goal_work || self.check.finds_work(extent, usage);
             if usage.kind.follows_goals() && rules.needs_rewrite(extent) {
                 *self.outdated.entry(rules.margin(extent)).or_default() += usage.bytes;
             }
-            chunks += (extent.metachunks.len() * extent.method.width()) as u64;
         }
         let is_last = page.next.is_none();
         self.cursor = page.next.unwrap_or_default();

@@ -93,6 +93,8 @@ pub struct Goals {
     pub former_defaults: BTreeMap<PolicyName, u64>,
     /// The first epoch after the last restore; 0 if there was none.
     pub restored_epoch: u64,
+    /// The least parity that new data may have.
+    pub min_parity: u8,
 }
 
 impl Goals {

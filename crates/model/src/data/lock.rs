@@ -67,6 +67,11 @@ impl Lock {
         *self == Self::default()
     }
 
+    /// Whether it protects its version at `now`, in microseconds since 1970.
+    pub fn binds(self, now: u64) -> bool {
+        self.hold || self.retention.is_some_and(|it| it.until.saturating_mul(1_000_000) > now)
+    }
+
     /// When a version with this lock and `delete_at` expires, in seconds since 1970: not before its retention
     /// ends, and never under a legal hold.
     pub fn expiry(self, delete_at: Option<u64>) -> Option<u64> {

@@ -40,6 +40,22 @@ pub struct ExtentUse {
     pub bytes: u64,
 }
 
+/// The part of some data that is under retention or a legal hold.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
+pub struct LockedData {
+    /// The number of versions.
+    pub objects: u64,
+    /// Bytes of objects.
+    pub bytes: u64,
+}
+
+impl std::ops::AddAssign for LockedData {
+    fn add_assign(&mut self, other: Self) {
+        self.objects += other.objects;
+        self.bytes += other.bytes;
+    }
+}
+
 /// The sums of all data that is stored alike.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredData {
@@ -59,6 +75,8 @@ pub struct StoredData {
     pub bytes: u64,
     /// Bytes of fragments in all chunks.
     pub stored_bytes: u64,
+    /// The locked versions among them.
+    pub locked: LockedData,
 }
 
 /// How far the stored data is from a goal. Bytes are those of objects, unless they are called stored.
@@ -88,21 +106,28 @@ pub struct GoalCount {
     pub inline_bytes: u64,
     /// Bytes of parts that belong to no version, which the goal leaves out.
     pub upload_bytes: u64,
+    /// The locked versions that keep their code, because the goal's code has less redundancy.
+    pub kept: LockedData,
 }
 
 impl GoalCount {
-    /// Compares data with a goal whose policy has this method and class. The goal need not be set.
+    /// Compares data with a goal whose policy has this method and class. The goal need not be set. `weakens`
+    /// says whether the goal's code has less redundancy than some data.
     pub fn of<'a>(
         data: impl IntoIterator<Item = &'a StoredData>,
         goal: &Goal,
         method: Method,
         class: Option<&Class>,
+        weakens: impl Fn(&StoredData) -> bool,
     ) -> Self {
         let mut count = Self::default();
         for data in data.into_iter().filter(|data| goal.covers(&data.policy)) {
             match data.kind {
                 DataKind::Upload => count.upload_bytes += data.bytes,
-                _ => count.add(data, goal.failures, method, class),
+                _ if data.locked.bytes > 0 && weakens(data) => {
+                    count.add(data, data.locked, goal.failures, method, class);
+                }
+                _ => count.add(data, LockedData::default(), goal.failures, method, class),
             }
         }
         count
@@ -111,11 +136,14 @@ impl GoalCount {
     fn add(
         &mut self,
         data: &StoredData,
+        kept: LockedData,
         failures: Failures,
         method: Method,
         class: Option<&Class>,
     ) {
-        let encoded = method.chunk_bytes(data.bytes) * method.width() as u64;
+        let rewritten = data.bytes.saturating_sub(kept.bytes);
+        let encoded = method.chunk_bytes(rewritten) * method.width() as u64;
+        self.kept += kept;
         self.objects += data.objects;
         self.bytes += data.bytes;
         if data.kind == DataKind::Inline {
@@ -134,11 +162,12 @@ impl GoalCount {
             self.stored_bytes_after += stored;
             return;
         }
-        self.rewrite_bytes += data.bytes;
-        self.stored_bytes_after += encoded;
+        let staying = u128::from(stored) * u128::from(kept.bytes) / u128::from(data.bytes.max(1));
+        self.rewrite_bytes += rewritten;
+        self.stored_bytes_after += encoded + staying as u64;
         match data.kind {
-            DataKind::Linked => self.linked_bytes += data.bytes,
-            DataKind::Packed => self.old_pack_bytes += stored,
+            DataKind::Linked => self.linked_bytes += rewritten,
+            DataKind::Packed if rewritten > 0 => self.old_pack_bytes += stored,
             _ => {}
         }
     }
@@ -160,6 +189,7 @@ mod tests {
             objects: 1,
             bytes,
             stored_bytes,
+            locked: LockedData { objects: 1, bytes: bytes / 3 },
         };
         let stored = [
             data("OLD", Some(old), DataKind::Plain, -1, 3000, 9000),
@@ -190,9 +220,15 @@ mod tests {
             old_pack_bytes: 500,
             inline_bytes: 3,
             upload_bytes: 7,
+            kept: LockedData::default(),
         };
-        assert_eq!(GoalCount::of(&stored, &goal, new, None), expected);
-        let elsewhere = GoalCount::of(&stored, &goal, new, Some(&"slow".parse().unwrap()));
+        assert_eq!(GoalCount::of(&stored, &goal, new, None, |_| false), expected);
+        let weaker = GoalCount::of(&stored[..1], &goal, new, None, |_| true);
+        assert_eq!(weaker.kept, LockedData { objects: 1, bytes: 1000 });
+        assert_eq!(weaker.rewrite_bytes, 2000);
+        assert_eq!(weaker.stored_bytes_after, 3000 + 667 * 6);
+        let elsewhere =
+            GoalCount::of(&stored, &goal, new, Some(&"slow".parse().unwrap()), |_| false);
         assert_eq!(elsewhere.rewrite_bytes, 113_330);
     }
 }

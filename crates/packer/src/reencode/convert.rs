@@ -2,6 +2,7 @@
 
 use super::{
     limits::{NodeLimits, Owner, PACE_BYTES},
+    locks,
     segment::Segment,
 };
 use crate::{
@@ -57,6 +58,13 @@ struct Repack {
     relabel: BTreeSet<PolicyName>,
 }
 
+/// A queued request, and the policy that the version gets for it.
+#[derive(Clone, Copy)]
+struct Transition<'a> {
+    request: &'a PolicyName,
+    policy: &'a PolicyName,
+}
+
 impl Conversion {
     /// Returns the outcome of each item.
     pub(super) async fn run(&self, items: &[ReencodeItem]) -> Vec<Result<(), Error>> {
@@ -82,27 +90,41 @@ impl Conversion {
         if partition.request(at)?.as_ref() != Some(request) {
             return Ok(());
         }
-        let target = partition.target(request)?;
-        let (name, mut rename, mut bytes) = (&target.policy.name, Vec::new(), 0);
+        let mut target = partition.target(request)?;
         let blobs = match partition.version_content(at)? {
             VersionContent::Blobs(blobs) => blobs,
             VersionContent::Small(object) => {
+                if locks::keeps_small(partition, &object, &target)? {
+                    return partition
+                        .finish_transition(at, request, &object.policy, Vec::new())
+                        .await;
+                }
                 if target.is_remote() {
                     Box::pin(self.unpack(*object, &target)).await?;
                 }
                 Vec::new()
             }
         };
+        let own_policy = locks::fallback(partition, at, &blobs, &target).await?;
+        if let Some(own_policy) = &own_policy {
+            target = partition.target(own_policy)?;
+        }
+        let name = &target.policy.name;
+        let transition = Some(Transition { request, policy: name });
+        let mut rename = Vec::new();
+        let mut bytes = 0;
         for blob in blobs {
             while let Some(source) = partition.extent_source(&blob)? {
-                if target.is_met_by(&source.extent) {
+                let is_kept =
+                    own_policy.is_some() && locks::keeps_extent(partition, &source, &target)?;
+                if is_kept || target.is_met_by(&source.extent) {
                     rename.extend((source.extent.policy != *name).then_some(blob));
                     break;
                 }
                 if bytes >= self.converter.config.segment_bytes {
                     return Ok(());
                 }
-                let Some(written) = self.step(&blob, Some(request)).await? else { return Ok(()) };
+                let Some(written) = self.step(&blob, transition).await? else { return Ok(()) };
                 bytes += written;
             }
             tokio::task::yield_now().await;
@@ -120,11 +142,13 @@ impl Conversion {
     fn outdated(
         &self,
         blob: &BlobId,
-        request: Option<&PolicyName>,
+        transition: Option<Transition<'_>>,
     ) -> Result<Option<(ExtentSource, ReencodeTarget)>, Error> {
         let Some(source) = self.partition().extent_source(blob)? else { return Ok(None) };
-        let target = self.partition().target(request.unwrap_or(&source.extent.policy))?;
-        let is_wanted = source.request.as_ref() == request;
+        let policy = transition.map_or(&source.extent.policy, |transition| transition.policy);
+        let target = self.partition().target(policy)?;
+        let is_wanted = source.request.as_ref() == transition.map(|transition| transition.request)
+            && !locks::keeps_extent(self.partition(), &source, &target)?;
         Ok((is_wanted && !target.is_met_by(&source.extent)).then_some((source, target)))
     }
 
@@ -132,13 +156,13 @@ impl Conversion {
     async fn step(
         &self,
         blob: &BlobId,
-        request: Option<&PolicyName>,
+        transition: Option<Transition<'_>>,
     ) -> Result<Option<u64>, Error> {
-        if self.outdated(blob, request)?.is_none() {
+        if self.outdated(blob, transition)?.is_none() {
             return Ok(None);
         }
         let _permits = self.converter.limits.admit(self.partition(), &self.owner).await;
-        let Some((source, target)) = self.outdated(blob, request)? else { return Ok(None) };
+        let Some((source, target)) = self.outdated(blob, transition)? else { return Ok(None) };
         target.check_space(&source.extent)?;
         let lengths =
             Vec::from_iter(source.extent.metachunks.iter().map(|metachunk| metachunk.length));
@@ -288,7 +312,8 @@ impl Conversion {
         outcomes
     }
 
-    /// A pack and its objects that have the item's request, or all its objects for a goal.
+    /// A pack and its objects that have the item's request, or all its objects for a goal. Objects that must keep
+    /// their redundancy stay, and lose their request.
     async fn objects_to_move(
         &self,
         item: &ReencodeItem,
@@ -301,15 +326,19 @@ impl Conversion {
         if target.is_remote() || (item.request.is_none() && target.is_met_by(&pack)) {
             return Ok(None);
         }
+        let weakens = target.weakens(&pack);
         let mut objects = Vec::new();
         for object in partition.pack_objects(id)? {
-            let at = VersionKey {
-                container: object.at.container,
-                object: object.at.object.clone(),
-                version: object.at.version,
-            };
-            if item.request.is_none() || partition.request(&at)? == item.request {
-                objects.push(object);
+            let at = object.at.key();
+            match &item.request {
+                None if weakens && partition.is_locked(&at)? => {}
+                Some(_) if partition.request(&at)? != item.request => {}
+                Some(request)
+                    if weakens && partition.restricts_transition(&at, &target.policy)? =>
+                {
+                    partition.finish_transition(&at, request, &object.policy, Vec::new()).await?;
+                }
+                _ => objects.push(object),
             }
         }
         if objects.is_empty() {

@@ -5,7 +5,7 @@ use crate::v1::{
     self,
     census::{Kind, Stored},
 };
-use model::{DataKind, Error, Failures, Goal, Goals, StoredData};
+use model::{DataKind, Error, Failures, Goal, Goals, LockedData, StoredData};
 
 impl From<Goal> for v1::Goal {
     fn from(goal: Goal) -> Self {
@@ -42,6 +42,7 @@ impl From<Goals> for v1::Goals {
             goals: value.goals.into_iter().map(Into::into).collect(),
             former_defaults: former.collect(),
             restored_epoch: value.restored_epoch,
+            min_parity: value.min_parity.into(),
         }
     }
 }
@@ -55,6 +56,7 @@ impl TryFrom<v1::Goals> for Goals {
             goals: m.goals.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
             former_defaults: former.collect::<Result<_, Error>>()?,
             restored_epoch: m.restored_epoch,
+            min_parity: narrow(m.min_parity, "the minimum parity")?,
         })
     }
 }
@@ -77,6 +79,8 @@ impl From<StoredData> for Stored {
             objects: data.objects,
             bytes: data.bytes,
             stored_bytes: data.stored_bytes,
+            locked_objects: data.locked.objects,
+            locked_bytes: data.locked.bytes,
         }
     }
 }
@@ -100,6 +104,7 @@ impl TryFrom<Stored> for StoredData {
             objects: m.objects,
             bytes: m.bytes,
             stored_bytes: m.stored_bytes,
+            locked: LockedData { objects: m.locked_objects, bytes: m.locked_bytes },
         })
     }
 }

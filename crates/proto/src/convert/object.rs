@@ -141,6 +141,7 @@ impl From<Object> for v1::Object {
             encryption: o.encryption.map(Into::into),
             extents,
             chunk_method: o.method.map(|method| method.to_string()),
+            data_modified: None,
         }
     }
 }

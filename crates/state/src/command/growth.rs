@@ -11,6 +11,7 @@ impl Command {
             Self::PutIdentity(put) => return put.creates(),
             Self::SetReplication(set) => return matches!(set.action, ReplicationAction::Start(_)),
             Self::SyncObject(_) => return self.growth().is_some(),
+            Self::RatedConversion(rated) => return Self::from(rated.conversion.clone()).grows(),
             _ => {}
         }
         !matches!(
@@ -58,6 +59,7 @@ impl Command {
                 | Self::SetAdministrative { .. }
                 | Self::SetPolicy { .. }
                 | Self::SetGoal(_)
+                | Self::SetMinParity(_)
                 | Self::FinishTransition(_)
                 | Self::RefreshAccount { .. }
                 | Self::RefreshContainer { .. }

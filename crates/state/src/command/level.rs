@@ -163,6 +163,10 @@ impl Command {
                 level::REENCODING.max(addressing(Which::Current, &command.conditions))
             }
             Self::FinishTransition(_) => level::REENCODING,
+            Self::RatedConversion(rated) => {
+                level::KEPT_REDUNDANCY.max(Self::from(rated.conversion.clone()).level())
+            }
+            Self::SetMinParity(_) => level::KEPT_REDUNDANCY,
             Self::ReplaceExtent(command) => level::REENCODING.max(method(command.extent.method)),
             Self::SetGoal(command) => level::REENCODING.max(method(command.policy.method)),
             Self::PutIdentity(command) => level::IAM

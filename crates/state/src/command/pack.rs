@@ -1,7 +1,7 @@
-//! Commands that move the data of small objects (feature level 9). Users see no change, so neither object locks nor
-//! frozen containers block them.
+//! Commands that move the data of small objects (feature level 9). Users see no change, so frozen containers do not
+//! block them, and a lock only if redundancy falls.
 
-use super::{METACHUNKS_PER_PAGE, Reserved};
+use super::{METACHUNKS_PER_PAGE, Reserved, reencode::VersionKey};
 use model::{ContainerId, Extent, ObjectName, PolicyName, SmallPlace, Version};
 use serde::{Deserialize, Serialize};
 
@@ -29,6 +29,13 @@ pub struct SmallVersion {
     pub version: Version,
     /// The location. A command moves the data only if it is still there.
     pub location: SmallPlace,
+}
+
+impl SmallVersion {
+    /// The version, without its location.
+    pub fn key(&self) -> VersionKey {
+        VersionKey { container: self.container, object: self.object.clone(), version: self.version }
+    }
 }
 
 /// A small object whose data was written into a pack.

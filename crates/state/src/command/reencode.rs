@@ -28,7 +28,7 @@ pub struct QueueTransition {
     pub conditions: Vec<Condition>,
     /// The policy, which the proposer has looked up.
     pub policy: PolicyName,
-    /// Whether the policy has less parity on disks than the version. A locked version rejects that.
+    /// Whether the policy has less redundancy than the version. A locked version rejects that.
     pub weakens: bool,
 }
 
@@ -47,9 +47,9 @@ pub struct FinishTransition {
     pub rename: Vec<BlobId>,
 }
 
-/// Replaces an extent, or its last metachunks, with the same bytes in a new blob. Users see no change, so neither
-/// object locks nor frozen containers block it. Rejected (conflict) unless extent and request are as the worker read
-/// them; chunks may have moved.
+/// Replaces an extent, or its last metachunks, with the same bytes in a new blob. Users see no change, so a frozen
+/// container does not block it, and a lock only if redundancy falls. Rejected (conflict) unless extent and request are
+/// as the worker read them; chunks may have moved.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplaceExtent {
     /// The blob of the old extent.

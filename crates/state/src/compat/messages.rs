@@ -562,6 +562,7 @@ pub(crate) fn error(reason: &Reason) -> Option<Error> {
         | Reason::InvalidReplicationTarget
         | Reason::ResumeNeedsDiscard { .. }
         | Reason::InvalidReplicationStep
+        | Reason::BelowMinParity { .. }
         | Reason::TooManySyncedRemovals
         | Reason::InvalidForeignId { .. }
         | Reason::DuplicateAlias { .. }

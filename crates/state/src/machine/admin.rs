@@ -9,6 +9,7 @@ pub(crate) mod identity;
 pub(crate) mod kms_key;
 pub(crate) mod members;
 pub(crate) mod recovery;
+pub(crate) mod redundancy;
 pub(crate) mod user;
 pub(crate) mod volume;
 pub(crate) mod worker;

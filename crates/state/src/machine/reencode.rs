@@ -8,6 +8,7 @@ use super::{
         extents::{self, CheckedExtents, VersionRef},
         remove, repair, transitions,
     },
+    objects::lock::{self, Rating},
 };
 use crate::{
     CommandResponse, METACHUNKS_PER_PAGE, PartId, ReplaceExtent,
@@ -34,9 +35,18 @@ use crate::{
 pub(super) fn replace(
     cx: &mut ApplyContext,
     command: &ReplaceExtent,
+    rating: Rating,
 ) -> Result<CommandResponse, ApplyError> {
     let OwnedExtent { owner, extent: old, version } = unchanged(cx, command)?;
     check_segment(cx, &owner, &old, command)?;
+    // An adoption records a conversion that happened before a restore. The old chunks are gone.
+    if let Some((at, record)) = &version
+        && !command.adopt
+    {
+        let weakens = rating.weakens(&old.blob, old.method, command.extent.method);
+        let policy = &command.extent.policy;
+        lock::permit_conversion(cx, (&at.object, at.version), record, policy, weakens)?;
+    }
     let new = [command.extent.clone().into()];
     let added = if command.adopt {
         recovery::count_adopted(cx, command.extent.chunks().count() as u64)?;

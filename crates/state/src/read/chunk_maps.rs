@@ -10,12 +10,15 @@ use crate::{
             layout::{self, UploadLayout, UploadStage},
             part::{self, PartRecord},
         },
-        objects::version::{ExtentRecord, VersionBody, VersionRecord},
+        objects::version::{self, ExtentRecord, VersionBody, VersionRecord},
         packs::pack::{self, PackRecord, PackUse},
     },
 };
 use kvstore::{Pair, Read};
-use model::{ChunkName, DataKind, Extent, ExtentUse, PolicyName, UploadId, VolumeId};
+use model::{
+    BlobId, ChunkName, DataKind, Extent, ExtentUse, Lock, LockedData, PolicyName, UploadId,
+    VolumeId,
+};
 use std::ops::Bound;
 
 /// The kinds of records that have chunk maps, in the order of their keys.
@@ -32,8 +35,10 @@ pub struct ChunkMapPage {
     pub extents: Vec<Extent>,
     /// The objects in each of `extents`.
     pub uses: Vec<ExtentUse>,
-    /// Policy and size of each version whose data is inline.
-    pub inline: Vec<(PolicyName, u64)>,
+    /// Policy, size and lock of each version whose data is inline.
+    pub inline: Vec<(PolicyName, u64, Lock)>,
+    /// The data of the versions that have a lock, by extent or pack. A pack itself comes in a later page.
+    pub locks: Vec<(BlobId, Lock, LockedData)>,
     /// Where the next page starts; `None` at the end.
     pub next: Option<ChunkMapCursor>,
 }
@@ -97,8 +102,8 @@ struct PageBuilder<'a> {
     page: ChunkMapPage,
     /// Records plus metachunks.
     seen: usize,
-    /// The upload of the last part.
-    upload: Option<(UploadId, UploadLayout)>,
+    /// The upload of the last part, and the lock of its version.
+    upload: Option<(UploadId, UploadLayout, Lock)>,
 }
 
 impl<'a> PageBuilder<'a> {
@@ -122,10 +127,14 @@ impl<'a> PageBuilder<'a> {
             _ => {
                 let record: VersionRecord = kv::decode(key, value)?;
                 if let VersionBody::Waiting { .. } = record.body {
-                    self.page.inline.push((record.policy.clone(), record.size));
+                    self.page.inline.push((record.policy.clone(), record.size, record.lock));
+                }
+                if let VersionBody::Packed { pack, .. } = record.body {
+                    self.add_lock(pack, record.lock, true, record.size);
                 }
                 for (index, extent) in record.extents().iter().enumerate() {
                     let kind = self.plain_or_linked(extent)?;
+                    self.add_lock(extent.blob, record.lock, index == 0, extent.bytes);
                     self.push(
                         extent,
                         ExtentUse { kind, objects: (index == 0).into(), bytes: extent.bytes },
@@ -138,9 +147,9 @@ impl<'a> PageBuilder<'a> {
 
     fn add_part(&mut self, id: PartId, record: PartRecord) -> Result<(), Fatal> {
         let Some(extent) = record.extent else { return Ok(()) };
-        let layout = match self.upload.take() {
-            Some((upload, layout)) if upload == id.upload => layout,
-            _ => layout::referenced(self.view, &id.upload)?,
+        let (layout, lock) = match self.upload.take() {
+            Some((upload, layout, lock)) if upload == id.upload => (layout, lock),
+            _ => self.layout_and_lock(&id.upload)?,
         };
         let kind = match layout.stage {
             UploadStage::Completed { .. } if layout.has(id.number) => {
@@ -152,8 +161,30 @@ impl<'a> PageBuilder<'a> {
             .sizes()
             .find(|(_, size)| *size > 0)
             .is_some_and(|(number, _)| number == id.number);
-        self.upload = Some((id.upload, layout));
+        self.upload = Some((id.upload, layout, lock));
+        if kind != DataKind::Upload {
+            self.add_lock(extent.blob, lock, is_first, extent.bytes);
+        }
         self.push(&extent, ExtentUse { kind, objects: is_first.into(), bytes: extent.bytes })
+    }
+
+    fn layout_and_lock(&self, upload: &UploadId) -> Result<(UploadLayout, Lock), Fatal> {
+        let layout = layout::referenced(self.view, upload)?;
+        let UploadStage::Completed { version, .. } = layout.stage else {
+            return Ok((layout, Lock::default()));
+        };
+        let record = version::exact(self.view, &layout.container, &layout.object, version)?;
+        Ok((layout, record.map(|record| record.lock).unwrap_or_default()))
+    }
+
+    fn add_lock(&mut self, blob: BlobId, lock: Lock, begins_version: bool, bytes: u64) {
+        if !lock.is_empty() {
+            self.page.locks.push((
+                blob,
+                lock,
+                LockedData { objects: begins_version.into(), bytes },
+            ));
+        }
     }
 
     /// A link counts as plain once its source is gone, as after a rename. A source in another slot may be in another

@@ -49,12 +49,22 @@ pub fn cluster_map(view: &dyn Read) -> Result<Option<ClusterMap>, Failure> {
 pub fn goals(view: &dyn Read) -> Result<Goals, Failure> {
     let goals: Vec<goal::GoalRecord> = all(view, &goal::all())?;
     let former: Vec<goal::FormerDefault> = all(view, &goal::former_defaults())?;
+    let min: Option<goal::MinParity> = kv::get(view, goal::min_parity_key().as_bytes())?;
     Ok(Goals {
+        min_parity: min.map_or(0, |min| min.0),
         goals: goals.into_iter().map(|record| record.goal).collect(),
         former_defaults: former.into_iter().map(|record| (record.0, record.1)).collect(),
         restored_epoch: super::recovery(view)?
             .map_or(0, |recovery| BeginRecovery::first_number(recovery.era)),
     })
+}
+
+/// The codes that a policy had before it got less parity.
+pub fn former_codes(
+    view: &dyn Read,
+    policy: &model::PolicyName,
+) -> Result<Vec<goal::FormerCode>, Failure> {
+    Ok(all(view, &goal::former_codes(policy))?)
 }
 
 /// The random number of each volume's last start. Servers of older releases register without one.

@@ -326,3 +326,14 @@ pub fn find_chunk(view: &dyn Read, chunk: &ChunkName) -> Result<Option<VolumeId>
         metachunk.volumes.get(usize::from(chunk.position)).copied().flatten()
     }))
 }
+
+/// When the data of a version was last changed, at the latest. `None` unless the version was changed in place since
+/// feature level 13.
+pub fn data_modified(
+    view: &dyn Read,
+    container: &ContainerId,
+    name: &ObjectName,
+    version: Version,
+) -> Result<Option<u64>, Failure> {
+    Ok(version::exact(view, container, name, version)?.and_then(|record| record.data_modified))
+}

@@ -24,7 +24,7 @@ use crate::{
 };
 use kvstore::Read;
 use model::{
-    AccountName, BLOCK_BYTES, BlobId, ContainerId, ContainerName, ContentId, Extent, Hash,
+    AccountName, BLOCK_BYTES, BlobId, ContainerId, ContainerName, ContentId, Extent, Hash, Lock,
     MAX_CHUNK_BLOCKS, MAX_WIDTH, PolicyName, Remains,
 };
 use std::{collections::BTreeSet, ops::Bound};
@@ -94,6 +94,15 @@ pub fn version_content(view: &dyn Read, at: &VersionKey) -> Result<VersionConten
     }
     let blobs = extents_of(view, &record)?.iter().map(|extent| extent.blob).collect();
     Ok(VersionContent::Blobs(blobs))
+}
+
+/// The lock and the policy of a version, even if the version has expired or its container is hidden.
+pub fn lock_and_policy(
+    view: &dyn Read,
+    at: &VersionKey,
+) -> Result<Option<(Lock, PolicyName)>, Failure> {
+    let record = version::exact(view, &at.container, &at.object, at.version)?;
+    Ok(record.map(|record| (record.lock, record.policy)))
 }
 
 /// The extent of a version or of a part.

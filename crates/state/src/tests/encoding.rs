@@ -277,6 +277,8 @@ fn decode_as_every_record(key: &[u8], value: &[u8]) {
     let _ = kv::decode::<model::Usage>(key, value);
     let _ = kv::decode::<kv::admin::goal::GoalRecord>(key, value);
     let _ = kv::decode::<kv::admin::goal::FormerDefault>(key, value);
+    let _ = kv::decode::<kv::admin::goal::FormerCode>(key, value);
+    let _ = kv::decode::<kv::admin::goal::MinParity>(key, value);
     let _ = kv::decode::<kv::objects::transition::TransitionRecord>(key, value);
     let _ = kv::decode::<kv::admin::iam::IdentityRecord>(key, value);
     let _ = kv::decode::<kv::admin::iam::NumberedAccount>(key, value);

@@ -2,6 +2,7 @@
 
 mod adoptions;
 mod goals;
+mod locks;
 mod steps;
 mod transitions;
 

@@ -5,6 +5,7 @@ mod iam;
 mod levels;
 mod members;
 mod quotas;
+mod redundancy;
 mod reencoding;
 mod replication;
 mod small;

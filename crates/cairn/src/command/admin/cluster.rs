@@ -1,6 +1,6 @@
 //! `cairn cluster`.
 
-use super::{health, policies_bind};
+use super::{health, min_parity, policies_bind};
 use crate::{
     arguments::{ClusterAction, ClusterCommand},
     command::common::{jobs::JobTotals, session},
@@ -110,8 +110,13 @@ pub async fn run(command: ClusterCommand, output: Output) -> anyhow::Result<Exit
         ClusterAction::Status { check, wait } => (check, wait),
         ClusterAction::Health(args) => return health::run(&command.access, &args, output).await,
         ClusterAction::Set(args) => {
-            policies_bind::run(&session::open(&command.access, output).await?, args, output)
-                .await?;
+            let client = session::open(&command.access, output).await?;
+            if let Some(wanted) = args.policies_bind {
+                policies_bind::run(&client, wanted, &args, output).await?;
+            }
+            if let Some(parity) = args.min_parity {
+                min_parity::run(&client, parity, args.plan, output).await?;
+            }
             return Ok(Exit::Ok);
         }
         ClusterAction::Lost => {

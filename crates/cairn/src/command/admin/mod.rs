@@ -6,6 +6,7 @@ mod health;
 pub mod host;
 pub mod join;
 pub mod member;
+mod min_parity;
 pub mod moves;
 mod policies_bind;
 pub mod policy;

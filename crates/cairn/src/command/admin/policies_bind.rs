@@ -17,8 +17,13 @@ struct AffectedBucket {
     public_access_block: bool,
 }
 
-pub async fn run(client: &Client, args: ClusterSettings, output: Output) -> anyhow::Result<()> {
-    let (before, wanted) = (client.cluster().features().await?.policies_bind, args.policies_bind);
+pub async fn run(
+    client: &Client,
+    wanted: PoliciesBind,
+    args: &ClusterSettings,
+    output: Output,
+) -> anyhow::Result<()> {
+    let before = client.cluster().features().await?.policies_bind;
     let buckets = if before == wanted { Vec::new() } else { affected_buckets(client).await? };
     if !buckets.is_empty() && !output.json {
         output.list(&buckets, table)?;

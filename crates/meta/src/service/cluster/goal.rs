@@ -36,6 +36,16 @@ impl Services {
         .await?;
         Ok(v1::Empty {})
     }
+
+    pub(crate) async fn set_min_parity(
+        &self,
+        message: v1::SetMinParityRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        let too_high = |_| Error::invalid(format!("no code has a parity of {}", message.parity));
+        let command = Command::SetMinParity(u8::try_from(message.parity).map_err(too_high)?);
+        self.propose(self.node.directory(), &message.request_id, command).await?;
+        Ok(v1::Empty {})
+    }
 }
 
 fn check_volumes(

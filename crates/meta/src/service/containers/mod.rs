@@ -68,7 +68,8 @@ impl Services {
     /// The name of a policy, if the cluster has it.
     fn parse_known_policy(&self, name: &str) -> Result<PolicyName, RequestError> {
         let name: PolicyName = name.parse()?;
-        self.node.registry.logged_map()?.policy(&name)?;
+        let (map, goals) = self.node.registry.map_and_goals()?;
+        goals.check_policy(&map, &name)?;
         Ok(name)
     }
 

@@ -6,7 +6,9 @@ use crate::{
     node::chunk_rpc::unknown_volume,
     service::{Services, parse_container, unexpected_result},
 };
-use model::{AccountName, BlobId, ContainerId, ContentId, Error, Extent, Metachunk};
+use model::{
+    AccountName, BlobId, ContainerId, ContentId, Encoding, Error, Extent, Metachunk, Method,
+};
 use proto::{
     convert::{
         conditions_from, hash_from, id_to, lock_from, md5_from, properties_from, protection_from,
@@ -29,12 +31,13 @@ impl Services {
         let partition = self.node.partition_for_container(&container)?;
         let metachunks = message.rows.into_iter().map(Metachunk::try_from);
         let metachunks = metachunks.collect::<Result<Vec<_>, _>>()?;
-        self.check_volumes(&metachunks)?;
+        let method = message.chunk_method.parse()?;
+        self.check_volumes(method, &metachunks)?;
         let command = Command::StagePage(Box::new(StagePage {
             container,
             incarnation: message.incarnation,
             blob: blob_from(&message.blob)?,
-            method: message.chunk_method.parse()?,
+            method,
             chunk_blocks: message.chunk_blocks,
             page: message.page,
             metachunks,
@@ -157,27 +160,35 @@ impl Services {
         extents: Vec<v1::NewExtent>,
     ) -> Result<Vec<CommitExtent>, Error> {
         let extents: Vec<_> = extents.into_iter().map(extent_from).collect::<Result<_, _>>()?;
-        extents.iter().try_for_each(|extent| self.check_chunk_map(&extent.chunk_map))?;
+        extents.iter().try_for_each(|extent| self.check_chunk_map(extent))?;
         Ok(extents)
     }
 
     /// Rejects chunk locations on unknown volumes: they could never be reached, and their deletions would stay
-    /// queued forever.
-    pub(crate) fn check_chunk_map(&self, metachunks: &ChunkMapSource) -> Result<(), Error> {
-        match metachunks {
-            ChunkMapSource::Inline(metachunks) => self.check_volumes(metachunks),
+    /// queued forever. Also rejects a code below the minimum parity, whatever policy the client names.
+    pub(crate) fn check_chunk_map(&self, extent: &CommitExtent) -> Result<(), Error> {
+        match &extent.chunk_map {
+            ChunkMapSource::Inline(metachunks) => self.check_volumes(extent.method, metachunks),
             ChunkMapSource::Staged(_) => Ok(()),
         }
     }
 
-    fn check_volumes(&self, metachunks: &[Metachunk]) -> Result<(), Error> {
+    fn check_volumes(&self, method: Method, metachunks: &[Metachunk]) -> Result<(), Error> {
         let map = self.node.registry.logged_map()?;
         let mut volumes = metachunks.iter().flat_map(|metachunk| &metachunk.volumes).flatten();
-        match volumes.find(|volume| map.volume(**volume).is_none()) {
-            None => Ok(()),
-            // Volumes are never removed from the map, so an unknown one may be newer than this copy.
-            Some(volume) => Err(unknown_volume(*volume)),
+        // Volumes are never removed from the map, so an unknown one may be newer than this copy.
+        if let Some(volume) = volumes.find(|volume| map.volume(**volume).is_none()) {
+            return Err(unknown_volume(*volume));
         }
+        let goals = self.node.registry.goals()?;
+        let is_allowed = |metachunk: &Metachunk| {
+            let class = map.class_of_row(&metachunk.volumes);
+            goals.allows_encoding(&map, Encoding { method, class })
+        };
+        if goals.min_parity == 0 || metachunks.iter().all(is_allowed) {
+            return Ok(());
+        }
+        Err(goals.below_minimum(&map, &format!("the code {method}")))
     }
 }
 

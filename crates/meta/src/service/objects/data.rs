@@ -30,7 +30,7 @@ impl Services {
         let partition = self.node.partition_for_container(&container)?;
         let blobs = message.expected_blobs.iter().map(|blob| BlobId::try_from(&blob[..]));
         let tail = message.tail.map(extent_from).transpose()?;
-        tail.iter().try_for_each(|tail| self.check_chunk_map(&tail.chunk_map))?;
+        tail.iter().try_for_each(|tail| self.check_chunk_map(tail))?;
         let command = Command::Truncate(Box::new(Truncate {
             container,
             incarnation: message.incarnation,

@@ -9,7 +9,7 @@ pub(super) mod intake;
 
 use super::{
     commit::commit_response,
-    prepare::{check_frozen, check_quota, choose_policy},
+    prepare::{check_frozen, check_quota},
     quota::counted_size,
 };
 use crate::{
@@ -121,7 +121,7 @@ impl Services {
         entry.policy = goals.resolve(&entry.policy).clone();
         let admitted = async {
             read::show_snapshot_target(&*view, &id, &job)?;
-            let policy = map.policy(&entry.policy)?;
+            let policy = goals.choose_policy(&map, Some(&entry.policy), None, None)?;
             let offer = InlineOffer { map: &map, policy, size: entry.size, request_bytes };
             self.admit_offer(partition, offer).await
         };
@@ -228,10 +228,10 @@ fn container_and_policy<'a>(
         // This read produces the error message.
         None => read::show_container(view, id)?,
     };
-    let policy = choose_policy(
+    let policy = goals.choose_policy(
         map,
-        goals,
-        requested.as_ref().or(container.policy.as_ref()),
+        requested.as_ref(),
+        container.policy.as_ref(),
         Some(object.size),
     )?;
     Ok((container, policy))

@@ -31,7 +31,14 @@ impl Services {
         let lookup = lookup_from(&message)?;
         let is_gateway = lookup.rules.is_some();
         let object = read::show_object(&*view, &container, &name, lookup).map_err(read_failed)?;
-        Ok(if is_gateway { object.into() } else { self.object_to_proto(object)? })
+        let entry = &object.entry;
+        let data_modified = if entry.modified == entry.created {
+            None
+        } else {
+            read::data_modified(&*view, &container, &name, entry.version).map_err(read_failed)?
+        };
+        let object = if is_gateway { object.into() } else { self.object_to_proto(object)? };
+        Ok(v1::Object { data_modified, ..object })
     }
 
     pub(crate) async fn locate(

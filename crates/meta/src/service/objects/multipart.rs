@@ -1,9 +1,6 @@
 //! The `Uploads` service: multipart uploads, and the chunks of the versions that they become.
 
-use super::{
-    commit::{commit_response, mode_from, reject_pack},
-    prepare::choose_policy,
-};
+use super::commit::{commit_response, mode_from, reject_pack};
 use crate::{
     consensus::partition::{Partition, RequestError},
     service::{
@@ -57,8 +54,9 @@ impl Services {
     ) -> Result<v1::CreateUploadResponse, RequestError> {
         let (_, _, container) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&container)?;
-        let requested: Option<PolicyName> = match message.policy {
-            Some(policy) => Some(policy.parse()?),
+        let requested: Option<PolicyName> = message.policy.map(|name| name.parse()).transpose()?;
+        let of_container = match requested {
+            Some(_) => None,
             None => {
                 read::show_container(&*partition.linearizable_view().await?, &container)
                     .map_err(read_failed)?
@@ -66,7 +64,10 @@ impl Services {
             }
         };
         let (map, goals) = self.node.registry.map_and_goals()?;
-        let policy = choose_policy(&map, &goals, requested.as_ref(), None)?.name.clone();
+        let policy = goals
+            .choose_policy(&map, requested.as_ref(), of_container.as_ref(), None)?
+            .name
+            .clone();
         let job =
             Self::upload_job(partition, &container, message.job.as_deref(), is_daemon).await?;
         let command = Command::CreateUpload(Box::new(CreateUpload {

@@ -91,11 +91,11 @@ impl Services {
         // Ignore the size of a part, because all parts of a version must have the same policy.
         let size = message.size.filter(|_| message.part_of.is_none());
         let policy = match (existing, requested) {
-            (Some(existing), _) => map.policy(goals.resolve(&existing.name))?,
+            (Some(existing), _) => goals.choose_policy(&map, Some(&existing.name), None, None)?,
             // A blob keeps its policy, even if a goal has replaced that meanwhile.
             (None, Some(requested)) if !message.blob.is_empty() => map.policy(&requested)?,
             (None, requested) => {
-                choose_policy(&map, &goals, requested.or(container.policy).as_ref(), size)?
+                goals.choose_policy(&map, requested.as_ref(), container.policy.as_ref(), size)?
             }
         };
         let terms = terms.unwrap_or_else(|| UploadTerms {
@@ -201,17 +201,6 @@ impl Services {
             }),
         }
     }
-}
-
-/// The policy of new data: the requested one or the default, or its policy for small objects. A goal may replace each.
-pub(super) fn choose_policy<'a>(
-    map: &'a ClusterMap,
-    goals: &Goals,
-    requested: Option<&PolicyName>,
-    size: Option<u64>,
-) -> Result<&'a Policy, Error> {
-    let requested = goals.resolve(requested.unwrap_or(&map.default_policy));
-    map.policy(goals.resolve(&map.choose_policy(Some(requested), None, size)?.name))
 }
 
 /// Reduces a method's redundancy by the number of missing volumes. While enough volumes exist but some are down, a

@@ -6,7 +6,6 @@
 use super::{
     commit::blob_from,
     inline::{DeclineReason, age::is_timely, intake::InlineOffer, verify_inline_data},
-    prepare::choose_policy,
 };
 use crate::{
     consensus::partition::RequestError,
@@ -105,6 +104,6 @@ impl Services {
         };
         let (map, goals) = self.node.registry.map_and_goals()?;
         let size = matches!(body, ImportBody::Bytes { .. }).then_some(size);
-        Ok((choose_policy(&map, &goals, container.policy.as_ref(), size)?.name.clone(), body))
+        Ok((goals.choose_policy(&map, None, container.policy.as_ref(), size)?.name.clone(), body))
     }
 }

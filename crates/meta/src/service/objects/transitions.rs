@@ -1,9 +1,6 @@
 //! Requests to move versions to another policy. The worker `reencode` carries them out.
 
-use super::{
-    delete::{concerns_one_object, derived_id, object_error},
-    prepare::choose_policy,
-};
+use super::delete::{concerns_one_object, derived_id, object_error};
 use crate::{
     consensus::partition::RequestError,
     service::{Services, feature_level_error, parse_container, read_failed, unexpected_result},
@@ -11,8 +8,8 @@ use crate::{
 use futures::future::join_all;
 use kvstore::Read;
 use model::{
-    ClusterMap, ContainerId, Error, ErrorKind, Lookup, Method, Object, ObjectEntry, Policy,
-    PolicyName, Subject, Version, Volume, level,
+    ClusterMap, ContainerId, Encoding, Error, ErrorKind, Lookup, Object, ObjectEntry, Policy,
+    PolicyName, Subject, Version, level,
 };
 use proto::{
     convert::{conditions_from, which_from},
@@ -97,7 +94,7 @@ impl Services {
         )?;
         let (entry, (map, goals)) = (&object.entry, self.node.registry.map_and_goals()?);
         let size = entry.parts.is_none().then_some(entry.size);
-        let target = choose_policy(&map, &goals, Some(requested), size)?;
+        let target = goals.choose_policy(&map, Some(requested), None, size)?;
         let at = VersionKey { container, object: name, version: entry.version };
         if let Some(change) = self.policy_change(view, &at, &object, &target.name)?
             && (!change.done || has_layout(view, &map, &at, entry, target)?)
@@ -106,7 +103,8 @@ impl Services {
         }
         // A policy that accepts no upload accepts no transition either.
         self.place(&map, target, &[])?;
-        let (policy, weakens) = (target.name.clone(), weakens(&map, &object, target)?);
+        let policy = target.name.clone();
+        let weakens = weakens(view, &map, &at, &object, target)?;
         let change = v1::PolicyChange {
             version: at.version.0,
             policy: policy.to_string(),
@@ -134,7 +132,8 @@ impl Services {
             .map_err(read_failed)?;
         self.policy_change(&*view, &at, &object, &target).map_err(read_failed)?.ok_or_else(|| {
             let why = format!(
-                "the change of {} to policy {target} was superseded by another request",
+                "the change of {} to policy {target} was superseded by another request, or \
+                 dropped because of a lock or the minimum parity",
                 at.object
             );
             Error::new(ErrorKind::Conflict, Subject::Object, why).into()
@@ -195,13 +194,28 @@ fn has_layout(
     Ok(method == policy.method && class == map.classes.get(&policy.name))
 }
 
-/// Whether `target` would leave a version with less parity on disks. Data at a provider counts as having the default
-/// policy's parity, or a move there and back would evade the check.
-fn weakens(map: &ClusterMap, object: &Object, target: &Policy) -> Result<bool, Error> {
-    let is_remote = |policy: &PolicyName| map.pool_of(policy).iter().any(Volume::is_remote);
-    let entry = &object.entry;
-    let own = if is_remote(&entry.policy) { &map.default_policy } else { &entry.policy };
-    // The method is that of the first extent, which an unfinished transition may have moved to a provider.
-    let parity = map.policy(own)?.method.parity().max(object.method.map_or(0, Method::parity));
-    Ok(entry.size > 0 && !is_remote(&target.name) && target.method.parity() < parity)
+/// Whether `target` has less redundancy than a version's policy, or than its pack or first extent. The worker looks at
+/// all extents.
+fn weakens(
+    view: &dyn Read,
+    map: &ClusterMap,
+    at: &VersionKey,
+    object: &Object,
+    target: &Policy,
+) -> Result<bool, Failure> {
+    let own = map.encoding_for(map.policy(&object.entry.policy)?);
+    let mut method = object.method;
+    if let Some(small) = read::small_object(view, &at.container, &at.object, Some(at.version))?
+        && let Some(SmallSource::Packed { extent, .. }) =
+            read::small_source(view, small.at.location)?
+    {
+        method = Some(extent.method);
+    }
+    let mut present = vec![own];
+    // An unfinished transition may have brought the first extent back from a provider.
+    if !map.is_at_provider(own) {
+        present.extend(method.map(|method| Encoding { method, ..own }));
+    }
+    let new = map.encoding_for(target);
+    Ok(object.entry.size > 0 && present.into_iter().any(|old| map.weakens(old, new)))
 }

@@ -1,10 +1,10 @@
-//! Redundancy goals and former default policies (only in the directory).
+//! Redundancy goals, the minimum parity, and former defaults and codes (only in the directory).
 
 use crate::{
     Reserved,
     kv::{Record, RecordKey, RecordKind},
 };
-use model::{Goal, PolicyName};
+use model::{Goal, Method, PolicyName};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -17,6 +17,21 @@ pub(crate) struct GoalRecord {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FormerDefault(pub(crate) PolicyName, pub(crate) u64);
 
+/// A code that a policy had before it got less parity.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FormerCode {
+    /// The code.
+    pub method: Method,
+    /// The log time at which it was replaced, in microseconds since 1970.
+    pub until: u64,
+}
+
+/// The least parity that new data may have.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct MinParity(pub(crate) u8);
+
+impl Record for FormerCode {}
+impl Record for MinParity {}
 impl Record for GoalRecord {}
 impl Record for FormerDefault {}
 
@@ -30,4 +45,13 @@ pub(crate) fn key(policy: &PolicyName) -> RecordKey {
 
 pub(crate) fn former_defaults() -> RecordKey {
     RecordKey::new(RecordKind::FormerDefault)
+}
+
+/// The former codes of a policy, by parity.
+pub(crate) fn former_codes(policy: &PolicyName) -> RecordKey {
+    RecordKey::new(RecordKind::FormerCode).name(policy.as_str())
+}
+
+pub(crate) fn min_parity_key() -> RecordKey {
+    RecordKey::new(RecordKind::MinParity)
 }

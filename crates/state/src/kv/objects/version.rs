@@ -2,8 +2,7 @@
 //! `RecordKind::Head`.
 
 use crate::{
-    Fatal, SmallVersion,
-    added::AddedField,
+    Fatal, Reserved, SmallVersion,
     kv::{Record, RecordKey, RecordKind, decode, get, key::KeyParser, malformed_key, scan},
 };
 use kvstore::Read;
@@ -54,6 +53,9 @@ pub(crate) struct VersionRecord {
     /// Its id and ETag in the store from which it was imported.
     #[serde(skip)]
     pub(crate) foreign: Foreign,
+    /// No change of its data is later than this log time. Absent until the version is changed in place.
+    #[serde(skip)]
+    pub(crate) data_modified: Option<u64>,
 }
 
 /// The links from a version record to revisions of its object.
@@ -124,9 +126,13 @@ impl Record for VersionRecord {
             return postcard::to_extend(&(flat, UNUSED), vec![1]);
         };
         let rest = (links, self.lock, &self.notes, &self.checksum, self.copied_pointer);
-        // The owner, the overhead and the foreign attributes are each in the reserved option after the previous one.
-        let has_more = self.overhead > 0 || self.foreign != Foreign::default();
-        let more = has_more.then(|| (self.overhead, AddedField(self.foreign.clone())));
+        // The owner, the overhead, the foreign attributes and the time of the data are each in the reserved option
+        // after the previous one.
+        let time = self.data_modified.map(|time| (time, None::<Reserved>));
+        let has_foreign = self.foreign != Foreign::default() || time.is_some();
+        let foreign = has_foreign.then_some((&self.foreign, time));
+        let has_more = self.overhead > 0 || has_foreign;
+        let more = has_more.then_some((self.overhead, foreign));
         let added = (self.owner.is_some() || has_more).then_some((&self.owner, more));
         postcard::to_extend(&(self, rest, added), vec![2])
     }
@@ -142,7 +148,11 @@ impl Record for VersionRecord {
             postcard::take_from_bytes(bytes)?;
         (self.links, self.lock, self.notes, self.checksum) = (Some(links), lock, notes, checksum);
         let (owner, more) = Option::unwrap_or_default(added);
-        (self.overhead, AddedField(self.foreign)) = Option::unwrap_or_default(more);
+        let foreign;
+        (self.overhead, foreign) = Option::unwrap_or_default(more);
+        let time: Option<(u64, Option<Reserved>)>;
+        (self.foreign, time) = Option::unwrap_or_default(foreign);
+        self.data_modified = time.map(|(time, _)| time);
         (self.copied_pointer, self.owner) = (copied_pointer, owner);
         Ok(rest)
     }
@@ -213,7 +223,7 @@ impl VersionRecord {
     }
 
     pub(crate) fn is_locked(&self, now: u64) -> bool {
-        self.lock.hold || self.retention(now).is_some()
+        self.lock.binds(now)
     }
 
     /// Whether the revision is visible to a protocol. With `None`, every revision is.
@@ -281,6 +291,7 @@ impl VersionRecord {
             owner: None,
             overhead: 0,
             foreign: Foreign::default(),
+            data_modified: None,
         }
     }
 

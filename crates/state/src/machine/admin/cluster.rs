@@ -8,9 +8,12 @@ use crate::{
         admin::{cluster, goal},
     },
     machine::{ApplyContext, validate},
+    read,
     reason::Reason,
 };
-use model::{ClusterId, Node, NodeId, PartitionId, PartitionTable, Policy, PolicyName, level};
+use model::{
+    ClusterId, Method, Node, NodeId, PartitionId, PartitionTable, Policy, PolicyName, level,
+};
 
 /// Maximum number of data partitions of a cluster.
 const MAX_PARTITIONS: u32 = 4096;
@@ -86,10 +89,34 @@ pub(crate) fn set_policy(
         if default {
             cluster.default_policy = policy.name.clone();
         }
+        if let Some(before) = before {
+            record_former_code(cx, before.method, policy)?;
+        }
         kv::put(&mut cx.txn, key, &record)?;
         save_changed(cx, cluster)?;
     }
+    check_min_parity(cx, &existing(cx)?.default_policy)?;
     Ok(CommandResponse::Done)
+}
+
+/// Rejects a policy below the minimum parity.
+pub(crate) fn check_min_parity(cx: &ApplyContext, policy: &PolicyName) -> Result<(), ApplyError> {
+    let goals = read::goals(&cx.txn)?;
+    let min = goals.min_parity;
+    if min > 0 && read::cluster_map(&cx.txn)?.is_some_and(|map| !goals.allows(&map, policy)) {
+        return Err(Reason::BelowMinParity { policy: policy.clone(), min }.into());
+    }
+    Ok(())
+}
+
+/// Remembers a code that a weaker one replaces. Locked objects that are still inline must be packed in it.
+fn record_former_code(cx: &mut ApplyContext, old: Method, new: &Policy) -> Result<(), ApplyError> {
+    if cx.partition.feature_level >= level::KEPT_REDUNDANCY && new.method.parity() < old.parity() {
+        let key = goal::former_codes(&new.name).u32(old.parity() as u32);
+        let record = goal::FormerCode { method: old, until: cx.now() };
+        kv::put(&mut cx.txn, key, &record)?;
+    }
+    Ok(())
 }
 
 /// Records the policies that objects no longer get by default, so that their objects keep their storage class.

@@ -34,6 +34,7 @@ pub(crate) fn set(cx: &mut ApplyContext, command: &SetGoal) -> Result<CommandRes
     let goal = Goal { policy: policy.name.clone(), failures, replaces: covered, epoch };
     kv::put(&mut cx.txn, goal::key(&policy.name), &GoalRecord { goal, reserved: None })?;
     cluster::save_changed(cx, cluster)?;
+    cluster::check_min_parity(cx, &policy.name)?;
     Ok(CommandResponse::Done)
 }
 

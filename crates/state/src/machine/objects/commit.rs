@@ -284,7 +284,7 @@ fn append(
     extents.extend(written);
     transitions::unify(cx, revisions.object.at(version), &record.policy, added.policies())?;
     record.size = record.size.saturating_add(command.size);
-    record.modified = cx.now();
+    revisions::data_changed(cx, &mut record);
     let until = revisions.current_until().and(command.delete_at);
     record.delete_at = command.delete_at.filter(|_| until.is_none()).or(record.delete_at);
     description.checksum.take_if(|_| command.size > 0);

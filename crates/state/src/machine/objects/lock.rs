@@ -1,4 +1,5 @@
-//! Object lock: [`permit`] is the one place that allows a version to be removed or changed.
+//! Object lock: [`permit`] is the one place that allows a version to be removed or changed, and [`permit_conversion`]
+//! the one that allows its data to get another encoding.
 
 use super::{
     condition,
@@ -14,7 +15,11 @@ use crate::{
     machine::{ApplyContext, containers::container},
     reason::Reason,
 };
-use model::{ContainerId, ContainerLock, Lock, LockMode, ObjectName, Retention, Rules, Version};
+use model::{
+    BlobId, ContainerId, ContainerLock, Lock, LockMode, Method, ObjectName, PolicyName, Retention,
+    Rules, Version, level,
+};
+use std::collections::BTreeSet;
 
 /// Rejects removing or changing a locked version. `bypass` overrides a governance retention.
 pub(crate) fn permit(
@@ -44,6 +49,47 @@ pub(crate) fn permit_retention(
     }
     let seconds = until - cx.expiry_clock() / 1_000_000;
     Err(Reason::UnderRetention { object: name.clone(), version, mode, seconds })
+}
+
+/// How to know whether a conversion lowers redundancy.
+#[derive(Clone, Copy)]
+pub(crate) enum Rating<'a> {
+    /// It does if the new code has less parity.
+    ByParity,
+    /// It does for these blobs: [`RatedConversion::weakened`](crate::RatedConversion::weakened).
+    Weakens(&'a BTreeSet<BlobId>),
+}
+
+impl Rating<'_> {
+    /// Whether the data of a blob loses redundancy.
+    pub(crate) fn weakens(self, blob: &BlobId, old: Method, new: Method) -> bool {
+        match self {
+            Self::ByParity => new.parity() < old.parity(),
+            Self::Weakens(blobs) => blobs.contains(blob),
+        }
+    }
+
+    /// Whether inline data gets less redundancy than its policy promised.
+    pub(crate) fn weakens_inline(self) -> bool {
+        matches!(self, Self::Weakens(blobs) if blobs.contains(&BlobId::NONE))
+    }
+}
+
+/// Rejects a conversion to `policy` that `weakens` a locked version. Nothing bypasses this, but an admin can remove a
+/// governance retention first.
+pub(crate) fn permit_conversion(
+    cx: &ApplyContext,
+    (name, version): (&ObjectName, Version),
+    record: &VersionRecord,
+    policy: &PolicyName,
+    weakens: bool,
+) -> Result<(), Reason> {
+    let is_enforced = cx.partition.feature_level >= level::KEPT_REDUNDANCY;
+    if is_enforced && weakens && record.is_locked(cx.expiry_clock()) {
+        let object = name.clone();
+        return Err(Reason::WeakensLockedVersion { object, version, policy: policy.clone() });
+    }
+    Ok(())
 }
 
 /// The lock of a new version: the requested one, with the container's default retention if none was requested.

@@ -43,7 +43,7 @@ pub(crate) fn update(
         let mut revision = revisions.version(cx, command.version.into())?;
         if command.is_empty() {
             lock::permit(cx, (object.name, revision.0), &revision.1, false)?;
-            revision.1.modified = cx.now();
+            revisions::metadata_changed(cx, &mut revision.1);
             let version = revision.0;
             let kind =
                 if revision.1.is_multipart() { EventKind::Completed } else { EventKind::Stored };
@@ -116,7 +116,8 @@ fn write(
         lock::permit(cx, (revisions.object.name, *version), record, false)?;
     }
     if modifies || delete_at != record.delete_at {
-        (record.delete_at, record.modified) = (delete_at, cx.now());
+        record.delete_at = delete_at;
+        revisions::metadata_changed(cx, record);
     }
     Ok(revisions.change(cx, revision.clone(), Some(after))?)
 }

@@ -118,7 +118,8 @@ pub(crate) fn drain(cx: &mut ApplyContext, command: &Drain) -> Result<CommandRes
         let mut revision = revisions.version(cx, command.version.into())?;
         if !revision.1.is_drained() {
             revisions.cut(cx, &mut revision, (0, 0), command.delete_grace)?;
-            (revision.1.body, revision.1.modified) = (VersionBody::Drained, cx.now());
+            revision.1.body = VersionBody::Drained;
+            revisions::data_changed(cx, &mut revision.1);
             revisions.change(cx, revision, None)?;
             revisions.modifies = true;
         }

@@ -69,6 +69,22 @@ pub(crate) enum NextCurrent {
     None,
 }
 
+/// Records an append, a truncation or the discarding of a version's data.
+pub(crate) fn data_changed(cx: &ApplyContext, record: &mut VersionRecord) {
+    record.modified = cx.now();
+    if cx.partition.feature_level >= level::DATA_TIMES {
+        record.data_modified = Some(record.modified);
+    }
+}
+
+/// Records a change that leaves a version's data as it is, so that a rewind can still restore the data.
+pub(crate) fn metadata_changed(cx: &ApplyContext, record: &mut VersionRecord) {
+    if cx.partition.feature_level >= level::DATA_TIMES {
+        record.data_modified.get_or_insert(record.modified);
+    }
+    record.modified = cx.now();
+}
+
 /// Removes up to `limit` delete markers from a container that holds nothing else. Returns whether none remain.
 pub(crate) fn remove_markers(
     cx: &mut ApplyContext,

@@ -2,6 +2,7 @@
 
 use super::{
     condition,
+    lock::{self, Rating},
     revisions::{self, ObjectAddress},
 };
 use crate::{
@@ -52,6 +53,7 @@ pub(crate) fn queue(
 pub(crate) fn finish(
     cx: &mut ApplyContext,
     command: &FinishTransition,
+    rating: Rating,
 ) -> Result<CommandResponse, ApplyError> {
     let FinishTransition { at, request, policy, .. } = command;
     let queued = transition::requested(&cx.txn, at)?;
@@ -61,6 +63,8 @@ pub(crate) fn finish(
     let mut is_complete = true;
     let record = version::exact(&cx.txn, &at.container, &at.object, at.version)?;
     if let Some(mut record) = record.filter(|record| !record.is_drained()) {
+        let weakens = rating.weakens_inline() && matches!(record.body, VersionBody::Waiting { .. });
+        lock::permit_conversion(cx, (&at.object, at.version), &record, policy, weakens)?;
         is_complete = rename_data(cx, &mut record, command)?;
         if is_complete {
             record.policy = policy.clone();

@@ -72,7 +72,7 @@ fn cut(
     transitions::unify(cx, revisions.object.at(*version), &record.policy, tail.policies())?;
     record.size = command.size;
     (record.hash, record.md5, record.checksum) = (None, None, None);
-    record.modified = cx.now();
+    revisions::data_changed(cx, record);
     let response = committed(*version, record, &tail);
     let version = *version;
     revisions.change(cx, revision, None)?;

@@ -12,6 +12,7 @@ use crate::{
     machine::{
         ApplyContext,
         chunks::extents::{self, VersionRef},
+        objects::lock::{self, Rating},
     },
     reason::Reason,
 };
@@ -97,11 +98,15 @@ pub(crate) fn update_lowest_number(cx: &mut ApplyContext) -> Result<(), Fatal> {
 pub(crate) fn unpack(
     cx: &mut ApplyContext,
     command: &Unpack,
+    rating: Rating,
 ) -> Result<CommandResponse, ApplyError> {
     let (target, blob) = (VersionRef::from(&command.from), command.extent.blob);
     let Some(record) = version::read_if_unmoved(&cx.txn, &command.from)? else {
         return Err(Reason::SmallObjectMoved { object: target.object.clone() }.into());
     };
+    let weakens = pack::weakens(cx, &record, command.extent.method, rating)?;
+    let policy = &command.extent.policy;
+    lock::permit_conversion(cx, (target.object, target.version), &record, policy, weakens)?;
     let extent = [command.extent.clone().into()];
     let added = extents::check_data(cx, target.container, &blob, &extent, record.size)?;
     move_out(cx, &record, command.delete_grace)?;

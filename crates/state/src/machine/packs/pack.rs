@@ -22,14 +22,16 @@ use crate::{
             extents::{self, VersionRef},
             remove, transitions,
         },
+        objects::lock::{self, Rating},
     },
     reason::Reason,
 };
-use model::{BlobId, ContainerId};
+use model::{BlobId, ContainerId, Method};
 
 pub(crate) fn store(
     cx: &mut ApplyContext,
     command: &StorePack,
+    rating: Rating,
 ) -> Result<CommandResponse, ApplyError> {
     let id = &command.extent.blob;
     if command.moves.len() > MAX_MOVES {
@@ -40,7 +42,7 @@ pub(crate) fn store(
         Some(pack) => (pack, kv::required(&cx.txn, &pack::use_key(id))?),
         None => create(cx, command)?,
     };
-    let (objects, bytes) = move_all(cx, &pack, command)?;
+    let (objects, bytes) = move_all(cx, &pack, command, rating)?;
     let used = PackUse { objects: before.objects + objects, bytes: before.bytes + bytes, ..before };
     if used.objects == 0 {
         return Err(Reason::PackUnused { pack: *id }.into());
@@ -75,17 +77,23 @@ fn create(cx: &mut ApplyContext, command: &StorePack) -> Result<(PackRecord, Pac
     Ok((record, PackUse { content_bytes: command.content_bytes, ..PackUse::default() }))
 }
 
-/// Moves the objects whose location has not changed. Returns their number and their bytes.
+/// Moves the objects whose location has not changed, and whose lock permits it. Returns their number and their bytes.
 fn move_all(
     cx: &mut ApplyContext,
     pack: &PackRecord,
     command: &StorePack,
+    rating: Rating,
 ) -> Result<(u32, u64), ApplyError> {
     let id = pack.extent.blob;
     let (mut page, mut objects, mut bytes, mut end) =
         (pack_index::PackIndexPage::default(), 0, 0, 0);
     for next in &command.moves {
         let Some(mut record) = version::read_if_unmoved(&cx.txn, &next.from)? else { continue };
+        let weakens = !record.lock.is_empty() && weakens(cx, &record, pack.extent.method, rating)?;
+        let at = (&next.from.object, next.from.version);
+        if lock::permit_conversion(cx, at, &record, &pack.extent.policy, weakens).is_err() {
+            continue;
+        }
         if !command.relabel.is_empty() {
             let at = VersionRef::from(&next.from).key();
             match transition::requested(&cx.txn, &at)? {
@@ -118,6 +126,20 @@ fn move_all(
         kv::put(&mut cx.txn, key, &page)?;
     }
     Ok((objects, bytes))
+}
+
+/// Whether the data of a small object loses redundancy in the code `new`.
+pub(crate) fn weakens(
+    cx: &ApplyContext,
+    record: &VersionRecord,
+    new: Method,
+    rating: Rating,
+) -> Result<bool, Fatal> {
+    let VersionBody::Packed { pack: id, .. } = &record.body else {
+        return Ok(rating.weakens_inline());
+    };
+    let old: PackRecord = kv::required(&cx.txn, &pack::key(id))?;
+    Ok(rating.weakens(id, old.extent.method, new))
 }
 
 /// Rejects a move that no correct packer proposes. `free` is the end offset of the previous object. Returns the end

@@ -33,6 +33,9 @@ pub(in crate::tests) fn partition_at(level: u32) -> TestPartition {
     if level >= level::MAINTENANCE {
         super::workers::prepare(&mut partition);
     }
+    if level == level::KEPT_REDUNDANCY {
+        super::redundancy::prepare(&mut partition);
+    }
     if level == level::ACCESS_KEYS {
         partition.apply_ok(users::init_cluster());
         partition.apply_ok(users::create("a:u", model::Role::Writer));
@@ -64,7 +67,7 @@ pub(in crate::tests) fn commands_of_level(level: u32) -> Vec<Command> {
             super::iam::commands(),
         ]
         .concat(),
-        13 => Vec::new(),
+        13 => [super::redundancy::commands()].concat(),
         _ => panic!("level {level} needs samples"),
     }
 }

@@ -1,0 +1,162 @@
+//! Keeps conversions from lowering the redundancy of locked versions.
+//!
+//! The workers ask before they copy data. From feature level 13 on, the state machine decides again when it applies
+//! the conversion; below that level, the last check is the one before the proposal.
+
+use super::handle::to_error;
+use crate::node::packer::PartitionHandle;
+use model::{
+    BlobId, Encoding, Error, ErrorKind, Extent, Method, Policy, PolicyName, SmallPlace, Subject,
+    level,
+};
+use state::{
+    Command, CommandResponse, Conversion, RatedConversion, VersionKey,
+    read::{self, SmallObjectInfo},
+};
+use std::collections::BTreeSet;
+
+/// How long after its replacement a code may still have been promised, in microseconds. The clocks of two leaders
+/// differ by less.
+const FORMER_CODE_SLACK: u64 = 5_000_000;
+
+/// The effect of a conversion on redundancy.
+#[derive(Default)]
+pub(super) struct Effect {
+    /// As [`RatedConversion::weakened`].
+    weakened: BTreeSet<BlobId>,
+    /// Whether the parity of the codes alone gives another result.
+    needs_rating: bool,
+}
+
+impl Effect {
+    pub(super) fn weakens(&self, place: SmallPlace) -> bool {
+        self.weakened.contains(&blob_of(place))
+    }
+
+    pub(super) fn weakens_any(&self) -> bool {
+        !self.weakened.is_empty()
+    }
+
+    fn add(&mut self, blob: BlobId, weakens: bool, lowers_parity: bool) {
+        self.weakened.extend(weakens.then_some(blob));
+        self.needs_rating |= weakens != lowers_parity;
+    }
+}
+
+fn blob_of(place: SmallPlace) -> BlobId {
+    match place {
+        SmallPlace::Packed { pack, .. } => pack,
+        SmallPlace::Waiting { .. } => BlobId::NONE,
+    }
+}
+
+impl PartitionHandle {
+    /// Whether a version is under retention or a legal hold.
+    pub fn is_locked(&self, at: &VersionKey) -> Result<bool, Error> {
+        let version = self.read(|view| read::lock_and_policy(view, at))?;
+        Ok(version.is_some_and(|(lock, _)| lock.binds(self.node.time())))
+    }
+
+    /// The policy of a version, if the version exists.
+    pub fn policy_of(&self, at: &VersionKey) -> Result<Option<PolicyName>, Error> {
+        Ok(self.read(|view| read::lock_and_policy(view, at))?.map(|(_, policy)| policy))
+    }
+
+    /// Whether a transition to `target` must not lower the redundancy of a version: the version is locked, or the
+    /// policy is below the cluster's minimum.
+    pub fn restricts_transition(&self, at: &VersionKey, target: &Policy) -> Result<bool, Error> {
+        let (map, goals) = self.node.registry.map_and_goals()?;
+        Ok(!goals.allows(&map, &target.name) || self.is_locked(at)?)
+    }
+
+    /// Whether `target` has less redundancy than the pack or the policy of a small object.
+    pub fn weakens_small(&self, object: &SmallObjectInfo, target: &Policy) -> Result<bool, Error> {
+        let map = self.node.registry.map()?;
+        let effect =
+            self.effect_on_small([object.at.location], &object.policy, map.encoding_for(target))?;
+        Ok(effect.weakens_any())
+    }
+
+    /// The policy in which to write inline objects. That is `current`, unless one of them is locked and was promised a
+    /// code with more parity.
+    pub fn policy_for_inline(&self, current: &Policy, numbers: &[u64]) -> Result<Policy, Error> {
+        if numbers.is_empty() {
+            return Ok(current.clone());
+        }
+        let promised = self.promised_code(&current.name)?;
+        if promised.parity() > current.method.parity() {
+            for number in numbers {
+                if let Some(inline) = self.read(|view| read::inline_object(view, *number))?
+                    && self.is_locked(&inline.object.at.key())?
+                {
+                    return Ok(Policy { method: promised, ..current.clone() });
+                }
+            }
+        }
+        Ok(current.clone())
+    }
+
+    /// The code with the most parity that a policy has had since the oldest inline object was written.
+    fn promised_code(&self, name: &PolicyName) -> Result<Method, Error> {
+        let own = self.node.registry.map()?.policy(name)?.method;
+        let directory = self.node.directory().local_view();
+        let former = read::former_codes(&*directory, name).map_err(to_error)?;
+        if former.is_empty() {
+            return Ok(own);
+        }
+        let oldest = self.read(read::oldest_unpacked)?.unwrap_or(u64::MAX);
+        let recent = former.iter().filter(|code| oldest <= code.until + FORMER_CODE_SLACK);
+        let codes = recent.map(|code| code.method).chain([own]);
+        Ok(codes.max_by_key(|method| method.parity()).unwrap_or(own))
+    }
+
+    /// The effect of replacing an extent.
+    pub(super) fn effect_on_extent(&self, old: &Extent, new: &Extent) -> Result<Effect, Error> {
+        let map = self.node.registry.map()?;
+        let weakens = map.weakens(map.encoding_of(old), map.encoding_of(new));
+        let mut effect = Effect::default();
+        effect.add(old.blob, weakens, new.method.parity() < old.method.parity());
+        Ok(effect)
+    }
+
+    /// The effect of moving small objects from these places. The inline ones have `policy`.
+    pub(super) fn effect_on_small(
+        &self,
+        places: impl IntoIterator<Item = SmallPlace>,
+        policy: &PolicyName,
+        new: Encoding<'_>,
+    ) -> Result<Effect, Error> {
+        let map = self.node.registry.map()?;
+        let mut effect = Effect::default();
+        for blob in BTreeSet::from_iter(places.into_iter().map(blob_of)) {
+            if blob == BlobId::NONE {
+                effect.add(blob, map.parity(new) < self.promised_code(policy)?.parity(), false);
+            } else if let Some(pack) = self.pack(&blob)? {
+                let old = map.encoding_of(&pack.extent);
+                effect.add(blob, map.weakens(old, new), new.method.parity() < old.method.parity());
+            }
+        }
+        Ok(effect)
+    }
+
+    /// Rejects an effect that the lock of a version forbids.
+    pub(super) fn check_lock(&self, at: &VersionKey, effect: &Effect) -> Result<(), Error> {
+        if effect.weakens_any() && self.is_locked(at)? {
+            let why = format!("version {} of {} was locked meanwhile", at.version, at.object);
+            return Err(Error::new(ErrorKind::Conflict, Subject::Object, why));
+        }
+        Ok(())
+    }
+
+    pub(super) async fn propose_conversion(
+        &self,
+        conversion: Conversion,
+        effect: &Effect,
+    ) -> Result<CommandResponse, Error> {
+        if !effect.needs_rating || self.partition.feature_level() < level::KEPT_REDUNDANCY {
+            return self.propose(conversion.into()).await;
+        }
+        let weakened = effect.weakened.clone();
+        self.propose(Command::RatedConversion(RatedConversion { conversion, weakened })).await
+    }
+}
