@@ -149,7 +149,8 @@ impl RewindContainer {
         let mut report = RewindReport { to, began, applied, warnings, ..Default::default() };
         (self.on_progress)(&report);
 
-        let rewind = ObjectRewind { client: &self.client, container: &container, began, applied };
+        let rewind =
+            ObjectRewind { client: &self.client, container: &container, to, began, applied };
         let listing = self.client.list_objects(&self.account, &self.container).versions(true);
         let entries = listing.prefix(&self.prefix).marker(&self.after).entries();
         let (mut histories, mut running) = (Histories::new(entries, to), FuturesUnordered::new());
@@ -158,6 +159,9 @@ impl RewindContainer {
                 let Some(history) = histories.next().await? else { break };
                 if history.is_current_by_choice() {
                     report.warn(CURRENT_BY_CHOICE);
+                }
+                if history.is_modified && history.obstacle.is_none() {
+                    report.warn(MODIFIED);
                 }
                 let name = history.name.clone();
                 running.push(rewind.run(history));
@@ -248,6 +252,9 @@ impl RewindReport {
 
 const MARKED: &str = "objects get a delete marker if they have no version of that time, also if that version \
     was deleted permanently, or overwritten before versioning was on";
+
+const MODIFIED: &str = "some versions were changed in place since that time: if their data is intact, it is \
+    restored, but with the metadata that they have now";
 
 const CURRENT_BY_CHOICE: &str = "some objects had an older version made current, which their history does \
     not record: undoing this rewind gives them their newest version instead";

@@ -103,6 +103,19 @@ pub(crate) async fn fetch_metadata(
     Ok(response.try_into()?)
 }
 
+/// When the data of a version was last changed, at the latest. `None` if the metadata has no record of that.
+pub(crate) async fn fetch_data_modified(
+    handle: &ContainerHandle,
+    object: &ObjectName,
+    which: Which,
+) -> Result<Option<u64>, Error> {
+    let request = base_request(handle, object, which);
+    let metadata = &handle.metadata;
+    let response =
+        call!(metadata, handle.route(), Read, MetadataClient::show_object, request).await?;
+    Ok(response.data_modified)
+}
+
 /// Locates a revision.
 pub(crate) async fn locate_revision(
     handle: &ContainerHandle,

@@ -16,6 +16,8 @@ pub(super) struct History {
     pub(super) earlier: Option<ObjectEntry>,
     /// Why the earlier state is lost.
     pub(super) obstacle: Option<&'static str>,
+    /// Whether the data or the metadata of the earlier version was changed since then.
+    pub(super) is_modified: bool,
     /// When the object last got a revision or another current version.
     pub(super) written: u64,
 }
@@ -69,11 +71,9 @@ impl Histories {
             Some(entry) if entry.drained && (entry.modified > self.time || !entry.latest) => {
                 Some("the data of its version was discarded")
             }
-            Some(entry) if entry.modified > self.time => {
-                Some("the data or metadata of its version was changed in place since then")
-            }
             _ => None,
         };
-        Ok(Some(History { name, current, earlier, obstacle, written }))
+        let is_modified = earlier.as_ref().is_some_and(|entry| entry.modified > self.time);
+        Ok(Some(History { name, current, earlier, obstacle, is_modified, written }))
     }
 }
