@@ -20,6 +20,7 @@ use client::{
     Cause, Error, ErrorKind, Job, ListedName, ObjectEntry, ObjectName, PolicyName, Upload,
     UploadId, UploadsQuery, Via, Which,
 };
+use model::{ClusterMap, Liveness, Policy};
 use s3::{
     lifecycle::{
         DueActions, DueTransition, ExpiredVersion, LifecycleConfig, LifecycleDay, LifecycleScan,
@@ -29,10 +30,17 @@ use s3::{
     storage_class::{STANDARD, StorageClasses},
 };
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeMap, fmt::Display, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Display,
+    time::Duration,
+};
 
 /// The page is small because each abort is a command of its own, and a page must end well within the lease.
 const UPLOADS_PER_PAGE: u32 = 100;
+
+/// Keeps the cursor within its limit.
+const MAX_FAILED_CLASSES: usize = 16;
 
 const ACTIONS_METRIC: &str = "cairn_gateway_lifecycle_actions_total";
 
@@ -45,6 +53,9 @@ struct LifecycleCursor {
     revisions_done: bool,
     /// The last processed upload of `key`.
     upload: Option<UploadId>,
+    /// The classes that have rejected a transition in this pass.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    failed_classes: BTreeSet<PolicyName>,
     /// The last processed key. It is stored after the JSON, whose escapes could make it too long.
     #[serde(skip)]
     key: String,
@@ -110,6 +121,12 @@ fn listed_version(entry: ObjectEntry) -> ListedVersion {
         (Some(_), None) => ListedVersion::from(entry).without_size(),
         _ => entry.into(),
     }
+}
+
+/// Whether too few volumes are up for any write with a policy.
+fn lacks_volumes(map: &ClusterMap, policy: &Policy) -> bool {
+    let pool = map.pool_of(&policy.name);
+    pool.iter().filter(|volume| volume.liveness == Liveness::Up).count() < policy.method.quorum()
 }
 
 impl LifecyclePass<'_> {
@@ -213,7 +230,15 @@ impl LifecyclePass<'_> {
             };
             // A version of a replaced policy is left to the goal, which converts the weakest data first.
             let present = classes.goals.resolve(&policy);
-            if classes.choose(Some(&target), size).is_none_or(|new| new.name != *present) {
+            let chosen = classes.choose(Some(&target), size);
+            if chosen.is_some_and(|new| new.name == *present) {
+                continue;
+            }
+            // A request for a class that is away is retried until its deadline, and the other rules would wait.
+            let is_away = chosen.is_some_and(|new| lacks_volumes(&classes.map, new));
+            if is_away || self.cursor.failed_classes.contains(&target) {
+                self.record_failure(1, format_args!("too few volumes of {target} are up"));
+            } else {
                 let request = (key, Which::Number(version), vec![condition]);
                 by_target.entry(target).or_default().push(request);
             }
@@ -221,13 +246,23 @@ impl LifecyclePass<'_> {
         for (target, requests) in by_target {
             self.lease.renew(self.cursor.encode()).await?;
             let (Job { account, container, .. }, count) = (&self.lease.job, requests.len() as u64);
-            match self.lease.client.change_policies(account, container, target, requests).await {
+            match self
+                .lease
+                .client
+                .change_policies(account, container, target.clone(), requests)
+                .await
+            {
                 Ok(outcomes) => outcomes
                     .into_iter()
                     .filter(|outcome| !matches!(outcome, Ok(change) if !change.queued))
                     .for_each(|outcome| self.record_outcome(outcome.map(drop))),
                 // The pass continues, so that an unusable class does not keep later objects from expiring.
-                Err(error) => self.record_failure(count, error),
+                Err(error) => {
+                    self.record_failure(count, error);
+                    if self.cursor.failed_classes.len() < MAX_FAILED_CLASSES {
+                        self.cursor.failed_classes.insert(target);
+                    }
+                }
             }
         }
         Ok(())
@@ -308,7 +343,9 @@ mod tests {
     #[test]
     fn a_cursor_holds_any_key() {
         let (key, upload) = ("\n\u{1}".repeat(512), Some(UploadId([7; 16])));
-        let cursor = LifecycleCursor { began: u64::MAX, revisions_done: true, upload, key };
+        let failed_classes = BTreeSet::from(["COLD".parse().unwrap()]);
+        let cursor =
+            LifecycleCursor { began: u64::MAX, revisions_done: true, upload, failed_classes, key };
         assert!(cursor.encode().len() < 2048);
         assert_eq!(LifecycleCursor::decode(&cursor.encode()), Some(cursor));
         assert_eq!(LifecycleCursor::decode(b""), None);
