@@ -87,7 +87,9 @@ impl LogFile {
         let mut finished = Vec::new();
         for entry in fs::read_dir(self.directory())? {
             let entry = entry?;
-            if let Some(time) = entry.file_name().to_string_lossy().strip_prefix(&prefix) {
+            if let Some(time) = entry.file_name().to_string_lossy().strip_prefix(&prefix)
+                && time.ends_with('Z')
+            {
                 finished.push((time.to_owned(), entry.path()));
             }
         }

@@ -7,6 +7,7 @@
 pub mod files;
 pub mod health;
 pub(crate) mod remote;
+pub(crate) mod temporaries;
 pub(crate) mod watchdog;
 
 use crate::VolumeError;

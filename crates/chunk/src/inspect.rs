@@ -46,8 +46,7 @@ pub(crate) fn inspect_path_blocking(
         return Ok(PathContents::HalfFormatted);
     }
     let entries = disk.read_dir(path).map_err(io("list"))?;
-    // A new file system contains only this directory.
-    let empty = entries.iter().all(|e| e.is_dir && e.name == "lost+found");
+    let empty = entries.iter().all(|entry| disk::is_foreign(&entry.name));
     Ok(if empty { PathContents::Empty } else { PathContents::Foreign })
 }
 

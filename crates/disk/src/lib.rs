@@ -8,10 +8,12 @@
 //! can report success for lost pages.
 #![forbid(unsafe_code)]
 
+mod foreign;
 mod hardware;
 mod mounts;
 mod os;
 
+pub use foreign::{is_foreign, remove_own};
 pub use hardware::DiskHardware;
 pub use os::OsDisk;
 

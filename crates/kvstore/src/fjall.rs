@@ -6,6 +6,7 @@ mod damage;
 mod flush;
 mod opening;
 mod partition;
+mod strays;
 #[cfg(test)]
 mod tests;
 mod view;

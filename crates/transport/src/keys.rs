@@ -24,8 +24,8 @@ pub enum SecretError {
     },
     /// The file's permissions let other users of this machine access it.
     #[error(
-        "{path} can be read by other users (mode {mode:03o}); \
-         run: chmod 600 {path}"
+        "{path} can be read by other users (mode {mode:03o}). If its file system has one mode for all \
+         files, move it to another; otherwise run: chmod 600 {path}"
     )]
     Exposed {
         /// The file.
@@ -145,6 +145,8 @@ pub fn write_private(path: &Path, text: &str) -> Result<(), SecretError> {
             .create_new(true)
             .mode(0o600)
             .open(&temporary)?;
+        // An inherited ACL, as on a NAS, overrides the mode of a new file. A reader reports a mode that stays.
+        let _ = file.set_permissions(PermissionsExt::from_mode(0o600));
         io::Write::write_all(&mut file, text.as_bytes())?;
         file.sync_all()?;
         std::fs::hard_link(&temporary, path)

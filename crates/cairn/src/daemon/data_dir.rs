@@ -2,12 +2,13 @@
 
 use anyhow::Context;
 use disk::{Disk, OsDisk};
+use rustix::io::Errno;
 use std::{
     io,
     os::unix::fs::{DirBuilderExt, PermissionsExt},
     path::{Path, PathBuf},
 };
-use transport::Secret;
+use transport::{Secret, SecretError};
 
 /// A directory with its lock, which is held until this is dropped.
 pub struct DataDir {
@@ -59,6 +60,32 @@ impl DataDir {
         }
     }
 
+    /// Tries what the secret and the credentials need of the file system, before a new store depends on it.
+    pub fn check_private_files(&self) -> anyhow::Result<()> {
+        let probe = self.path.join("private.probe");
+        let _ = std::fs::remove_file(&probe);
+        let written = transport::write_private(&probe, "");
+        let read = transport::read_private(&probe);
+        let _ = std::fs::remove_file(&probe);
+        let lack = match written.and(read) {
+            Err(SecretError::Exposed { mode, .. }) => format!(
+                "cannot keep a file private: every file has the mode {mode:03o}, and the store's \
+                 secret needs 600. Mount it with file_mode=0600,dir_mode=0700 (CIFS) or umask=077 \
+                 (NTFS), or"
+            ),
+            Err(SecretError::Io { source, .. }) if lacks_links(&source) => {
+                format!("has no hard links ({source}), which exFAT and FAT lack. Use another, or")
+            }
+            // The first real write reports any other error.
+            _ => return Ok(()),
+        };
+        anyhow::bail!(
+            "the file system of {} {lack} put --data (CAIRN_DATA) on a local disk and only the \
+             volumes here, with --volume (CAIRN_VOLUMES)",
+            self.path.display()
+        )
+    }
+
     /// Reads the cluster secret in the directory, or creates it if it is missing.
     pub fn secret(&self) -> anyhow::Result<Secret> {
         let path = self.path.join("secret");
@@ -69,6 +96,11 @@ impl DataDir {
         secret.write(&path)?;
         Ok(secret)
     }
+}
+
+/// Linux reports a file system without hard links as `EPERM`, and missing rights as `EACCES`.
+fn lacks_links(error: &io::Error) -> bool {
+    error.kind() == io::ErrorKind::Unsupported || Errno::from_io_error(error) == Some(Errno::PERM)
 }
 
 /// Adds the remedy to an error. In a container, the operator often does not know which user the daemon runs as.

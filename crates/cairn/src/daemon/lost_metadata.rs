@@ -48,10 +48,11 @@ pub async fn rejoin_if_lost(config: &mut ServerSettings, data: &Path) -> anyhow:
     )
 }
 
-/// Whether a directory has entries other than the lock file that a failed restore leaves, and a mount point's
-/// `lost+found`.
+/// Whether a directory has entries other than the lock file that a failed restore leaves, and those of other
+/// programs.
 fn has_files(entries: std::fs::ReadDir) -> bool {
-    entries.flatten().any(|entry| entry.file_name() != "lock" && entry.file_name() != "lost+found")
+    let mut names = entries.flatten().map(|entry| entry.file_name());
+    names.any(|name| name != "lock" && !disk::is_foreign(&name.to_string_lossy()))
 }
 
 /// The cluster that the configured volumes belong to. Ignores errors, which the chunk server reports when it opens the

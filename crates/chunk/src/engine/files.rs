@@ -26,7 +26,9 @@ pub use file_cache::CachedFileCount;
 
 use crate::{
     ChunkDependencies, VolumeError,
-    engine::{ChunkReader, ChunkWriter, StorageEngine, TrashOperation, health::HealthMonitor},
+    engine::{
+        ChunkReader, ChunkWriter, StorageEngine, TrashOperation, health::HealthMonitor, temporaries,
+    },
 };
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -39,7 +41,10 @@ use reader::FileReader;
 use std::{
     io,
     ops::Bound,
-    sync::{Arc, atomic::AtomicU64},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU64},
+    },
 };
 use temporary::TemporaryChunk;
 use trash::TrashIndex;
@@ -67,6 +72,8 @@ struct FileStore {
     /// Whether large writes bypass the page cache. A hard disk needs the cache to merge concurrent writes.
     writes_uncached: bool,
     next_temporary: AtomicU64,
+    /// Whether the log has a warning about other programs' entries.
+    has_warned_of_strays: AtomicBool,
     /// Whether changes are still allowed. Each change holds the lock, so the index is complete when it closes.
     open: RwLock<bool>,
 }
@@ -81,14 +88,12 @@ impl FileEngine {
         cached: CachedFileCount,
     ) -> io::Result<Self> {
         let disk = dependencies.disk.clone();
-        let temporaries = paths.temporaries();
+        let tmp = paths.temporaries();
         // Some backup tools skip empty directories.
-        if !disk.exists(&temporaries)? {
-            disk.create_dir_all(&temporaries)?;
+        if !disk.exists(&tmp)? {
+            disk.create_dir_all(&tmp)?;
         }
-        for entry in disk.read_dir(&temporaries)? {
-            disk.remove_file(&temporaries.join(entry.name))?;
-        }
+        let stray = temporaries::clear(&*disk, &tmp)?;
         let trash = TrashIndex::open(&*disk, &paths.trash())?;
         let (index, complete) = ManagedIndex::open(dependencies, &paths.index());
         let spins = disk.hardware(paths.root()).spins;
@@ -104,8 +109,12 @@ impl FileEngine {
             trash,
             file_cache: FileCache::new(cached),
             next_temporary: AtomicU64::new(0),
+            has_warned_of_strays: AtomicBool::new(false),
             open: RwLock::new(true),
         });
+        if let Some(name) = stray {
+            shared.warn_of_stray(&tmp.join(name));
+        }
         let index_task = tokio::spawn(inventory::maintain(shared.clone(), complete));
         Ok(Self { shared, index_task })
     }

@@ -93,9 +93,7 @@ impl RemoteEngine {
         let (disk, tmp, trash) = (&*dependencies.disk, dir.join("tmp"), dir.join("trash"));
         disk.create_dir_all(&tmp)?;
         disk.create_dir_all(&trash)?;
-        disk.read_dir(&tmp)?
-            .iter()
-            .try_for_each(|entry| disk.remove_file(&tmp.join(&entry.name)))?;
+        super::temporaries::clear(disk, &tmp)?;
         let (records_file, usage_file) =
             (dir.join(lease::OWN_RECORDS_FILE), dir.join(usage::USAGE_FILE));
         let own_records = load(disk, &records_file);

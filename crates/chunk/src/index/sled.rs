@@ -8,7 +8,7 @@ use super::{ChunkIndex, IndexError, IndexOpener, OpenedIndex, clean_marker};
 use disk::{Disk, OsDisk};
 use model::ChunkName;
 use std::{
-    fs, io,
+    fs,
     panic::{AssertUnwindSafe, catch_unwind},
     path::{Path, PathBuf},
     sync::{
@@ -79,10 +79,7 @@ impl IndexOpener for SledIndexes {
                 }
             }
         }
-        match fs::remove_dir_all(&database) {
-            Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(index_error(e)),
-            _ => {}
-        }
+        disk::remove_own(&database).map_err(index_error)?;
         Ok(OpenedIndex { index: SledIndex::new(open(&database)?, 0, marker_path), complete: false })
     }
 }
@@ -159,7 +156,8 @@ impl ChunkIndex for SledIndex {
         // The database must be durable before the marker is written; sled's flush does not ensure that.
         let database = self.marker_path.with_file_name("db");
         let files = fs::read_dir(&database).map_err(index_error)?;
-        for file in files.flatten().map(|f| f.path()).filter(|p| p.is_file()) {
+        let own = files.flatten().filter(|f| !disk::is_foreign(&f.file_name().to_string_lossy()));
+        for file in own.map(|f| f.path()).filter(|p| p.is_file()) {
             fs::File::open(file).and_then(|f| f.sync_all()).map_err(index_error)?;
         }
         OsDisk.sync_dir(&database).map_err(index_error)?;

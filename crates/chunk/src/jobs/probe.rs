@@ -70,7 +70,8 @@ async fn probe(volume: Arc<Volume>, disk: Arc<dyn Disk>) {
         let path = volume.path().display();
         tracing::info!(%path, "the failed volume is closed: its disk can be unmounted");
     } else if health.is_out_of_space() {
-        let (task_disk, file) = (volume.disk.clone(), paths.temporaries().join("probe"));
+        let (task_disk, file) =
+            (volume.disk.clone(), paths.temporaries().join(crate::engine::temporaries::PROBE));
         let probed =
             offload(&*volume.disk, move || can_allocate(&*task_disk, &file, PROBE_BYTES)).await;
         if probed.is_ok_and(|has_space| has_space) {

@@ -8,7 +8,7 @@ use crate::{
         files::{CachedFileCount, FileEngine},
         health::{HealthMonitor, PANICKED},
         remote::{self, MAX_UPLOADS, RemoteEngine},
-        watchdog,
+        temporaries, watchdog,
     },
     identity::{KnownVolumes, VOLUME_FORMAT, VolumeIdentity},
     inspect::{PathContents, inspect_path},
@@ -215,7 +215,8 @@ async fn format(
             task_disk.open(&task_paths.formatting_marker(), OpenMode::CreateNew)?;
             task_disk.sync_dir(task_paths.root())?;
         }
-        task_disk.create_dir_all(&task_paths.temporaries())
+        task_disk.create_dir_all(&task_paths.temporaries())?;
+        temporaries::check_renames(&*task_disk, &task_paths.temporaries())
     };
     offload(&**disk, begin).await.map_err(format_error)?;
     let workers = (0..FORMAT_TASKS).map(|worker| {

@@ -34,12 +34,7 @@ impl OfflineVolume {
         let paths = &self.paths;
         let wipe = || {
             for path in paths.contents() {
-                match fs::symlink_metadata(&path) {
-                    Ok(metadata) if metadata.is_dir() => fs::remove_dir_all(path)?,
-                    Ok(_) => fs::remove_file(path)?,
-                    Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-                    Err(error) => return Err(error),
-                }
+                disk::remove_own(&path)?;
             }
             replace_file(&OsDisk, &paths.wiped_marker(), b"")?;
             fs::remove_file(paths.identity())?;

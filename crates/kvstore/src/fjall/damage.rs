@@ -1,5 +1,6 @@
 //! Detects corruption that the engine would miss: it would open the database as if nothing were lost.
 
+use super::strays::{entries, is_number};
 use std::fs;
 use std::fs::File;
 use std::io::{self, BufReader, ErrorKind, Read};
@@ -11,7 +12,8 @@ use std::path::{Path, PathBuf};
 /// The caller must ensure that no other process has the database open.
 pub fn find(dir: &Path) -> io::Result<Option<&'static str>> {
     let journals = journals(dir)?;
-    let keyspaces = entries(&dir.join("keyspaces"))?;
+    let mut keyspaces = entries(&dir.join("keyspaces"))?;
+    keyspaces.retain(|path| is_number(path));
     let marker = dir.join("version");
     let has_marker = match fs::metadata(&marker) {
         Ok(marker) => marker.len() > 0,
@@ -57,14 +59,6 @@ fn remove(path: &PathBuf) -> io::Result<()> {
     match fs::remove_file(path) {
         Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
         _ => Ok(()),
-    }
-}
-
-fn entries(dir: &Path) -> io::Result<Vec<PathBuf>> {
-    match fs::read_dir(dir) {
-        Ok(entries) => entries.map(|entry| Ok(entry?.path())).collect(),
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
-        Err(error) => Err(error),
     }
 }
 

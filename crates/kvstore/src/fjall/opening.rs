@@ -1,6 +1,6 @@
 //! Opening a database that may be damaged.
 
-use super::{Config, damage, sync_directory};
+use super::{Config, damage, strays, sync_directory};
 use crate::Error;
 use ::fjall::{CompressionType, Database, LsmError};
 use std::fs::{self, File, OpenOptions, TryLockError};
@@ -69,7 +69,7 @@ fn check_for_damage(directory: &Path) -> Result<(), Error> {
     }
     match damage::find(directory).map_err(io_error)? {
         Some(damage) => Err(damage_error(directory, damage)),
-        None => Ok(()),
+        None => strays::set_aside(directory).map_err(|error| Error::engine("open", error)),
     }
 }
 

@@ -57,7 +57,7 @@ pub async fn restore(
         .read_dir(dir)
         .map_err(write_failed)?
         .iter()
-        .any(|entry| !["lock", "lost+found", "secret"].contains(&&*entry.name))
+        .any(|entry| !["lock", "secret"].contains(&&*entry.name) && !disk::is_foreign(&entry.name))
     {
         let why = "it is not empty, and a restore never overwrites data: specify a new directory"
             .to_owned();

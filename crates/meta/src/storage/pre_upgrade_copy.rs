@@ -80,13 +80,19 @@ fn is_immutable(file: &Path) -> bool {
     is_table || has_extension("wal") || has_extension("snapshot")
 }
 
+/// Other programs' entries may be unreadable, as `lost+found` is, or huge, as `.snapshot` is.
+fn is_left_out(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    name == Ballast::DIR || disk::is_foreign(&name)
+}
+
 /// Bytes of the files that a copy does not share.
 fn unshared_bytes(dir: &Path) -> io::Result<u64> {
     let mut bytes = 0;
     for entry in fs::read_dir(dir)? {
         let (path, metadata) = entry.and_then(|entry| Ok((entry.path(), entry.metadata()?)))?;
         bytes += match metadata.is_dir() {
-            true if path.ends_with(Ballast::DIR) => 0,
+            _ if is_left_out(&path) => 0,
             true => unshared_bytes(&path)?,
             false if is_immutable(&path) => 0,
             false => metadata.len(),
@@ -101,7 +107,7 @@ fn copy_into(from: &Path, to: &Path) -> io::Result<()> {
     for entry in fs::read_dir(from)? {
         let entry = entry?;
         let (from, to) = (entry.path(), to.join(entry.file_name()));
-        if from.ends_with(Ballast::DIR) {
+        if is_left_out(&from) {
             continue;
         }
         if entry.file_type()?.is_dir() {

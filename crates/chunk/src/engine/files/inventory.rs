@@ -10,7 +10,7 @@ use model::ChunkName;
 use parking_lot::{Mutex, RwLock};
 use std::{
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 
@@ -204,11 +204,7 @@ impl FileStore {
         };
         for entry in entries {
             let Ok(name) = entry.name.parse::<ChunkName>() else {
-                tracing::warn!(
-                    n = directory,
-                    name = entry.name,
-                    "unexpected file in a chunk directory"
-                );
+                self.warn_of_stray(&self.paths.nth_chunk_dir(directory).join(entry.name));
                 continue;
             };
             let Ok(_change_guard) = self.begin_change() else { break };
@@ -219,6 +215,14 @@ impl FileStore {
             names.push(name);
         }
         Ok(names)
+    }
+
+    /// Warns of the first entry that Cairn did not create. A NAS may put one into every directory.
+    pub(super) fn warn_of_stray(&self, path: &Path) {
+        if !self.has_warned_of_strays.swap(true, Ordering::Relaxed) {
+            let volume = self.paths.root().display();
+            tracing::warn!(%volume, first = ?path, "the volume has entries of other programs, which are left alone");
+        }
     }
 
     pub(super) fn index_error(&self, error: std::io::Error) -> VolumeError {

@@ -145,7 +145,7 @@ impl SnapshotDir {
     /// Opens a partition's snapshot directory, creating it if necessary. Removes unfinished snapshots.
     pub fn open(disk: Arc<dyn Disk>, dir: PathBuf) -> io::Result<Self> {
         disk.create_dir_all(&dir)?;
-        let entries = disk.read_dir(&dir)?;
+        let entries = own_files(&*disk, &dir)?;
         // The base of a snapshot that was set aside stays, because it may be the last copy of the state.
         let snapshots = entries.iter().filter(|entry| entry.name.contains(".snapshot"));
         let used: Vec<_> = snapshots.map(|entry| base_number(&entry.name)).collect();
@@ -173,7 +173,7 @@ impl SnapshotDir {
     }
 
     fn all_names(&self) -> io::Result<impl Iterator<Item = String>> {
-        let entries = self.disk.read_dir(&self.dir)?;
+        let entries = own_files(&*self.disk, &self.dir)?;
         Ok(entries.into_iter().map(|entry| entry.name).filter(|name| name.ends_with(".snapshot")))
     }
 
@@ -189,7 +189,7 @@ impl SnapshotDir {
     /// # Errors
     /// [`MAX_INCOMING`] snapshots are already being received, or the disk fails.
     pub fn receive(&self) -> io::Result<SnapshotFile> {
-        let entries = self.disk.read_dir(&self.dir)?;
+        let entries = own_files(&*self.disk, &self.dir)?;
         if entries.iter().filter(|entry| entry.name.starts_with("received")).count() >= MAX_INCOMING
         {
             return Err(io::Error::other("other snapshots are being received"));
@@ -369,4 +369,15 @@ pub fn fill_store(
 /// The log index in the name of a snapshot.
 fn index_in(name: &str) -> Option<u64> {
     name.split_once('.')?.0.parse().ok()
+}
+
+/// The files of a snapshot directory, without those of other programs: macOS puts `._NAME` beside each.
+fn own_files(disk: &dyn Disk, dir: &std::path::Path) -> io::Result<Vec<disk::DirEntry>> {
+    let is_own = |name: &str| {
+        let is_temporary = name.ends_with(".tmp") && name.starts_with(char::is_lowercase);
+        index_in(name).is_some() || is_temporary
+    };
+    let mut entries = disk.read_dir(dir)?;
+    entries.retain(|entry| !entry.is_dir && is_own(&entry.name));
+    Ok(entries)
 }

@@ -122,7 +122,9 @@ impl Ballast {
             return Ok(());
         }
         for entry in self.disk.read_dir(&self.dir)? {
-            self.disk.remove_file(&self.dir.join(entry.name))?;
+            if !disk::is_foreign(&entry.name) && !entry.is_dir {
+                self.disk.remove_file(&self.dir.join(entry.name))?;
+            }
         }
         // A file system with a journal reuses blocks only after a commit.
         self.disk.sync_dir(&self.dir)

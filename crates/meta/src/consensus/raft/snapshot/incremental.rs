@@ -137,7 +137,7 @@ impl SnapshotDir {
     }
 
     fn new_base(&self, pairs: Pairs<'_>) -> io::Result<Base> {
-        let entries = self.disk.read_dir(&self.dir)?;
+        let entries = super::own_files(&*self.disk, &self.dir)?;
         let used = entries.iter().filter_map(|entry| base_number(&entry.name)).max();
         let number = used.map_or(1, |used| used + 1);
         let file = self.disk.open(&self.base_path(number), OpenMode::CreateNew)?;
@@ -154,7 +154,8 @@ impl SnapshotDir {
         let unused: Vec<_> = {
             let _guard = self.rename_lock.lock();
             let used: Vec<_> = self.names()?.iter().map(|name| base_number(name)).collect();
-            let names = self.disk.read_dir(&self.dir)?.into_iter().map(|entry| entry.name);
+            let names =
+                super::own_files(&*self.disk, &self.dir)?.into_iter().map(|entry| entry.name);
             names.filter(|n| n.ends_with(".base") && !used.contains(&base_number(n))).collect()
         };
         unused.iter().try_for_each(|name| self.disk.remove_file(&self.dir.join(name)))
