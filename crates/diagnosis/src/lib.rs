@@ -16,6 +16,7 @@
 //! - `plan`, `stop`: the effect of a drain, rebuild, rebalance or host stop.
 //! - `goal`: the plan for a redundancy goal, and whether a goal is met.
 //! - `replication`: the state of a bucket's copy at another site.
+//! - [`declarations`]: the reports of daemons that could not apply all their declarations.
 //! - `explain`: the loss tolerance of one object.
 //! - `advice`: renders these values as text. [`SafetyReport`] is the answer to "is my data safe?" that the command line
 //!   and the console show.
@@ -26,6 +27,7 @@
 #![forbid(unsafe_code)]
 
 mod advice;
+pub mod declarations;
 mod explain;
 mod finding;
 mod goal;

@@ -106,6 +106,14 @@ pub enum Warning {
         /// The cause.
         reason: String,
     },
+    /// A daemon has started without some of its declarations in effect.
+    #[non_exhaustive]
+    DeclarationsUnapplied {
+        /// The daemon's host and role.
+        daemon: String,
+        /// A sentence for each declaration, with its file and line or its variable.
+        declarations: Vec<String>,
+    },
     /// The target of a replication has lacked a change for 15 minutes.
     #[non_exhaustive]
     ReplicationBehind {
@@ -177,6 +185,7 @@ impl Warning {
             Self::PoliciesBindS3 => "policies_bind_s3",
             Self::NoMinParity { .. } => "no_min_parity",
             Self::AuditLogFailing { .. } => "audit_log_failing",
+            Self::DeclarationsUnapplied { .. } => "declarations_unapplied",
             Self::ReplicationBehind { .. } => "replication_behind",
             Self::ReplicationFailed { .. } => "replication_failed",
             Self::ReplicationPaused { .. } => "replication_paused",

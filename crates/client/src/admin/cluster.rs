@@ -24,6 +24,18 @@ impl Client {
     pub fn cluster(&self) -> Cluster {
         Cluster { metadata: self.inner.metadata.clone() }
     }
+
+    /// The warnings about declarations that daemons could not apply; none if they cannot be read. `now` is the cluster
+    /// time. For the command line and the console.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn declaration_warnings(&self, now: u64) -> Vec<Warning> {
+        let Ok(system) = model::SYSTEM_ACCOUNT.parse() else { return Vec::new() };
+        match self.until(self.cluster().status_deadline()).show_account(&system).await {
+            Ok(account) => diagnosis::declarations::warnings(&account.properties, now),
+            Err(_) => Vec::new(),
+        }
+    }
 }
 
 /// The cluster administration API, from [`Client::cluster`].

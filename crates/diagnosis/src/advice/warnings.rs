@@ -80,6 +80,11 @@ impl Warning {
                 format!("metadata node {node}: {reason}"),
                 "check the file and the bucket in the node's [audit] settings".to_owned(),
             ),
+            Self::DeclarationsUnapplied { daemon, declarations } => note(
+                "apply",
+                format!("{daemon} has not applied all its declarations: {}", declarations.join("; ")),
+                "correct the declarations and restart that daemon, or enforce its file with `cairn apply`".to_owned(),
+            ),
             Self::ReplicationBehind { account, bucket, target, lag_seconds, queued } => {
                 Route(account, bucket, target).behind(*lag_seconds, *queued)
             }

@@ -52,7 +52,7 @@ pub struct HealthCache {
 
 impl HealthCache {
     /// Returns a report that is at most `REPORT_TTL` old.
-    pub async fn snapshot(&self, client: &Client) -> Result<Arc<ClusterSnapshot>> {
+    pub async fn snapshot(&self, client: &Client, now: u64) -> Result<Arc<ClusterSnapshot>> {
         let refresh = async {
             let _guard = self.refresh_lock.lock().await;
             if let Some(snapshot) = self.if_newer_than(REPORT_TTL) {
@@ -65,9 +65,9 @@ impl HealthCache {
             }
             let listed = timeout(SOURCES_TIMEOUT, client.list_replications(None)).await;
             let mut sources = if let Ok(Ok(all)) = listed { all.sources } else { Vec::new() };
-            let safety =
-                SafetyReport::with_warnings(&survey, cluster.access_warnings(&survey).await)
-                    .with_replication(&sources);
+            let mut warnings = cluster.access_warnings(&survey).await;
+            warnings.extend(client.declaration_warnings(now).await);
+            let safety = SafetyReport::with_warnings(&survey, warnings).with_replication(&sources);
             sources.sort_by_key(|source| Reverse(source.lag()));
             sources.truncate(MAX_SOURCES);
             let snapshot =
@@ -79,10 +79,10 @@ impl HealthCache {
     }
 
     /// The verdict, for a page that must not wait for a new report.
-    pub async fn verdict(self: &Arc<Self>, client: Client) -> Option<String> {
+    pub async fn verdict(self: &Arc<Self>, client: Client, now: u64) -> Option<String> {
         if self.if_newer_than(REPORT_TTL).is_none() && self.refresh_lock.try_lock().is_ok() {
             let cache = self.clone();
-            let refreshing = tokio::spawn(async move { drop(cache.snapshot(&client).await) });
+            let refreshing = tokio::spawn(async move { drop(cache.snapshot(&client, now).await) });
             if self.if_newer_than(MAX_VERDICT_AGE).is_none() {
                 let _ = timeout(Duration::from_millis(500), refreshing).await;
             }

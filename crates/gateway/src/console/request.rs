@@ -247,7 +247,8 @@ impl UserRequest {
     /// The shared cluster report. Only for operators.
     pub async fn cluster_snapshot(&self) -> Result<Arc<ClusterSnapshot>> {
         self.require(Right::Cluster)?;
-        Box::pin(self.state.health_cache.snapshot(&self.gateway_client())).await
+        let now = self.gateway.env.now_micros();
+        Box::pin(self.state.health_cache.snapshot(&self.gateway_client(), now)).await
     }
 
     /// The account of the user's own containers.

@@ -169,7 +169,8 @@ async fn finish(
     };
     let mut state = None;
     if user.is_some_and(|user| user.role == Role::Operator) && page.section != Section::Health {
-        state = Box::pin(request.state.health_cache.verdict(request.gateway_client())).await;
+        let now = request.gateway.env.now_micros();
+        state = Box::pin(request.state.health_cache.verdict(request.gateway_client(), now)).await;
     }
     page.with_layout(user.map(|user| (&user.name, user.role)), state)
 }

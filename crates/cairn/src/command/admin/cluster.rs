@@ -5,6 +5,7 @@ use crate::{
     arguments::{ClusterAction, ClusterCommand},
     command::common::{jobs::JobTotals, session},
     failure::Exit,
+    identity::now_micros,
     output::{Output, Table, time, words},
 };
 use client::{Client, Cluster, Levels, NodeId, NodeReport, ReplicaStatus};
@@ -28,7 +29,7 @@ struct StatusOutput {
     /// The problems, a sentence each, for people.
     problems: Vec<String>,
     /// The kind of each problem, for programs.
-    problem_kinds: Vec<Kind>,
+    problem_kinds: Vec<&'static str>,
     epoch: u64,
     /// The feature levels; null while a metadata node does not respond or is older than the others.
     levels: Option<Levels>,
@@ -209,7 +210,16 @@ async fn upgrade(
 
 async fn fetch_status(client: &Client) -> Result<StatusOutput, client::Error> {
     let map = client.cluster().map().await?;
-    Ok(StatusOutput::new(&map, &client.cluster().status().await?))
+    let mut status = StatusOutput::new(&map, &client.cluster().status().await?);
+    // The status must not wait for a partition that has no leader.
+    if !status.problem_kinds.contains(&Kind::NoLeader.name()) {
+        for warning in client.declaration_warnings(now_micros(client)).await {
+            status.healthy = false;
+            status.problem_kinds.push(warning.kind());
+            status.problems.push(warning.note().text);
+        }
+    }
+    Ok(status)
 }
 
 impl StatusOutput {
@@ -240,7 +250,7 @@ impl StatusOutput {
         Self {
             cluster: map.cluster.to_string(),
             healthy: problems.is_empty(),
-            problem_kinds: problems.iter().map(|problem| problem.kind).collect(),
+            problem_kinds: problems.iter().map(|problem| problem.kind.name()).collect(),
             problems: problems.into_iter().map(|problem| problem.text).collect(),
             epoch: map.epoch,
             levels: Levels::of(reports, &[]).ok(),

@@ -99,7 +99,9 @@ async fn check_tolerance(
     let survey = waiting::poll_survey(cluster, args.wait, output, pending_reason).await?;
     // The verdict must not wait for a partition that has no leader.
     let listed = client.until(Instant::now() + VERDICT_TIMEOUT).list_replications(None).await;
-    let report = SafetyReport::with_warnings(&survey, cluster.access_warnings(&survey).await)
+    let mut warnings = cluster.access_warnings(&survey).await;
+    warnings.extend(client.declaration_warnings(crate::identity::now_micros(client)).await);
+    let report = SafetyReport::with_warnings(&survey, warnings)
         .with_replication(&listed.map(|all| all.sources).unwrap_or_default());
     let value = HealthOutput { health: &report.health, warnings: &report.warnings };
     match &without {
