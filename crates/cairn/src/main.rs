@@ -19,6 +19,7 @@ mod output;
 
 use arguments::{Cli, Command};
 use clap::{CommandFactory, FromArgMatches, error::ErrorKind};
+use config::{VariableUse, Variables};
 use failure::{ErrorReport, Exit};
 use output::Output;
 use std::process::ExitCode;
@@ -28,7 +29,7 @@ use std::process::ExitCode;
 const BLOCKING_THREADS: usize = 128;
 
 fn main() -> ExitCode {
-    let (cli, notes) = match parse() {
+    let (cli, variables, notes) = match parse() {
         Ok(parsed) => parsed,
         Err(error) => return handle_parse_error(&error).into(),
     };
@@ -39,7 +40,7 @@ fn main() -> ExitCode {
         .max_blocking_threads(BLOCKING_THREADS)
         .build();
     let result = runtime.map_err(anyhow::Error::from).and_then(|runtime| {
-        let result = runtime.block_on(run(cli, output));
+        let result = runtime.block_on(run(cli, variables, output));
         // Background work, such as a read of standard input, must not keep the process from exiting.
         runtime.shutdown_background();
         result
@@ -55,25 +56,36 @@ fn main() -> ExitCode {
 }
 
 /// Parses the command line, and returns notes about ambiguous values with it.
-fn parse() -> Result<(Cli, Vec<String>), clap::Error> {
-    let matches = arguments::with_help_layout(Cli::command()).try_get_matches()?;
-    Ok((Cli::from_arg_matches(&matches)?, arguments::bare_number_notes(&matches)))
+fn parse() -> Result<(Cli, VariableUse, Vec<String>), clap::Error> {
+    let variables = Variables::of_process();
+    let command = arguments::with_help_layout(Cli::command());
+    let matches = variables.clean(command.clone()).try_get_matches().map_err(|error| {
+        let Some(name) = variables.rejected(&command, &error) else { return error };
+        let text = error.render().to_string();
+        let text = output::printable_lines(text.trim_start_matches("error: "));
+        clap::Error::raw(error.kind(), format!("{name}: {text}"))
+    })?;
+    let notes = arguments::bare_number_notes(&matches);
+    Ok((Cli::from_arg_matches(&matches)?, variables.used_by(&command, &matches), notes))
 }
 
-async fn run(cli: Cli, output: Output) -> anyhow::Result<Exit> {
+async fn run(cli: Cli, variables: VariableUse, output: Output) -> anyhow::Result<Exit> {
     let Cli { global, command, .. } = cli;
-    match command {
-        Command::Server(args) => daemon::server(&global, *args, output).await?,
-        Command::Meta(args) => daemon::meta(&global, args, output).await?,
-        Command::Chunk(args) => daemon::chunk(&global, args, output).await?,
-        Command::Gateway(args) => Box::pin(daemon::gateway(&global, *args, output)).await?,
+    let ended = match command {
+        Command::Server(args) => daemon::server(&global, *args, &variables, output).await,
+        Command::Meta(args) => daemon::meta(&global, args, &variables, output).await,
+        Command::Chunk(args) => daemon::chunk(&global, args, &variables, output).await,
+        Command::Gateway(args) => {
+            Box::pin(daemon::gateway(&global, *args, &variables, output)).await
+        }
         command => {
+            variables.command_notes().iter().for_each(|note| output.note(note));
             // The command itself reports its errors; the log is for users who ask for it.
             daemon::start_logging(&global, &config::SettingsFile::default(), "off")?;
             return daemon::unless_interrupted(Box::pin(command::run(command, output))).await;
         }
-    }
-    Ok(Exit::Ok)
+    };
+    ended.map(|()| Exit::Ok).map_err(|error| variables.name_in(error))
 }
 
 /// Handles the cases in which clap stops parsing: help, the version, and usage errors.

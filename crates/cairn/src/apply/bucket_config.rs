@@ -1,13 +1,20 @@
 //! Builds bucket configurations. All pass through the parsers of the S3 API.
 
-use super::declarations::{DeclaredBucket, DeclaredConfig};
+use super::{
+    declarations::{DeclaredBucket, DeclaredConfig},
+    statements::Statements,
+};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use model::DocumentKind;
 use s3::{
+    access::Policy,
     settings::{BucketSettings, ObjectOwnership, PublicAccess, S3BucketConfig},
     xml::XmlWriter,
 };
 use serde_json::{Value, json};
+
+/// Marks the statement that `public` has set. Stored policies have it, so it must never change.
+pub const PUBLIC_READ_SID: &str = "DeclaredPublicRead";
 
 /// The name of a kind of configuration in plans.
 pub fn label(kind: DocumentKind) -> &'static str {
@@ -42,27 +49,36 @@ pub fn only_relaxes(config: &S3BucketConfig, stored: Option<&Vec<u8>>) -> bool {
     matches!((config, &current.lifecycle), (S3BucketConfig::Lifecycle(new), Some(old)) if new.only_relaxes(old))
 }
 
-/// Parses the body of an S3 request, or the JSON that `aws s3api` takes for it.
-pub fn parse(bucket: &DeclaredBucket, kind: DocumentKind, text: &str) -> Result<DeclaredConfig> {
-    let root = match kind {
+/// The root element of the configurations that have a form in JSON too.
+pub fn xml_root(kind: DocumentKind) -> Option<&'static str> {
+    match kind {
         DocumentKind::Lifecycle => Some("LifecycleConfiguration"),
         DocumentKind::Cors => Some("CORSConfiguration"),
         DocumentKind::Website => Some("WebsiteConfiguration"),
         DocumentKind::Encryption => Some("ServerSideEncryptionConfiguration"),
         _ => None,
-    };
-    let mut minimum_size = None;
-    let body = match root.filter(|_| !text.trim_start().starts_with('<')) {
-        Some(root) => {
-            let mut json: Value = serde_json::from_str(text).context("invalid JSON")?;
-            // `aws s3api` prints this response header with the lifecycle rules.
-            let members = json.as_object_mut().context("the JSON must be an object")?;
-            minimum_size = members.remove("TransitionDefaultMinimumObjectSize");
-            let mut xml = XmlWriter::new(root);
-            write_content(&mut xml, &json)?;
-            xml.finish()
-        }
-        None => text.to_owned(),
+    }
+}
+
+/// Converts the JSON of `aws s3api`, and leaves XML as it is. Also returns the minimum size of transitions, a response
+/// header that `aws s3api` prints with the lifecycle rules.
+pub fn to_xml(root: &'static str, text: &str) -> Result<(String, Option<Value>)> {
+    if text.trim_start().starts_with('<') {
+        return Ok((text.to_owned(), None));
+    }
+    let mut json: Value = serde_json::from_str(text).context("invalid JSON")?;
+    let members = json.as_object_mut().context("the JSON must be an object")?;
+    let minimum_size = members.remove("TransitionDefaultMinimumObjectSize");
+    let mut xml = XmlWriter::new(root);
+    write_content(&mut xml, &json)?;
+    Ok((xml.finish(), minimum_size))
+}
+
+/// Parses the body of an S3 request, or the JSON that `aws s3api` takes for it.
+pub fn parse(bucket: &DeclaredBucket, kind: DocumentKind, text: &str) -> Result<DeclaredConfig> {
+    let (body, minimum_size) = match xml_root(kind) {
+        Some(root) => to_xml(root, text)?,
+        None => (text.to_owned(), None),
     };
     let parsed = S3BucketConfig::parse(kind, body.as_bytes(), &bucket.account);
     let mut parsed = parsed.map_err(|error| anyhow!(error.message))?;
@@ -90,17 +106,29 @@ fn declare(bucket: &DeclaredBucket, parsed: S3BucketConfig) -> Result<DeclaredCo
     Ok(DeclaredConfig { stored: parsed.to_stored_form(&bucket.account)?, parsed, summary })
 }
 
-/// The policy that allows anonymous downloads, but no listing. Only its exact text distinguishes it from a policy that
-/// somebody else has set, so the text must never change.
+/// The policy that allows anonymous downloads, but no listing.
 pub fn public_read(bucket: &DeclaredBucket) -> Result<DeclaredConfig> {
     let text = format!(
         concat!(
-            r#"{{"Version":"2012-10-17","Statement":[{{"Sid":"DeclaredPublicRead","Effect":"Allow","#,
+            r#"{{"Version":"2012-10-17","Statement":[{{"Sid":"{}","Effect":"Allow","#,
             r#""Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::{}/*"}}]}}"#
         ),
-        bucket.name
+        PUBLIC_READ_SID, bucket.name
     );
     parse(bucket, DocumentKind::Policy, &text)
+}
+
+/// A policy without the statement of [`public_read`]. `None` if it has no such statement, and `Some(None)` if no other.
+pub fn without_public_read(
+    bucket: &DeclaredBucket,
+    policy: &Policy,
+) -> Result<Option<Option<DeclaredConfig>>> {
+    let Some(mut statements) = Statements::parse(Some(policy.text())) else { return Ok(None) };
+    if !statements.remove_allow(PUBLIC_READ_SID) {
+        return Ok(None);
+    }
+    let remainder = statements.text().map(|text| parse(bucket, DocumentKind::Policy, &text));
+    remainder.transpose().map(Some)
 }
 
 pub fn expiry(bucket: &DeclaredBucket, days: u64) -> Result<DeclaredConfig> {
@@ -141,7 +169,9 @@ fn write_content(xml: &mut XmlWriter, value: &Value) -> Result<()> {
                         let singular = name.strip_suffix('s').unwrap_or(name);
                         // An empty list would vanish, and a filter without it would match every object.
                         ensure!(
-                            !items.is_empty() || name.ends_with("Headers"),
+                            !items.is_empty()
+                                || name.ends_with("Headers")
+                                || name.ends_with("Transitions"),
                             "the list {name:?} is empty"
                         );
                         items.iter().try_for_each(|item| write_element(xml, singular, item))?;

@@ -17,7 +17,7 @@ use std::{
 };
 
 /// Everything that a file or the variables declare.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Declarations {
     pub accounts: Vec<DeclaredAccount>,
     pub buckets: Vec<DeclaredBucket>,
@@ -25,7 +25,7 @@ pub struct Declarations {
     pub identities: Vec<DeclaredIdentity>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct DeclaredAccount {
     pub origin: String,
     pub name: AccountName,
@@ -33,7 +33,7 @@ pub struct DeclaredAccount {
     pub max_objects: Option<Option<u64>>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct DeclaredBucket {
     pub origin: String,
     pub account: AccountName,
@@ -47,14 +47,14 @@ pub struct DeclaredBucket {
     /// The user who writes the bucket as a replica.
     pub replica: Option<UserName>,
     pub configs: BTreeMap<DocumentKind, Option<DeclaredConfig>>,
-    /// Whether the policy that `public` stands for is removed. Any other policy stays.
+    /// Whether the statement that `public` stands for is removed. All other statements stay.
     pub removes_public_read: bool,
     /// Whether a public policy or ACL that remains is an error.
     pub must_be_private: bool,
 }
 
 /// A bucket configuration, such as a policy or lifecycle rules.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct DeclaredConfig {
     pub parsed: S3BucketConfig,
     pub stored: Option<Vec<u8>>,
@@ -85,7 +85,7 @@ pub struct DeclaredKey {
 }
 
 /// A named policy, a group, an IAM role, or the rights of a [`DeclaredUser`].
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct DeclaredIdentity {
     pub origin: String,
     pub name: IdentityName,
@@ -95,7 +95,7 @@ pub struct DeclaredIdentity {
     pub web_trust: Option<WebTrust>,
 }
 
-#[derive(Debug, Default, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub struct IdentityFields {
     pub document: Option<String>,
     pub groups: Option<BTreeSet<String>>,

@@ -108,6 +108,13 @@ impl<'a> TableReader<'a> {
                 Some(_) if name.trim() != name => self
                     .file
                     .report(offset, format!("the name {name:?} begins or ends with a space")),
+                // An entry that such a name has created can still be removed.
+                Some(_) if has_placeholder(name) && value.get_ref().get("absent").is_none() => {
+                    let text = format!(
+                        "the name {name:?} has a variable, which is not expanded: write its value"
+                    );
+                    self.file.report(offset, text);
+                }
                 Some(table) => entries.push((name, Self::new(self.file, table, offset))),
                 None => self.file.report(offset, &expected),
             }
@@ -131,6 +138,11 @@ impl<'a> TableReader<'a> {
             self.file.report(key.span().start, text);
         }
     }
+}
+
+/// Whether a shell or a template engine was meant to replace part of a text.
+fn has_placeholder(text: &str) -> bool {
+    ["${", "$(", "{{"].iter().any(|start| text.contains(start))
 }
 
 pub fn boolean(value: &DeValue) -> Result<bool> {

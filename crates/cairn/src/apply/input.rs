@@ -1,5 +1,6 @@
 //! Reads the variables and files that declarations refer to. No error contains their contents.
 
+use crate::config::unquoted;
 use anyhow::{Context, Result, anyhow, ensure};
 use model::ContainerName;
 use std::{ffi::OsString, fs::File, io::Read, path::Path};
@@ -26,7 +27,12 @@ pub fn variable(environment: Environment, name: &str) -> Result<String> {
 }
 
 pub fn secret_from_variable(environment: Environment, name: &str) -> Result<String> {
-    single_line(&variable(environment, name)?)
+    let secret = single_line(&variable(environment, name)?)?;
+    // Earlier releases kept the quotes, and clients may use them.
+    if unquoted(&secret).is_some() {
+        tracing::warn!("{name} has quotes at both ends, which count as part of it: remove them");
+    }
+    Ok(secret)
 }
 
 /// Errors omit the path, which may be a secret in the wrong place.

@@ -2,9 +2,11 @@
 //!
 //! `file` and `variables` read and validate [`Declarations`]. `observed` reads the store, `planner` is a pure function
 //! from both to steps, and `step` executes them. Nothing records progress or holds a lock: each step moves one setting
-//! to its declared value, so any number of runs, interrupted or concurrent, end in the same state.
+//! to its declared value, so any number of runs, interrupted or concurrent, end in the same state. `start`
+//! adds the rules for a daemon's start.
 
 mod bucket_config;
+mod config_file;
 mod declarations;
 mod fields;
 mod file;
@@ -17,6 +19,8 @@ mod planner;
 pub mod replication;
 #[cfg(test)]
 mod replication_tests;
+mod start;
+mod statements;
 mod step;
 #[cfg(test)]
 mod tests;
@@ -24,7 +28,9 @@ mod variables;
 
 pub use declarations::Declarations;
 pub use file::read_file;
+pub use input::Environment;
 pub use planner::PlanOptions;
+pub use start::StartRun;
 pub use step::Step;
 pub use variables::{minio_warnings, read_variables};
 

@@ -3,6 +3,7 @@
 use super::{
     bucket_config,
     declarations::{Declarations, DeclaredBucket},
+    statements::Statements,
 };
 use client::{Client, Error};
 use model::{
@@ -10,7 +11,10 @@ use model::{
     Identity, IdentityKind, IdentityName, PolicyName, Properties, ReplicationStatus, Role,
     UserName, level,
 };
-use s3::access::{Policy, Principal, arn};
+use s3::{
+    access::{Policy, Principal, arn},
+    settings::BucketSettings,
+};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The store's state. It takes many reads, so it is not a snapshot.
@@ -94,6 +98,16 @@ impl ObservedState {
         Ok(state)
     }
 
+    /// Whether a named policy, or a policy of a group, has a Deny.
+    pub fn has_deny(&self, name: &IdentityName) -> bool {
+        let Some(identity) = self.identities.get(name) else { return false };
+        let denies = |text| Statements::parse(Some(text)).is_none_or(|policy| policy.has_deny());
+        let inline = identity.inline_policies.values().map(String::as_str);
+        let mut attached = identity.policies.iter();
+        inline.chain(identity.document()).any(denies)
+            || attached.any(|policy| self.has_deny(&name.sibling(IdentityKind::Policy, policy)))
+    }
+
     async fn read_identities(
         &mut self,
         client: &Client,
@@ -156,6 +170,14 @@ impl ObservedState {
 }
 
 impl ObservedBucket {
+    pub fn settings(&self) -> BucketSettings {
+        let mut settings = BucketSettings::default();
+        for (kind, stored) in &self.configs {
+            settings.load(*kind, Some(stored));
+        }
+        settings
+    }
+
     async fn read(client: &Client, bucket: &DeclaredBucket) -> Result<Self, Error> {
         let DeclaredBucket { account, name, .. } = bucket;
         let container = if_found(client.show_container(account, name).await)?;
@@ -180,7 +202,7 @@ impl ObservedBucket {
     }
 }
 
-fn if_found<T>(result: Result<T, Error>) -> Result<Option<T>, Error> {
+pub(super) fn if_found<T>(result: Result<T, Error>) -> Result<Option<T>, Error> {
     match result {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         other => other.map(Some),

@@ -181,11 +181,13 @@ fn invalid_variables_are_named() {
     for secret in ["", "short", "with a space ", "two long\nlines"] {
         assert_rejected(variables(&[ID, ("CAIRN_S3_SECRET_KEY", secret)]), "CAIRN_S3_SECRET_KEY: ");
     }
-    for list in ["", ",", "one,,two", "one two", "My_Bucket", "one:upload", "one,one:public"] {
+    for list in [",", "one,,two", "one two", "My_Bucket", "one:upload", "one,one:public"] {
         assert_rejected(variables(&[("CAIRN_S3_BUCKETS", list)]), "CAIRN_S3_BUCKETS: ");
     }
     assert_eq!(variables(&[("CAIRN_S3_BUCKETS", "one, two:public,\n")]).unwrap().buckets.len(), 2);
     assert!(variables(&[]).unwrap().is_empty());
+    let empty = [(ID.0, ""), (PAIR[1].0, ""), ("CAIRN_S3_BUCKETS", "")];
+    assert!(variables(&empty).unwrap().is_empty());
 }
 
 #[test]

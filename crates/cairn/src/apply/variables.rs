@@ -7,6 +7,7 @@ use super::{
     },
     input::{self, Environment},
 };
+use crate::config::cleaned;
 use anyhow::{Result, anyhow, bail};
 use model::{AccountName, DocumentKind, Role, SecretKey, UserName};
 use std::{path::Path, str::FromStr};
@@ -44,7 +45,10 @@ pub fn minio_warnings(environment: Environment) -> Vec<String> {
 pub fn read_variables(environment: Environment) -> Result<Declarations> {
     let (mut declarations, mut problems) = (Declarations::default(), Problems::default());
     let account: AccountName = ACCOUNT.parse()?;
-    if is_set(environment, ACCESS_KEY) || is_set(environment, SECRET_KEY) {
+    // One empty half is a mistake, but two are what `${NAME:-}` gives for an optional pair.
+    let is_present = |name| environment(name).is_some();
+    let has_one_half = is_present(ACCESS_KEY) != is_present(SECRET_KEY);
+    if is_set(environment, ACCESS_KEY) || is_set(environment, SECRET_KEY) || has_one_half {
         let id = half_of_pair(environment, ACCESS_KEY, &mut problems);
         let secret: Option<SecretKey> = half_of_pair(environment, SECRET_KEY, &mut problems);
         if let Some((id, secret)) = id.zip(secret) {
@@ -67,10 +71,10 @@ pub fn read_variables(environment: Environment) -> Result<Declarations> {
             });
         }
     }
-    if environment(BUCKETS).is_some()
+    if has_value(environment, BUCKETS)
         && let Some(list) = problems.check(BUCKETS, input::variable(environment, BUCKETS))
     {
-        for entry in list.trim().split_terminator(',') {
+        for entry in cleaned(&list).split_terminator(',') {
             declarations.buckets.extend(problems.check(BUCKETS, bucket(&account, entry.trim())));
         }
     }
@@ -87,7 +91,12 @@ pub fn read_variables(environment: Environment) -> Result<Declarations> {
 }
 
 fn is_set(environment: Environment, name: &str) -> bool {
-    environment(name).is_some() || environment(&format!("{name}_FILE")).is_some()
+    has_value(environment, name) || has_value(environment, &format!("{name}_FILE"))
+}
+
+/// An empty variable counts as unset.
+fn has_value(environment: Environment, name: &str) -> bool {
+    environment(name).is_some_and(|value| !cleaned(&value.to_string_lossy()).is_empty())
 }
 
 /// Reads the access key ID or the secret key from the variable `name`, or from the file in `name_FILE`.
@@ -97,14 +106,20 @@ fn half_of_pair<T: FromStr<Err = model::Error>>(
     problems: &mut Problems,
 ) -> Option<T> {
     let file = format!("{name}_FILE");
-    let (origin, text) = match (environment(name), environment(&file)) {
-        (Some(_), None) => (name, input::secret_from_variable(environment, name)),
-        (None, Some(_)) => {
+    let (origin, text) = match (has_value(environment, name), has_value(environment, &file)) {
+        (true, false) => (name, input::secret_from_variable(environment, name)),
+        (false, true) => {
             let path = input::variable(environment, &file);
-            (file.as_str(), path.and_then(|path| input::secret_from_file(Path::new(&path))))
+            (
+                file.as_str(),
+                path.and_then(|path| input::secret_from_file(Path::new(cleaned(&path)))),
+            )
         }
-        (Some(_), Some(_)) => (name, Err(anyhow!("{file} is set too: set only one of them"))),
-        (None, None) => (
+        (true, true) => (name, Err(anyhow!("{file} is set too: set only one of them"))),
+        (false, false) if environment(name).is_some() => {
+            (name, Err(anyhow!("the variable is empty")))
+        }
+        (false, false) => (
             name,
             Err(anyhow!("the variable is not set; a key needs {ACCESS_KEY} and {SECRET_KEY}")),
         ),

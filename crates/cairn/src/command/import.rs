@@ -97,8 +97,9 @@ fn config(args: ImportArgs, account: AccountName) -> anyhow::Result<Config> {
 }
 
 fn read_hidden(file: &Path) -> anyhow::Result<BTreeMap<String, BTreeSet<String>>> {
-    let text =
-        std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
+    let text = std::fs::read(file)
+        .and_then(|bytes| model::text::decode(&bytes))
+        .with_context(|| format!("cannot read {}", file.display()))?;
     let mut hidden = BTreeMap::<_, BTreeSet<_>>::new();
     for line in text.lines().filter(|line| !line.is_empty()) {
         let invalid = || usage!("{}: {} is not BUCKET/NAME", file.display(), printable(line));

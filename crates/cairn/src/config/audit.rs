@@ -27,7 +27,7 @@ section! {
         bucket: Option<String>,
         /// Also log reads and listings
         #[arg(id = "audit_reads", long = "audit-reads", value_name = "BOOL",
-              variable = "CAIRN_AUDIT_READS", num_args = 0..=1, default_missing_value = "true",
+              variable = "CAIRN_AUDIT_READS", switch(),
               help_default = false)]
         reads: Option<bool>,
     }

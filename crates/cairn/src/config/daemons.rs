@@ -8,7 +8,7 @@ use super::{
     policy::{fitting_cluster_policy, fitting_policy},
     remote_volume::{self, RemoteVolumeSpec},
     section::{ArgExt, section},
-    volume,
+    volume, volume_patterns,
 };
 use crate::{
     arguments::{ChunkArgs, GatewayArgs, MetaArgs, ServerArgs},
@@ -106,6 +106,14 @@ impl ServerSettings {
         let (gateway, s3) = (args.http.over(file.gateway), args.s3.over(file.s3));
 
         let data = section.data.unwrap_or_else(|| DEFAULT_DATA.into());
+        let name = data.to_string_lossy();
+        if (name.contains('{') || name.contains(" /")) && !data.exists() {
+            return Err(usage!(
+                "the data directory {name:?} is one directory: list the disks in --volume \
+                 (CAIRN_VOLUMES)"
+            ));
+        }
+        section.volumes = volume_patterns::expand(&section.volumes)?;
         if section.volumes.is_empty() {
             let paths = (1..=DEFAULT_VOLUMES).map(|n| data.join(format!("volumes/{n}")));
             section.volumes.extend(paths.map(|path| VolumeSpec {
@@ -342,7 +350,8 @@ impl ChunkSettings {
         }
         let meta = require_meta("a chunk server", section.meta)?;
         let secret = section.secret.ok_or_else(missing_secret_error)?;
-        let mut volumes = volume::resolve(&section.volumes, &volume::host_name())?;
+        let specs = volume_patterns::expand(&section.volumes)?;
+        let mut volumes = volume::resolve(&specs, &volume::host_name())?;
         remote_volume::add(&mut volumes, section.buckets, &data)?;
         Ok(Self {
             tls: args.common.cluster.over(file.cluster).tls.unwrap_or_default(),

@@ -80,8 +80,8 @@ section! {
         send_timeout: Option<TimeSpan>,
         /// Verify each GET of a whole object against its BLAKE3, in addition to the checksums of its
         /// blocks
-        #[arg(long, value_name = "BOOL", variable = "CAIRN_HASH_DOWNLOADS", num_args = 0..=1,
-              default_missing_value = "true", help_default = Config::default().hash_downloads)]
+        #[arg(long, value_name = "BOOL", variable = "CAIRN_HASH_DOWNLOADS", switch(),
+              help_default = Config::default().hash_downloads)]
         hash_downloads: Option<bool>,
         /// Maximum bucket creations and deletions per second, per account and gateway [default:
         /// unlimited]

@@ -21,7 +21,10 @@ pub struct ListenAddress {
 
 impl ListenAddress {
     pub(super) fn new(listen: Option<String>, advertise: Option<String>, default: &str) -> Self {
-        Self { listen: listen.unwrap_or_else(|| default.to_owned()), advertise }
+        let listen = listen.unwrap_or_else(|| default.to_owned());
+        // As in Go's programs, a port without a host means all interfaces.
+        let is_port = listen.strip_prefix(':').is_some_and(|port| port.parse::<u16>().is_ok());
+        Self { listen: if is_port { format!("0.0.0.0{listen}") } else { listen }, advertise }
     }
 }
 
@@ -51,7 +54,7 @@ impl ListenAddresses {
         s3: &S3Section,
     ) -> anyhow::Result<Self> {
         let swift = if_enabled(swift);
-        let enabled_address = |listen| if_enabled(ListenAddress { listen, advertise: None });
+        let enabled_address = |listen| if_enabled(ListenAddress::new(Some(listen), None, DISABLED));
         let cdn = gateway.cdn_listen.clone();
         Ok(Self {
             cdn: swift

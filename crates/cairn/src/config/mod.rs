@@ -21,8 +21,10 @@ mod s3;
 mod section;
 mod units;
 mod validate;
+mod variables;
 mod vault;
 mod volume;
+mod volume_patterns;
 
 pub use audit::{AuditFlags, AuditSettings};
 pub use cluster::{ClusterFlags, ClusterTls};
@@ -42,7 +44,9 @@ pub use s3::S3Flags;
 pub use section::ArgExt;
 pub use units::{ByteSize, RateSetting, TimeSpan};
 pub use validate::{base_url, check_tilde};
+pub use variables::{VariableUse, Variables, cleaned, unquoted};
 pub use volume::{Volume, VolumeSpec, host_location};
+pub use volume_patterns::expand as expand_volumes;
 
 #[cfg(test)]
 mod tests;

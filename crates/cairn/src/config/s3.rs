@@ -57,8 +57,8 @@ section! {
               list())]
         website_domains: Vec<String>,
         /// Create buckets with public access blocked and ACLs disabled, as AWS does
-        #[arg(long, value_name = "BOOL", variable = "CAIRN_PRIVATE_BUCKETS", num_args = 0..=1,
-              default_missing_value = "true", help_default = S3Config::default().private_buckets)]
+        #[arg(long, value_name = "BOOL", variable = "CAIRN_PRIVATE_BUCKETS", switch(),
+              help_default = S3Config::default().private_buckets)]
         private_buckets: Option<bool>,
         /// Length of a day in lifecycle rules. For testing only: a shorter day deletes objects
         /// early

@@ -1,6 +1,6 @@
 //! How a setting is declared once, for the command line, the environment and the settings file.
 
-use clap::Arg;
+use clap::{Arg, builder::BoolishValueParser};
 use std::{convert::Infallible, fmt::Display};
 
 /// Declares a section of the settings file together with its flags.
@@ -87,6 +87,8 @@ pub trait ArgExt {
     fn help_default(self, default: impl Display) -> Self;
     /// Accepts a comma-separated list of strings, with or without spaces.
     fn list(self) -> Self;
+    /// Makes a switch: the flag alone means true, and `1`, `on` and `yes` count as true, in any case.
+    fn switch(self) -> Self;
 }
 
 impl ArgExt for Arg {
@@ -102,5 +104,9 @@ impl ArgExt for Arg {
     fn list(self) -> Self {
         let trim = |item: &str| Ok::<_, Infallible>(item.trim().to_owned());
         self.value_delimiter(',').value_parser(trim)
+    }
+
+    fn switch(self) -> Self {
+        self.num_args(0..=1).default_missing_value("true").value_parser(BoolishValueParser::new())
     }
 }

@@ -1,38 +1,71 @@
-//! Applies the `CAIRN_S3_` variables and the file of `--apply` when a server or a gateway starts.
+//! Applies the `CAIRN_S3_` variables and the file of `--apply` when a server or a gateway starts, and reports the
+//! declarations that are not in effect.
 
 use crate::{
-    apply::{self, Declarations, PlanOptions, Step},
+    apply::{self, Declarations, PlanOptions, StartRun},
+    config::host_location,
     failure::chain,
+    identity::now_micros,
 };
 use client::{Client, ErrorKind};
+use diagnosis::declarations::{REPORT_LIFETIME, expired_reports, report, report_key};
+use model::{AccountName, SYSTEM_ACCOUNT};
+use parking_lot::Mutex;
 use std::{path::Path, time::Duration};
-use tokio::time::Instant;
+use tokio::{sync::Notify, time::Instant};
+use transport::Keys;
 
 /// How long a start retries while the cluster is unavailable.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
+/// How long a start waits for its report to be stored.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The pause before the first check whether the reported declarations are in effect by now. It doubles each time.
+const FIRST_CHECK: Duration = Duration::from_secs(2);
+
 /// The validated declarations of a daemon.
 pub struct Declared {
+    /// `HOST/ROLE`. Unlike an address, it is the same at the next start.
+    daemon: String,
     all: Declarations,
     /// Only the access key of the variables, and its user.
     key_pair: Declarations,
+    /// The run that left declarations unapplied.
+    unfinished: Mutex<Option<(StartRun, Outcome)>>,
+    is_unfinished: Notify,
+}
+
+/// The result of applying the declarations.
+struct Outcome {
+    failure: Option<anyhow::Error>,
+    unapplied: Vec<String>,
 }
 
 impl Declared {
     /// Reads and validates the variables and the file, with all secrets. Needs no store.
-    pub fn load(file: Option<&Path>) -> anyhow::Result<Self> {
-        let environment = |name: &str| std::env::var_os(name);
-        for warning in apply::minio_warnings(&environment) {
+    pub fn load(
+        role: &str,
+        file: Option<&Path>,
+        environment: apply::Environment,
+    ) -> anyhow::Result<Self> {
+        for warning in apply::minio_warnings(environment) {
             tracing::warn!("{warning}");
         }
-        let variables = apply::read_variables(&environment)?;
+        let variables = apply::read_variables(environment)?;
         let key_pair = Declarations { users: variables.users.clone(), ..Default::default() };
         let all = match file {
-            Some(file) => apply::read_file(file, &environment)?.with_variables(variables)?,
+            Some(file) => apply::read_file(file, environment)?.with_variables(variables)?,
             None => variables,
         };
-        Ok(Self { all, key_pair })
+        Ok(Self {
+            daemon: format!("{}/{role}", host_location()),
+            all,
+            key_pair,
+            unfinished: Mutex::default(),
+            is_unfinished: Notify::new(),
+        })
     }
 
     /// The access key ID in the variables.
@@ -44,60 +77,141 @@ impl Declared {
     pub async fn apply(
         &self,
         client: &Client,
+        keys: &Keys,
         gateway: &gateway::Config,
         is_new_store: bool,
     ) -> anyhow::Result<()> {
+        if self.all.is_empty() {
+            self.publish(client, &[]).await;
+            return Ok(());
+        }
         let options =
             PlanOptions { confirmed: Vec::new(), private_buckets: gateway.s3.private_buckets };
+        let run = StartRun { client: client.clone(), options, cluster_key: keys.daemon.reveal() };
         let deadline = Instant::now() + RETRY_TIMEOUT;
-        let error = loop {
-            match apply_once(client, &self.all, &options).await {
-                Ok(()) => return Ok(()),
-                Err(error) if is_transient(&error) && Instant::now() < deadline => {
-                    tracing::info!(error = chain(&error), "retrying to apply the declarations");
-                    tokio::time::sleep(RETRY_INTERVAL).await;
-                }
-                Err(error) => break error,
-            }
-        };
-        if is_new_store {
+        let mut outcome = self.attempt(&run, is_new_store).await;
+        while let Some(error) = outcome.transient_failure()
+            && Instant::now() < deadline
+        {
+            tracing::info!(error = chain(error), "retrying to apply the declarations");
+            tokio::time::sleep(RETRY_INTERVAL).await;
+            outcome = self.attempt(&run, is_new_store).await;
+        }
+        if is_new_store && let Some(error) = outcome.failure.take() {
             return Err(error.context("cannot apply the declarations"));
         }
-        tracing::warn!(error = chain(&error), "cannot apply the declarations: starting anyway");
-        // A conflict over a bucket must not keep a replaced secret valid.
-        if let Err(error) = apply_once(client, &self.key_pair, &options).await {
-            tracing::warn!(error = chain(&error), "cannot apply the access key of the variables");
+        if let Some(error) = &outcome.failure {
+            tracing::warn!(error = chain(error), "cannot apply the declarations: starting anyway");
+        }
+        for line in &outcome.unapplied {
+            tracing::warn!("a declaration is not in effect: {line}");
+        }
+        self.publish(client, &outcome.unapplied).await;
+        if !outcome.unapplied.is_empty() {
+            *self.unfinished.lock() = Some((run, outcome));
+            self.is_unfinished.notify_one();
         }
         Ok(())
     }
+
+    async fn attempt(&self, run: &StartRun, is_new_store: bool) -> Outcome {
+        let (review, mut failure) = match Box::pin(run.apply(&self.all)).await {
+            Ok(review) => (Some(review), None),
+            Err(error) if is_new_store => (None, Some(error)),
+            Err(error) => {
+                Box::pin(run.restrict(&self.all)).await;
+                if !self.key_pair.is_empty()
+                    && let Err(error) = Box::pin(run.apply(&self.key_pair)).await
+                {
+                    tracing::warn!(error = chain(&error), "cannot apply the key of the variables");
+                }
+                (run.review(&self.all).await.ok(), Some(error))
+            }
+        };
+        let mut unapplied = Vec::new();
+        if let Some(review) = &review {
+            unapplied = run.unapplied(review, failure.is_some());
+            failure = failure.or(run.remember(review).await.err());
+        }
+        let mut outcome = Outcome { failure, unapplied: Vec::new() };
+        outcome.set_unapplied(unapplied);
+        outcome
+    }
+
+    /// Renews the report until all declarations are in effect. Never returns.
+    ///
+    /// Only a run that found the cluster unavailable is repeated. Otherwise a daemon that has not been restarted yet
+    /// would undo the newer declarations of another.
+    pub async fn watch(&self) -> anyhow::Error {
+        self.is_unfinished.notified().await;
+        let unfinished = self.unfinished.lock().take();
+        if let Some((run, mut outcome)) = unfinished {
+            let mut pause = FIRST_CHECK;
+            while !outcome.unapplied.is_empty() {
+                tokio::time::sleep(pause).await;
+                pause = (pause * 2).min(REPORT_LIFETIME / 3);
+                if outcome.transient_failure().is_some() {
+                    outcome = self.attempt(&run, false).await;
+                } else if let Ok(review) = run.review(&self.all).await {
+                    let unapplied = run.unapplied(&review, outcome.failure.is_some());
+                    if unapplied.is_empty() {
+                        outcome.failure = None;
+                    }
+                    outcome.set_unapplied(unapplied);
+                }
+                self.publish(&run.client, &outcome.unapplied).await;
+            }
+        }
+        std::future::pending().await
+    }
+
+    /// Replaces this daemon's report, which `cairn cluster status` and `cairn cluster health` show.
+    async fn publish(&self, client: &Client, unapplied: &[String]) {
+        let client = client.until(Instant::now() + REPORT_TIMEOUT);
+        let stored = Box::pin(store_report(&client, report_key(&self.daemon), unapplied)).await;
+        if let Err(error) = stored
+            && !unapplied.is_empty()
+        {
+            tracing::warn!(error = chain(&error), "cannot report the unapplied declarations");
+        }
+    }
 }
 
-async fn apply_once(
-    client: &Client,
-    declarations: &Declarations,
-    options: &PlanOptions,
-) -> anyhow::Result<()> {
-    if declarations.is_empty() {
+impl Outcome {
+    /// The failure, if a retry may succeed. A missing feature level is *unavailable* too, but waits for an operator.
+    fn transient_failure(&self) -> Option<&anyhow::Error> {
+        let failure = self.failure.as_ref()?;
+        let error = failure.downcast_ref::<client::Error>()?;
+        let is_transient =
+            matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Indeterminate)
+                && !error.to_string().contains(proto::NEEDS_LEVEL);
+        is_transient.then_some(failure)
+    }
+
+    /// Sets the lines of the report, after the cause of a failed step. Conflicts are among the lines already.
+    fn set_unapplied(&mut self, lines: Vec<String>) {
+        let cause = self.failure.as_ref().filter(|error| error.is::<client::Error>());
+        self.unapplied = cause.map(chain).into_iter().chain(lines).collect();
+    }
+}
+
+async fn store_report(client: &Client, key: String, unapplied: &[String]) -> anyhow::Result<()> {
+    let system: AccountName = SYSTEM_ACCOUNT.parse()?;
+    if !unapplied.is_empty() {
+        client.create_account(&system).await?;
+    }
+    let properties = client.show_account(&system).await?.properties;
+    if unapplied.is_empty() && !properties.contains_key(&key) {
         return Ok(());
     }
-    let steps = apply::plan(client, declarations, options).await?;
-    let mut log = |step: &Step| {
-        tracing::info!("applied a declaration: {step}");
-        Ok(())
-    };
-    for step in apply::converge(client, declarations, options, steps, &mut log).await? {
-        tracing::warn!(
-            "{}: skipped a change that only `cairn apply FILE` makes: {step}",
-            step.origin
-        );
+    let now = now_micros(client);
+    let mut update = client.update_account(&system);
+    for expired in expired_reports(&properties, now).filter(|expired| **expired != key) {
+        update = update.remove(expired);
+    }
+    match unapplied {
+        [] => update.remove(key).await?,
+        lines => update.set(key, report(lines, now)).await?,
     }
     Ok(())
-}
-
-/// Whether a retry may succeed. A missing feature level is *unavailable* too, but waits for an operator.
-fn is_transient(error: &anyhow::Error) -> bool {
-    error.downcast_ref::<client::Error>().is_some_and(|error| {
-        matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Indeterminate)
-            && !error.to_string().contains(proto::NEEDS_LEVEL)
-    })
 }

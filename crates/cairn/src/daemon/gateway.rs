@@ -106,7 +106,7 @@ pub async fn run(
         };
         *latest_map.lock() = Some(map);
         gateway.wait_for_level().await;
-        Box::pin(declared.apply(&client, &config.gateway, false)).await?;
+        Box::pin(declared.apply(&client, &keys, &config.gateway, false)).await?;
         audit.start_uploads(&client);
         started.get_or_init(|| ());
         let mut ready = ReadyReport::new("gateway", admin_address, PathBuf::new());
@@ -114,7 +114,13 @@ pub async fn run(
         ready.endpoints = endpoints;
         ready.print(output).context("cannot write to standard output")
     };
-    let outcome = process.run(start, poll_map(&client, &latest_map)).await;
+    let failure = async {
+        tokio::select! {
+            never = poll_map(&client, &latest_map) => never,
+            never = Box::pin(declared.watch()) => never,
+        }
+    };
+    let outcome = process.run(start, failure).await;
     process.shutdown(async {}).await;
     audit.close(Some(&client)).await;
     outcome

@@ -36,12 +36,13 @@ pub use stop::unless_interrupted;
 
 use crate::{
     arguments::{ChunkArgs, CommonArgs, GatewayArgs, GlobalArgs, MetaArgs, ServerArgs},
-    config::{self, SettingsFile},
+    config::{self, SettingsFile, VariableUse},
     output::Output,
 };
 use anyhow::Context;
 use declared::Declared;
 use reload::VolumeReloader;
+use std::{cell::RefCell, collections::BTreeSet, path::Path};
 use tokio::signal::unix::{SignalKind, signal};
 
 /// The daemons' default log filter. Without it libraries log too much: an index rebuild reports every step.
@@ -66,13 +67,45 @@ fn load_settings(
     Ok((file, log))
 }
 
+/// `referenced` are the variables that the declarations have read.
+fn warn_of_variables(variables: &VariableUse, referenced: &BTreeSet<String>) {
+    for warning in variables.daemon_warnings(referenced) {
+        tracing::warn!("{warning}");
+    }
+}
+
+/// Also warns of variables, which may explain an error in the settings. A file of declarations may take its secrets
+/// from any variable.
+fn load_declarations(
+    role: &str,
+    file: Option<&Path>,
+    variables: &VariableUse,
+) -> anyhow::Result<Declared> {
+    let referenced = RefCell::new(BTreeSet::new());
+    let environment = |name: &str| {
+        referenced.borrow_mut().insert(name.to_owned());
+        std::env::var_os(name)
+    };
+    let declared = Declared::load(role, file, &environment);
+    warn_of_variables(variables, &referenced.borrow());
+    declared
+}
+
 /// `cairn server`.
-pub async fn server(global: &GlobalArgs, args: ServerArgs, output: Output) -> anyhow::Result<()> {
+pub async fn server(
+    global: &GlobalArgs,
+    args: ServerArgs,
+    variables: &VariableUse,
+    output: Output,
+) -> anyhow::Result<()> {
     let log =
         if crate::output::stderr_is_terminal() { QUIET_LOG_FILTER } else { DEFAULT_LOG_FILTER };
     let (file, _log) = load_settings(global, &args.common, log)?;
-    let config = config::ServerSettings::new(args.clone(), file)?;
-    let declared = Declared::load(config.apply.as_deref())?;
+    let config = config::ServerSettings::new(args.clone(), file);
+    let apply = config.as_ref().ok().and_then(|config| config.apply.as_deref());
+    let declared = load_declarations("server", apply, variables);
+    let config = config?;
+    let declared = declared?;
     let reload = VolumeReloader::new(move || {
         Ok(config::ServerSettings::new(
             args.clone(),
@@ -85,14 +118,26 @@ pub async fn server(global: &GlobalArgs, args: ServerArgs, output: Output) -> an
 }
 
 /// `cairn meta`.
-pub async fn meta(global: &GlobalArgs, args: MetaArgs, output: Output) -> anyhow::Result<()> {
+pub async fn meta(
+    global: &GlobalArgs,
+    args: MetaArgs,
+    variables: &VariableUse,
+    output: Output,
+) -> anyhow::Result<()> {
     let (file, _log) = load_settings(global, &args.common, DEFAULT_LOG_FILTER)?;
+    warn_of_variables(variables, &BTreeSet::new());
     meta::run(config::MetaSettings::new(args, file)?, output).await
 }
 
 /// `cairn chunk`.
-pub async fn chunk(global: &GlobalArgs, args: ChunkArgs, output: Output) -> anyhow::Result<()> {
+pub async fn chunk(
+    global: &GlobalArgs,
+    args: ChunkArgs,
+    variables: &VariableUse,
+    output: Output,
+) -> anyhow::Result<()> {
     let (file, _log) = load_settings(global, &args.common, DEFAULT_LOG_FILTER)?;
+    warn_of_variables(variables, &BTreeSet::new());
     let config = config::ChunkSettings::new(args.clone(), file)?;
     let reload = VolumeReloader::new(move || {
         Ok(config::ChunkSettings::new(
@@ -106,9 +151,15 @@ pub async fn chunk(global: &GlobalArgs, args: ChunkArgs, output: Output) -> anyh
 }
 
 /// `cairn gateway`.
-pub async fn gateway(global: &GlobalArgs, args: GatewayArgs, output: Output) -> anyhow::Result<()> {
+pub async fn gateway(
+    global: &GlobalArgs,
+    args: GatewayArgs,
+    variables: &VariableUse,
+    output: Output,
+) -> anyhow::Result<()> {
     let (file, _log) = load_settings(global, &args.common, DEFAULT_LOG_FILTER)?;
-    let config = config::GatewaySettings::new(args, file)?;
-    let declared = Declared::load(config.apply.as_deref())?;
-    Box::pin(gateway::run(config, declared, output)).await
+    let config = config::GatewaySettings::new(args, file);
+    let apply = config.as_ref().ok().and_then(|config| config.apply.as_deref());
+    let declared = load_declarations("gateway", apply, variables);
+    Box::pin(gateway::run(config?, declared?, output)).await
 }

@@ -48,6 +48,10 @@ pub async fn run(
     reject_minio_data(&config.data)?;
     let data = DataDir::open(&config.data)?;
     data.restore_private_modes(&["secret", Credentials::FILE]);
+    let has_started = has_node(&data) || data.path().join(Credentials::FILE).exists();
+    if !has_started && config.metadata.join().is_empty() {
+        data.check_private_files()?;
+    }
     let has_peers = !config.peers.is_empty();
     let (listener, address) = listen::bind(&config.address, "--listen").await?;
     let meta_dir = data.path().join("meta");
@@ -155,6 +159,7 @@ pub async fn run(
             Some(error) = Box::pin(watch_cluster) => error,
             error = volumes::heartbeat_failure(&mut heartbeats) => error,
             never = reload.serve(&server, &directory) => never,
+            never = Box::pin(declared.watch()) => never,
             never = replacement::run(&server, &directory) => never,
         }
     };
@@ -192,7 +197,7 @@ pub async fn run(
         } else {
             operator::ensure_exists(&client, &address, public_key, &file).await?
         };
-        let apply = async |is_new| declared.apply(&client, &config.gateway, is_new).await;
+        let apply = async |is_new| declared.apply(&client, &keys, &config.gateway, is_new).await;
         Box::pin(apply_declarations(&data, is_new_store, apply)).await?;
         // Fetch the map after the upgrade: the gateway's client takes the inline size limit from it.
         let map = client.cluster().map().await;

@@ -83,7 +83,7 @@ impl Warning {
             Self::DeclarationsUnapplied { daemon, declarations } => note(
                 "apply",
                 format!("{daemon} has not applied all its declarations: {}", declarations.join("; ")),
-                "correct the declarations and restart that daemon, or enforce its file with `cairn apply`".to_owned(),
+                "correct the declarations and restart that daemon, or enforce its file with `cairn apply FILE`".to_owned(),
             ),
             Self::ReplicationBehind { account, bucket, target, lag_seconds, queued } => {
                 Route(account, bucket, target).behind(*lag_seconds, *queued)

@@ -14,7 +14,7 @@ use model::{
 };
 use s3::{
     access::Policy,
-    settings::{BucketSettings, PublicAccess, S3BucketConfig},
+    settings::{PublicAccess, S3BucketConfig},
 };
 
 impl<'a> Planner<'a, '_> {
@@ -154,18 +154,16 @@ impl<'a> Planner<'a, '_> {
     fn configs(&mut self, bucket: &'a DeclaredBucket, observed: &ObservedBucket) -> Result<()> {
         let mut configs: Vec<_> =
             bucket.configs.iter().map(|(kind, config)| (*kind, config.as_ref())).collect();
-        if bucket.removes_public_read
-            && observed.configs.get(&DocumentKind::Policy)
-                == bucket_config::public_read(bucket)?.stored.as_ref()
-        {
-            configs.push((DocumentKind::Policy, None));
-        }
+        let mut resulting = observed.settings();
+        let remainder = match &resulting.policy {
+            Some(policy) if bucket.removes_public_read => {
+                bucket_config::without_public_read(bucket, policy)?
+            }
+            _ => None,
+        };
+        configs.extend(remainder.as_ref().map(|policy| (DocumentKind::Policy, policy.as_ref())));
         // The policy may open the bucket to others, so it comes last.
         configs.sort_by_key(|(kind, _)| *kind == DocumentKind::Policy);
-        let mut resulting = BucketSettings::default();
-        for (kind, stored) in &observed.configs {
-            resulting.load(*kind, Some(stored));
-        }
         for (kind, config) in configs {
             let stored = config.and_then(|config| config.stored.as_ref());
             if stored == observed.configs.get(&kind) {

@@ -115,7 +115,7 @@ fn changed<T: PartialEq>(declared: Option<T>, current: T) -> Option<T> {
     declared.filter(|declared| *declared != current)
 }
 
-fn limit(properties: Option<&Properties>, key: &str) -> Option<u64> {
+pub(super) fn limit(properties: Option<&Properties>, key: &str) -> Option<u64> {
     properties?.get(key)?.parse().ok()
 }
 

@@ -197,7 +197,8 @@ fn role_section(
             location.as_ref().map(|location| ("location".to_owned(), location.to_string().into()));
         anyhow::Ok(Value::Table([path].into_iter().chain(location).collect()))
     };
-    let volumes = command.volumes.iter().map(volume).collect::<Result<Vec<_>, _>>()?;
+    let specs = crate::config::expand_volumes(&command.volumes)?;
+    let volumes = specs.iter().map(volume).collect::<Result<Vec<_>, _>>()?;
     let nodes = Value::from(join_token.addresses.clone());
     let mut settings = match role {
         MachineRole::Server => {

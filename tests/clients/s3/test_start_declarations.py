@@ -1,0 +1,202 @@
+"""Declarations at a start: they undo no safeguard of an admin, and revoke what they revoke despite a conflict."""
+
+import json
+import pathlib
+
+from harness import Store, User, eventually, raises_s3_error
+
+SECRET = "first-secret"
+READ = {"Effect": "Allow", "Action": "s3:GetObject", "Resource": "*"}
+NO_DELETES = {"Effect": "Deny", "Action": "s3:DeleteObject", "Resource": "*"}
+
+
+def policy(*statements):
+    return json.dumps({"Version": "2012-10-17", "Statement": statements})
+
+
+def for_all(effect, resource):
+    return {"Effect": effect, "Principal": "*", "Action": "s3:GetObject", "Resource": f"arn:aws:s3:::{resource}"}
+
+
+class Declaring(Store):
+    def __init__(self, text, files=None, **variables):
+        super().__init__("--apply", "store.toml")
+        self.environment |= {"CAIRN_PARTITIONS": "1", "SECRET": SECRET} | variables
+        self.declare(text, files)
+
+    def declare(self, text, files=None):
+        for name, data in ({"store.toml": text} | (files or {})).items():
+            pathlib.Path(self.directory, name).write_text(data)
+
+    def restart(self):
+        assert self.stop() == 0
+        self.start()
+
+    def key(self, name, secret=SECRET):
+        return User(self, access_key=name, secret_key=secret).s3
+
+    def keys(self):
+        return {row["access_key"]: row for row in self.rows("key", "list")}
+
+    def anonymous_get(self, path):
+        return self.fetch("GET", f"{self.url}/{path}").status
+
+    def unapplied(self):
+        status = self.json("cluster", "status")
+        problems = zip(status["problem_kinds"], status["problems"], strict=True)
+        return "".join(text for kind, text in problems if kind == "declarations_unapplied")
+
+
+GUARDED = """
+[account.default.bucket.files]
+policy_file = "files.json"
+quota = "1GB"
+[account.default.bucket.blocked]
+block_public_access = false
+encryption = false
+versioning = false
+[account.default.bucket.locked]
+lock = { mode = "governance", days = 1 }
+[account.default.policy.read]
+file = "read.json"
+[account.default.user.loki]
+base_role = "writer"
+policies = ["read"]
+keys.DISABLED = { secret.env = "SECRET", enabled = true }
+keys.DELETED = { secret.env = "SECRET" }
+keys.LIMITED = { secret.env = "SECRET", policy_file = false }
+[account.default.user.gone]
+base_role = "writer"
+keys.GONE = { secret.env = "SECRET" }
+"""
+
+
+def test_a_start_keeps_the_safeguards_of_an_admin():
+    files = {"files.json": policy(for_all("Allow", "files/*")), "read.json": policy(READ)}
+    pair = {"CAIRN_S3_ACCESS_KEY": "app", "CAIRN_S3_SECRET_KEY": SECRET}
+    with Declaring(GUARDED, files, **pair, CAIRN_S3_BUCKETS="assets:public,closed:public") as store:
+        assert not store.unapplied()
+        s3 = store.key("app")
+        for bucket in ("assets", "files"):
+            statements = json.loads(s3.get_bucket_policy(Bucket=bucket)["Policy"])["Statement"]
+            s3.put_bucket_policy(Bucket=bucket, Policy=policy(*statements, for_all("Deny", f"{bucket}/private/*")))
+            for key in ("open", "new/a", "private/a"):
+                s3.put_object(Bucket=bucket, Key=key, Body=b"x")
+        s3.put_object(Bucket="closed", Key="a", Body=b"x")
+        s3.delete_bucket_policy(Bucket="closed")
+        s3.put_public_access_block(Bucket="blocked", PublicAccessBlockConfiguration={"BlockPublicPolicy": True})
+        s3.put_bucket_versioning(Bucket="blocked", VersioningConfiguration={"Status": "Enabled"})
+        s3.put_bucket_encryption(Bucket="blocked", ServerSideEncryptionConfiguration={
+            "Rules": [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}]})
+        retention = {"ObjectLockEnabled": "Enabled", "Rule": {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 9}}}
+        s3.put_object_lock_configuration(Bucket="locked", ObjectLockConfiguration=retention)
+        # A second file stands for the admin's other changes.
+        changes = pathlib.Path(store.directory, "admin.toml")
+        changes.write_text("""
+            [account.default]
+            bucket.files.quota = "1MB"
+            policy.deny.file = "deny.json"
+            user.gone.absent = true
+            [account.default.user.loki]
+            base_role = "reader"
+            policies = ["deny"]
+            keys = { DISABLED.enabled = false, DELETED.absent = true, LIMITED.policy_file = "read.json" }
+        """)
+        store.declare(GUARDED, {"deny.json": policy(NO_DELETES)})
+        store.cairn("apply", changes)
+
+        store.restart()
+        s3 = store.key("app")
+        assert store.cairn("apply", changes) == b"no changes\n"
+        paths = ["assets/open", "assets/private/a", "files/open", "files/private/a", "closed/a"]
+        assert [store.anonymous_get(path) for path in paths] == [200, 403, 200, 403, 403]
+        assert s3.get_public_access_block(Bucket="blocked")["PublicAccessBlockConfiguration"]["BlockPublicPolicy"]
+        assert s3.get_bucket_versioning(Bucket="blocked")["Status"] == "Enabled"
+        assert s3.get_bucket_encryption(Bucket="blocked")["ServerSideEncryptionConfiguration"]["Rules"]
+        assert s3.get_object_lock_configuration(Bucket="locked")["ObjectLockConfiguration"] == retention
+        assert "the policy of bucket files has a Deny that is not declared" in store.unapplied()
+        assert "declarations_unapplied" in [warning["kind"] for warning in store.json("cluster", "health")["warnings"]]
+
+        # Changed declarations take rights away, and the Denies still stay. A new secret creates the deleted key.
+        store.declare(GUARDED, {"files.json": policy(for_all("Allow", "files/new/*"), for_all("Allow", "files/p*"))})
+        store.environment |= {"CAIRN_S3_BUCKETS": "assets", "SECRET": "second-secret"}
+        store.restart()
+        assert [store.anonymous_get(f"files/{key}") for key in ("open", "new/a", "private/a")] == [403, 200, 403]
+        kept = json.loads(store.key("app").get_bucket_policy(Bucket="assets")["Policy"])["Statement"]
+        assert kept == [for_all("Deny", "assets/private/*")]
+        assert "DELETED" in store.keys()
+        assert not store.keys()["DISABLED"]["enabled"]
+
+        store.cairn("apply", pathlib.Path(store.directory, "store.toml"))
+
+        def is_resolved():
+            assert not store.unapplied()
+
+        eventually(is_resolved, 70)
+
+
+BEFORE = """
+[account.shop.bucket.site]
+public = true
+[account.shop.bucket.files]
+policy_file = "files.json"
+block_public_access = false
+[account.shop.group.staff]
+policies = ["AmazonS3ReadOnlyAccess"]
+[account.shop.user.gone]
+base_role = "admin"
+keys.GONE.secret.env = "SECRET"
+[account.shop.user.loki]
+base_role = "admin"
+groups = ["staff"]
+keys.ADMIN.secret.env = "SECRET"
+keys.DELETED.secret.env = "SECRET"
+keys.ROTATED.secret.env = "SECRET"
+keys.DISABLED = { secret.env = "SECRET", enabled = true }
+"""
+
+AFTER = """
+[account.shop.bucket.site]
+public = false
+[account.shop.bucket.files]
+policy_file = "files.json"
+block_public_access = true
+[account.shop.group.staff]
+absent = true
+[account.shop.user.gone]
+absent = true
+[account.shop.user.loki]
+base_role = "reader"
+groups = []
+keys.DELETED.absent = true
+keys.ROTATED.secret.env = "ROTATED"
+keys.DISABLED.enabled = false
+keys.ADDED.secret.env = "SECRET"
+"""
+
+
+def test_a_conflict_keeps_nothing_alive_that_is_revoked():
+    with Declaring(BEFORE, {"files.json": policy(for_all("Allow", "files/*"))}, ROTATED="second-secret") as store:
+        store.user("acme:alice").s3.create_bucket(Bucket="taken")
+        for bucket in ("site", "files"):
+            store.key("ADMIN").put_object(Bucket=bucket, Key="a", Body=b"x")
+        store.declare(AFTER + "[account.shop.bucket.taken]", {"files.json": policy(for_all("Deny", "files/secret"))})
+        store.restart()
+        assert not {"GONE", "DELETED", "ADDED"} & store.keys().keys()
+        for name in ("ROTATED", "DISABLED"):
+            with raises_s3_error(403):
+                store.key(name).head_object(Bucket="site", Key="a")
+        reader = store.key("ROTATED", "second-secret")
+        reader.head_object(Bucket="site", Key="a")
+        with raises_s3_error(403):
+            reader.put_object(Bucket="site", Key="b")
+        assert [store.anonymous_get(f"{bucket}/a") for bucket in ("site", "files")] == [403, 403]
+        assert "account acme has a bucket named taken" in store.unapplied()
+        store.cairn("cluster", "status", "--check", code=1)
+
+        # A start may loosen what the declarations themselves have set, even with a Deny.
+        store.declare(AFTER.replace("enabled = false", "enabled = true").replace('"files.json"', "false"))
+        store.restart()
+        assert not store.unapplied()
+        assert store.keys()["DISABLED"]["enabled"]
+        assert store.cairn("apply", pathlib.Path(store.directory, "store.toml")) == b"no changes\n"
