@@ -14,7 +14,7 @@ use crate::{
     worker::maintenance::snapshot_and_purge,
 };
 use model::{ErrorKind, VolumeId};
-use proto::v1::{self, directory_server::Directory};
+use proto::v1;
 use std::sync::Arc;
 use tokio::time::timeout;
 
@@ -114,7 +114,7 @@ async fn volumes_register_while_the_disk_is_nearly_full() {
             request_id: rand::random::<[u8; 16]>().to_vec(),
             ..Default::default()
         };
-        services.register_volume(tonic::Request::new(volume)).await.unwrap();
+        services.register_volume(volume).await.unwrap();
         let map = services.node.registry.logged_map().unwrap();
         assert_eq!(map.volume(VolumeId(number)).unwrap().address, address);
     }

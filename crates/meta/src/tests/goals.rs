@@ -9,7 +9,7 @@ use model::{
     Error, ErrorKind, Extent, Failures, Goal, GoalCount, Metachunk, Method, Policy, VolumeId,
     WriteId, level,
 };
-use proto::v1::{self, upkeep_server::Upkeep};
+use proto::v1;
 use state::Command;
 use work::{BackgroundTask, WorkMeter};
 
@@ -54,8 +54,7 @@ impl GoalFixture {
             class: None,
             make_default: true,
         };
-        let response = self.inner.services.set_goal(tonic::Request::new(request)).await;
-        response.map(drop).map_err(|status| proto::from_status(&status))
+        Ok(self.inner.services.set_goal(request).await.map(drop)?)
     }
 
     /// Prepares an upload, and returns its commit. No chunks are written.

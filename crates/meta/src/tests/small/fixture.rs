@@ -9,7 +9,7 @@ use crate::{
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use model::{AccountName, ContainerName, Error, ErrorKind, Subject, VolumeId, VolumeReport, level};
-use proto::v1::{self, directory_server::Directory, small_response::Outcome};
+use proto::v1::{self, small_response::Outcome};
 use state::Command;
 use std::{sync::Arc, time::Duration};
 
@@ -80,7 +80,7 @@ impl InlineFixture {
                 request_id: request_id(),
                 ..Default::default()
             };
-            services.register_volume(tonic::Request::new(volume)).await.unwrap();
+            services.register_volume(volume).await.unwrap();
         }
         let upgrade = Command::RaiseFeatureLevel { level };
         data_partition(&services.node).propose(services.node.now(), None, upgrade).await.unwrap();
@@ -97,8 +97,7 @@ impl InlineFixture {
     }
 
     pub(super) async fn announced_limit(&self) -> u32 {
-        let map = self.services.get_map(tonic::Request::new(Default::default())).await;
-        map.unwrap().into_inner().small_bytes
+        self.services.get_map(Default::default()).await.unwrap().small_bytes
     }
 
     /// A request for the object `o`, whose data is all zeros.
