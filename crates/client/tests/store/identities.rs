@@ -42,6 +42,24 @@ async fn a_user_keeps_its_identity_through_an_upgrade_and_a_restore() {
     cluster.stop().await;
 }
 
+/// A trust policy for the tokens of the issuer `sso`.
+fn trusting(condition: &str) -> String {
+    let rule = r#""Effect": "Allow", "Action": "sts:*", "Principal": {"Federated": "sso"}"#;
+    format!(r#"{{"Statement": {{{rule}, "Condition": {condition}}}}}"#)
+}
+
+#[tokio::test]
+async fn the_library_cannot_store_an_operator_role_for_every_token() {
+    let cluster = StoreFixture::start().await;
+    let mut role = new(IdentityKind::Role, "ops");
+    role.base_role = Some(Role::Operator);
+    role.trust_policy = Some(trusting(r#"{"StringLike": {"sso:sub": "*"}}"#));
+    let error = cluster.client.iam().put(&role).await.unwrap_err();
+    assert!(error.to_string().contains("must require a claim"), "{error}");
+    assert_eq!(cluster.client.iam().get(&role.name).await.unwrap(), None);
+    cluster.stop().await;
+}
+
 #[tokio::test]
 async fn every_field_is_stored() {
     let cluster = StoreFixture::start().await;
@@ -49,7 +67,8 @@ async fn every_field_is_stored() {
     let mut policy = new(Policy, "acme:p");
     policy.add_version("{}".into(), 7);
     let mut role = new(IdentityKind::Role, "ops");
-    (role.base_role, role.trust_policy) = (Some(Role::Operator), Some("{}".into()));
+    role.base_role = Some(Role::Operator);
+    role.trust_policy = Some(trusting(r#"{"StringEquals": {"sso:groups": "storage"}}"#));
     (role.max_session_seconds, role.description) = (Some(7200), "d".into());
     let mut provider = new(Provider, "acme:sso.example:8443/realm");
     (provider.audiences, provider.thumbprints) = (vec!["a".into()], vec!["t".into()]);

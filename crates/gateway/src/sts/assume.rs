@@ -20,6 +20,10 @@ pub const DEFAULT_SECONDS: u32 = 3600;
 /// The longest session name.
 pub const MAX_NAME_BYTES: usize = 64;
 
+/// The message of a denial whose cause the caller must not learn.
+pub const HIDDEN_CAUSE: &str =
+    "The role does not exist, or the caller may not assume it. The audit log has the reason.";
+
 /// Whether a session name may have this character.
 pub fn is_name_character(character: char) -> bool {
     character.is_ascii_alphanumeric() || "_+=,.@-".contains(character)
@@ -101,10 +105,13 @@ impl SessionRequest {
         };
         let mut claims = token.claims.clone();
         let audiences = claims.entry("aud".to_owned()).or_default();
+        // An access token names its client in `azp`, and the services that it is for in `aud`.
+        let clients = token.claim("azp").iter();
+        audiences.extend(clients.filter(|client| !token.claim("aud").contains(client)).cloned());
         audiences.retain(|audience| accepted.contains(audience));
         let audience = audiences.first().cloned().ok_or_else(|| {
             Code::InvalidIdentityToken.because(
-                "The token has no audience (aud) that the provider of the role's account lists.",
+                "The token has no audience (aud, azp) that the provider of the role's account lists.",
             )
         })?;
         let principal = gateway.principal_uncached(role).await?;
@@ -134,8 +141,17 @@ impl SessionRequest {
             external_id: self.external_id.as_deref(),
             web_identity,
         });
-        let denial = (!decision.is_allowed()).then(|| decision.to_string());
-        denial.map_or(Ok(()), |reason| Err(self.deny(&reason)))
+        if decision.is_allowed() {
+            return Ok(());
+        }
+        let reason = decision.to_string();
+        let is_for_token_holder = decision.is_for_token_holder();
+        let without_cause = self.deny(&reason);
+        if !is_for_token_holder {
+            return Err(without_cause);
+        }
+        let message = format!("The role {} is {reason}.", role.identity.name);
+        Err(Code::AccessDenied.because(message).into())
     }
 
     fn session(&self, principal: &Principal, subject: String, now: u64) -> Result<Session> {
@@ -166,8 +182,7 @@ impl SessionRequest {
 
     pub(super) fn deny(&mut self, reason: &str) -> S3Error {
         self.denial = Some(reason.to_owned());
-        let message = "The role does not exist, or the caller may not assume it. The audit log has the reason.";
-        Code::AccessDenied.because(message).into()
+        Code::AccessDenied.because(HIDDEN_CAUSE).into()
     }
 }
 

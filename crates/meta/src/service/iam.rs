@@ -92,6 +92,7 @@ impl Services {
         let identity = Identity::try_from(sent.clone())?;
         // The state machine repeats this check, but its rejection does not name the field.
         identity.check()?;
+        self.check_trust_policy(&identity).await?;
         let mut new_user = None;
         if message.create_user {
             let not_a_user = || Error::invalid("only the identity of a user can create a user");

@@ -1,6 +1,9 @@
 //! The sender of a request.
 
-use crate::access::{arn, policy::Policy};
+use crate::{
+    access::{arn, policy::Policy},
+    sts::referred_claim,
+};
 use model::{
     AccessKey, AccessKeyId, AccountName, Identity, IdentityKind, IdentityName, Principal, Role,
     Session, UserName,
@@ -96,7 +99,8 @@ fn parse_or_deny(text: &str) -> Policy {
 }
 
 /// The claims that a new session carries: those of `all` that its policies name. A named claim that the token lacks
-/// gets an empty list, which distinguishes it from a claim that only a later policy names.
+/// gets an empty list, which distinguishes it from a claim that only a later policy names, or that the token only
+/// refers to.
 pub fn session_claims(
     principal: &Principal,
     session_policy: Option<&str>,
@@ -104,6 +108,7 @@ pub fn session_claims(
 ) -> BTreeMap<String, Vec<String>> {
     let texts = principal.policies.iter().map(|policy| policy.document.as_str());
     let names = texts.chain(session_policy).flat_map(|text| parse_or_deny(text).needs.claims);
+    let names = names.filter(|name| referred_claim(all, name).is_none());
     names.map(|name| (name.clone(), all.get(&name).cloned().unwrap_or_default())).collect()
 }
 

@@ -252,7 +252,7 @@ pub struct ServiceRequest<'a> {
 pub struct WebIdentity<'a> {
     /// The [name of the issuer](super::issuer_name).
     pub issuer: &'a str,
-    /// All claims. `aud` has only the audiences that the role's account accepts.
+    /// All claims. `aud` has those values of `aud` and `azp` that the role's account accepts.
     pub claims: &'a BTreeMap<String, Vec<String>>,
 }
 
@@ -286,6 +286,10 @@ impl<'a> AnyRequest<'a> {
 
     pub fn assume(self) -> Option<&'a AssumeRequest<'a>> {
         if let Self::Assume(request) = self { Some(request) } else { None }
+    }
+
+    pub fn web_identity(self) -> Option<WebIdentity<'a>> {
+        self.assume()?.web_identity
     }
 
     pub fn context(self) -> &'a ConditionContext<'a> {

@@ -31,9 +31,9 @@ impl WebTrust {
     ///
     /// # Errors
     /// `MalformedPolicy` if the issuer is no URL or that of a discovery document, the audience or a claim is empty, or
-    /// a role without an account requires no claim.
+    /// [`TrustPolicy::check`] rejects the result.
     pub fn policy(&self, account: Option<&AccountName>) -> Result<String> {
-        self.check(account)?;
+        self.check()?;
         let issuer = issuer_name(&self.issuer);
         let literal = |value: &String| value.replace("${", "${$}{");
         let mut condition =
@@ -52,7 +52,7 @@ impl WebTrust {
         TrustPolicy::check(&text, account).map(|()| text)
     }
 
-    fn check(&self, account: Option<&AccountName>) -> Result<()> {
+    fn check(&self) -> Result<()> {
         let is_url = matches!(self.issuer.split_once("://"), Some(("http" | "https", _)))
             && !issuer_name(&self.issuer).is_empty()
             && self.issuer.chars().all(|c| c.is_ascii_graphic() && !"*?#".contains(c));
@@ -67,9 +67,6 @@ impl WebTrust {
             "The audience is empty. Use the client ID that the provider writes into its tokens."
         } else if self.claims.iter().any(is_incomplete) {
             "Each claim needs a name and at least one value, and no value may be empty."
-        } else if account.is_none() && self.claims.is_empty() {
-            // At many issuers, anybody can get a token for any audience.
-            "A role without an account has access to all accounts, so it must require a claim."
         } else {
             return Ok(());
         }))

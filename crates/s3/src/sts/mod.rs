@@ -8,4 +8,4 @@ mod web_token;
 
 pub use key_set::KeySet;
 pub use session_token::{SessionKey, TemporaryKey};
-pub use web_token::{VerifiedToken, WebToken};
+pub use web_token::{VerifiedToken, WebToken, referred_claim};

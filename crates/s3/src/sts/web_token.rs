@@ -15,6 +15,9 @@ const MAX_SUBJECT_BYTES: usize = 255;
 /// How far the provider's clock may be ahead of the cluster's.
 const CLOCK_SKEW_SECONDS: u64 = 60;
 
+/// The start of the flattened names in `_claim_names`.
+const REFERENCES: &str = "_claim_names.";
+
 /// A token that is not verified yet.
 pub struct WebToken<'a> {
     signed_text: &'a str,
@@ -116,6 +119,23 @@ impl VerifiedToken {
     pub fn claim(&self, name: &str) -> &[String] {
         self.claims.get(name).map_or(&[], Vec::as_slice)
     }
+}
+
+/// The claim `name`, or the claim that it is nested in, if the token refers to another source for its values: in
+/// `_claim_names` (OpenID Connect Core, section 5.6.2), or with Entra ID's `hasgroups`.
+pub fn referred_claim<'a>(
+    claims: &'a BTreeMap<String, Vec<String>>,
+    name: &str,
+) -> Option<&'a str> {
+    let has_groups = claims.get("hasgroups").is_some_and(|values| *values != ["false"]);
+    if name == "groups" && has_groups && claims.get(name).is_none_or(Vec::is_empty) {
+        return Some("groups");
+    }
+    let covers = |referred: &&str| {
+        name.strip_prefix(*referred).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+    };
+    let from_references = claims.range::<String, _>(REFERENCES.to_owned()..);
+    from_references.map_while(|(key, _)| key.strip_prefix(REFERENCES)).find(covers)
 }
 
 /// Works from the outside in, so that a nested claim never replaces or extends an outer one of the same name.

@@ -13,7 +13,7 @@ use crate::{
         session,
     },
     objects::shared::oidc::OidcProvider,
-    sts::assume::{MAX_NAME_BYTES, SessionRequest, is_name_character},
+    sts::assume::{HIDDEN_CAUSE, MAX_NAME_BYTES, SessionRequest, is_name_character},
 };
 use askama::Template;
 use audit::{Event, Outcome};
@@ -162,12 +162,16 @@ async fn sessions(
     name.truncate(MAX_NAME_BYTES);
     let mut wanted = SessionRequest { name, ..SessionRequest::default() };
     let (mut sessions, mut denials) = (Vec::new(), Vec::new());
+    let mut causes = String::new();
     for role in client.role_names()? {
         match wanted.for_token(&request.gateway, (provider, token), &role).await {
             Ok((session, _)) => sessions.push(session),
             Err(error)
                 if matches!(error.0.code, Code::AccessDenied | Code::InvalidIdentityToken) =>
             {
+                if error.0.code == Code::AccessDenied && error.0.message != HIDDEN_CAUSE {
+                    causes += &format!("{} ", error.0.message);
+                }
                 denials.push((role, wanted.denial.take().unwrap_or(error.0.message.into())));
             }
             Err(error) => return Err(error.into()),
@@ -182,7 +186,7 @@ async fn sessions(
     }
     let claims = Vec::from_iter(token.claims.keys().map(String::as_str)).join(", ");
     Err(denied(&format!(
-        "no role accepts {}. Ask an operator for access. The provider sent the claims {claims:.500}",
+        "no role accepts {}. {causes}Ask an operator for access. The provider sent the claims {claims:.500}",
         wanted.name
     )))
 }

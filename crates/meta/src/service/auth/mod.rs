@@ -13,6 +13,7 @@ mod encryption;
 mod limits;
 pub(crate) mod master_key;
 mod needs;
+pub(crate) mod policy_checks;
 pub(crate) mod properties;
 pub(crate) mod rights;
 mod rights_cache;

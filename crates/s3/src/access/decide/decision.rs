@@ -35,6 +35,12 @@ pub enum Allowance<'a> {
 #[derive(Debug, Clone, Copy)]
 pub enum Denial<'a> {
     Statement(PolicySource<'a>, usize),
+    /// A Deny that applies because a value is unknown. The text completes "which tests".
+    InDoubt(PolicySource<'a>, usize, &'static str),
+    /// The trust policy's statement with this number is open to all tokens of the issuer.
+    OpenTrust(usize),
+    /// The trust policy tests this claim, which the token only refers to.
+    ReferredClaim(&'a str),
     NoAllow(PolicySource<'a>),
     Unreadable(PolicySource<'a>),
     TooCostly(PolicySource<'a>),
@@ -48,6 +54,11 @@ impl Decision<'_> {
     /// Whether the request is allowed.
     pub fn is_allowed(&self) -> bool {
         self.0.is_ok()
+    }
+
+    /// Whether the holder of a web identity token may learn the reason. It reveals only that the role exists.
+    pub fn is_for_token_holder(&self) -> bool {
+        matches!(self.0, Err(Denial::OpenTrust(_) | Denial::ReferredClaim(_)))
     }
 
     /// The response to the caller. Only users of the resource's account see the reason.
@@ -73,6 +84,20 @@ impl fmt::Display for Decision<'_> {
             Ok(Allowance::Statement(policy, number)) | Err(Denial::Statement(policy, number)) => {
                 write!(f, "by statement {number} of {policy}")
             }
+            Err(Denial::InDoubt(policy, number, doubt)) => {
+                write!(f, "by statement {number} of {policy}, which tests {doubt}")
+            }
+            Err(Denial::OpenTrust(number)) => write!(
+                f,
+                "because statement {number} of the trust policy would admit every token of the issuer; \
+                 make it require a claim that names the holders, such as sub"
+            ),
+            Err(Denial::ReferredClaim(claim)) => write!(
+                f,
+                "because the trust policy tests the claim {claim:.100}, which the token only refers to; \
+                 have the provider put it into the token, at Entra ID by sending only the groups that \
+                 are assigned to the application"
+            ),
             Ok(Allowance::Rule(rule)) => write!(f, "by {rule}"),
             Err(Denial::Rule(rule)) => write!(f, "because {rule}"),
             Err(Denial::NoAllow(policy)) => write!(f, "because {policy} does not allow it"),
@@ -135,7 +160,10 @@ impl<'r> Evaluator<'r> {
         match policy.evaluate(evaluation).ok_or(Denial::Unreadable(source))? {
             // A Deny may have been missed.
             _ if evaluation.steps.is_exhausted() => Err(Denial::TooCostly(source)),
-            (PolicyVerdict::Denies, number) => Err(Denial::Statement(source, number)),
+            (PolicyVerdict::Denies, number) => Err(match policy.doubt(number, self.request) {
+                Some(doubt) => Denial::InDoubt(source, number, doubt),
+                None => Denial::Statement(source, number),
+            }),
             (PolicyVerdict::NotApplicable, _) => Ok(None),
             (verdict, number) => {
                 Ok(Some(PolicyAllow { verdict, reason: Allowance::Statement(source, number) }))

@@ -5,8 +5,9 @@ use crate::{
     Result,
     access::{
         policy::{PolicyVerdict, TrustPolicy},
-        request::{AnyRequest, AssumeRequest, ServiceRequest},
+        request::{AnyRequest, AssumeRequest, ServiceRequest, WebIdentity},
     },
+    sts::referred_claim,
 };
 
 const UNSIGNED: Denial<'_> = Denial::Rule("the request is not signed");
@@ -82,15 +83,38 @@ fn assume_outcome<'a>(request: &AssumeRequest<'a>) -> Outcome<'a> {
     }
     let text = request.role.trust_policy.as_deref().ok_or(Denial::NoAllow(source))?;
     let trust = TrustPolicy::parse(text).map_err(|_| Denial::Unreadable(source))?;
+    let token = request.web_identity;
     let request = AnyRequest::Assume(request);
     let evaluator = Evaluator::new(request);
     let own_allowance = evaluator.caller(caller, true)?;
-    let allow = evaluator.policy(&trust.0, source)?.ok_or(Denial::NoAllow(source))?;
+    let allow = match evaluator.policy(&trust.0, source) {
+        Ok(Some(allow)) => allow,
+        Err(denial @ Denial::InDoubt(..)) => {
+            return Err(referred_denial(&trust, token).unwrap_or(denial));
+        }
+        Err(denial) => return Err(denial),
+        Ok(None) => {
+            let open =
+                token.and_then(|token| trust.open_statement(token.issuer, request.account()));
+            let cause = open.map(Denial::OpenTrust).or_else(|| referred_denial(&trust, token));
+            return Err(cause.unwrap_or(Denial::NoAllow(source)));
+        }
+    };
     match allow.verdict {
         PolicyVerdict::AllowsCaller => Ok(allow.reason),
+        // The library of release 0.3 could store such a policy.
+        PolicyVerdict::AllowsEverybody if request.account().is_none() => {
+            Err(Denial::Rule("a role without an account must not trust *"))
+        }
         PolicyVerdict::AllowsEverybody if request.is_same_account() => Ok(allow.reason),
         _ => own_allowance.ok_or(Denial::Rule(
             "the trust policy does not name the caller, and no policy of the caller allows it",
         )),
     }
+}
+
+fn referred_denial<'a>(trust: &TrustPolicy, token: Option<WebIdentity<'a>>) -> Option<Denial<'a>> {
+    let claims = token?.claims;
+    let referred = trust.0.needs.claims.iter().find_map(|name| referred_claim(claims, name));
+    referred.map(Denial::ReferredClaim)
 }

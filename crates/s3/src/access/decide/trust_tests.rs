@@ -109,6 +109,82 @@ fn a_trust_policy_without_effect_is_rejected() {
     }
 }
 
+const GITHUB: &str = "token.actions.githubusercontent.com";
+
+/// An Allow for an issuer's tokens, with conditions that are written as `operator claim value; …`.
+fn trusts_tokens(issuer: &str, conditions: &str) -> Value {
+    let mut statement =
+        json!({"Effect": "Allow", "Principal": {"Federated": issuer}, "Action": "sts:*"});
+    for condition in conditions.split_terminator("; ") {
+        let words: Vec<_> = condition.split(' ').collect();
+        statement["Condition"][words[0]][format!("{issuer}:{}", words[1])] = json!(words[2..]);
+    }
+    statement
+}
+
+#[test]
+#[rustfmt::skip]
+fn only_a_test_that_selects_holders_is_a_claim() {
+    for (issuer, conditions, is_claim) in [
+        ("sso", "", false),
+        ("sso", "StringEquals aud a; StringEquals iss b; StringEquals azp c", false),
+        ("sso", "Bool email_verified true", false),
+        ("sso", "StringLike sub ann *", false),
+        ("sso", "StringLike email ?*@*.*", false),
+        ("sso", "StringLike sub system:serviceaccount:*", false),
+        ("sso", "StringEquals sub ${sts:RoleSessionName}", false),
+        ("sso", "StringNotEquals sub bob", false),
+        ("sso", "StringEqualsIfExists groups a", false),
+        ("sso", "ForAllValues:StringEquals groups a", false),
+        ("sso", "Null sub false", false),
+        ("sso", "NumericGreaterThan level 0", false),
+        ("sso", "StringEquals sub *", true),
+        ("sso", "StringLike email *@acme.example", true),
+        ("sso", "Bool is_admin true", true),
+        ("sso", "ForAllValues:StringEquals groups a; Null groups false", true),
+        (GITHUB, "StringEquals aud a", false),
+        (GITHUB, "StringEquals ref refs/heads/main", false),
+        (GITHUB, "StringLike sub repo:*:environment:prod", false),
+        (GITHUB, "StringLike sub repo:acme*", false),
+        (GITHUB, "StringLike repository */app", false),
+        (GITHUB, "StringLike sub repo:acme/*", true),
+        (GITHUB, "NumericEquals repository_owner_id 7", true),
+        ("gitlab.com", "StringLike sub project_path:*", false),
+        ("gitlab.com", "StringLike project_path acme/*", true),
+        ("accounts.google.com", "StringLike email *@gmail.com", false),
+        ("accounts.google.com", "StringLike email *acme.example", false),
+        ("accounts.google.com", "StringLike email *@acme.example", true),
+    ] {
+        let text = policy_json(&trusts_tokens(issuer, conditions));
+        assert_eq!(TrustPolicy::check(&text, None).is_ok(), is_claim, "{conditions}");
+        let suits_an_account = is_claim || issuer == "sso";
+        assert_eq!(TrustPolicy::check(&text, main_account().as_ref()).is_ok(), suits_an_account, "{conditions}");
+    }
+}
+
+#[test]
+fn a_stored_open_statement_admits_nobody_and_is_named() {
+    for (account, issuer) in [(None, "sso"), (main_account(), GITHUB)] {
+        let statements =
+            json!([trusts_tokens(issuer, "StringEquals sub ann"), trusts_tokens(issuer, "")]);
+        let mut role = Identity::new(IdentityName::new(account, IdentityKind::Role, "r"));
+        role.trust_policy = Some(policy_json(&statements));
+        let decision_for = |subject: &str| {
+            let claims = &[("sub".to_owned(), vec![subject.to_owned()])].into();
+            let request = AssumeRequest {
+                context: context(&S3Caller::Anonymous, Protocol::S3),
+                role: &role,
+                session_name: "job",
+                external_id: None,
+                web_identity: Some(WebIdentity { issuer, claims }),
+            };
+            explain_assume(&request).to_string()
+        };
+        assert!(decision_for("ann").starts_with("allowed"));
+        assert!(decision_for("bob").starts_with("denied because statement 2 of the trust policy"));
+    }
+}
+
 #[test]
 fn the_short_form_adds_its_audience_to_the_provider() {
     let provider = web_trust().provider(None, None).unwrap();

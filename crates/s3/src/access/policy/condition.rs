@@ -1,6 +1,7 @@
 //! Policy conditions: an operator, a key, and values of which one must match.
 
 use super::{
+    claim_rule,
     dialect::PolicyDialect,
     global_key::{ANONYMOUS, GlobalKey},
     json::{PolicyJson, malformed},
@@ -8,7 +9,7 @@ use super::{
     network::CidrRange,
     pattern::{PolicyEvaluation, PolicyPattern},
 };
-use crate::{Result, object::encryption::split_kms_key_id};
+use crate::{Result, access::request::AnyRequest, object::encryption::split_kms_key_id};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use std::{
     cmp::Ordering::{self, Equal, Greater, Less},
@@ -175,6 +176,43 @@ impl PolicyCondition {
             }
             None => Ok(()),
         }
+    }
+
+    fn claim_name(&self) -> Option<&str> {
+        match &self.key {
+            ConditionKey::Global(GlobalKey::Claim { name, .. }) => Some(name),
+            _ => None,
+        }
+    }
+
+    /// Whether the condition holds only for particular holders of the issuer's tokens. Another of `all` the statement's
+    /// conditions may rule out the tokens that lack the claim.
+    pub fn selects_holders(&self, issuer: &str, all: &[Self]) -> bool {
+        let ConditionKey::Global(GlobalKey::Claim { issuer: named, name }) = &self.key else {
+            return false;
+        };
+        let issuer = named.as_deref().unwrap_or(issuer);
+        let needs_claim = |other: &Self| {
+            other.claim_name() == Some(name.as_str()) && !other.holds_without_value()
+        };
+        let selects = |matcher: &ValueMatcher| {
+            let literals = match matcher {
+                ValueMatcher::Text(pattern) | ValueMatcher::TextInAnyCase(pattern) => {
+                    pattern.literals()
+                }
+                ValueMatcher::Number([Equal], _)
+                | ValueMatcher::Bool(_)
+                | ValueMatcher::Binary(_) => vec![String::new()],
+                _ => return false,
+            };
+            claim_rule::selects_holders(issuer, name, &literals)
+        };
+        !self.negated && all.iter().any(needs_claim) && self.matchers.iter().all(selects)
+    }
+
+    /// Why the request does not have the key's value, if the caller cannot guess that.
+    pub fn doubt(&self, request: AnyRequest<'_>) -> Option<&'static str> {
+        self.key.doubt(request)
     }
 
     /// Whether the condition holds only for fixed accounts, users or networks.

@@ -3,6 +3,7 @@
 use super::dialect::{PolicyDialect, PolicyKind};
 use crate::{
     access::{arn, request::AnyRequest},
+    sts::referred_claim,
     time,
 };
 use model::AccountName;
@@ -93,9 +94,12 @@ impl GlobalKey {
         matches!(self, Self::SourceIp | Self::UserId | Self::PrincipalAccount | Self::PrincipalArn)
     }
 
-    /// Whether the key is a claim that no policy named when the session began.
+    /// Whether the key is a claim that the token only refers to, or that no policy named when the session began.
     pub fn is_unknown(&self, request: AnyRequest<'_>) -> bool {
         let Self::Claim { name, .. } = self else { return false };
+        if let Some(token) = request.web_identity() {
+            return referred_claim(token.claims, name).is_some();
+        }
         let session = request.context().caller.session();
         session
             .is_some_and(|session| session.issuer.is_some() && !session.claims.contains_key(name))

@@ -187,6 +187,17 @@ impl ConditionKey {
         is_unknown && self.exists_for(request.action)
     }
 
+    /// Why the key [is unknown](Self::is_unknown), if the caller cannot guess that. Completes "which tests".
+    pub fn doubt(&self, request: AnyRequest<'_>) -> Option<&'static str> {
+        let doubt = match self {
+            Self::Global(GlobalKey::Claim { .. }) => {
+                "a claim that the token only referred to, or that no policy named when the session began"
+            }
+            _ => return None,
+        };
+        self.is_unknown(request).then_some(doubt)
+    }
+
     /// The cost of computing the key's values, in evaluation steps: a flat 32, plus one for each byte of tags that must
     /// be parsed.
     pub fn cost(&self, request: AnyRequest<'_>) -> usize {

@@ -5,6 +5,7 @@
 //! Rules for new policies belong in the `check` functions.
 
 mod actions;
+mod claim_rule;
 mod condition;
 mod dialect;
 mod global_key;
@@ -17,10 +18,11 @@ mod resource;
 mod statement;
 #[cfg(test)]
 mod tests;
+mod trust;
 
-use crate::{Result, access::arn, confusables};
+use crate::{Result, access::request::AnyRequest, confusables};
 use dialect::{PolicyDialect, PolicyKind, PolicyNeeds};
-use json::{PolicyJson, malformed};
+use json::{PolicyJson, in_statement, malformed};
 use model::{AccountName, ContainerName};
 use statement::PolicyStatement;
 use std::collections::BTreeSet;
@@ -29,6 +31,7 @@ pub use network::CidrRange;
 pub(super) use pattern::PolicyEvaluation;
 pub(super) use principal::PolicyVerdict;
 pub use principal::Principal;
+pub use trust::TrustPolicy;
 
 /// The longest policy, in bytes.
 const MAX_BYTES: usize = 20 * 1024;
@@ -91,12 +94,11 @@ impl Policy {
         if items.is_empty() {
             return Err(malformed("it needs a Statement"));
         }
-        for json in items.iter().filter(|_| kind == PolicyKind::Trust) {
-            let issuers = statement::issuers(json, &dialect)?;
-            dialect.issuers.extend(issuers);
+        if kind == PolicyKind::Trust {
+            let issuers = parse_each(items, |json| statement::issuers(json, &dialect))?;
+            dialect.issuers = issuers.concat();
         }
-        let statements = items.iter().map(|json| PolicyStatement::parse(json, &dialect));
-        let statements = Some(statements.collect::<Result<_>>()?);
+        let statements = Some(parse_each(items, |json| PolicyStatement::parse(json, &dialect))?);
         Ok(Self { text: text.to_owned(), statements, needs: dialect.needs.take() })
     }
 
@@ -112,31 +114,34 @@ impl Policy {
 
     /// Rejects a new bucket policy with statements that would have no effect.
     pub fn check_for_bucket(&self, bucket: &ContainerName) -> Result<()> {
-        if !self
-            .statements
-            .iter()
-            .flatten()
-            .all(|statement| statement.applies_to_bucket(bucket.as_str()))
-        {
-            let reason =
-                format!("each Resource must be arn:aws:s3:::{bucket} or objects in that bucket");
-            return Err(malformed(reason));
+        self.check_each(|statement| {
+            if !statement.applies_to_bucket(bucket.as_str()) {
+                return Err(malformed(format!(
+                    "each Resource must be arn:aws:s3:::{bucket} or objects in that bucket"
+                )));
+            }
+            statement.principals().iter().try_for_each(Principal::check_form)?;
+            statement.check(PolicyKind::Bucket)
+        })
+    }
+
+    /// Runs a check on each statement, and names the statement that fails.
+    fn check_each<'a>(
+        &'a self,
+        mut check: impl FnMut(&'a PolicyStatement) -> Result<()>,
+    ) -> Result<()> {
+        for (number, statement) in (1..).zip(self.statements.iter().flatten()) {
+            check(statement).map_err(|error| in_statement(number, &statement.sid, error))?;
         }
-        self.principals().try_for_each(Principal::check_form)?;
-        self.statements
-            .iter()
-            .flatten()
-            .try_for_each(|statement| statement.check(PolicyKind::Bucket))
+        Ok(())
     }
 
     /// Rejects a new access key policy with a Deny that would have no effect. An Allow may list actions that do
     /// not apply to its resources: IAM accepts that, so many policies do.
     pub fn check_for_key(&self) -> Result<()> {
-        self.statements
-            .iter()
-            .flatten()
-            .filter(|statement| statement.denies())
-            .try_for_each(|statement| statement.check(PolicyKind::Identity))
+        self.check_each(|statement| {
+            if statement.denies() { statement.check(PolicyKind::Identity) } else { Ok(()) }
+        })
     }
 
     /// Rejects a new named, inline or session policy that is malformed, or has a statement without effect.
@@ -144,15 +149,12 @@ impl Policy {
         let policy = Self::parse_for_identity(text)?;
         policy.check_for_key()?;
         let mut sids = BTreeSet::new();
-        for statement in policy.statements.iter().flatten() {
+        policy.check_each(|statement| {
             if !statement.sid.is_empty() && !sids.insert(&statement.sid) {
                 return Err(malformed(format!("the Sid {:?} is repeated", statement.sid)));
             }
-            if !statement.denies() {
-                statement.check_allow(PolicyKind::Identity)?;
-            }
-        }
-        Ok(())
+            if statement.denies() { Ok(()) } else { statement.check_allow(PolicyKind::Identity) }
+        })
     }
 
     /// The principals in the policy.
@@ -184,46 +186,17 @@ impl Policy {
         }
         Some(strongest)
     }
+
+    /// Why a condition of the statement with this number cannot be decided for the request.
+    pub(super) fn doubt(&self, number: usize, request: AnyRequest<'_>) -> Option<&'static str> {
+        self.statements.as_ref()?.get(number.checked_sub(1)?)?.doubt(request)
+    }
 }
 
-/// A parsed trust policy, which states who may assume an IAM role.
-#[derive(Debug, Clone)]
-pub struct TrustPolicy(pub(super) Policy);
-
-impl TrustPolicy {
-    /// Parses a trust policy.
-    pub fn parse(text: &str) -> Result<Self> {
-        Policy::parse(text, PolicyKind::Trust).map(Self)
-    }
-
-    /// Rejects a new trust policy for a role of `account` that is malformed, or has a statement without effect.
-    pub fn check(text: &str, account: Option<&AccountName>) -> Result<()> {
-        let Self(policy) = Self::parse(text)?;
-        for principal in policy.principals() {
-            match principal {
-                Principal::Role { .. } => {
-                    return Err(malformed(
-                        "a role cannot assume a role; name a user or an account",
-                    ));
-                }
-                Principal::Provider { account: Some(named), .. }
-                    if !arn::is_account(named.as_str(), account) =>
-                {
-                    return Err(malformed("a Federated principal must be in the role's account"));
-                }
-                other => other.check_form()?,
-            }
-        }
-        if account.is_none()
-            && policy.statements.iter().flatten().any(PolicyStatement::allows_everybody)
-        {
-            return Err(malformed(
-                "a role without an account has access to all accounts, and must not trust *",
-            ));
-        }
-        policy.statements.iter().flatten().try_for_each(|statement| match statement.denies() {
-            true => statement.check(PolicyKind::Trust),
-            false => statement.check_allow(PolicyKind::Trust),
-        })
-    }
+/// Parses each statement, and names the statement that fails.
+fn parse_each<T>(items: &[PolicyJson], parse: impl Fn(&PolicyJson) -> Result<T>) -> Result<Vec<T>> {
+    let parse_numbered = |(number, json): (usize, &PolicyJson)| {
+        parse(json).map_err(|error| in_statement(number, statement::sid(json), error))
+    };
+    (1..).zip(items).map(parse_numbered).collect()
 }

@@ -134,6 +134,19 @@ impl PolicyPattern {
         (prefix, prefix.len() == bytes.len() && rest.is_empty())
     }
 
+    /// The texts before, between and after the wildcards and variables.
+    pub fn literals(&self) -> Vec<String> {
+        let mut encoded: Vec<u8> = Vec::new();
+        for piece in &self.0 {
+            match piece {
+                PatternPiece::Bytes(bytes) => encoded.extend_from_slice(bytes),
+                PatternPiece::Variable(..) => encoded.push(ANY_TEXT),
+            }
+        }
+        let literals = encoded.split(|byte| *byte >= ANY_CHARACTER);
+        literals.map(|bytes| String::from_utf8_lossy(bytes).into_owned()).collect()
+    }
+
     /// Whether the literal prefix and the text agree as far as both go. This rules out most resources quickly.
     pub fn can_start_like(&self, text: &str) -> bool {
         let Some(PatternPiece::Bytes(bytes)) = self.0.first() else { return true };

@@ -179,7 +179,7 @@ impl Principal {
                 })
             }
             (Self::Provider { account, issuer }, _) => {
-                let token = request.assume().and_then(|request| request.web_identity);
+                let token = request.web_identity();
                 token.is_some_and(|token| token.issuer == issuer)
                     && (account.is_none() || names_account(account.as_ref(), request.account()))
             }

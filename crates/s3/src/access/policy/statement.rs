@@ -2,10 +2,11 @@
 
 use super::{
     actions::ActionPattern,
+    claim_rule::is_shared_issuer,
     condition::PolicyCondition,
     dialect::{PolicyDialect, PolicyKind},
     json::{JsonMembers, PolicyJson, malformed},
-    pattern::{PolicyEvaluation, PolicyPattern},
+    pattern::{PolicyEvaluation, PolicyPattern, StepBudget},
     principal::{PolicyVerdict, Principal},
     resource::ResourcePattern,
 };
@@ -13,7 +14,7 @@ use crate::{
     Result,
     access::{
         action::{self, ActionBits},
-        request::{AnyRequest, Keys},
+        request::{AnyRequest, Keys, WebIdentity},
     },
 };
 use model::AccountName;
@@ -87,9 +88,8 @@ impl PolicyStatement {
             json.each("Action", |text| ActionPattern::parse(text, dialect))
         })?;
         let listed_bits = actions.listed.iter().fold(0, |bits, action| bits | action.bits);
-        let sid = members.get("Sid").and_then(|json| json.text("Sid").ok());
         let mut statement = Self {
-            sid: sid.unwrap_or_default().to_owned(),
+            sid: sid(json).to_owned(),
             allows,
             principals,
             action_bits: if actions.inverted { !listed_bits } else { listed_bits },
@@ -249,6 +249,27 @@ impl PolicyStatement {
         self.allows && self.principals.listed.contains(&Principal::Everybody)
     }
 
+    /// Whether the statement gives a role of `account` to all holders of an issuer's tokens, although the role has
+    /// access to all accounts or the issuer serves everybody.
+    pub fn is_open_to(&self, issuer: &str, account: Option<&AccountName>) -> bool {
+        let is_issuer = |principal: &Principal| matches!(principal, Principal::Provider { issuer: named, .. } if named == issuer);
+        let takes_tokens = |action: &ActionPattern| {
+            action.matches("sts:assumerolewithwebidentity", &StepBudget::default())
+        };
+        let selects =
+            |condition: &PolicyCondition| condition.selects_holders(issuer, &self.conditions);
+        self.allows
+            && (account.is_none() || is_shared_issuer(issuer))
+            && self.principals.has(is_issuer)
+            && self.actions.has(takes_tokens)
+            && !self.conditions.iter().any(selects)
+    }
+
+    /// Why a condition cannot be decided for the request.
+    pub fn doubt(&self, request: AnyRequest<'_>) -> Option<&'static str> {
+        self.conditions.iter().find_map(|condition| condition.doubt(request))
+    }
+
     pub fn is_public(&self) -> bool {
         self.allows_everybody() && !self.conditions.iter().any(PolicyCondition::restricts_callers)
     }
@@ -262,7 +283,10 @@ impl PolicyStatement {
             0 => self.actions.has(|action| action.matches(&evaluation.action, &evaluation.steps)),
             bit => self.action_bits & bit != 0,
         };
-        if !has_action {
+        // Earlier releases stored such statements.
+        let is_open =
+            |token: WebIdentity<'_>| self.is_open_to(token.issuer, evaluation.request.account());
+        if !has_action || evaluation.request.web_identity().is_some_and(is_open) {
             return PolicyVerdict::NotApplicable;
         }
         // In doubt a Deny applies and an Allow does not. It is the reverse for a preliminary decision.
@@ -294,6 +318,12 @@ impl PolicyStatement {
             _ => PolicyVerdict::NotApplicable,
         }
     }
+}
+
+/// A statement's `Sid`, or an empty text.
+pub fn sid(json: &PolicyJson) -> &str {
+    let sid = json.members("a statement").ok().and_then(|members| members.get("Sid"));
+    sid.and_then(|json| json.text("Sid").ok()).unwrap_or_default()
 }
 
 /// The issuers of a statement's `Federated` principals.
