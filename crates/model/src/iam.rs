@@ -164,6 +164,15 @@ pub enum Protocol {
     Native,
 }
 
+/// The version of TLS that a client uses: the condition key `s3:TlsVersion`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum TlsVersion {
+    /// TLS 1.2.
+    V1_2,
+    /// TLS 1.3.
+    V1_3,
+}
+
 /// The APIs that bucket policies and the public access block bind. Identity policies bind all.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]

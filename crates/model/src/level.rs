@@ -70,3 +70,6 @@ pub const KEPT_REDUNDANCY: u32 = 13;
 
 /// The feature level from which a version records when its data was last changed.
 pub const DATA_TIMES: u32 = 13;
+
+/// The feature level of the condition keys that release 0.3 cannot parse, and of tokens that carry a TLS version.
+pub const CONDITION_KEYS: u32 = 13;

@@ -186,7 +186,15 @@ impl Gate {
             || matches!(rpc.effect, Effect::Settings | Effect::Rights | Effect::Login);
         if is_supervised && let Some((_, _, supervisor)) = &self.users {
             let (source, secure) = connection(&request.extensions);
-            let direct = Delegation { protocol: Protocol::Native, source, secure, session: None };
+            // The cluster's port accepts no other version.
+            let tls_version = secure.then_some(model::iam::TlsVersion::V1_3);
+            let direct = Delegation {
+                protocol: Protocol::Native,
+                source,
+                secure,
+                tls_version,
+                session: None,
+            };
             let call = Arc::new(SupervisedCall {
                 rpc,
                 caller: caller.clone(),

@@ -6,11 +6,12 @@
 //!
 //! | bytes | field |
 //! |---|---|
-//! | 1 | format, 1 or 2 |
+//! | 1 | format, 1 to 3 |
 //! | 1 | role, counted from 1 |
 //! | 8 | expiry in seconds since 1970, big-endian |
 //! | 8 | the user's credential generation (`revision`), big-endian |
-//! | variable | in format 2: the fields of a [`Delegation`], in postcard's encoding |
+//! | variable | in formats 2 and 3: the fields of a [`Delegation`] but the TLS version, in postcard's encoding |
+//! | variable | in format 3: the TLS version, likewise |
 //! | variable | the user's name |
 //! | last 32 | keyed BLAKE3 over all preceding bytes |
 //!
@@ -19,12 +20,13 @@
 use crate::{SealingKey, keys::KeyRing};
 use model::{
     Role, UserName,
-    iam::{Protocol, Session},
+    iam::{Protocol, Session, TlsVersion},
 };
 use std::{fmt, net::IpAddr};
 
 const PLAIN: u8 = 1;
 const DELEGATED: u8 = 2;
+const WITH_TLS_VERSION: u8 = 3;
 const MAC_BYTES: usize = 32;
 /// In hexadecimal, a token of this size still fits into the 16 KiB of a call's headers.
 const MAX_BYTES: usize = 6 * 1024;
@@ -51,6 +53,8 @@ pub struct Delegation {
     pub source: Option<IpAddr>,
     /// Whether the client uses TLS.
     pub secure: bool,
+    /// The version of TLS, if it is known.
+    pub tls_version: Option<TlsVersion>,
     /// The client's temporary credentials.
     pub session: Option<Session>,
 }
@@ -81,11 +85,18 @@ impl TokenKey {
         self.sign(PLAIN, claims, &[])
     }
 
-    /// Signs a token of format 2, which metadata nodes accept from feature level 12 on.
+    /// Signs a token of format 2, which metadata nodes accept from feature level 12 on. With a TLS version, it has
+    /// format 3 and needs feature level 13.
     pub fn mint_delegated(&self, claims: &Claims, delegation: &Delegation) -> String {
-        let Delegation { protocol, source, secure, session } = delegation;
-        let encoded = postcard::to_extend(&(protocol, source, secure, session), Vec::new());
-        encoded.map(|encoded| self.sign(DELEGATED, claims, &encoded)).unwrap_or_default()
+        let Delegation { protocol, source, secure, tls_version, session } = delegation;
+        let fields = (protocol, source, secure, session);
+        let (format, encoded) = match tls_version {
+            None => (DELEGATED, postcard::to_extend(&fields, Vec::new())),
+            Some(version) => {
+                (WITH_TLS_VERSION, postcard::to_extend(&(fields, version), Vec::new()))
+            }
+        };
+        encoded.map(|encoded| self.sign(format, claims, &encoded)).unwrap_or_default()
     }
 
     fn sign(&self, format: u8, claims: &Claims, delegation: &[u8]) -> String {
@@ -107,7 +118,7 @@ impl TokenKey {
         delegation.is_none().then_some(claims)
     }
 
-    /// Like [`Self::verify`], for both formats.
+    /// Like [`Self::verify`], for all formats.
     pub fn verify_delegated(&self, token: &str, now: u64) -> Option<(Claims, Option<Delegation>)> {
         if token.len() > 2 * MAX_BYTES {
             return None;
@@ -124,10 +135,16 @@ impl TokenKey {
         let (revision, payload) = payload.split_first_chunk::<8>()?;
         let (delegation, name) = match *format {
             PLAIN => (None, payload),
-            DELEGATED => {
-                let ((protocol, source, secure, session), name) =
+            DELEGATED | WITH_TLS_VERSION => {
+                let ((protocol, source, secure, session), mut rest) =
                     postcard::take_from_bytes(payload).ok()?;
-                (Some(Delegation { protocol, source, secure, session }), name)
+                let mut tls_version = None;
+                if *format == WITH_TLS_VERSION {
+                    let (version, name) = postcard::take_from_bytes(rest).ok()?;
+                    tls_version = Some(version);
+                    rest = name;
+                }
+                (Some(Delegation { protocol, source, secure, tls_version, session }), rest)
             }
             _ => return None,
         };
@@ -174,7 +191,8 @@ mod tests {
 
     fn delegation() -> Delegation {
         let source = Some(IpAddr::from([192, 0, 2, 7]));
-        Delegation { protocol: Protocol::Console, source, secure: true, session: None }
+        let tls_version = Some(TlsVersion::V1_2);
+        Delegation { protocol: Protocol::Console, source, secure: true, tls_version, session: None }
     }
 
     #[test]

@@ -160,16 +160,20 @@ impl UserRequest {
     ) -> Self {
         let mut features = request.gateway_cluster().cached_features();
         features.policies_bind = bind;
-        let ConditionContext { protocol, source, secure, now, .. } =
+        let ConditionContext { protocol, source, secure, mut tls_version, now, .. } =
             request.gateway.condition_context(bind);
+        if features.level < model::level::CONDITION_KEYS {
+            tls_version = None;
+        }
         let ConsoleUser { role, revision, .. } = user;
         let claims =
             Claims { user: user.name.clone(), role, revision, expires: now + TOKEN_SECONDS };
         let (tokens, session) = (&request.settings.keys.tokens, user.caller.session().cloned());
         let token = match features.level >= model::level::IAM || session.is_some() {
-            true => {
-                tokens.mint_delegated(&claims, &Delegation { protocol, source, secure, session })
-            }
+            true => tokens.mint_delegated(
+                &claims,
+                &Delegation { protocol, source, secure, tls_version, session },
+            ),
             false => tokens.mint(&claims),
         };
         let access = ClusterAccess::of_token(&request.gateway, role, &token);

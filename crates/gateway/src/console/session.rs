@@ -120,7 +120,13 @@ pub async fn begin_with_role(
     let claims =
         Claims { user: session.user_name(), role: Role::Member, expires, revision: issued };
     let session = Some(session.clone());
-    let login = Delegation { protocol: Protocol::Console, source: None, secure: false, session };
+    let login = Delegation {
+        protocol: Protocol::Console,
+        source: None,
+        secure: false,
+        tls_version: None,
+        session,
+    };
     let token = request.settings.keys.console.mint_delegated(&claims, &login);
     if token.len() > MAX_TOKEN_BYTES {
         let message = "the claims that the role's policies name do not fit into a cookie";

@@ -2,6 +2,7 @@
 
 use crate::env::GatewayEnv;
 use http::{HeaderMap, header};
+use model::iam::TlsVersion;
 use std::{fmt::Write, net::IpAddr};
 
 /// A request's ID, client address and base URL.
@@ -13,6 +14,8 @@ pub struct RequestInfo {
     pub remote: IpAddr,
     /// Scheme and host under which the client reaches this gateway.
     pub base_url: String,
+    /// The version of TLS, if the client's own connection uses TLS and ends at this gateway.
+    pub tls_version: Option<TlsVersion>,
 }
 
 /// The length of an ID without a suffix.
@@ -41,6 +44,7 @@ impl RequestInfo {
             transaction_id: transaction_id(text("x-trans-id-extra"), env),
             remote,
             base_url: base,
+            tls_version: None,
         }
     }
 

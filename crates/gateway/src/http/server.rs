@@ -17,12 +17,14 @@ use hyper_util::{
     rt::{TokioIo, TokioTimer},
     server::graceful::Watcher,
 };
+use model::iam::TlsVersion;
 use s3::access::CidrRange;
 use std::{future::Future, io, net::IpAddr, sync::Arc, time::Duration};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::TcpStream,
 };
+use tokio_rustls::rustls::ProtocolVersion;
 use tokio_util::task::TaskTracker;
 use transport::{Body, Io, Listener};
 
@@ -122,10 +124,17 @@ async fn serve_connection<A, F>(
     };
     let (stream, returned) = linger::lend(stream);
     let is_still_sending = match settings.tls.clone() {
-        None => serve_requests(settings, stream, remote, handler, watcher).await,
+        None => serve_requests(settings, stream, remote, None, handler, watcher).await,
         Some(tls) => {
             match tokio::time::timeout(idle_timeout, tls.acceptor().accept(stream)).await {
-                Ok(Ok(stream)) => serve_requests(settings, stream, remote, handler, watcher).await,
+                Ok(Ok(stream)) => {
+                    let version = match stream.get_ref().1.protocol_version() {
+                        Some(ProtocolVersion::TLSv1_2) => Some(TlsVersion::V1_2),
+                        Some(ProtocolVersion::TLSv1_3) => Some(TlsVersion::V1_3),
+                        _ => None,
+                    };
+                    serve_requests(settings, stream, remote, version, handler, watcher).await
+                }
                 Ok(Err(error)) => {
                     tracing::debug!(%error, "the TLS handshake with a client failed");
                     false
@@ -150,7 +159,8 @@ async fn serve_connection<A, F>(
 async fn serve_requests<S, A, F>(
     settings: Arc<ListenerSettings>,
     stream: S,
-    remote: IpAddr,
+    peer: IpAddr,
+    tls_version: Option<TlsVersion>,
     handler: A,
     watcher: Watcher,
 ) -> bool
@@ -165,9 +175,12 @@ where
     let unread = UnreadFlag::default();
     let service = service_fn(|request: Request<Incoming>| {
         let url = (settings.public_url.as_deref(), settings.tls.is_some());
-        let remote =
-            forwarded::client_address(remote, request.headers(), &settings.trusted_proxies);
-        let info = RequestInfo::new(request.headers(), remote, url, &settings.env);
+        let remote = forwarded::client_address(peer, request.headers(), &settings.trusted_proxies);
+        let mut info = RequestInfo::new(request.headers(), remote, url, &settings.env);
+        let is_direct = remote == peer;
+        if is_direct && info.is_secure() {
+            info.tls_version = tls_version;
+        }
         let (handler, metrics) = (handler.clone(), metrics.clone());
         let serve = move |request| access_log::with_access_log(metrics, info, request, handler);
         let mut handling = Box::pin(linger::handle(request, unread.clone(), serve));

@@ -123,14 +123,16 @@ impl Gateway {
             Some(scope) => (scope.protocol, Some(scope.source), scope.is_secure),
             None => (Protocol::S3, None, false),
         };
-        ConditionContext::new(
+        let context = ConditionContext::new(
             self.sender(),
             protocol,
             bind,
             source,
             is_secure,
             self.env.now_seconds(),
-        )
+        );
+        let tls_version = self.scope.as_ref().and_then(|scope| scope.tls_version);
+        ConditionContext { tls_version, ..context }
     }
 
     /// Counts this request against its sender's limits, which from now on also apply to its bytes and transfers.

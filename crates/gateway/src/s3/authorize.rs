@@ -30,6 +30,7 @@ impl S3Call {
             query: &self.query,
             source: Some(self.info.remote),
             secure: self.is_secure(),
+            tls_version: self.info.tls_version,
             now: self.now(),
             protocol: Protocol::S3,
             bind: PoliciesBind::All,

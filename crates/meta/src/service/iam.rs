@@ -2,7 +2,7 @@
 
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, read_failed, unexpected_result},
+    service::{Services, auth::policy_checks, read_failed, unexpected_result},
 };
 use kvstore::Read;
 use model::{AccountName, Error, Identity, IdentityName, KmsKey, KmsKeyRef, PoliciesBind, UserKey};
@@ -92,6 +92,7 @@ impl Services {
         let identity = Identity::try_from(sent.clone())?;
         // The state machine repeats this check, but its rejection does not name the field.
         identity.check()?;
+        policy_checks::check_identity_policies(self.node.directory().feature_level(), &identity)?;
         self.check_trust_policy(&identity).await?;
         let mut new_user = None;
         if message.create_user {

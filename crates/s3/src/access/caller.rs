@@ -43,6 +43,8 @@ pub struct CallerIdentity {
     pub(super) named_arns: [String; 2],
     /// The same with the account's number, and the ARN that responses show.
     pub(super) numbered_arns: [String; 3],
+    /// The user's groups.
+    pub(super) groups: Vec<String>,
     pub(super) policies: Vec<IdentityPolicy>,
     pub(super) key_policy: Option<Policy>,
     pub(super) session_policy: Option<Policy>,
@@ -79,6 +81,7 @@ impl CallerIdentity {
             path: identity.path.clone(),
             named_arns: arns(account.map_or("", AccountName::as_str)),
             numbered_arns: [plain, with_path, shown],
+            groups: identity.groups.iter().cloned().collect(),
             policies: Vec::new(),
             key_policy: key.and_then(|key| key.policy.as_deref()).map(parse_or_deny),
             session_policy: None,

@@ -11,7 +11,7 @@ use crate::{
 use http::HeaderMap;
 use model::{
     AccountName, ContainerName, Grant, Identity, Lock, Object, ObjectName, PoliciesBind, Protocol,
-    Tags, Upload, UserName, Which,
+    Tags, Upload, UserName, Which, iam::TlsVersion,
 };
 use std::{collections::BTreeMap, net::IpAddr, sync::LazyLock};
 
@@ -30,6 +30,8 @@ pub struct ConditionContext<'a> {
     pub source: Option<IpAddr>,
     /// Whether the request used TLS.
     pub secure: bool,
+    /// The version of TLS; `None` without TLS, or if TLS ends at a proxy.
+    pub tls_version: Option<TlsVersion>,
     /// The time, in seconds since 1970.
     pub now: u64,
     /// The API.
@@ -50,7 +52,23 @@ impl<'a> ConditionContext<'a> {
     ) -> Self {
         static EMPTY: LazyLock<(HeaderMap, Query)> = LazyLock::new(Default::default);
         let (operation, (headers, query)) = (Operation::PutObject, &*EMPTY);
-        Self { caller, operation, headers, query, source, secure, now, protocol, bind }
+        Self {
+            caller,
+            operation,
+            headers,
+            query,
+            source,
+            secure,
+            tls_version: None,
+            now,
+            protocol,
+            bind,
+        }
+    }
+
+    /// Whether the client used TLS to a proxy, so that the version is unknown.
+    pub fn hides_tls_version(&self) -> bool {
+        self.secure && self.tls_version.is_none()
     }
 
     /// Whether the bucket's policy and public access block apply.
@@ -166,6 +184,8 @@ pub struct AccessRequest<'a> {
     pub lock: Option<Lock>,
     /// The `ETag` of an object in the body of DeleteObjects, which stands for `If-Match`.
     pub if_match: Option<&'a str>,
+    /// The `LocationConstraint` in the body of CreateBucket.
+    pub location: Option<&'a str>,
     /// Whether the request is about many keys in place of `key`.
     pub keys: Keys<'a>,
     /// The verdict of the API's own rules. Ignored for S3.
@@ -196,6 +216,7 @@ impl<'a> AccessRequest<'a> {
             tags,
             lock,
             if_match,
+            location: None,
             keys,
             grant,
         }

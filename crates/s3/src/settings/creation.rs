@@ -44,6 +44,13 @@ impl CreateBucketParams {
         })
     }
 
+    /// The location that a body names. A malformed body names none, and [`parse`](Self::parse) rejects it.
+    pub fn location(body: &[u8]) -> Option<String> {
+        let root = XmlElement::parse(body).ok()?;
+        let location = root.text_of("LocationConstraint").ok()??.trim();
+        (!location.is_empty()).then(|| location.to_owned())
+    }
+
     /// The actions that the caller needs besides `s3:CreateBucket`.
     pub fn actions(&self) -> impl Iterator<Item = &'static str> {
         let actions = [

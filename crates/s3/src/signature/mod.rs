@@ -31,6 +31,9 @@ use http::{HeaderMap, header::AUTHORIZATION, request::Parts};
 /// The header or form field with the session token of temporary credentials.
 pub(crate) const SESSION_TOKEN: &str = "x-amz-security-token";
 
+/// Among the headers that stand for a form's fields, this one marks a form that is signed with SigV4.
+pub const FORM_ALGORITHM: &str = "x-amz-algorithm";
+
 /// Reads the signature of a request at the second `now`; an anonymous request has none. The `x-amz-*`
 /// parameters of a presigned URL are added to the headers.
 ///

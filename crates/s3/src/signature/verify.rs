@@ -52,6 +52,11 @@ pub fn unknown_key() -> Error {
 }
 
 impl UnverifiedSignature {
+    /// Whether the signature is one of SigV4.
+    pub fn is_version_4(&self) -> bool {
+        self.scope.is_some()
+    }
+
     pub(crate) fn new(
         key: &str,
         scope: Option<CredentialScope>,

@@ -265,7 +265,13 @@ async fn a_delegated_token_carries_its_address_and_ends_with_its_session() {
         };
         let (source, session) =
             (Some([192, 0, 2, host].into()), Some(Session { expires, ..session.clone() }));
-        let delegation = Delegation { protocol: Protocol::Console, source, secure: true, session };
+        let delegation = Delegation {
+            protocol: Protocol::Console,
+            source,
+            secure: true,
+            tls_version: None,
+            session,
+        };
         cluster.client.with_token(&secret().keys().tokens.mint_delegated(&claims, &delegation))
     };
     let (valid, open) = (client(1, tomorrow()), object("open"));

@@ -6,7 +6,7 @@ use crate::{
 };
 use audit::{AuditLog, Event, Kind, Outcome};
 use client::{AccessKeyId, UserName};
-use model::Protocol;
+use model::{Protocol, iam::TlsVersion};
 use parking_lot::Mutex;
 use s3::access::S3Caller;
 use std::{
@@ -24,6 +24,8 @@ pub struct RequestScope {
     pub source: IpAddr,
     /// Whether the client used TLS.
     pub is_secure: bool,
+    /// The version of TLS, unless TLS ends at a proxy.
+    pub tls_version: Option<TlsVersion>,
     /// The listener's API.
     pub protocol: Protocol,
     /// The authenticated sender.
@@ -107,6 +109,7 @@ impl RequestScope {
             id: info.transaction_id.clone(),
             source: info.remote.to_canonical(),
             is_secure: info.is_secure(),
+            tls_version: info.tls_version,
             protocol,
             sender: OnceLock::new(),
             claimed_key: OnceLock::new(),

@@ -25,14 +25,16 @@ pub async fn create(call: &mut S3Call, name: &ContainerName) -> S3Result {
         Code::AccessDenied.because("Access Denied: creating a bucket requires a signed request.")
     };
     let account = &call.caller.account().ok_or_else(unsigned)?.clone();
+    let body = call.body.collect(&call.headers, call.route.operation).await?;
+    let location = CreateBucketParams::location(&body);
     let authorize = |call: &S3Call, action| {
-        let request = AccessRequest::new(call.context(), action, account, Some(name));
+        let mut request = AccessRequest::new(call.context(), action, account, Some(name));
+        request.location = location.as_deref();
         ClusterAccess::authorize_s3(&call.gateway, &request, &BucketSettings::default())
     };
     let access = authorize(call, call.action())?;
     s3::route::check_bucket_name(name.as_str())?;
     let params = {
-        let body = call.body.collect(&call.headers, call.route.operation).await?;
         let config = &call.gateway.config.s3;
         let region = config.enforces_region.then_some(config.region.as_str());
         CreateBucketParams::parse(&call.headers, &body, account, region)?

@@ -21,7 +21,7 @@ use reader::PostFormReader;
 use s3::{
     body::BodyDecoder,
     form::{PostFields, PostSuccess, check_policy},
-    signature::BodyFraming,
+    signature::{BodyFraming, FORM_ALGORITHM, UnverifiedSignature},
 };
 use transport::Body;
 
@@ -37,11 +37,16 @@ pub async fn post(call: &mut S3Call, resolved_bucket: &mut Option<S3Bucket>) -> 
     let reader = PostFormReader::new(call.header("content-type")?.unwrap_or_default(), raw)?;
     let (fields, file) = reader.open().await?;
     call.route.key = Some(fields.key()?);
-    (call.caller, _) = authenticate::verify(&call.gateway, fields.signature()?).await?;
+    let signature = fields.signature()?;
+    let is_version_4 = signature.as_ref().is_some_and(UnverifiedSignature::is_version_4);
+    (call.caller, _) = authenticate::verify(&call.gateway, signature).await?;
     call.gateway.admit()?;
     let allowed_lengths = check_policy(&fields, name.as_str(), call.now())?;
     call.headers = headers_of(&fields, &call.headers)?;
     s3::route::check_headers(call.route.operation, &call.headers)?;
+    if is_version_4 {
+        headers::set(&mut call.headers, FORM_ALGORITHM, "AWS4-HMAC-SHA256");
+    }
     let bucket = bucket_lookup::require(&call.gateway, &call.caller, &name).await?;
     let bucket = &*resolved_bucket.insert(bucket);
     call.expect_owner(bucket, "x-amz-expected-bucket-owner")?;

@@ -26,9 +26,10 @@ pub(super) struct AuthorizedUser {
 
 impl AuthorizedUser {
     pub(super) fn context(&self) -> ConditionContext<'_> {
-        let Delegation { protocol, source, secure, .. } = self.call.origin;
+        let Delegation { protocol, source, secure, tls_version, .. } = self.call.origin;
         let ResolvedUser { caller, bind, .. } = &*self.resolved;
-        ConditionContext::new(caller, protocol, *bind, source, secure, self.now)
+        let context = ConditionContext::new(caller, protocol, *bind, source, secure, self.now);
+        ConditionContext { tls_version, ..context }
     }
 
     /// Rejects an `iam:` or `kms:` action that a policy denies.

@@ -2,7 +2,10 @@
 
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, parse_container, read_failed, unexpected_result},
+    service::{
+        Services, auth::policy_checks::check_bucket_policy, parse_container, read_failed,
+        unexpected_result,
+    },
 };
 use model::{Claim, Error};
 use proto::{convert::document_kind_from, v1};
@@ -52,10 +55,13 @@ impl Services {
         message: v1::PutDocumentRequest,
     ) -> Result<v1::StepResponse, RequestError> {
         let (_, _, id) = parse_container(&message.account, &message.container)?;
+        let kind = document_kind_from(message.kind)?;
+        let level = self.node.partition_for_container(&id)?.feature_level();
+        check_bucket_policy(level, kind, message.document.as_deref())?;
         let command = Command::PutDocument(PutDocument {
             container: id,
             incarnation: message.incarnation,
-            kind: document_kind_from(message.kind)?,
+            kind,
             bytes: message.document,
         });
         match self

@@ -11,6 +11,15 @@ use model::AccountName;
 /// The account and user ID of anonymous callers.
 pub const ANONYMOUS: &str = "anonymous";
 
+/// The keys about parts of AWS that no request to Cairn comes from or through: organizations, services that act for a
+/// user, VPCs, access points and devices for MFA. AWS leaves them out of such requests too.
+const ABSENT_KEYS: &str = "aws:principalorgid aws:principalorgpaths aws:resourceorgid aws:resourceorgpaths \
+    aws:sourcearn aws:sourceaccount aws:sourceowner aws:sourceorgid aws:sourceorgpaths aws:calledvia \
+    aws:calledviafirst aws:calledvialast aws:principalservicename aws:principalservicenameslist \
+    aws:sourcevpc aws:sourcevpcarn aws:sourcevpce aws:vpcsourceip aws:vpceaccount aws:vpceorgid \
+    aws:vpceorgpaths aws:ec2instancesourcevpc aws:ec2instancesourceprivateipv4 s3:dataaccesspointarn \
+    s3:dataaccesspointaccount s3:accesspointnetworkorigin aws:multifactorauthage aws:sourceidentity";
+
 type ReadValue = fn(AnyRequest<'_>) -> Option<String>;
 
 #[derive(Debug, Clone)]
@@ -21,6 +30,10 @@ pub enum GlobalKey {
     PrincipalAccount,
     PrincipalArn,
     ResourceAccount,
+    /// MinIO's `aws:groups`.
+    Groups,
+    /// One of [`ABSENT_KEYS`].
+    Absent,
     /// `ISSUER:CLAIM` or, for any issuer, `jwt:CLAIM`.
     Claim {
         issuer: Option<String>,
@@ -70,6 +83,25 @@ impl GlobalKey {
             "sts:rolesessionname" if dialect.kind == PolicyKind::Trust => {
                 Self::Other(|request| Some(request.assume()?.session_name.to_owned()))
             }
+            name => {
+                let key = Self::parse_newer_key(name)?;
+                dialect.require_condition_keys_level();
+                key
+            }
+        })
+    }
+
+    fn parse_newer_key(name: &str) -> Option<Self> {
+        Some(match name {
+            "aws:groups" => Self::Groups,
+            // As at AWS, only temporary keys have these two.
+            "aws:multifactorauthpresent" => {
+                Self::Other(|request| request.context().caller.session().map(|_| "false".into()))
+            }
+            "aws:tokenissuetime" => {
+                Self::Other(|request| Some(time::iso(request.context().caller.session()?.issued)))
+            }
+            _ if ABSENT_KEYS.split_whitespace().any(|absent| absent == name) => Self::Absent,
             _ => return None,
         })
     }
@@ -91,11 +123,23 @@ impl GlobalKey {
 
     /// `aws:username` does not: every account can have a user of the same name.
     pub fn identifies_caller(&self) -> bool {
-        matches!(self, Self::SourceIp | Self::UserId | Self::PrincipalAccount | Self::PrincipalArn)
+        matches!(
+            self,
+            Self::SourceIp
+                | Self::UserId
+                | Self::PrincipalAccount
+                | Self::PrincipalArn
+                | Self::Absent
+        )
     }
 
     /// Whether the key is a claim that the token only refers to, or that no policy named when the session began.
+    /// Another account's groups are unknown too: that account can give them any name.
     pub fn is_unknown(&self, request: AnyRequest<'_>) -> bool {
+        if matches!(self, Self::Groups) {
+            let has_groups = request.signer().is_some_and(|signer| !signer.groups.is_empty());
+            return has_groups && !request.is_same_account();
+        }
         let Self::Claim { name, .. } = self else { return false };
         if let Some(token) = request.web_identity() {
             return referred_claim(token.claims, name).is_some();
@@ -109,6 +153,10 @@ impl GlobalKey {
     pub fn values(&self, request: AnyRequest<'_>) -> Vec<String> {
         Vec::from_iter(match self {
             Self::Other(read) => read(request),
+            Self::Absent => None,
+            Self::Groups => {
+                return request.signer().map(|signer| signer.groups.clone()).unwrap_or_default();
+            }
             Self::SourceIp => request.context().source.map(|ip| ip.to_canonical().to_string()),
             Self::UserId | Self::PrincipalAccount if request.signer().is_none() => {
                 Some(ANONYMOUS.to_owned())

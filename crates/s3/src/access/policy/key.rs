@@ -14,10 +14,11 @@ use crate::{
     object::encryption::split_kms_key_id,
     operation::Operation,
     settings::{lock, tags},
+    signature::{ALGORITHM, FORM_ALGORITHM},
     time, version,
 };
 use jiff::{civil::DateTime, tz::Offset};
-use model::{Protocol, Tags, VersionId, Which};
+use model::{Protocol, Tags, VersionId, Which, iam::TlsVersion};
 use std::borrow::Cow;
 
 const DAY_SECONDS: u64 = 24 * 3600;
@@ -32,7 +33,7 @@ const NEW_OBJECT_HEADERS: &str = "x-amz-acl x-amz-grant-read x-amz-grant-write x
 pub const KMS_KEY_HEADER: &str = "x-amz-server-side-encryption-aws-kms-key-id";
 
 /// The other headers that have a condition key.
-const OTHER_HEADERS: &str = "x-amz-content-sha256 x-amz-metadata-directive x-amz-object-ownership";
+const OTHER_HEADERS: &str = "x-amz-metadata-directive x-amz-object-ownership";
 
 type ReadValue = fn(&AccessRequest<'_>) -> Option<String>;
 
@@ -48,6 +49,8 @@ pub enum ConditionKey {
     /// Any other value that is computed from the request.
     Other(ReadValue),
     VersionId,
+    TlsVersion,
+    LocationConstraint,
     Header(&'static str),
     ExistingTag(String),
     NewTag(String),
@@ -70,11 +73,25 @@ impl ConditionKey {
         let key = match (name.to_ascii_lowercase().split_once(':'), tag) {
             (Some(("s3", "existingobjecttag")), Some(tag)) => Some(Self::ExistingTag(tag.into())),
             (Some(("s3", "requestobjecttag")), Some(tag)) => Some(Self::NewTag(tag.into())),
-            (Some(("s3", name)), None) => Self::parse_s3_key(name),
+            (Some(("s3", name)), None) => {
+                Self::parse_s3_key(name).or_else(|| Self::parse_newer_s3_key(name, dialect))
+            }
             _ => None,
         };
         dialect.needs.borrow_mut().object_tags |= matches!(key, Some(Self::ExistingTag(_)));
         key.ok_or_else(|| malformed(format!("the condition key {text:?} is not supported")))
+    }
+
+    fn parse_newer_s3_key(name: &str, dialect: &PolicyDialect) -> Option<Self> {
+        let key = match name {
+            "tlsversion" => Self::TlsVersion,
+            "locationconstraint" => Self::LocationConstraint,
+            "signatureversion" => Self::Other(signature_version),
+            _ => return None,
+        };
+        dialect.require_condition_keys_level();
+        dialect.needs.borrow_mut().tls_version |= matches!(key, Self::TlsVersion);
+        Some(key)
     }
 
     fn parse_s3_key(name: &str) -> Option<Self> {
@@ -102,6 +119,7 @@ impl ConditionKey {
             "versionid" => Self::VersionId,
             "authtype" => Self::Other(|request| Some(auth_type(&request.context)?.into())),
             "signatureage" => Self::Other(signature_age),
+            "x-amz-content-sha256" => Self::Other(content_sha256),
             "x-amz-copy-source" => Self::Other(copy_source),
             "objectcreationoperation" => Self::Other(creates_object),
             "requestobjecttagkeys" => Self::NewTagKeys,
@@ -133,6 +151,7 @@ impl ConditionKey {
             Self::Global(_) => true,
             _ if !action.starts_with("s3:") => false,
             Self::ListingValue(_) => action.starts_with("s3:ListBucket"),
+            Self::LocationConstraint => action == "s3:CreateBucket",
             // These keys describe the values that the request sets, not the existing object.
             Self::LockValue(_) | Self::NewTag(_) | Self::NewTagKeys => action_sets_values,
             Self::Header(name) if find_in_list(NEW_OBJECT_HEADERS, name).is_some() => {
@@ -181,6 +200,7 @@ impl ConditionKey {
                 let is_known = request.facts.tags.is_some() || request.facts.is_new;
                 has_many_keys || request.context.protocol != Protocol::S3 && !is_known
             }
+            Self::TlsVersion => request.context.hides_tls_version(),
             Self::VersionId | Self::Precondition(_) => has_many_keys,
             other => has_many_keys && other.describes_new_object(),
         };
@@ -193,6 +213,8 @@ impl ConditionKey {
             Self::Global(GlobalKey::Claim { .. }) => {
                 "a claim that the token only referred to, or that no policy named when the session began"
             }
+            Self::Global(GlobalKey::Groups) => "aws:groups for a user of another account",
+            Self::TlsVersion => "s3:TlsVersion, but TLS ends at a proxy and its version is unknown",
             _ => return None,
         };
         self.is_unknown(request).then_some(doubt)
@@ -224,6 +246,11 @@ impl ConditionKey {
             | Self::ListingValue(read)
             | Self::Other(read) => read(request),
             Self::VersionId => version_id(request),
+            Self::TlsVersion => request.context.tls_version.map(|version| match version {
+                TlsVersion::V1_2 => "1.2".to_owned(),
+                TlsVersion::V1_3 => "1.3".to_owned(),
+            }),
+            Self::LocationConstraint => request.location.map(str::to_owned),
             Self::Header(KMS_KEY_HEADER) => {
                 request.context.header(KMS_KEY_HEADER).map(|id| split_kms_key_id(&id).1.to_owned())
             }
@@ -277,6 +304,26 @@ fn auth_type(context: &ConditionContext<'_>) -> Option<&'static str> {
         _ if context.query.is_presigned() => "REST-QUERY-STRING",
         _ => "REST-HEADER",
     })
+}
+
+/// Only S3 has signatures.
+fn signature_version(request: &AccessRequest<'_>) -> Option<String> {
+    let ConditionContext { caller, protocol, operation, headers, query, .. } = request.context;
+    if caller.is_anonymous() || protocol != Protocol::S3 {
+        return None;
+    }
+    let is_version_2 = match operation {
+        Operation::PostObject => !headers.contains_key(FORM_ALGORITHM),
+        _ => query.has("AWSAccessKeyId") || query.has("Signature"),
+    };
+    Some(if is_version_2 { "AWS" } else { ALGORITHM }.to_owned())
+}
+
+/// The signature of a presigned URL without the header does not cover the body.
+fn content_sha256(request: &AccessRequest<'_>) -> Option<String> {
+    let context = &request.context;
+    let is_presigned = auth_type(context) == Some("REST-QUERY-STRING");
+    context.header("x-amz-content-sha256").or(is_presigned.then(|| "UNSIGNED-PAYLOAD".to_owned()))
 }
 
 /// The age of the signature, in milliseconds. Only SigV4 presigned URLs prove their age; SigV2 URLs and forms count as

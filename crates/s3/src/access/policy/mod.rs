@@ -107,6 +107,16 @@ impl Policy {
         self.needs.iam_level
     }
 
+    /// Whether releases from before [`model::level::CONDITION_KEYS`] cannot read the policy.
+    pub fn needs_condition_keys_level(&self) -> bool {
+        self.needs.condition_keys_level
+    }
+
+    /// Whether the policy tests `s3:TlsVersion`.
+    pub fn tests_tls_version(&self) -> bool {
+        self.needs.tls_version
+    }
+
     /// The policy as it was sent, without a byte order mark.
     pub fn text(&self) -> &str {
         &self.text

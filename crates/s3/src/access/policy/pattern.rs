@@ -77,7 +77,7 @@ impl<'a> PolicyEvaluation<'a> {
     /// open every home.
     fn variable(&self, key: &ConditionKey) -> Option<String> {
         let values = self.values(key);
-        if matches!(key, ConditionKey::Global(GlobalKey::Claim { .. }))
+        if matches!(key, ConditionKey::Global(GlobalKey::Claim { .. } | GlobalKey::Groups))
             && (values.len() > 1 || values.iter().any(String::is_empty))
         {
             self.used_unknown_value.set(true);

@@ -49,7 +49,7 @@ fn nothing_unknown_is_accepted() {
         allow_with("Resource", json!("arn:aws:s3:::b/${aws:username")),
         allow_with("Condition", json!({"Bool": {}})),
         allow_if("StringEqual aws:username a"),
-        allow_if("StringEquals aws:SourceVpc a"),
+        allow_if("StringEquals aws:SourcePlanet a"),
         allow_if("IpAddress aws:SourceIp 192.0.2.0/33"),
         allow_if("NumericEquals s3:max-keys NaN"),
         allow_if("DateEquals aws:CurrentTime soon"),

@@ -65,8 +65,9 @@ pub async fn run(client: &Client, args: CheckArgs, output: Output) -> Result<Exi
     let protocol: Protocol = serde_json::from_value(args.protocol.as_str().into())?;
     let bind = client.cluster().features().await?.policies_bind;
     let now = now_micros(client) / 1_000_000;
-    let context =
+    let mut context =
         ConditionContext::new(&caller, protocol, bind, args.source_ip, !args.plain_http, now);
+    context.tls_version = context.secure.then_some(model::iam::TlsVersion::V1_3);
     let result = if key.is_some_and(|key| !key.enabled) {
         CheckResult::denied("the access key is disabled")
     } else if action.starts_with("s3:") {
