@@ -73,3 +73,6 @@ pub const DATA_TIMES: u32 = 13;
 
 /// The feature level of the condition keys that release 0.3 cannot parse, and of tokens that carry a TLS version.
 pub const CONDITION_KEYS: u32 = 13;
+
+/// The feature level of the first release whose metadata nodes log `cairn recovery claim`. They do so at any level.
+pub const RECOVERY_CLAIMS: u32 = 13;

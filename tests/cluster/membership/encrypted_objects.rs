@@ -79,11 +79,22 @@ fn lost_metadata_is_reported_and_recovery_salvages_what_a_key_opens() {
     let lost = claimed["encrypted"].as_array().unwrap();
     assert!(lost.iter().all(|name| name.as_str().unwrap().contains("/sealed-")), "{claimed}");
     assert!(run("object get c before -".into()).stdout == clear);
-    for (layout, size) in [("packed", 20), ("chunks", CHUNKED_BYTES), ("parts", CHUNKED_BYTES)] {
+    // The backup lacks the KMS key of one object.
+    let stand_in = claimed["stand_in_keys"][0].as_str().unwrap();
+    assert!(
+        run("object get found default/c/cluster-chunks -".into()).stderr.contains("is disabled")
+    );
+    run(format!("kms enable {stand_in}")).ok();
+    for (layout, size, kind) in [
+        ("packed", 20, "SSE-S3"),
+        ("chunks", CHUNKED_BYTES, "SSE-KMS"),
+        ("parts", CHUNKED_BYTES, "SSE-S3"),
+    ] {
         let copy = format!("found default/c/cluster-{layout}");
         assert!(run(format!("object get {copy} -")).stdout == clear[..size], "{layout}");
         let shown = run(format!("object show {copy} --json")).lines();
-        assert_eq!(shown[0]["encryption"], json!({"kind": "SSE-S3", "cipher": "AES-256-GCM"}));
+        assert_eq!(shown[0]["encryption"]["kind"], kind);
+        assert_eq!(shown[0]["encryption"]["cipher"], "AES-256-GCM");
     }
     let client = store.client(super::TIMEOUT);
     for name in ["default/c/customer-chunks", "default/c/customer-parts"] {

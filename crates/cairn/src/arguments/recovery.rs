@@ -127,21 +127,22 @@ pub enum RecoveryAction {
         #[arg(long, value_name = "TIME")]
         wait: Option<TimeSpan>,
     },
-    /// Copy objects that are on the volumes but not in the backup into a new bucket
+    /// Copy objects that are on the volumes but not in the backup into a new bucket of their account
     #[command(after_help = "\
 Each object is named ACCOUNT/BUCKET/OBJECT, as recorded in its chunks. Objects with the same name
 become versions, as does each appended piece. The result may include deleted objects and
-incomplete uploads, and the copies need free space. Encrypted objects stay encrypted. Those whose
-keys are lost are listed, and the exit code is 1.
+incomplete uploads, and the copies need free space. Encrypted objects stay encrypted, and keep
+their KMS key. Those whose keys are lost are listed, and the exit code is 1.
 
 Example: cairn recovery claim found --secret-file /etc/cairn/secret")]
     Claim {
         /// Bucket for the recovered objects
         #[arg(value_name = "BUCKET")]
         container: OsString,
-        /// Account of that bucket
-        #[arg(long, short, default_value = "default")]
-        account: OsString,
+        /// Collect the objects of all accounts in this account, whose users can then read them; objects with a KMS key
+        /// stay in their own [default: each object's own account]
+        #[arg(long, short)]
+        account: Option<OsString>,
     },
     /// Finish the recovery: unclaimed chunks become garbage, and deletion and expiry resume
     #[command(after_help = "Example: cairn recovery finish")]

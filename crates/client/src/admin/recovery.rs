@@ -7,7 +7,10 @@ use crate::{
 use boxed::boxed;
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
-use model::{Administrative, BlobId, Liveness, PartitionId, Recovery, Remains, VolumeId, level};
+use model::{
+    AccountName, Administrative, BlobId, ContainerName, Liveness, PartitionId, Recovery, Remains,
+    VolumeId, level,
+};
 use proto::v1::{self, recoveries_client::RecoveriesClient};
 use serde::Serialize;
 
@@ -155,6 +158,29 @@ impl Cluster {
             self.allow_garbage(volume.id).await?;
         }
         Ok(())
+    }
+
+    /// Records in the audit log that recovered objects are about to be copied into a container.
+    #[boxed]
+    pub async fn claim_recovered(
+        &self,
+        account: &AccountName,
+        container: &ContainerName,
+    ) -> Result<(), Error> {
+        let request = v1::ClaimRecoveredRequest {
+            account: account.to_string(),
+            container: container.to_string(),
+        };
+        call!(
+            self.metadata,
+            DIRECTORY,
+            Read,
+            RecoveriesClient::claim_recovered,
+            request,
+            level::RECOVERY_CLAIMS
+        )
+        .await
+        .map(drop)
     }
 
     /// Returns a page of a partition's blobs that the backup does not reference, and the start of the next page. For

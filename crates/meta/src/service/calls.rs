@@ -261,5 +261,6 @@ calls! {
     backup: Empty => BackupStream;
     get_recovery: GetRecoveryRequest => GetRecoveryResponse;
     finish_recovery: FinishRecoveryRequest => Empty;
+    claim_recovered: ClaimRecoveredRequest => Empty;
     list_unclaimed: ListUnclaimedRequest => ListUnclaimedResponse;
 }

@@ -42,6 +42,13 @@ impl Recoveries for EchoService {
         Ok(Response::new(v1::Empty {}))
     }
 
+    async fn claim_recovered(
+        &self,
+        _: Request<v1::ClaimRecoveredRequest>,
+    ) -> Result<Response<v1::Empty>> {
+        Ok(Response::new(v1::Empty {}))
+    }
+
     async fn list_unclaimed(
         &self,
         _: Request<v1::ListUnclaimedRequest>,

@@ -3,6 +3,7 @@
 
 pub mod backup;
 mod ciphertext;
+mod destination;
 mod encrypted;
 mod orphan_blob;
 pub mod rescue;
@@ -32,8 +33,9 @@ pub async fn run(command: RecoveryCommand, output: Output) -> anyhow::Result<()>
             })?;
             let secret = transport::Secret::read(&secret_file)?.sealing_key();
             let container = input::text(&container, "the bucket name")?.parse()?;
-            let account = input::account(&account)?;
-            return Box::pin(salvage::run(&client, secret, &account, &container, output)).await;
+            let account = account.map(|account| input::account(&account)).transpose()?;
+            return Box::pin(salvage::run(&client, secret, account.as_ref(), &container, output))
+                .await;
         }
     }
     let pending_reason = |report: &Option<RecoveryReport>| pending_step(report.as_ref()?);

@@ -3,6 +3,7 @@
 
 use super::{
     ciphertext::looks_random,
+    destination::Destinations,
     encrypted::{EncryptedSalvage, Salvaged, StoredStream},
     orphan_blob,
     segments::{Segment, group_by_object},
@@ -12,7 +13,7 @@ use client::{Client, Error, Remains, SealingKey, Source};
 use futures::{StreamExt, TryStreamExt, stream};
 use model::{
     AccountName, BlobId, ClusterMap, ContainerName, DocumentKind, EncryptionMark, Label,
-    ObjectName, Properties, Versioning,
+    ObjectName, Properties,
 };
 use serde::Serialize;
 
@@ -27,9 +28,16 @@ const ENCRYPTED_SUFFIX: &str = ".encrypted";
 
 #[derive(Default, Serialize)]
 struct SalvageSummary {
-    /// The account and the container that hold the copies.
+    /// The account of `--account`, or else `default`. It always gets a bucket.
     account: String,
+    /// The name of the buckets that hold the copies.
     container: String,
+    /// The accounts that have such a bucket.
+    accounts: Vec<AccountName>,
+    /// Those in which only operators can read the copies.
+    restricted: Vec<AccountName>,
+    /// The disabled KMS keys that stand in for keys that the backup lacks, as `ACCOUNT:NAME`.
+    stand_in_keys: Vec<String>,
     /// Copies that read as plaintext.
     objects: u64,
     bytes: u64,
@@ -56,8 +64,8 @@ struct OrphanObject<'a> {
 
 struct SalvageTask<'a> {
     client: &'a Client,
-    account: &'a AccountName,
     container: &'a ContainerName,
+    destinations: Destinations<'a>,
     output: Output,
     encrypted: EncryptedSalvage<'a>,
     summary: SalvageSummary,
@@ -66,7 +74,7 @@ struct SalvageTask<'a> {
 pub async fn run(
     client: &Client,
     secret: SealingKey,
-    account: &AccountName,
+    collector: Option<&AccountName>,
     container: &ContainerName,
     output: Output,
 ) -> anyhow::Result<()> {
@@ -80,24 +88,23 @@ pub async fn run(
             from = next;
         }
     }
-    if !client.create_container(account, container).versioning(Versioning::Unlimited).await? {
-        let message =
-            format!("bucket {} already exists: choose a new name", printable(container.as_str()));
-        return Err(model::Error::new(
-            model::ErrorKind::AlreadyExists,
-            model::Subject::Container,
-            message,
-        )
-        .into());
-    }
+    let account = collector.cloned().map_or_else(|| "default".parse(), Ok)?;
+    let mut destinations = Destinations::new(client, container, collector);
+    destinations.create(&account).await?;
     let summary = SalvageSummary {
         account: account.to_string(),
         container: container.to_string(),
         ..SalvageSummary::default()
     };
-    let encrypted =
-        EncryptedSalvage { client, account, container, secret, master_key: Default::default() };
-    let mut task = SalvageTask { client, account, container, output, encrypted, summary };
+    let encrypted = EncryptedSalvage {
+        client,
+        container,
+        secret,
+        master_key: Default::default(),
+        restored: cluster.recovery().await?.map_or(0, |report| report.restored),
+        stand_in_keys: Default::default(),
+    };
+    let mut task = SalvageTask { client, container, destinations, output, encrypted, summary };
     let objects = group_by_object(orphan_blobs);
     for (index, segments) in objects.iter().enumerate() {
         if index % 1000 == 999 {
@@ -108,6 +115,9 @@ pub async fn run(
             output.note(&format!("{}: {error}", printable(segments[0].blob.label.object.as_str())));
         }
     }
+    task.summary.accounts = task.destinations.accounts();
+    task.summary.restricted.extend(task.destinations.restricted);
+    task.summary.stand_in_keys.extend(task.encrypted.stand_in_keys);
     output.show(&task.summary, SalvageSummary::text)?;
     let SalvageSummary { failed, encrypted, .. } = task.summary;
     anyhow::ensure!(
@@ -127,13 +137,31 @@ pub async fn run(
 impl SalvageSummary {
     fn text(&self) -> String {
         let Self { objects, bytes, incomplete, encrypted, sealed, unverified, .. } = self;
+        let accounts = |names: &[AccountName]| {
+            let noun = if names.len() == 1 { "account" } else { "accounts" };
+            let names = Vec::from_iter(names.iter().map(AccountName::as_str));
+            format!("{noun} {}", printable(&names.join(", ")))
+        };
         let mut text = format!(
-            "claimed {}, {}, into bucket {} of account {}; {incomplete} incomplete\n",
+            "claimed {}, {}, into bucket {} of {}; {incomplete} incomplete\n",
             words::format_count(*objects, "object"),
             words::format_bytes(*bytes),
             printable(&self.container),
-            printable(&self.account)
+            accounts(&self.accounts)
         );
+        if !self.restricted.is_empty() {
+            text += &format!(
+                "in {}, an original bucket's policy has a Deny, so only operators can read the copies \
+                 until an admin deletes the new bucket's policy\n",
+                accounts(&self.restricted)
+            );
+        }
+        for key in self.stand_in_keys.iter().map(|key| printable(key)) {
+            text += &format!(
+                "the backup lacks a KMS key, so its objects are under the disabled key {key}: deny it to \
+                 the users who must not read them, then run `cairn kms enable {key}`\n"
+            );
+        }
         let lists = [
             (encrypted, "encrypted, and lost without their keys"),
             (sealed, "copied unverified, and readable through S3 with the SSE-C or Vault key"),
@@ -222,8 +250,10 @@ impl SalvageTask<'_> {
                     (cipher::parse_header(&bytes), stream::iter([Ok(bytes)]).boxed());
                 let stream = StoredStream { part: 0, length: entry.size, header, bytes };
                 self.store_encrypted(orphan, vec![stream]).await?;
-            } else {
-                self.store(orphan, bytes.into()).await?;
+            } else if let Err(error) = self.store(orphan, bytes.into()).await {
+                // The other objects may belong to other accounts.
+                self.summary.failed += 1;
+                self.output.note(&format!("{}: {error}", printable(object.as_str())));
             }
         }
         Ok(())
@@ -236,7 +266,14 @@ impl SalvageTask<'_> {
         streams: Vec<StoredStream>,
     ) -> Result<(), Error> {
         let name = orphan.name("")?;
-        match Box::pin(self.encrypted.copy(&name, streams)).await {
+        let has_kms_key = streams.iter().any(StoredStream::has_kms_key);
+        let copy = async {
+            let account =
+                self.destinations.prepare(orphan.account, orphan.container, has_kms_key).await?;
+            self.encrypted.copy(&account, &name, streams).await
+        };
+        let copied = Box::pin(copy).await;
+        match copied {
             Ok(Salvaged::Decrypted(size)) => {
                 self.summary.objects += 1;
                 self.summary.bytes += size;
@@ -269,7 +306,8 @@ impl SalvageTask<'_> {
             self.summary.encrypted.push(name.clone());
         }
         let target = orphan.name(if is_encrypted { ENCRYPTED_SUFFIX } else { "" })?;
-        let mut put = self.client.put_object(self.account, self.container, &target, source);
+        let account = self.destinations.prepare(orphan.account, orphan.container, false).await?;
+        let mut put = self.client.put_object(&account, self.container, &target, source);
         if let Some(media_type) = orphan.media_type {
             put = put.mime_type(media_type);
         }

@@ -2,7 +2,7 @@
 
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, error_status, read_failed},
+    service::{Services, error_status, parse_container, read_failed},
     worker::{PartitionLeader, reconcile::listing::VolumeArea},
 };
 use futures::{StreamExt, stream::BoxStream};
@@ -56,6 +56,16 @@ impl Services {
         if !message.dry {
             self.propose(partition, &message.request_id, Command::FinishRecovery).await?;
         }
+        Ok(v1::Empty {})
+    }
+
+    /// Only validates the call: the supervisor writes its audit line.
+    pub(crate) async fn claim_recovered(
+        &self,
+        message: v1::ClaimRecoveredRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        parse_container(&message.account, &message.container)?;
+        self.recovery(PartitionId::DIRECTORY.0).await?.ok_or_else(never_restored)?;
         Ok(v1::Empty {})
     }
 

@@ -177,6 +177,11 @@ impl Policy {
         self.statements.iter().flatten().any(PolicyStatement::is_public)
     }
 
+    /// Whether the policy denies anything.
+    pub fn has_deny(&self) -> bool {
+        self.statements.as_ref().is_none_or(|all| all.iter().any(PolicyStatement::denies))
+    }
+
     /// Whether the policy allows something to callers outside the account `owner`.
     pub fn allows_outsiders(&self, owner: &AccountName) -> bool {
         self.statements.iter().flatten().any(|statement| statement.allows_outsiders(owner))
