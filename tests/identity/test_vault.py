@@ -3,6 +3,7 @@
 import json
 import socket
 import subprocess
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -45,8 +46,8 @@ class Vault:
         self.call("sys/policies/acl/cairn", policy=POLICY)
         self.issue_token()
 
-    def issue_token(self):
-        self.tokens.append(self.call("auth/token/create", policies=["cairn"])["auth"]["client_token"])
+    def issue_token(self, **options):
+        self.tokens.append(self.call("auth/token/create", policies=["cairn"], **options)["auth"]["client_token"])
         self.token_file.write_text(self.tokens[-1] + "\n")
 
     def count(self, path):
@@ -198,3 +199,37 @@ def test_an_unlisted_account_or_an_untrusted_certificate_sends_no_request(vault,
         with raises_s3_error(503):
             Key(sender.s3, name).put_object()
         assert vault.count(f"transit/datakey/wrapped/{name}") == 0
+
+
+def warns(store, expected):
+    def check():
+        warnings = [one for one in store.json("cluster", "health")["warnings"] if one.get("vault") == "uncached"]
+        assert [one.get("reason", one["kind"]).split(",")[0] for one in warnings] == expected
+
+    eventually(check, 60)
+
+
+def test_a_periodic_token_outlives_its_period(vault, store, user):
+    key = Key(user.s3, new_key(vault, user))
+    key.put_object(Body=DATA)
+    vault.issue_token(no_parent=True, period="15s")
+    ends = time.monotonic() + 25
+    while time.monotonic() < ends:
+        assert key.read() == DATA
+        time.sleep(1)
+    warns(store, [])
+    vault.issue_token()
+
+
+def test_health_warns_of_the_end_of_a_token_and_of_a_seal(vault, store):
+    vault.call("auth/token/revoke", token=vault.tokens[-1])
+    warns(store, ["rejects the token"])
+    vault.issue_token(ttl="1h", explicit_max_ttl="2h")
+    warns(store, ["vault_token_expiring"])
+    vault.issue_token()
+    vault.call("sys/seal")
+    try:
+        warns(store, ["is sealed"])
+    finally:
+        vault.call("sys/unseal", key=vault.unseal_key)
+    warns(store, [])

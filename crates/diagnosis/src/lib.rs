@@ -42,6 +42,7 @@ mod status;
 mod stop;
 mod survey;
 mod tally;
+mod vault;
 mod warning;
 pub mod words;
 mod workers;
@@ -68,5 +69,6 @@ pub use status::{
 pub use stop::{Objection, StopVerdict};
 pub use survey::{Survey, domain, successor, volumes_in};
 pub use tally::CensusBuilder;
+pub use vault::VaultStatus;
 pub use warning::Warning;
 pub use workers::WorkerHealth;

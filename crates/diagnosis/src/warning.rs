@@ -114,6 +114,26 @@ pub enum Warning {
         /// A sentence for each declaration, with its file and line or its variable.
         declarations: Vec<String>,
     },
+    /// A gateway finds a Vault sealed or unreachable, or its token rejected.
+    #[non_exhaustive]
+    VaultFailing {
+        /// The Vault's name in the gateway's settings.
+        vault: String,
+        /// The gateway's host and first port.
+        gateway: String,
+        /// The cause.
+        reason: String,
+    },
+    /// A gateway's token for a Vault ends within a week, and no renewal extends it.
+    #[non_exhaustive]
+    VaultTokenExpiring {
+        /// The Vault's name in the gateway's settings.
+        vault: String,
+        /// The gateway's host and first port.
+        gateway: String,
+        /// The time that is left.
+        seconds: u64,
+    },
     /// The target of a replication has lacked a change for 15 minutes.
     #[non_exhaustive]
     ReplicationBehind {
@@ -167,6 +187,8 @@ impl Warning {
         "cheaper_code",
         "stronger_goal",
         "audit_log_failing",
+        "vault_failing",
+        "vault_token_expiring",
         "replication_behind",
         "replication_failed",
         "replication_paused",
@@ -186,6 +208,8 @@ impl Warning {
             Self::NoMinParity { .. } => "no_min_parity",
             Self::AuditLogFailing { .. } => "audit_log_failing",
             Self::DeclarationsUnapplied { .. } => "declarations_unapplied",
+            Self::VaultFailing { .. } => "vault_failing",
+            Self::VaultTokenExpiring { .. } => "vault_token_expiring",
             Self::ReplicationBehind { .. } => "replication_behind",
             Self::ReplicationFailed { .. } => "replication_failed",
             Self::ReplicationPaused { .. } => "replication_paused",

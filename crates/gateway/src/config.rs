@@ -160,6 +160,8 @@ pub struct VaultConfig {
     pub name: String,
     /// The server's URL, without `/v1`.
     pub url: http::Uri,
+    /// The other servers of the same Vault, to which a standby may redirect.
+    pub redirect_urls: Vec<http::Uri>,
     /// The file with the token. It is read for each call, so that an agent can replace the token.
     pub token_file: PathBuf,
     /// The accounts whose KMS keys may use this Vault.
@@ -180,12 +182,24 @@ impl VaultConfig {
         token_file: PathBuf,
         accounts: Vec<AccountName>,
     ) -> Result<Self, String> {
+        Ok(Self {
+            name,
+            url: Self::parse_url("url", url)?,
+            redirect_urls: Vec::new(),
+            token_file,
+            accounts,
+            mount: "transit".to_owned(),
+            ca_file: None,
+            key_lifetime: Duration::from_secs(300),
+        })
+    }
+
+    /// Parses the URL of a server. The error names the `setting`.
+    pub fn parse_url(setting: &str, url: &str) -> Result<http::Uri, String> {
         let parsed = url.parse::<http::Uri>().ok().filter(|parsed| {
             matches!(parsed.scheme_str(), Some("http" | "https")) && !url.contains(['@', '?', '#'])
         });
-        let url = parsed.ok_or("url must look like https://vault.example:8200")?;
-        let (mount, key_lifetime) = ("transit".to_owned(), Duration::from_secs(300));
-        Ok(Self { name, url, token_file, accounts, mount, ca_file: None, key_lifetime })
+        parsed.ok_or_else(|| format!("{setting} must look like https://vault.example:8200"))
     }
 
     /// Rejects settings that could never work.
@@ -202,6 +216,8 @@ impl VaultConfig {
             "accounts must list the accounts that may use this Vault"
         } else if self.ca_file.is_some() && self.url.scheme_str() == Some("http") {
             "ca_file needs a url with https"
+        } else if self.redirect_urls.iter().any(|other| other.scheme() != self.url.scheme()) {
+            "redirect_urls must have the same scheme as url"
         } else {
             return Ok(());
         };

@@ -45,7 +45,7 @@ pub use section::ArgExt;
 pub use units::{ByteSize, RateSetting, TimeSpan};
 pub use validate::{base_url, check_tilde};
 pub use variables::{VariableUse, Variables, cleaned, unquoted};
-pub use volume::{Volume, VolumeSpec, host_location};
+pub use volume::{Volume, VolumeSpec, host_location, host_name};
 pub use volume_patterns::expand as expand_volumes;
 
 #[cfg(test)]

@@ -13,6 +13,8 @@ use std::path::PathBuf;
 pub struct VaultSection {
     name: String,
     url: String,
+    #[serde(default)]
+    redirect_urls: Vec<String>,
     token_file: PathBuf,
     accounts: Vec<AccountName>,
     mount: Option<String>,
@@ -36,6 +38,9 @@ pub fn resolve(sections: Vec<VaultSection>) -> anyhow::Result<Vec<VaultConfig>> 
 impl VaultSection {
     fn config(self) -> Result<VaultConfig, String> {
         let mut vault = VaultConfig::new(self.name, &self.url, self.token_file, self.accounts)?;
+        for url in &self.redirect_urls {
+            vault.redirect_urls.push(VaultConfig::parse_url("redirect_urls", url)?);
+        }
         vault.mount = self.mount.unwrap_or(vault.mount);
         vault.ca_file = self.ca_file;
         vault.key_lifetime = self.key_lifetime.map_or(vault.key_lifetime, |span| span.0);

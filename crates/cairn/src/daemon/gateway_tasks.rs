@@ -119,6 +119,19 @@ impl GatewayTasks {
     /// Serves until stopped. The task finishes after the last request.
     pub fn start(self, gateway: &Gateway, stop: &StopSignal) -> JoinHandle<()> {
         let mut tasks = JoinSet::new();
+        let first_address =
+            self.listeners.first().and_then(|(_, listener)| listener.local_addr().ok());
+        if let Some(address) = first_address {
+            let name = format!("{}:{}", crate::config::host_name(), address.port());
+            let gateway = gateway.clone();
+            let stopped = stop.wait();
+            tasks.spawn(async move {
+                tokio::select! {
+                    () = gateway.watch_vaults(&name) => {}
+                    () = stopped => {}
+                }
+            });
+        }
         for (api, listener) in self.listeners {
             let stopped = Box::pin(stop.wait());
             tasks.spawn(gateway::serve_tcp(gateway.clone(), api, listener, stopped, stop.drain));

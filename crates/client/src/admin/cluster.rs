@@ -7,16 +7,20 @@ use crate::{
 use boxed::boxed;
 use diagnosis::{
     DiskStatus, NodeStatus, Problem, RepairStatus, ReplicaStatus, SearchStatus, Survey,
-    WaitingStatus, Warning,
+    VaultStatus, WaitingStatus, Warning,
 };
 use futures::{StreamExt, stream};
 use model::{
     AccountName, Administrative, ClusterMap, ContainerName, Node, NodeId, ObjectName, PartitionId,
     PoliciesBind, Policy, Version, Volume, VolumeId, level,
 };
-use proto::v1::{self, directory_client::DirectoryClient};
+use proto::v1::{self, directory_client::DirectoryClient, upkeep_client::UpkeepClient};
 use serde::Serialize;
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 use tokio::time::Instant;
 
 impl Client {
@@ -129,7 +133,7 @@ impl Cluster {
         }
     }
 
-    /// The warnings about access control and replication, and about the audit logs of the nodes that responded to this
+    /// The warnings about access control, Vaults and replication, and about the audit logs of the nodes that responded to this
     /// client's survey.
     #[boxed]
     pub async fn access_warnings(&self, survey: &Survey) -> Vec<Warning> {
@@ -139,15 +143,22 @@ impl Cluster {
         if features.level >= level::KEPT_REDUNDANCY {
             warnings.extend(survey.min_parity_warning());
         }
+        let mut vaults = BTreeMap::new();
         for node in &survey.map.nodes {
             if survey.nodes.iter().any(|status| status.id == node.id)
                 && let Ok(status) = self.fetch_node_status(node).await
-                && !status.audit_trouble.is_empty()
             {
-                let (node, reason) = (node.address.clone(), status.audit_trouble);
-                warnings.push(Warning::AuditLogFailing { node, reason });
+                if !status.audit_trouble.is_empty() {
+                    let node = node.address.clone();
+                    warnings.push(Warning::AuditLogFailing { node, reason: status.audit_trouble });
+                }
+                for v1::VaultStatus { vault, gateway, failure, token_seconds } in status.vaults {
+                    let key = (vault.clone(), gateway.clone());
+                    vaults.insert(key, VaultStatus { vault, gateway, failure, token_seconds });
+                }
             }
         }
+        warnings.extend(vaults.into_values().filter_map(VaultStatus::warning));
         // The listing fails without a leader, which the survey reports.
         let metadata = Arc::new(self.metadata.until(self.status_deadline()));
         if features.level >= level::REPLICATION
@@ -157,6 +168,27 @@ impl Cluster {
             warnings.extend(listed.sources.iter().flat_map(diagnosis::replication_warnings));
         }
         warnings
+    }
+
+    /// Sends the result of a check of a Vault to every metadata node that responds. For gateways, which repeat it.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn report_vault(&self, status: &VaultStatus) -> Result<(), Error> {
+        let VaultStatus { vault, gateway, failure, token_seconds } = status.clone();
+        let request = v1::VaultStatus { vault, gateway, failure, token_seconds };
+        let nodes = self.cached_map().await?.nodes.clone();
+        let reports = nodes.into_iter().map(|node| self.send_vault_status(node, request.clone()));
+        stream::iter(reports).buffer_unordered(MAX_CONCURRENT_NODES).count().await;
+        Ok(())
+    }
+
+    async fn send_vault_status(&self, node: Node, request: v1::VaultStatus) {
+        let send = |channel| {
+            let request = request.clone();
+            async move { UpkeepClient::new(channel).report_vault(request).await }
+        };
+        // `cairn cluster health` reports a node that does not respond.
+        let _ = self.metadata.attempt(&node.address, self.status_deadline(), &send).await;
     }
 
     pub(crate) fn status_deadline(&self) -> Instant {

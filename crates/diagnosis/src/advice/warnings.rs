@@ -4,7 +4,7 @@ use super::{Note, goals::goal_text, note, replication::Route, volume_list};
 use crate::{
     Warning,
     goal::goal_flags,
-    words::{format_bytes, format_count, format_method},
+    words::{format_bytes, format_count, format_duration, format_method},
 };
 
 impl Warning {
@@ -84,6 +84,21 @@ impl Warning {
                 "apply",
                 format!("{daemon} has not applied all its declarations: {}", declarations.join("; ")),
                 "correct the declarations and restart that daemon, or enforce its file with `cairn apply FILE`".to_owned(),
+            ),
+            Self::VaultFailing { vault, gateway, reason } => note(
+                "vault",
+                format!("gateway {gateway}: Vault {vault} {reason}"),
+                "unseal or start Vault, or correct the gateway's [[vault]] settings or token_file; until then, requests under its keys can fail"
+                    .to_owned(),
+            ),
+            Self::VaultTokenExpiring { vault, gateway, seconds } => note(
+                "vault",
+                format!(
+                    "gateway {gateway}: the token for Vault {vault} expires in {}, and no renewal extends it",
+                    format_duration(*seconds)
+                ),
+                "run `vault token create -orphan -period=768h -policy=cairn -field=token`, and write the output into the gateway's token_file"
+                    .to_owned(),
             ),
             Self::ReplicationBehind { account, bucket, target, lag_seconds, queued } => {
                 Route(account, bucket, target).behind(*lag_seconds, *queued)

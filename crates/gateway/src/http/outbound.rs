@@ -3,7 +3,7 @@
 use crate::http::tls;
 use boxed::boxed;
 use bytes::Bytes;
-use http::{HeaderMap, Method, Request, StatusCode, Uri, header};
+use http::{HeaderMap, Method, Request, Response, StatusCode, Uri, header};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
@@ -59,11 +59,25 @@ impl OutboundNetwork {
         headers: HeaderMap,
         body: Bytes,
     ) -> Result<(StatusCode, Bytes), BoxError> {
+        let response = self.fetch_response(method, url, headers, body).await?;
+        Ok((response.status(), response.into_body()))
+    }
+
+    /// Like [`Self::fetch`], with the response's headers.
+    #[boxed]
+    pub(crate) async fn fetch_response(
+        &self,
+        method: Method,
+        url: &Uri,
+        headers: HeaderMap,
+        body: Bytes,
+    ) -> Result<Response<Bytes>, BoxError> {
         let request = new_request(method, url, headers, body)?;
         with_timeout(async {
             let mut connection = self.connect(url).await?;
             let (head, body) = connection.sender.send_request(request).await?.into_parts();
-            Ok((head.status, Limited::new(body, MAX_FETCHED_BYTES).collect().await?.to_bytes()))
+            let body = Limited::new(body, MAX_FETCHED_BYTES).collect().await?.to_bytes();
+            Ok(Response::from_parts(head, body))
         })
         .await
     }

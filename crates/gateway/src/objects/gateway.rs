@@ -100,6 +100,13 @@ impl Gateway {
         self.swift_level.wait(&self.client).await;
     }
 
+    /// Renews the tokens of the Vaults, and reports their state to the cluster under the gateway's `name`. Runs until
+    /// it is dropped, unless the settings have no Vault.
+    #[boxed::boxed]
+    pub async fn watch_vaults(&self, name: &str) {
+        self.vaults.watch(&self.client, &self.env, name).await;
+    }
+
     /// Checks that the cluster's feature level suffices for Swift.
     pub(crate) async fn check_swift_level(&self) -> Result<(), NotReadyError> {
         self.swift_level.check(&self.client).await

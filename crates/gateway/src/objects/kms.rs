@@ -7,17 +7,19 @@ use crate::objects::{
     address::FullObjectName, audit_trail::event_on, error::Error, gateway::Gateway,
     shared::vault::TransitKey,
 };
-use audit::Event;
+use audit::{Event, Outcome};
 use client::{
     AccountName, ContainerName, ErrorKind, KeyId, KmsKey, KmsKeyRef, ObjectName, Subject,
     WrappingKey,
 };
-use model::{AccountNumber, PoliciesBind};
+use model::{AccountNumber, PoliciesBind, Protocol};
 use s3::access::{ServiceRequest, decide_service, explain_service};
 use std::sync::Arc;
 
 /// The maximum number of times that a write reads a key whose newest version is empty.
 const MAX_ATTEMPTS: u32 = 4;
+
+const DECRYPT: &str = "kms:Decrypt";
 
 /// What a key is needed for.
 #[derive(Debug, Clone, Copy)]
@@ -42,7 +44,7 @@ impl<'a> KeyUse<'a> {
     /// Reading an object's data.
     pub fn decrypt(name: &'a FullObjectName) -> Self {
         let FullObjectName { account, container: bucket, object } = name;
-        Self { action: "kms:Decrypt", account, bucket, object: Some(object) }
+        Self { action: DECRYPT, account, bucket, object: Some(object) }
     }
 }
 
@@ -94,8 +96,13 @@ impl Gateway {
         name: &str,
         key_use: KeyUse<'_>,
     ) -> Result<WrappingKey, Error> {
+        self.authorize_kms(key_use.account, name, key_use)?;
+        let result = self.newest_version(name, key_use).await;
+        result.inspect_err(|error| self.audit_console_failure("s3:PutObject", key_use, error))
+    }
+
+    async fn newest_version(&self, name: &str, key_use: KeyUse<'_>) -> Result<WrappingKey, Error> {
         let account = key_use.account;
-        self.authorize_kms(account, name, key_use)?;
         for _ in 0..MAX_ATTEMPTS {
             let key = self.kms_key(account, name).await?;
             self.check_enabled(&key, key_use)?;
@@ -120,7 +127,23 @@ impl Gateway {
         let key = self.kms_key_of(id).await?.ok_or(Error::Unreadable("its KMS key is missing"))?;
         self.authorize_kms(&key.account, &key.name, key_use)?;
         self.check_enabled(&key, key_use)?;
-        self.wrapping_key(&key, version).await
+        let action = if key_use.action == DECRYPT { "s3:GetObject" } else { "s3:PutObject" };
+        let result = self.wrapping_key(&key, version).await;
+        result.inspect_err(|error| self.audit_console_failure(action, key_use, error))
+    }
+
+    /// The metadata nodes write the console's audit lines, but a transfer without its key never reaches them.
+    fn audit_console_failure(&self, action: &str, key_use: KeyUse<'_>, error: &Error) {
+        let is_console =
+            self.scope.as_ref().is_some_and(|scope| scope.protocol == Protocol::Console);
+        if is_console && let Error::KeyUnavailable(reason) = error {
+            let KeyUse { account, bucket, object, .. } = key_use;
+            self.audit(Event {
+                outcome: Outcome::Failed,
+                reason: Some(reason.as_str()),
+                ..event_on(action, Some(account), Some(bucket), object)
+            });
+        }
     }
 
     /// The wrapping key of an existing object, for a job, which has no sender. A disabled key stops jobs too.

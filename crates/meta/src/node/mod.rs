@@ -16,6 +16,7 @@ pub(crate) mod quotas;
 pub(crate) mod registry;
 mod replica;
 mod time;
+mod vaults;
 pub(crate) mod watchdog;
 pub(crate) mod worker_state;
 
@@ -98,6 +99,7 @@ pub struct NodeState {
     pub(crate) backlog: InlineBacklog,
     pub(crate) policies: PoliciesInUse,
     pub(crate) ledgers: QuotaLedgers,
+    pub(crate) vaults: vaults::VaultReports,
     /// For each partition, a log time before which no job is due.
     pub(crate) first_due: Mutex<BTreeMap<PartitionId, u64>>,
     pub(crate) wal: Wal,

@@ -102,6 +102,7 @@ impl Node {
                 policies: PoliciesInUse::default(),
                 backlog: InlineBacklog::default(),
                 ledgers: Default::default(),
+                vaults: Default::default(),
                 received_peer_set: Mutex::default(),
                 is_announcing: AtomicBool::new(false),
                 is_removed: AtomicBool::new(false),

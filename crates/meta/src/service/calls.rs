@@ -240,6 +240,7 @@ calls! {
 calls! {
     upkeep_server::Upkeep:
     get_upkeep: GetUpkeepRequest => UpkeepReport;
+    report_vault: VaultStatus => Empty;
     set_worker: SetWorkerRequest => SetWorkerResponse;
     set_goal: SetGoalRequest => Empty;
     set_min_parity: SetMinParityRequest => Empty;

@@ -3,7 +3,7 @@
 
 use super::{job_gauges::for_each_source, status::known_problems};
 use crate::node::Node;
-use diagnosis::{Finding, Health, Warning, replication_warnings};
+use diagnosis::{Finding, Health, VaultStatus, Warning, replication_warnings};
 use metrics::{describe_gauge, gauge};
 use model::{Error, PolicyName};
 use state::read;
@@ -54,6 +54,7 @@ async fn assess(node: &Node) -> Result<(Health, Vec<Warning>), Error> {
     if let Some(reason) = node.config.audit.problem() {
         warnings.push(Warning::AuditLogFailing { node: node.id.to_string(), reason });
     }
+    warnings.extend(node.vaults.recent().into_iter().filter_map(VaultStatus::warning));
     for partition in node.partitions.values() {
         for_each_source(node, partition, |status| warnings.extend(replication_warnings(status)))
             .await

@@ -2,17 +2,21 @@
 //!
 //! Errors are texts for the caller. The causes may contain addresses and paths, so they are only logged.
 
-use crate::{
-    config::{Config, VaultConfig},
-    http::outbound::OutboundNetwork,
-};
+mod api;
+mod watch;
+
+use crate::config::{Config, VaultConfig};
+use api::VaultApi;
 use base64::{Engine, prelude::BASE64_STANDARD};
-use http::{HeaderMap, HeaderValue, Method, Uri};
+use http::Method;
 use model::{KmsKey, Sealed};
 use quick_cache::sync::Cache;
-use serde_json::{Value, json};
+use serde_json::json;
 use std::{convert::Infallible, sync::Arc, time::Duration};
-use tokio::{sync::Mutex, time::Instant};
+use tokio::{
+    sync::{Mutex, Notify},
+    time::Instant,
+};
 use transport::BoxError;
 
 /// The maximum number of cached keys for each Vault.
@@ -29,9 +33,17 @@ pub struct Vaults(Vec<Vault>);
 
 struct Vault {
     config: VaultConfig,
-    network: OutboundNetwork,
+    api: VaultApi,
+    /// Wakes the watcher after a failed call.
+    failed: Notify,
     /// Indexed by the wrapped key.
     unwrapped: Cache<Vec<u8>, CacheSlot>,
+}
+
+impl Vault {
+    fn failures(&self) -> metrics::Counter {
+        metrics::counter!("cairn_gateway_vault_failures_total", "vault" => self.config.name.clone())
+    }
 }
 
 impl Vaults {
@@ -39,7 +51,8 @@ impl Vaults {
     pub fn new(gateway: &Config) -> Self {
         let vault = |config: &VaultConfig| Vault {
             config: config.clone(),
-            network: gateway.s3.outbound.trusting(config.ca_file.clone()),
+            api: VaultApi::new(config, gateway),
+            failed: Notify::new(),
             unwrapped: Cache::new(MAX_KEYS),
         };
         Self(gateway.vaults.iter().map(vault).collect())
@@ -117,40 +130,21 @@ impl TransitKey<'_> {
         if let Some(wrapped) = wrapped {
             body["ciphertext"] = String::from_utf8_lossy(&wrapped.0).into();
         }
-        let response = Box::pin(self.post(operation, body)).await;
+        let Vault { config, api, .. } = self.vault;
+        let path = format!("{}/{operation}/{}", config.mount, self.name);
+        let send = async { api.call(Method::POST, &path, &api.token().await?, Some(body)).await };
+        let response = Box::pin(send).await;
         let response = response.map_err(|error| self.failure(operation, error))?;
         let text = response["data"][field].as_str().filter(|text| !text.is_empty());
         let missing = || self.failure(operation, format!("the response has no {field}").into());
         text.map(str::to_owned).ok_or_else(missing)
     }
 
-    async fn post(&self, operation: &str, body: Value) -> Result<Value, BoxError> {
-        let VaultConfig { url, mount, token_file, .. } = &self.vault.config;
-        let base = url.to_string();
-        let url: Uri =
-            format!("{}/v1/{mount}/{operation}/{}", base.trim_end_matches('/'), self.name)
-                .parse()?;
-        let token = tokio::fs::read(token_file)
-            .await
-            .and_then(|bytes| model::text::decode(&bytes))
-            .map_err(|error| format!("cannot read {}: {error}", token_file.display()))?;
-        let token = HeaderValue::from_str(token.trim())
-            .map_err(|_| format!("{} must have only the token", token_file.display()))?;
-        let mut headers = HeaderMap::new();
-        headers.insert("x-vault-token", token);
-        let (status, bytes) =
-            self.vault.network.fetch(Method::POST, &url, headers, body.to_string().into()).await?;
-        let response: Value = serde_json::from_slice(&bytes).unwrap_or_default();
-        if !status.is_success() {
-            let cause = response["errors"][0].as_str().unwrap_or_default().trim();
-            return Err(format!("{status}: {cause:.200}").into());
-        }
-        Ok(response)
-    }
-
     fn failure(&self, operation: &str, error: BoxError) -> String {
         let (vault, KmsKey { account, name, .. }) = (&self.vault.config.name, self.key);
         tracing::warn!(%vault, key = self.name, operation, %error, "a call to Vault failed");
+        self.vault.failures().increment(1);
+        self.vault.failed.notify_one();
         format!("Vault does not provide KMS key {account}:{name}: the gateway's log has the cause")
     }
 }

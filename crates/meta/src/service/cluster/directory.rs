@@ -319,6 +319,10 @@ impl Services {
         &self,
         _: v1::GetStatusRequest,
     ) -> Result<v1::NodeStatus, RequestError> {
-        Ok(status_to_proto(self.node.status()?, self.node.config.audit.problem()))
+        Ok(status_to_proto(
+            self.node.status()?,
+            self.node.config.audit.problem(),
+            self.node.vaults.recent(),
+        ))
     }
 }

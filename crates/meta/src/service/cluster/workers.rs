@@ -18,6 +18,20 @@ use state::{Command, SetWorker, VolumeMark, read::ChunkVerdict};
 const GARBAGE_PAGE: usize = 100;
 
 impl Services {
+    pub(crate) async fn report_vault(
+        &self,
+        message: v1::VaultStatus,
+    ) -> Result<v1::Empty, RequestError> {
+        let v1::VaultStatus { vault, gateway, failure, token_seconds } = message;
+        self.node.vaults.record(diagnosis::VaultStatus {
+            vault,
+            gateway,
+            failure,
+            token_seconds,
+        })?;
+        Ok(v1::Empty {})
+    }
+
     pub(crate) async fn get_upkeep(
         &self,
         message: v1::GetUpkeepRequest,

@@ -1,9 +1,15 @@
 //! Converts a node's status to its protobuf message.
 
-use diagnosis::{NodeStatus, RepairStatus, ReplicaStatus, SearchStatus, WaitingStatus};
+use diagnosis::{
+    NodeStatus, RepairStatus, ReplicaStatus, SearchStatus, VaultStatus, WaitingStatus,
+};
 use proto::v1::{self, node_status};
 
-pub(crate) fn status_to_proto(status: NodeStatus, audit_trouble: Option<String>) -> v1::NodeStatus {
+pub(crate) fn status_to_proto(
+    status: NodeStatus,
+    audit_trouble: Option<String>,
+    vaults: Vec<VaultStatus>,
+) -> v1::NodeStatus {
     let disk = status.disk.map(|disk| node_status::Disk {
         free: disk.free,
         reserve: disk.reserve,
@@ -21,7 +27,13 @@ pub(crate) fn status_to_proto(status: NodeStatus, audit_trouble: Option<String>)
         recovering: status.recovering,
         audit_trouble: audit_trouble.unwrap_or_default(),
         trouble: status.trouble.unwrap_or_default(),
+        vaults: vaults.into_iter().map(vault_to_proto).collect(),
     }
+}
+
+fn vault_to_proto(status: VaultStatus) -> v1::VaultStatus {
+    let VaultStatus { vault, gateway, failure, token_seconds } = status;
+    v1::VaultStatus { vault, gateway, failure, token_seconds }
 }
 
 fn replica_to_proto(replica: ReplicaStatus) -> node_status::Replica {
