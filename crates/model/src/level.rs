@@ -76,3 +76,6 @@ pub const CONDITION_KEYS: u32 = 13;
 
 /// The feature level of the first release whose metadata nodes log `cairn recovery claim`. They do so at any level.
 pub const RECOVERY_CLAIMS: u32 = 13;
+
+/// The feature level from which a KMS key that Vault has never filled can be deleted.
+pub const UNUSED_KMS_KEYS: u32 = 13;

@@ -416,6 +416,13 @@ pub enum Command {
     RatedConversion(RatedConversion),
     /// Sets the least parity that new data may have. Returns `Done`.
     SetMinParity(u8),
+    /// Deletes a KMS key that [is unused](KmsKey::is_unused). Returns `Done`.
+    DeleteKmsKey {
+        /// The key's account.
+        account: AccountName,
+        /// The key's name.
+        name: String,
+    },
 }
 
 impl From<Conversion> for Command {

@@ -667,6 +667,12 @@ reasons! {
              would have less than {min}: choose a stronger code, or a lower `cairn cluster set \
              --min-parity`"
         );
+
+    // Deletion of KMS keys
+    NoSuchKmsKey { name: String } => NotFound, Request,
+        format!("KMS key {name} does not exist");
+    KmsKeyInUse { name: String } => Conflict, Request,
+        format!("KMS key {name} may have objects, so it can only be disabled");
 }
 
 impl Reason {

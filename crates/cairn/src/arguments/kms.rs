@@ -18,7 +18,7 @@ pub struct KmsCommand {
 pub enum KmsAction {
     /// Create a key with which an account can encrypt objects (SSE-KMS)
     #[command(after_help = "\
-A key cannot be deleted, only disabled.
+A key that may have objects cannot be deleted, only disabled.
 
 Examples:
   cairn kms create acme:payroll
@@ -50,6 +50,9 @@ Example: cairn kms rotate acme:payroll")]
     /// Allow the use of a disabled key again
     #[command(after_help = "Example: cairn kms enable acme:payroll")]
     Enable(KmsKeySelector),
+    /// Delete a key in Vault that no upload has used, such as one with a misspelt --vault
+    #[command(after_help = "Example: cairn kms delete acme:payroll")]
+    Delete(KmsKeySelector),
 }
 
 /// The name of a KMS key.

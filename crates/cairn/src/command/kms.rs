@@ -13,8 +13,8 @@ use serde::Serialize;
 /// The maximum number of retries if a gateway or another operator changes the key at the same time.
 const MAX_RETRIES: u32 = 8;
 
-const VAULT_NOTE: &str = "note: --vault is checked at the first upload through a gateway, and cannot be \
-                          changed. If it is misspelt, disable this key and create one with another name";
+const VAULT_NOTE: &str = "note: --vault is checked at the first upload through a gateway. If it is \
+                          misspelt, remove the key with `cairn kms delete` and create it again";
 
 /// A KMS key, for `--json`.
 #[derive(Serialize)]
@@ -88,6 +88,13 @@ pub async fn run(command: KmsCommand, output: Output) -> anyhow::Result<()> {
                 output.note(VAULT_NOTE);
             }
             ("created", stored)
+        }
+        KmsAction::Delete(selector) => {
+            let (account, name) = parse_name(&selector)?;
+            iam.delete_kms_key(&account, name).await?;
+            let deleted = serde_json::json!({"account": account, "name": name, "deleted": true});
+            let text = format!("deleted KMS key {}", printable(&selector.name));
+            return Ok(output.show(&deleted, |_| text)?);
         }
         KmsAction::Rotate(key) => ("rotated", update(&iam, &key, add_version).await?),
         KmsAction::Disable(key) => {

@@ -261,6 +261,30 @@ impl Iam {
         Ok(send!(self, Write, put_kms_key, v1::PutKmsKeyRequest { request_id, key })?.try_into()?)
     }
 
+    /// Deletes a KMS key that [is unused](KmsKey::is_unused), such as one with a misspelt Vault. Needs feature level 13.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] for a key that may have objects.
+    #[boxed]
+    pub async fn delete_kms_key(&self, account: &AccountName, name: &str) -> Result<(), Error> {
+        let request = v1::DeleteKmsKeyRequest {
+            request_id: self.request_id(),
+            account: account.to_string(),
+            name: name.to_owned(),
+        };
+        let metadata = &self.client.inner.metadata;
+        call!(
+            metadata,
+            DIRECTORY,
+            Write,
+            IamClient::delete_kms_key,
+            request,
+            level::UNUSED_KMS_KEYS
+        )
+        .await
+        .map(drop)
+    }
+
     fn request_id(&self) -> Vec<u8> {
         self.client.inner.metadata.request_id()
     }

@@ -219,6 +219,7 @@ calls! {
     set_policies_bind: SetPoliciesBindRequest => Empty;
     get_kms_key: GetKmsKeyRequest => KmsKeyPage;
     list_kms_keys: ListKmsKeysRequest => KmsKeyPage;
+    delete_kms_key: DeleteKmsKeyRequest => Empty;
     put_kms_key: PutKmsKeyRequest => KmsKey;
 }
 

@@ -134,6 +134,17 @@ impl Services {
         Ok(v1::Empty {})
     }
 
+    pub(crate) async fn delete_kms_key(
+        &self,
+        message: v1::DeleteKmsKeyRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        let key = KmsKey::new(message.account.parse()?, &message.name);
+        key.check()?;
+        let command = Command::DeleteKmsKey { account: key.account, name: key.name };
+        self.propose(self.node.directory(), &message.request_id, command).await?;
+        Ok(v1::Empty {})
+    }
+
     pub(crate) async fn put_kms_key(
         &self,
         message: v1::PutKmsKeyRequest,

@@ -3,7 +3,7 @@
 use crate::{AccountName, Error, ErrorKind, Sealed, Subject};
 use serde::{Deserialize, Serialize};
 
-/// A named series of wrapping keys. It cannot be deleted, because that would destroy data.
+/// A named series of wrapping keys. Once it can have data, it cannot be deleted, because that would destroy data.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct KmsKey {
@@ -58,6 +58,11 @@ impl KmsKey {
     /// The version with this number, counted from 1.
     pub fn version(&self, number: u32) -> Option<&Sealed> {
         self.versions.get(number.checked_sub(1)? as usize)
+    }
+
+    /// Whether the key is in Vault, which has generated none of its versions. No data can be under such a key.
+    pub fn is_unused(&self) -> bool {
+        self.vault.is_some() && self.versions.iter().all(|version| version.0.is_empty())
     }
 
     /// Rejects an invalid name, and values that exceed the limits.

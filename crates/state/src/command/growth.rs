@@ -35,6 +35,7 @@ impl Command {
                 | Self::PutUser(_)
                 | Self::DeleteIdentity { .. }
                 | Self::PutKmsKey(..)
+                | Self::DeleteKmsKey { .. }
                 | Self::SetPoliciesBind(_)
                 | Self::PutMasterKey(_)
                 | Self::PutAccessKey(_)

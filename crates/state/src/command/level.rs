@@ -174,6 +174,7 @@ impl Command {
                 .max(reserved(command.reserved)),
             Self::DeleteIdentity { .. }
             | Self::SetPoliciesBind(PoliciesBind::S3 | PoliciesBind::All) => level::IAM,
+            Self::DeleteKmsKey { .. } => level::UNUSED_KMS_KEYS,
             Self::PutKmsKey(_, later) => level::AUTHENTICATED_ENCRYPTION.max(reserved(*later)),
             Self::SetReplication(command) => {
                 use model::ReplicationAction::*;

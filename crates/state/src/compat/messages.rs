@@ -549,6 +549,8 @@ pub(crate) fn error(reason: &Reason) -> Option<Error> {
         | Reason::KmsKeyExists { .. }
         | Reason::KmsKeyChanged { .. }
         | Reason::InvalidKmsKey
+        | Reason::NoSuchKmsKey { .. }
+        | Reason::KmsKeyInUse { .. }
         | Reason::TooManyKmsKeys { .. }
         | Reason::InvalidCiphertext { .. }
         | Reason::ReplicaReadOnly { .. }

@@ -2,6 +2,7 @@
 
 mod buckets;
 mod iam;
+mod kms;
 mod levels;
 mod members;
 mod quotas;

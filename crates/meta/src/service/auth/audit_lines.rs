@@ -267,6 +267,7 @@ fn target(request: &dyn Any) -> Option<String> {
         PutIdentityRequest => identity(&m.identity.as_ref()?.name)?,
         DeleteIdentityRequest => identity(&m.name)?,
         SetPoliciesBindRequest => String::from(if m.all { "all" } else { "s3" }),
+        DeleteKmsKeyRequest => format!("{}:{}", m.account, m.name),
         PutKmsKeyRequest => m.key.as_ref().map(|key| format!("{}:{}", key.account, key.name))?,
         SetVolumeRequest => format!("volume {}", m.id),
         MarkVolumeRequest => format!("volume {}", m.volume),

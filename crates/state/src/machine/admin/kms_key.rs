@@ -12,7 +12,7 @@ use crate::{
     read,
     reason::Reason,
 };
-use model::{KmsKey, KmsKeyRef, Sealed};
+use model::{AccountName, KmsKey, KmsKeyRef, Sealed};
 
 pub(crate) fn put(cx: &mut ApplyContext, key: &KmsKey) -> Result<CommandResponse, ApplyError> {
     cluster::existing(cx)?;
@@ -34,6 +34,22 @@ pub(crate) fn put(cx: &mut ApplyContext, key: &KmsKey) -> Result<CommandResponse
     (key.number, key.revision, key.created) = (number, revision, created);
     kv::put(&mut cx.txn, iam::kms_key(account, number), &KmsKeyRecord(key, None))?;
     Ok(CommandResponse::Written { id: number.into(), revision, created })
+}
+
+/// The key's number is not used again. A gateway that fills the key at the same time fails on the revision.
+pub(crate) fn delete(
+    cx: &mut ApplyContext,
+    account: &AccountName,
+    name: &str,
+) -> Result<CommandResponse, ApplyError> {
+    let key = read::find_kms_key(&cx.txn, account, &KmsKeyRef::Name(name.to_owned()))?;
+    let key = key.ok_or_else(|| Reason::NoSuchKmsKey { name: name.to_owned() })?;
+    if !key.is_unused() {
+        return Err(Reason::KmsKeyInUse { name: key.name }.into());
+    }
+    cx.txn.delete(iam::kms_name_key(account, name).into_bytes());
+    cx.txn.delete(iam::kms_key(account, key.number).into_bytes());
+    Ok(CommandResponse::Done)
 }
 
 fn assign_number(cx: &mut ApplyContext, key: &KmsKey) -> Result<u32, ApplyError> {

@@ -44,6 +44,9 @@ pub(in crate::tests) fn partition_at(level: u32) -> TestPartition {
         partition.apply_ok(users::create("a:u", model::Role::Writer));
         partition.apply_ok(partition.build_small_store("p", 5));
     }
+    if level == level::UNUSED_KMS_KEYS {
+        super::kms::prepare(&mut partition);
+    }
     partition
 }
 
@@ -67,7 +70,7 @@ pub(in crate::tests) fn commands_of_level(level: u32) -> Vec<Command> {
             super::iam::commands(),
         ]
         .concat(),
-        13 => [super::redundancy::commands()].concat(),
+        13 => [super::kms::commands(), super::redundancy::commands()].concat(),
         _ => panic!("level {level} needs samples"),
     }
 }
