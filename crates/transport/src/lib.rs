@@ -12,6 +12,7 @@ mod app;
 mod authenticator;
 mod budget;
 mod buffers;
+mod cache;
 mod capability;
 mod channel;
 mod connect;
@@ -38,6 +39,7 @@ pub use authenticator::{
 };
 pub use budget::{ACCOUNT_HEADER, AccountTag, Budget, Permit, Tenant, network};
 pub use buffers::{BUFFERS, Buffer, BufferPool};
+pub use cache::{Cache, CacheCharge, Interner, sweep_caches};
 pub use capability::{
     ANY_VOLUME, CAPABILITY, Capability, CapabilityKey, DESTINATION_CAPABILITY, Verbs,
 };

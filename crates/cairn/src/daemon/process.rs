@@ -51,7 +51,7 @@ pub fn record_metrics() -> anyhow::Result<PrometheusHandle> {
     Ok(handle)
 }
 
-/// Exports the use of the memory for transfers, and returns idle buffers to the system.
+/// Exports the use of the memory for transfers, returns idle buffers to the system, and drops expired cache entries.
 pub fn watch_memory(memory: Budget) {
     BUFFERS.set_limit(usize::try_from(memory.capacity() / 8).unwrap_or(usize::MAX));
     tokio::spawn(async move {
@@ -60,6 +60,7 @@ pub fn watch_memory(memory: Budget) {
             metrics::gauge!("cairn_transfer_memory_bytes").set(memory.used() as f64);
             tokio::time::sleep(METRICS_INTERVAL).await;
             let _ = tokio::task::spawn_blocking(|| BUFFERS.release_idle()).await;
+            let _ = tokio::task::spawn_blocking(transport::sweep_caches).await;
         }
     });
 }

@@ -1,16 +1,24 @@
 //! The tenants that share a budget.
 
 use http::{HeaderMap, HeaderName, HeaderValue};
+use model::AccountName;
 use std::net::{IpAddr, Ipv6Addr};
 
 /// The header with the [`AccountTag`] for which a chunk is read or written.
 pub const ACCOUNT_HEADER: HeaderName = HeaderName::from_static("x-cairn-account");
 
 /// A hash of an account's name. The default stands for no account.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AccountTag(u64);
 
 impl AccountTag {
+    pub(crate) const LAST: Self = Self(u64::MAX);
+
+    /// The tag of an account, or the common one of operators, resellers and strangers.
+    pub fn of_account(account: Option<&AccountName>) -> Self {
+        account.map_or_else(Self::default, |account| Self::of(account.as_str()))
+    }
+
     /// The tag of an account, or of a user who has no account.
     pub fn of(name: &str) -> Self {
         let hash = blake3::hash(name.as_bytes());
