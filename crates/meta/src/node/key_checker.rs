@@ -4,11 +4,12 @@
 //! is stretched with Argon2id, which costs memory and time on every attempt. The cost depends on the form of
 //! the presented key and never on the user, so the timing of a rejection does not reveal which users exist.
 
-use argon2::{Algorithm, Argon2, Params, Version};
+use argon2::{Algorithm, Argon2, Block, Params, Version};
 use model::{Error, ErrorKind, KeyHash, Subject, UserKey, UserName};
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
-use tokio::{sync::Semaphore, time::Instant};
+use tokio::sync::Semaphore;
+use transport::{AccountTag, Cache};
 
 const SALT_BYTES: usize = 16;
 const HASH_BYTES: usize = 32;
@@ -21,8 +22,14 @@ const STRETCHED: u8 = 2;
 /// OWASP's first choice for Argon2id.
 const COST: ArgonCost = ArgonCost { memory_kib: 19 * 1024, passes: 2, lanes: 1 };
 
-/// Maximum number of pending attempts across all users.
+/// glibc keeps freed blocks of up to 32 MiB, and unmaps larger ones. Pages that are never touched cost no memory.
+const UNMAPPED_BYTES: usize = 33 << 20;
+
+/// Maximum number of pending attempts in a queue.
 const MAX_PENDING: usize = 64;
+
+/// Maximum number of threads of a queue. Each takes 19 MiB while it runs.
+const MAX_THREADS: usize = 4;
 
 /// Maximum number of running or waiting attempts for one user.
 const MAX_PENDING_PER_USER: usize = 4;
@@ -30,8 +37,8 @@ const MAX_PENDING_PER_USER: usize = 4;
 /// How long a verified key is cached.
 const CACHE_LIFETIME: Duration = Duration::from_secs(60);
 
-/// Maximum number of cached keys.
-const MAX_CACHED: usize = 1024;
+/// The memory for the cached keys.
+const MAX_CACHE_BYTES: usize = 1 << 20;
 
 /// The Argon2id parameters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,13 +48,20 @@ struct ArgonCost {
     lanes: u32,
 }
 
+/// Whether a user has logged in from a client's address before.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ClientKind {
+    Known,
+    Stranger,
+}
+
 /// Hashes keys and compares them, a bounded number at a time.
 pub(crate) struct KeyChecker {
-    /// Limits the threads that stretch keys, so that most of the machine stays available.
-    threads: Arc<Semaphore>,
-    /// Running or waiting attempts, by user.
-    attempts: Mutex<BTreeMap<String, usize>>,
-    cache: Mutex<BTreeMap<[u8; HASH_BYTES], Instant>>,
+    /// For known clients and new passwords, which strangers must not delay.
+    known: StretchQueue,
+    strangers: StretchQueue,
+    /// The keys that were verified, and their accounts.
+    cache: Cache<[u8; HASH_BYTES], AccountTag>,
     /// Keys the cache's hashes, so that they are useless outside this process.
     pepper: [u8; 32],
 }
@@ -55,11 +69,12 @@ pub(crate) struct KeyChecker {
 impl KeyChecker {
     /// `pepper` must be random.
     pub(crate) fn new(pepper: [u8; 32]) -> Self {
-        let processors = std::thread::available_parallelism().map_or(1, usize::from);
         Self {
-            threads: Arc::new(Semaphore::new((processors / 4).max(1))),
-            attempts: Mutex::default(),
-            cache: Mutex::default(),
+            known: StretchQueue::default(),
+            strangers: StretchQueue::default(),
+            cache: Cache::new("passwords", MAX_CACHE_BYTES, CACHE_LIFETIME, |_, account| {
+                (*account, 0)
+            }),
             pepper,
         }
     }
@@ -75,7 +90,7 @@ impl KeyChecker {
             let hash = fast_hash(&salt, key);
             return [&[GENERATED][..], &salt, hash.as_bytes()].concat().try_into();
         }
-        let hash = self.stretch(user.to_string(), key, salt, COST).await?;
+        let hash = self.known.stretch(user.to_string(), key, salt, COST).await?;
         let cost = [COST.memory_kib, COST.passes, COST.lanes].map(u32::to_be_bytes).concat();
         [&[STRETCHED][..], &cost, &salt, hash.as_bytes()].concat().try_into()
     }
@@ -89,6 +104,7 @@ impl KeyChecker {
         user: &str,
         key: &UserKey,
         stored: Option<&KeyHash>,
+        client: ClientKind,
     ) -> Result<bool, Error> {
         let stored = stored.and_then(StoredHash::parse);
         if key.is_generated() {
@@ -105,17 +121,56 @@ impl KeyChecker {
             _ => (COST, [0; SALT_BYTES], None),
         };
         let cache_key = expected.map(|expected| self.cache_key(key, &expected));
-        if cache_key.is_some_and(|cache_key| self.is_cached(&cache_key)) {
+        if cache_key.is_some_and(|cache_key| self.cache.get(&cache_key).is_some()) {
             return Ok(true);
         }
-        let hash = self.stretch(user.to_owned(), key, salt, cost).await?;
+        let queue = match client {
+            ClientKind::Known => &self.known,
+            ClientKind::Stranger => &self.strangers,
+        };
+        let hash = queue.stretch(user.to_owned(), key, salt, cost).await?;
         let is_valid = expected.is_some_and(|expected| expected == hash);
         if let Some(cache_key) = cache_key.filter(|_| is_valid) {
-            self.add_to_cache(cache_key);
+            self.cache.insert(cache_key, AccountTag::of(account_of(user)));
         }
         Ok(is_valid)
     }
 
+    /// The cache entry of a verified key. It is valid only for this stored hash.
+    fn cache_key(&self, key: &UserKey, hash: &blake3::Hash) -> [u8; HASH_BYTES] {
+        let mut hasher = blake3::Hasher::new_keyed(&self.pepper);
+        hasher.update(hash.as_bytes()).update(key.reveal().as_bytes());
+        *hasher.finalize().as_bytes()
+    }
+
+    /// Identifies an attempt with `key` until the user's key changes, without revealing `key`.
+    pub(crate) fn fingerprint(&self, key: &UserKey, stored: Option<&KeyHash>) -> [u8; HASH_BYTES] {
+        self.cache_key(key, &blake3::hash(stored.map_or(&[][..], KeyHash::as_bytes)))
+    }
+}
+
+/// The account in a user's name, or else the name.
+pub(super) fn account_of(user: &str) -> &str {
+    user.split_once(':').map_or(user, |(account, _)| account)
+}
+
+/// The attempts that wait for a thread.
+struct StretchQueue {
+    /// Limits the threads that stretch keys, so that most of the machine stays available.
+    threads: Arc<Semaphore>,
+    /// Running or waiting attempts, by user.
+    attempts: Mutex<BTreeMap<String, usize>>,
+}
+
+impl Default for StretchQueue {
+    fn default() -> Self {
+        let processors = std::thread::available_parallelism().map_or(1, usize::from);
+        let threads = (processors / 4).clamp(1, MAX_THREADS);
+        Self { threads: Arc::new(Semaphore::new(threads)), attempts: Mutex::default() }
+    }
+}
+
+impl StretchQueue {
     /// Stretches a key on a blocking thread.
     async fn stretch(
         &self,
@@ -135,33 +190,6 @@ impl KeyChecker {
         });
         stretched.await.map_err(|_| Error::internal("the task that checks a key failed"))?
     }
-
-    /// The cache entry of a verified key. It is valid only for this stored hash.
-    fn cache_key(&self, key: &UserKey, hash: &blake3::Hash) -> [u8; HASH_BYTES] {
-        let mut hasher = blake3::Hasher::new_keyed(&self.pepper);
-        hasher.update(hash.as_bytes()).update(key.reveal().as_bytes());
-        *hasher.finalize().as_bytes()
-    }
-
-    /// Identifies an attempt with `key` until the user's key changes, without revealing `key`.
-    pub(crate) fn fingerprint(&self, key: &UserKey, stored: Option<&KeyHash>) -> [u8; HASH_BYTES] {
-        self.cache_key(key, &blake3::hash(stored.map_or(&[][..], KeyHash::as_bytes)))
-    }
-
-    fn is_cached(&self, cache_key: &[u8; HASH_BYTES]) -> bool {
-        let cache = self.cache.lock();
-        cache.get(cache_key).is_some_and(|at| at.elapsed() < CACHE_LIFETIME)
-    }
-
-    fn add_to_cache(&self, cache_key: [u8; HASH_BYTES]) {
-        let mut cache = self.cache.lock();
-        if cache.len() >= MAX_CACHED {
-            cache.retain(|_, at| at.elapsed() < CACHE_LIFETIME);
-        }
-        if cache.len() < MAX_CACHED {
-            cache.insert(cache_key, Instant::now());
-        }
-    }
 }
 
 /// Counts an attempt until dropped.
@@ -175,7 +203,10 @@ impl<'a> LoginAttempt<'a> {
         let mut counts = attempts.lock();
         let total: usize = counts.values().sum();
         let user_attempts = counts.get(&user).copied().unwrap_or(0);
-        if total >= MAX_PENDING || user_attempts >= MAX_PENDING_PER_USER {
+        let of_account = counts.iter().filter(|(other, _)| account_of(other) == account_of(&user));
+        let account_attempts: usize = of_account.map(|(_, count)| count).sum();
+        // An account may hold as many places as remain free.
+        if total + account_attempts >= MAX_PENDING || user_attempts >= MAX_PENDING_PER_USER {
             let why = "too many users are logging in; try again in a moment";
             return Err(Error::new(ErrorKind::Unavailable, Subject::User, why));
         }
@@ -234,80 +265,19 @@ fn fast_hash(salt: &[u8; SALT_BYTES], key: &UserKey) -> blake3::Hash {
 fn stretch(key: &UserKey, salt: &[u8; SALT_BYTES], cost: ArgonCost) -> Result<blake3::Hash, Error> {
     let failed = |e: argon2::Error| Error::internal(format!("cannot hash a key: {e}"));
     let params = Params::new(cost.memory_kib, cost.passes, cost.lanes, Some(HASH_BYTES));
-    let argon2 = Argon2::new(Algorithm::Argon2id, Version::V0x13, params.map_err(failed)?);
+    let params = params.map_err(failed)?;
+    let mut memory = Vec::new();
+    let reserved = memory.try_reserve_exact(params.block_count().max(UNMAPPED_BYTES / Block::SIZE));
+    reserved.map_err(|_| Error::unavailable("no memory is left to check a password: try again"))?;
+    memory.resize(params.block_count(), Block::new());
+    let argon2 = Argon2::new(Algorithm::Argon2id, Version::V0x13, params);
     let mut hash = [0; HASH_BYTES];
-    argon2.hash_password_into(key.reveal().as_bytes(), salt, &mut hash).map_err(failed)?;
+    let password = key.reveal().as_bytes();
+    argon2
+        .hash_password_into_with_memory(password, salt, &mut hash, &mut memory[..])
+        .map_err(failed)?;
     Ok(blake3::Hash::from_bytes(hash))
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn user() -> UserName {
-        "acme:alice".parse().unwrap()
-    }
-
-    #[tokio::test]
-    async fn only_the_right_key_matches() {
-        let checker = KeyChecker::new([1; 32]);
-        let chosen: UserKey = "a key of my own".parse().unwrap();
-        let generated = UserKey::generate([5; 32]);
-        for key in [&chosen, &generated] {
-            let stored = checker.hash(&user(), key, [7; 16]).await.unwrap();
-            let resalted = checker.hash(&user(), key, [8; 16]).await.unwrap();
-            assert_ne!(stored, resalted, "the hash depends on the salt");
-            let other_chosen: UserKey = "a key of my own ".parse().unwrap();
-            for presented in [&chosen, &generated, &other_chosen, &UserKey::generate([6; 32])] {
-                let is_valid = checker.check("acme:alice", presented, Some(&stored)).await.unwrap();
-                assert_eq!(is_valid, presented == key);
-                assert!(!checker.check("acme:alice", presented, None).await.unwrap());
-            }
-            assert!(checker.check("acme:alice", key, Some(&resalted)).await.unwrap());
-        }
-    }
-
-    #[tokio::test]
-    async fn a_valid_key_is_cached_and_a_wrong_one_is_not() {
-        let checker = KeyChecker::new([1; 32]);
-        let (key, wrong): (UserKey, UserKey) = ("right".parse().unwrap(), "wrong".parse().unwrap());
-        let stored = checker.hash(&user(), &key, [7; 16]).await.unwrap();
-        assert!(!checker.check("acme:alice", &wrong, Some(&stored)).await.unwrap());
-        assert!(checker.cache.lock().is_empty());
-        assert!(checker.check("acme:alice", &key, Some(&stored)).await.unwrap());
-        assert_eq!(checker.cache.lock().len(), 1);
-        // A cached key needs no thread.
-        checker.threads.close();
-        assert!(checker.check("acme:alice", &key, Some(&stored)).await.unwrap());
-        assert!(checker.check("acme:alice", &wrong, Some(&stored)).await.is_err());
-        let changed = KeyHash::try_from(vec![0; 61]).unwrap();
-        assert!(checker.check("acme:alice", &key, Some(&changed)).await.is_err());
-    }
-
-    #[tokio::test]
-    async fn pending_attempts_are_limited_per_user_and_in_total() {
-        let checker = KeyChecker::new([1; 32]);
-        let begin_attempt = |user: &str| LoginAttempt::begin(&checker.attempts, user.to_owned());
-        let alice_attempts: Vec<_> =
-            (0..MAX_PENDING_PER_USER).map(|_| begin_attempt("alice").ok().unwrap()).collect();
-        assert_eq!(begin_attempt("alice").err().unwrap().kind, ErrorKind::Unavailable);
-        let others = MAX_PENDING - MAX_PENDING_PER_USER;
-        let others: Vec<_> =
-            (0..others).map(|n| begin_attempt(&n.to_string()).ok().unwrap()).collect();
-        assert_eq!(begin_attempt("bob").err().unwrap().kind, ErrorKind::Unavailable);
-        drop(alice_attempts);
-        assert!(begin_attempt("alice").is_ok() && begin_attempt("bob").is_ok());
-        drop(others);
-        assert!(checker.attempts.lock().is_empty());
-    }
-
-    #[test]
-    fn malformed_hashes_are_rejected() {
-        for bytes in
-            [vec![], vec![GENERATED], vec![GENERATED; 48], vec![STRETCHED; 60], vec![9; 61]]
-        {
-            let Ok(stored) = KeyHash::try_from(bytes) else { continue };
-            assert!(StoredHash::parse(&stored).is_none(), "{:?}", stored.as_bytes());
-        }
-    }
-}
+mod tests;

@@ -2,10 +2,16 @@
 //!
 //! Attempts count for each pair of user name and client address. Many different wrong passwords block that pair. A
 //! repeated wrong password blocks only itself, so that a client with an outdated password locks nobody out.
+//!
+//! A pair that has logged in is *known*, and keeps its count apart from those of strangers. So attempts with other names
+//! or from other addresses never delay it. Attempts with its name from its address must: nothing distinguishes them
+//! from the user's own.
 
+use super::key_checker::{ClientKind, account_of};
 use parking_lot::Mutex;
-use std::{collections::BTreeMap, net::IpAddr, time::Duration};
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 use tokio::time::Instant;
+use transport::{AccountTag, Cache};
 
 /// The number of failures that causes the first delay, of one second. Each further failure doubles the delay.
 const FREE_FAILURES: usize = 5;
@@ -18,13 +24,31 @@ const MEMORY: Duration = Duration::from_secs(15 * 60);
 /// Maximum number of wrong passwords remembered for a client.
 const MAX_GUESSES: usize = 16;
 
+/// Maximum number of strangers that count separately. All guesses of strangers take at most 6 MiB.
 const MAX_CLIENTS: usize = 4096;
 
 /// Maximum number of names that count separately at an address, so that one address cannot fill the table.
 const MAX_NAMES: usize = 64;
 
-/// A network and a user name. The entry without a name counts all names beyond [`MAX_NAMES`].
-type EntryKey = (Option<IpAddr>, Option<String>);
+/// The memory for the known clients.
+const MAX_KNOWN_BYTES: usize = 16 << 20;
+
+/// How long a client stays known after its last login.
+const KNOWN_LIFETIME: Duration = Duration::from_secs(30 * 24 * 3600);
+
+/// The number of counts for the strangers beyond [`MAX_CLIENTS`].
+const OVERFLOW_COUNTS: u16 = 1024;
+
+/// The strangers that count together.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum EntryKey {
+    /// A network and the hash of a user name.
+    Name(Option<IpAddr>, [u8; 32]),
+    /// The names of a network beyond [`MAX_NAMES`].
+    Network(Option<IpAddr>),
+    /// Some of the networks that found the table full. An eviction would give its client new guesses.
+    Overflow(u16),
+}
 
 /// A user name and the network of a client.
 type LoginClient = (String, Option<IpAddr>);
@@ -33,21 +57,65 @@ type LoginClient = (String, Option<IpAddr>);
 type Fingerprint = [u8; 32];
 
 /// The recent failed logins at this node.
+pub(crate) struct LoginThrottle {
+    strangers: Mutex<BTreeMap<EntryKey, Guesses>>,
+    known: Cache<LoginClient, Arc<Mutex<Guesses>>>,
+}
+
+/// The recent wrong passwords of a client, oldest first.
 #[derive(Default)]
-pub(crate) struct LoginThrottle(Mutex<BTreeMap<EntryKey, Vec<Guess>>>);
+struct Guesses(Vec<Guess>);
 
 /// A password that is wrong, or is still being checked.
 struct Guess {
-    name: String,
-    password: Fingerprint,
+    /// A hash of the name and the password.
+    id: blake3::Hash,
     first: Instant,
     last: Instant,
     failures: usize,
 }
 
 impl Guess {
-    fn is(&self, name: &str, password: Fingerprint) -> bool {
-        self.name == name && self.password == password
+    fn is_recent(&self, now: Instant) -> bool {
+        now < self.last + MEMORY
+    }
+}
+
+impl Guesses {
+    fn begin(&mut self, id: blake3::Hash) -> Result<(), Duration> {
+        let now = Instant::now();
+        self.0.retain(|guess| guess.is_recent(now));
+        if let Some(repeated) = self.0.iter().find(|guess| guess.id == id) {
+            return check_delay(repeated.failures, repeated.last);
+        }
+        if let Some(newest) = self.0.last() {
+            check_delay(self.0.len(), newest.first)?;
+        }
+        if self.0.len() == MAX_GUESSES {
+            self.0.remove(0);
+        }
+        self.0.push(Guess { id, first: now, last: now, failures: 0 });
+        Ok(())
+    }
+
+    fn end(&mut self, id: blake3::Hash, is_valid: bool) {
+        if is_valid {
+            self.0.retain(|guess| guess.id != id);
+        } else if let Some(guess) = self.0.iter_mut().find(|guess| guess.id == id) {
+            guess.failures += 1;
+            guess.last = Instant::now();
+        }
+    }
+}
+
+impl Default for LoginThrottle {
+    fn default() -> Self {
+        Self {
+            strangers: Mutex::default(),
+            known: Cache::new("known_logins", MAX_KNOWN_BYTES, KNOWN_LIFETIME, |(name, _), _| {
+                (AccountTag::of(account_of(name)), name.len() + MAX_GUESSES * size_of::<Guess>())
+            }),
+        }
     }
 }
 
@@ -56,59 +124,61 @@ impl LoginThrottle {
     /// otherwise, so concurrent and cancelled attempts count too.
     pub(crate) fn begin(
         &self,
-        (name, network): &LoginClient,
+        client: &LoginClient,
         password: Fingerprint,
-    ) -> Result<(), Duration> {
-        let (mut clients, now) = (self.0.lock(), Instant::now());
-        let is_recent = |guess: &Guess| now < guess.last + MEMORY;
-        let mut key = (*network, Some(name.clone()));
-        let other_names = clients
-            .range((*network, Some(String::new()))..)
-            .take_while(|(other, _)| other.0 == *network)
-            .filter(|(other, guesses)| **other != key && guesses.iter().any(is_recent))
-            .count();
-        if other_names >= MAX_NAMES {
-            key.1 = None;
+    ) -> Result<ClientKind, Duration> {
+        let id = guess_id(client, password);
+        let mut strangers = self.strangers.lock();
+        if let Some(guesses) = self.known.get(client) {
+            return guesses.lock().begin(id).map(|()| ClientKind::Known);
         }
-        if clients.len() >= MAX_CLIENTS && !clients.contains_key(&key) {
-            // Attempts with many other names must not displace a blocked client.
-            let least = clients
-                .iter()
-                .min_by_key(|(_, guesses)| guesses.iter().filter(|guess| is_recent(guess)).count());
-            if let Some(least) = least.map(|(client, _)| client.clone()) {
-                clients.remove(&least);
-            }
+        let now = Instant::now();
+        strangers.retain(|_, guesses| guesses.0.iter().any(|guess| guess.is_recent(now)));
+        let [name, network, overflow] = entry_keys(client);
+        let names = EntryKey::Name(client.1, [0; 32])..=EntryKey::Name(client.1, [u8::MAX; 32]);
+        let has_own_count =
+            strangers.contains_key(&name) || strangers.range(names).count() < MAX_NAMES;
+        let mut key = if has_own_count { name } else { network };
+        if strangers.len() >= MAX_CLIENTS && !strangers.contains_key(&key) {
+            key = overflow;
         }
-        let guesses = clients.entry(key).or_default();
-        guesses.retain(is_recent);
-        if let Some(repeated) = guesses.iter().find(|guess| guess.is(name, password)) {
-            return check_delay(repeated.failures, repeated.last);
-        }
-        if let Some(newest) = guesses.last() {
-            check_delay(guesses.len(), newest.first)?;
-        }
-        if guesses.len() == MAX_GUESSES {
-            guesses.remove(0);
-        }
-        guesses.push(Guess { name: name.clone(), password, first: now, last: now, failures: 0 });
-        Ok(())
+        strangers.entry(key).or_default().begin(id).map(|()| ClientKind::Stranger)
     }
 
     /// Records the result of an attempt. A success forgives no other password: several people can share an address.
-    pub(crate) fn end(&self, (name, network): &LoginClient, password: Fingerprint, is_valid: bool) {
-        let mut clients = self.0.lock();
-        for key in [(*network, Some(name.clone())), (*network, None)] {
-            let Some(guesses) = clients.get_mut(&key) else { continue };
-            if is_valid {
-                guesses.retain(|guess| !guess.is(name, password));
-            } else if let Some(guess) = guesses.iter_mut().find(|guess| guess.is(name, password)) {
-                (guess.failures, guess.last) = (guess.failures + 1, Instant::now());
-            }
-            if guesses.is_empty() {
-                clients.remove(&key);
+    pub(crate) fn end(&self, client: &LoginClient, password: Fingerprint, is_valid: bool) {
+        let id = guess_id(client, password);
+        let keys @ [own_key, ..] = entry_keys(client);
+        let mut strangers = self.strangers.lock();
+        for key in keys {
+            let Some(guesses) = strangers.get_mut(&key) else { continue };
+            guesses.end(id, is_valid);
+            if guesses.0.is_empty() {
+                strangers.remove(&key);
             }
         }
+        if is_valid {
+            let earlier = || Arc::new(Mutex::new(strangers.remove(&own_key).unwrap_or_default()));
+            self.known.get_or_insert_with(client.clone(), earlier);
+        }
+        if let Some(guesses) = self.known.get(client) {
+            guesses.lock().end(id, is_valid);
+        }
     }
+}
+
+/// The entries in which a stranger can count.
+fn entry_keys((name, network): &LoginClient) -> [EntryKey; 3] {
+    let [first, second, ..] = *blake3::hash(format!("{network:?}").as_bytes()).as_bytes();
+    [
+        EntryKey::Name(*network, blake3::hash(name.as_bytes()).into()),
+        EntryKey::Network(*network),
+        EntryKey::Overflow(u16::from_be_bytes([first, second]) % OVERFLOW_COUNTS),
+    ]
+}
+
+fn guess_id((name, _): &LoginClient, password: Fingerprint) -> blake3::Hash {
+    blake3::keyed_hash(&password, name.as_bytes())
 }
 
 fn check_delay(failures: usize, last: Instant) -> Result<(), Duration> {
@@ -119,73 +189,4 @@ fn check_delay(failures: usize, last: Instant) -> Result<(), Duration> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    const RIGHT: u8 = 0;
-
-    /// Makes an attempt, and returns the seconds to wait; 0 if the password was checked.
-    fn attempt(throttle: &LoginThrottle, name: &str, host: u8, password: u8) -> u64 {
-        let client = (name.to_owned(), Some([192, 0, 2, host].into()));
-        if let Err(wait) = throttle.begin(&client, [password; 32]) {
-            return wait.as_secs();
-        }
-        throttle.end(&client, [password; 32], password == RIGHT);
-        0
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn different_wrong_passwords_block_a_name_at_an_address() {
-        let throttle = LoginThrottle::default();
-        let delays = [0, 0, 0, 0, 1, 2, 4, 8, 16, 32].into_iter().chain([60; 30]);
-        for (password, delay) in (1..).zip(delays) {
-            assert_eq!(attempt(&throttle, "alice", 1, password), 0);
-            assert_eq!(attempt(&throttle, "alice", 1, RIGHT), delay);
-            assert_eq!(attempt(&throttle, "alice", 2, RIGHT), 0);
-            assert_eq!(attempt(&throttle, "bob", 1, RIGHT), 0);
-            tokio::time::advance(Duration::from_secs(delay)).await;
-            assert_eq!(attempt(&throttle, "alice", 1, RIGHT), 0);
-        }
-        tokio::time::advance(MEMORY).await;
-        assert_eq!(attempt(&throttle, "alice", 1, RIGHT), 0);
-        assert!(throttle.0.lock().is_empty());
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_repeated_wrong_password_blocks_only_itself() {
-        let throttle = LoginThrottle::default();
-        let waits =
-            [1, 1, 1, 1, 1, 1, RIGHT, 1].map(|password| attempt(&throttle, "alice", 1, password));
-        assert_eq!(waits, [0, 0, 0, 0, 0, 1, 0, 1]);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn the_further_names_of_an_address_count_together() {
-        let throttle = LoginThrottle::default();
-        for number in 0..2 * MAX_NAMES {
-            let wait = attempt(&throttle, &format!("user{number}"), 1, 1);
-            assert_eq!(wait == 0, number < MAX_NAMES + FREE_FAILURES);
-        }
-        assert_eq!(throttle.0.lock().len(), MAX_NAMES + 1);
-        assert_eq!(attempt(&throttle, "alice", 1, 2), 1);
-        assert_eq!(attempt(&throttle, "alice", 2, RIGHT), 0);
-        assert_eq!(attempt(&throttle, "user0", 1, RIGHT), 0);
-        tokio::time::advance(MEMORY).await;
-        for number in 0..MAX_NAMES {
-            assert_eq!(attempt(&throttle, &format!("later{number}"), 1, 1), 0);
-        }
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn unfinished_attempts_count_and_other_names_do_not_displace_them() {
-        let (throttle, alice) = (LoginThrottle::default(), ("alice".to_owned(), None));
-        for password in [1, 1, 1, 1, 1, 1, 2, 3, 4, 5] {
-            throttle.begin(&alice, [password; 32]).unwrap();
-        }
-        for number in 0..MAX_CLIENTS + 10 {
-            attempt(&throttle, &format!("user{number}"), number as u8, 1);
-        }
-        assert!(throttle.begin(&alice, [6; 32]).is_err());
-        assert_eq!(throttle.0.lock().len(), MAX_CLIENTS);
-    }
-}
+mod tests;

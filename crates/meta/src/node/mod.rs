@@ -6,7 +6,7 @@
 pub(crate) mod backlog;
 pub(crate) mod chunk_rpc;
 pub(crate) mod downloads;
-mod key_checker;
+pub(crate) mod key_checker;
 mod login_throttle;
 mod membership;
 mod open;

@@ -4,6 +4,7 @@ use super::rights::is_daemon;
 use crate::{
     consensus::partition::RequestError,
     service::{Services, compat::predates, read_failed},
+    node::key_checker::ClientKind,
 };
 use model::{
     AccountName, Error, ErrorKind, IdentityName, KeyHash, Protocol, Subject, UserKey, UserName,
@@ -89,11 +90,11 @@ impl Services {
     ) -> Result<bool, Error> {
         let (checker, logins) = (&self.node.key_checker, &self.node.logins);
         if key.is_generated() {
-            return checker.check(&name, key, stored).await;
+            return checker.check(&name, key, stored, ClientKind::Stranger).await;
         }
         let client = (name, source.map(transport::network));
         let fingerprint = checker.fingerprint(key, stored);
-        if let Err(wait) = logins.begin(&client, fingerprint) {
+        let kind = logins.begin(&client, fingerprint).map_err(|wait| {
             metrics::counter!("cairn_logins_total", "outcome" => "throttled").increment(1);
             // Applications, and gateways of earlier releases, take *exhausted* for a lack of space.
             let kind = match protocol {
@@ -102,9 +103,9 @@ impl Services {
             };
             let seconds = wait.as_secs_f32().ceil();
             let message = format!("too many failed logins: try again in {seconds} s");
-            return Err(Error::new(kind, Subject::User, message));
-        }
-        let is_valid = checker.check(&client.0, key, stored).await?;
+            Error::new(kind, Subject::User, message)
+        })?;
+        let is_valid = checker.check(&client.0, key, stored, kind).await?;
         logins.end(&client, fingerprint, is_valid);
         Ok(is_valid)
     }
