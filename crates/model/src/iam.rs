@@ -223,6 +223,19 @@ impl Identity {
         }
     }
 
+    /// An upper estimate of the memory that the texts, sets and maps take.
+    pub fn bytes(&self) -> usize {
+        let maps = self.tags.iter().chain(&self.inline_policies);
+        let texts = [&self.name.name, &self.path, &self.description]
+            .into_iter()
+            .chain(maps.flat_map(|(key, value)| [key, value]))
+            .chain(self.groups.iter().chain(&self.policies))
+            .chain(self.audiences.iter().chain(&self.thumbprints))
+            .chain(&self.trust_policy)
+            .chain(self.versions.values().map(|version| &version.document));
+        texts.map(|text| 96 + text.len()).sum::<usize>() + 256 * self.key_limits.len()
+    }
+
     /// The text of a named policy's default version.
     pub fn document(&self) -> Option<&str> {
         self.versions.get(&self.default_version).map(|version| version.document.as_str())
@@ -287,11 +300,15 @@ impl Session {
     /// Whether the session was issued for this very identity, and neither a revocation nor a restore has ended it. The
     /// caller checks the expiry and the parent key.
     pub fn is_valid_for(&self, principal: &Principal) -> bool {
-        let identity = &principal.identity;
+        self.belongs_to(&principal.identity, principal.cluster_generation)
+    }
+
+    /// Like [`Self::is_valid_for`], for an identity in a generation of the cluster.
+    pub fn belongs_to(&self, identity: &Identity, cluster_generation: u64) -> bool {
         self.principal == identity.name
             && self.identity_id == identity.id
             && self.session_generation == identity.session_generation
-            && self.cluster_generation == principal.cluster_generation
+            && self.cluster_generation == cluster_generation
     }
 }
 

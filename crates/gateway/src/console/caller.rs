@@ -36,7 +36,7 @@ impl ConsoleUser {
                     _ => Box::pin(gateway.principal_uncached(&name)).await?,
                 };
                 let user = user.filter(|user| user.credential_generation == revision);
-                (user.map(|user| gateway.set_sender(user.caller(), user)), revision)
+                (user.map(|user| gateway.set_sender(S3Caller::logged_in(&user), user)), revision)
             }
         };
         Ok(caller.and_then(|caller| {

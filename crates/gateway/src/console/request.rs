@@ -243,7 +243,7 @@ impl UserRequest {
         result: std::result::Result<(), client::Error>,
     ) -> Result<()> {
         if !matches!(result, Err(client::Error::Denied(_))) {
-            self.gateway.invalidate_identities();
+            self.gateway.invalidate_identities(self.user.name.account());
         }
         Ok(result?)
     }

@@ -158,7 +158,7 @@ impl IamAccess<'_> {
 
     /// Puts a write into effect at this gateway. A failed write may have been applied too.
     pub(super) fn written<T>(&self, result: Result<T, client::Error>) -> Result<T> {
-        self.gateway.invalidate_identities();
+        self.gateway.invalidate_identities(Some(self.account));
         result.map_err(store_error)
     }
 

@@ -1,6 +1,10 @@
 //! Cached look-ups of bucket name reservations and bucket configurations, which authorization needs.
 
-use crate::objects::{error::Error, gateway::Gateway, shared::caches::ParsedConfigs};
+use crate::objects::{
+    error::Error,
+    gateway::Gateway,
+    shared::caches::{ParsedConfigs, tag},
+};
 use client::{AccountName, Container, ContainerName, DocumentKind, ObjectName};
 use futures::future::try_join_all;
 use model::ReplicationState;
@@ -43,7 +47,7 @@ impl Gateway {
         if container.documents.is_empty() {
             return Ok(DEFAULT_SETTINGS.clone());
         }
-        let key = (container.id, container.incarnation);
+        let key = (tag(&container.account), container.id, container.incarnation);
         let cached = self.caches.bucket_configs.get(&key).unwrap_or_default();
         if cached.revisions == container.documents {
             return Ok(cached.settings.clone());
@@ -103,14 +107,17 @@ impl Gateway {
         object: &ObjectName,
     ) -> Option<ReplicationState> {
         let replication = self.client.replication(&container.account, &container.name);
-        let (cache, key) = (&self.caches.replication_rules, (container.id, revision));
+        let cache = &self.caches.replication_rules;
+        let key = (tag(&container.account), container.id, revision);
         let mut config = cache.get(&key);
         if config.is_none() {
             let (start, status) = (cache.begin(), replication.status().await.ok()??);
-            config = ReplicationConfig::from_rule(&status.rule).ok().map(Arc::new);
+            let parsed = ReplicationConfig::from_rule(&status.rule).ok();
+            let bytes = 1024 + 4 * status.rule.document.len();
+            config = parsed.map(|parsed| (Arc::new(parsed), bytes));
             cache.update(start, key, config.clone());
         }
-        config?.rule_for(object.as_str())?;
+        config?.0.rule_for(object.as_str())?;
         replication.state_of(object).await.ok()?
     }
 

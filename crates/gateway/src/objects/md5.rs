@@ -7,7 +7,7 @@ use crate::objects::{
     address::{FullObjectName, VersionAddress},
     cluster_access::ClusterAccess,
     error::Error,
-    shared::caches::Md5Key,
+    shared::caches::{Md5Key, tag},
 };
 use client::{ObjectEntry, Which};
 use futures::TryStreamExt;
@@ -33,7 +33,9 @@ impl ClusterAccess {
         reads_all: bool,
     ) -> Option<String> {
         let key = (entry.content, entry.version, entry.modified, entry.size);
-        if let Some(md5) = self.gateway.md5s.values.get(&key) {
+        let cache_key = (tag(&full_name.account), key);
+        let cached = self.gateway.md5s.values.get(&cache_key);
+        if let Some(md5) = cached.as_ref().and_then(|cell| cell.get()) {
             return Some(hex::encode(md5));
         }
         if !reads_all && entry.size > MAX_EAGER_BYTES {
@@ -41,8 +43,8 @@ impl ClusterAccess {
         }
         let (access, full_name) = (self.clone(), full_name.clone());
         let computing = tokio::spawn(async move {
-            let computing = compute(&access, &full_name, key);
-            access.gateway.md5s.values.get_or_insert_async(&key, computing).await
+            let cell = access.gateway.md5s.values.get_or_insert_with(cache_key, Default::default);
+            cell.get_or_try_init(|| compute(&access, &full_name, key)).await.copied()
         });
         match tokio::time::timeout(RESPONSE_TIMEOUT, computing).await {
             Ok(Ok(Ok(md5))) => Some(hex::encode(md5)),

@@ -1,19 +1,19 @@
 //! The sender of a request: cached look-ups of principals, and their limits.
 //!
-//! A caller with its parsed policies has no age of its own. It is rebuilt whenever a look-up that it came from is
-//! repeated, so the ages of caches do not add up.
+//! A caller is built for each request and shares the parsed policies, so a session or a key costs no memory of its own.
 
 use crate::objects::{
     error::Error,
     gateway::Gateway,
-    shared::{
-        access_key::CachedAccessKey, caches::CachedSession, caller_limits::LimitHolder,
-        principal::CachedPrincipal,
-    },
+    shared::{access_key::CachedAccessKey, caller_limits::LimitHolder},
 };
-use model::{IdentityName, PoliciesBind, Protocol, Session};
-use s3::access::{ConditionContext, S3Caller};
-use std::sync::Arc;
+use model::{AccessKey, AccountName, IdentityName, PoliciesBind, Protocol, Session};
+use s3::access::{ConditionContext, ParsedPrincipal, Policy, S3Caller, TOO_MANY_POLICIES};
+use std::{sync::Arc, time::Duration};
+use transport::{AccountTag, Permit, Tenant};
+
+/// How long a look-up waits for its turn. Longer than the election of a leader.
+const LOOKUP_QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
 
 static ANONYMOUS: S3Caller = S3Caller::Anonymous;
 
@@ -22,10 +22,15 @@ impl Gateway {
     pub(crate) async fn principal(
         &self,
         name: &IdentityName,
-    ) -> Result<Option<Arc<CachedPrincipal>>, Error> {
+    ) -> Result<Option<Arc<ParsedPrincipal>>, Error> {
+        if let Some(principal) = self.caches.principals.get(name) {
+            return Ok(Some(principal));
+        }
+        let _turn = Box::pin(self.lookup_turn(name)).await?;
+        // Another request may have looked the principal up meanwhile.
         match self.caches.principals.get(name) {
             Some(principal) => Ok(Some(principal)),
-            None => Box::pin(self.principal_uncached(name)).await,
+            None => Box::pin(self.look_up_principal(name)).await,
         }
     }
 
@@ -33,19 +38,56 @@ impl Gateway {
     pub(crate) async fn principal_uncached(
         &self,
         name: &IdentityName,
-    ) -> Result<Option<Arc<CachedPrincipal>>, Error> {
+    ) -> Result<Option<Arc<ParsedPrincipal>>, Error> {
+        let _turn = self.lookup_turn(name).await?;
+        self.look_up_principal(name).await
+    }
+
+    async fn lookup_turn(&self, name: &IdentityName) -> Result<Permit, Error> {
+        let tenant = Tenant::account(AccountTag::of_account(name.account.as_ref()));
+        let turn = self.caches.principal_lookups.acquire(tenant, 1, LOOKUP_QUEUE_TIMEOUT).await;
+        let message = "too many requests are waiting for the metadata nodes: try again";
+        turn.ok_or_else(|| client::Error::Unavailable(model::Error::unavailable(message)).into())
+    }
+
+    async fn look_up_principal(
+        &self,
+        name: &IdentityName,
+    ) -> Result<Option<Arc<ParsedPrincipal>>, Error> {
         let start = self.caches.principals.begin();
-        let principal =
-            self.client.iam().resolve(name).await?.map(CachedPrincipal::new).map(Arc::new);
+        let found = self.client.iam().resolve(name).await?;
+        let parse = |text: &str| self.parsed_policy(name, text);
+        let parsed = found.map(|principal| ParsedPrincipal::new(principal, &parse));
+        let principal = parsed.transpose()?.map(Arc::new);
         self.caches.principals.update(start, name.clone(), principal.clone());
         Ok(principal)
     }
 
-    /// Evicts all users, keys and principals after a change. A group or policy can affect any number of them.
-    pub(crate) fn invalidate_identities(&self) {
-        self.caches.access_keys.clear();
-        self.caches.users.clear();
-        self.caches.principals.clear();
+    fn parsed_policy(&self, holder: &IdentityName, text: &str) -> Result<Arc<Policy>, Error> {
+        let account = AccountTag::of_account(holder.account.as_ref());
+        let policy = self.caches.policies.get(account, text, Policy::parse_stored);
+        policy.ok_or_else(|| {
+            client::Error::Unavailable(model::Error::unavailable(TOO_MANY_POLICIES)).into()
+        })
+    }
+
+    /// Makes a principal the sender, with the policies of an access key and a session.
+    fn set_signer(
+        &self,
+        principal: Arc<ParsedPrincipal>,
+        key: Option<&AccessKey>,
+        session: Option<&Session>,
+    ) -> Result<S3Caller, Error> {
+        let parse = |text: &str| self.parsed_policy(&principal.identity.name, text);
+        let caller = S3Caller::with_shared_policies(&principal, key, session, &parse)?;
+        Ok(self.set_sender(caller, principal))
+    }
+
+    /// Evicts the users, keys and principals of an account, or of all. A group or policy can affect any number of them.
+    pub(crate) fn invalidate_identities(&self, account: Option<&AccountName>) {
+        self.caches.access_keys.clear(account);
+        self.caches.users.clear(account);
+        self.caches.principals.clear(account);
     }
 
     /// Makes the holder of a key the sender, after its signature was verified. `None` if the key is disabled or its
@@ -55,7 +97,7 @@ impl Gateway {
         key: &CachedAccessKey,
     ) -> Result<Option<S3Caller>, Error> {
         let principal = self.principal(&key.identity).await?.filter(|_| key.info.enabled);
-        Ok(principal.map(|principal| self.set_sender(key.caller(&principal), principal)))
+        principal.map(|principal| self.set_signer(principal, Some(&key.info), None)).transpose()
     }
 
     /// Makes a session the sender, after its token was verified. `None` if the session has expired or was revoked.
@@ -66,7 +108,7 @@ impl Gateway {
         if session.expires <= self.env.now_seconds() {
             return Ok(None);
         }
-        let is_valid = |principal: &Arc<CachedPrincipal>| session.is_valid_for(principal);
+        let is_valid = |principal: &Arc<ParsedPrincipal>| principal.has_session(session);
         let mut principal = self.caches.principals.get(&session.principal).filter(is_valid);
         if principal.is_none() {
             // The session may be newer than the cached principal.
@@ -89,23 +131,12 @@ impl Gateway {
                 return Ok(None);
             }
         }
-        let cached = self.caches.sessions.get(session).filter(|cached| {
-            Arc::ptr_eq(&cached.principal, &principal)
-                && cached.parent_key.as_ref().map(Arc::as_ptr)
-                    == parent_key.as_ref().map(Arc::as_ptr)
-        });
-        let cached = cached.unwrap_or_else(|| {
-            let key = parent_key.as_ref().map(|key| &key.info);
-            let caller = S3Caller::new(&principal, key, Some(session));
-            let built = CachedSession { principal, parent_key, caller };
-            self.caches.sessions.insert(session.clone(), built.clone());
-            built
-        });
-        Ok(Some(self.set_sender(cached.caller, cached.principal)))
+        let key = parent_key.as_ref().map(|key| &key.info);
+        self.set_signer(principal, key, Some(session)).map(Some)
     }
 
     /// Attributes this request's audit lines, limits and memory to a caller, unless it has a sender already.
-    pub(crate) fn set_sender(&self, caller: S3Caller, principal: Arc<CachedPrincipal>) -> S3Caller {
+    pub(crate) fn set_sender(&self, caller: S3Caller, principal: Arc<ParsedPrincipal>) -> S3Caller {
         if let Some(scope) = &self.scope {
             scope.sender.get_or_init(|| (caller.clone(), principal));
         }
@@ -147,8 +178,12 @@ impl Gateway {
             Some((caller, principal)) => {
                 let identity = &principal.identity;
                 let of_key = caller.key().and_then(|key| {
-                    self.meters
-                        .get(*identity.key_limits.get(key)?, &|| LimitHolder::Key(key.clone()))
+                    self.meters.get(*identity.key_limits.get(key)?, &|| {
+                        LimitHolder::Key(
+                            AccountTag::of_account(identity.name.account.as_ref()),
+                            key.clone(),
+                        )
+                    })
                 });
                 // The key comes first, so that its rejected requests do not use up the rate of the user's other keys.
                 [

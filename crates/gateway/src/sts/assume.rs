@@ -4,11 +4,12 @@ use crate::{
     objects::{cluster_access::ClusterAccess, gateway::Gateway, shared::oidc::OidcProvider},
     s3::error::{Result, S3Error},
 };
-use model::{IdentityKind, IdentityName, PoliciesBind, Principal, Session};
+use model::{IdentityKind, IdentityName, PoliciesBind, Session};
 use s3::{
     Code,
     access::{
-        AssumeRequest, ConditionContext, S3Caller, WebIdentity, explain_assume, session_claims,
+        AssumeRequest, ConditionContext, ParsedPrincipal, S3Caller, WebIdentity, explain_assume,
+        session_claims,
     },
     sts::{SessionKey, TemporaryKey, VerifiedToken},
 };
@@ -131,7 +132,7 @@ impl SessionRequest {
     fn check_trust(
         &mut self,
         context: ConditionContext<'_>,
-        role: &Principal,
+        role: &ParsedPrincipal,
         web_identity: Option<WebIdentity<'_>>,
     ) -> Result<()> {
         let decision = explain_assume(&AssumeRequest {
@@ -154,7 +155,7 @@ impl SessionRequest {
         Err(Code::AccessDenied.because(message).into())
     }
 
-    fn session(&self, principal: &Principal, subject: String, now: u64) -> Result<Session> {
+    fn session(&self, principal: &ParsedPrincipal, subject: String, now: u64) -> Result<Session> {
         let identity = &principal.identity;
         let longest = identity.max_session_seconds.unwrap_or(DEFAULT_SECONDS);
         let seconds = self.seconds.unwrap_or(longest);

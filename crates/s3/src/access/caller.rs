@@ -1,7 +1,11 @@
 //! The sender of a request.
 
 use crate::{
-    access::{arn, policy::Policy},
+    access::{
+        arn,
+        parsed_principal::{IdentityPolicy, ParsedPrincipal, PolicyParser, parse_unshared},
+        policy::Policy,
+    },
     sts::referred_claim,
 };
 use model::{
@@ -45,19 +49,11 @@ pub struct CallerIdentity {
     pub(super) numbered_arns: [String; 3],
     /// The user's groups.
     pub(super) groups: Vec<String>,
-    pub(super) policies: Vec<IdentityPolicy>,
-    pub(super) key_policy: Option<Policy>,
-    pub(super) session_policy: Option<Policy>,
+    pub(super) policies: Arc<[IdentityPolicy]>,
+    pub(super) key_policy: Option<Arc<Policy>>,
+    pub(super) session_policy: Option<Arc<Policy>>,
     /// Why the caller is denied everything.
     pub(super) defect: Option<&'static str>,
-}
-
-/// An inline or attached policy of a user, a group or an IAM role.
-#[derive(Debug)]
-pub struct IdentityPolicy {
-    pub name: String,
-    pub group: Option<String>,
-    pub policy: Policy,
 }
 
 impl CallerIdentity {
@@ -82,8 +78,8 @@ impl CallerIdentity {
             named_arns: arns(account.map_or("", AccountName::as_str)),
             numbered_arns: [plain, with_path, shown],
             groups: identity.groups.iter().cloned().collect(),
-            policies: Vec::new(),
-            key_policy: key.and_then(|key| key.policy.as_deref()).map(parse_or_deny),
+            policies: Arc::default(),
+            key_policy: None,
             session_policy: None,
             // A caller without an account acts in every account.
             defect: (role.is_of_account() != account.is_some())
@@ -97,29 +93,44 @@ impl CallerIdentity {
     }
 }
 
-fn parse_or_deny(text: &str) -> Policy {
-    Policy::parse_for_identity(text).unwrap_or_else(|_| Policy::deny_all())
-}
-
 /// The claims that a new session carries: those of `all` that its policies name. A named claim that the token lacks
 /// gets an empty list, which distinguishes it from a claim that only a later policy names, or that the token only
 /// refers to.
 pub fn session_claims(
-    principal: &Principal,
+    principal: &ParsedPrincipal,
     session_policy: Option<&str>,
     all: &BTreeMap<String, Vec<String>>,
 ) -> BTreeMap<String, Vec<String>> {
-    let texts = principal.policies.iter().map(|policy| policy.document.as_str());
-    let names = texts.chain(session_policy).flat_map(|text| parse_or_deny(text).needs.claims);
+    let session_policy = session_policy.map(|text| Policy::parse_stored(text).0);
+    let policies = principal.policies.iter().map(|named| &*named.policy).chain(&session_policy);
+    let names = policies.flat_map(|policy| &policy.needs.claims);
     let names = names.filter(|name| referred_claim(all, name).is_none());
-    names.map(|name| (name.clone(), all.get(&name).cloned().unwrap_or_default())).collect()
+    names.map(|name| (name.clone(), all.get(name).cloned().unwrap_or_default())).collect()
 }
 
 impl S3Caller {
     /// The caller with the rights of `principal`, narrowed by the policies of the key and the session. Both must have
     /// been verified. A caller with a policy that cannot be parsed is denied everything.
     pub fn new(principal: &Principal, key: Option<&AccessKey>, session: Option<&Session>) -> Self {
-        let Principal { identity, base_role, .. } = principal;
+        let principal = ParsedPrincipal::unshared(principal);
+        let Ok(caller) = Self::with_shared_policies(&principal, key, session, &parse_unshared);
+        caller
+    }
+
+    /// The caller after a login by password.
+    pub fn logged_in(principal: &ParsedPrincipal) -> Self {
+        let Ok(caller) = Self::with_shared_policies(principal, None, None, &parse_unshared);
+        caller
+    }
+
+    /// Like [`Self::new`], but copies no policy. This is cheap enough for each request.
+    pub fn with_shared_policies<E>(
+        principal: &ParsedPrincipal,
+        key: Option<&AccessKey>,
+        session: Option<&Session>,
+        parse: PolicyParser<'_, E>,
+    ) -> Result<Self, E> {
+        let ParsedPrincipal { identity, base_role, policies, .. } = principal;
         let name = &identity.name;
         let (user, is_consistent) = match session {
             Some(session) => (Ok(session.user_name()), session.principal == *name),
@@ -127,20 +138,17 @@ impl S3Caller {
                 (UserName::new(name.account.clone(), &name.name), name.kind == IdentityKind::User)
             }
         };
-        let Ok(user) = user else { return Self::Anonymous };
+        let Ok(user) = user else { return Ok(Self::Anonymous) };
         let mut signer = CallerIdentity::new(user, identity, *base_role, key);
         if !is_consistent {
             signer.defect = Some("the credentials are not those of this user or role");
         }
-        signer.policies.extend(principal.policies.iter().map(|effective| IdentityPolicy {
-            name: effective.name.clone(),
-            group: effective.group.clone(),
-            policy: parse_or_deny(&effective.document),
-        }));
+        signer.policies = policies.clone();
+        signer.key_policy = key.and_then(|key| key.policy.as_deref()).map(parse).transpose()?;
         signer.session_policy =
-            session.and_then(|session| session.policy.as_deref()).map(parse_or_deny);
+            session.and_then(|session| session.policy.as_deref()).map(parse).transpose()?;
         signer.session = session.cloned();
-        Self::Signed(Arc::new(signer))
+        Ok(Self::Signed(Arc::new(signer)))
     }
 
     /// The caller who signed with `key`, for a user without identity policies.
@@ -155,7 +163,10 @@ impl S3Caller {
 
     fn without_identity(user: &UserName, role: Role, key: Option<&AccessKey>) -> Self {
         let identity = Identity::new(IdentityName::of_user(user));
-        Self::Signed(Arc::new(CallerIdentity::new(user.clone(), &identity, role, key)))
+        let mut signer = CallerIdentity::new(user.clone(), &identity, role, key);
+        let key_policy = key.and_then(|key| key.policy.as_deref());
+        signer.key_policy = key_policy.map(|text| Arc::new(Policy::parse_stored(text).0));
+        Self::Signed(Arc::new(signer))
     }
 
     /// The caller's identity, unless the caller is anonymous.
@@ -205,7 +216,7 @@ impl S3Caller {
     pub(super) fn policies(&self) -> impl Iterator<Item = &Policy> {
         self.signer().into_iter().flat_map(|signer| {
             let named = signer.policies.iter().map(|named| &named.policy);
-            named.chain(&signer.key_policy).chain(&signer.session_policy)
+            named.chain(&signer.key_policy).chain(&signer.session_policy).map(Arc::as_ref)
         })
     }
 

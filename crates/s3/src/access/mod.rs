@@ -5,6 +5,7 @@ mod action;
 pub mod arn;
 mod caller;
 mod decide;
+mod parsed_principal;
 mod policy;
 mod request;
 mod web_trust;
@@ -14,6 +15,9 @@ pub use caller::{CallerIdentity, S3Caller, session_claims};
 pub use decide::{
     Decision, decide, decide_assume, decide_service, explain, explain_assume, explain_service,
     has_policies, needs_object_tags,
+};
+pub use parsed_principal::{
+    MAX_PARSED_POLICY_BYTES, ParsedPrincipal, PolicyParser, TOO_MANY_POLICIES,
 };
 pub use policy::{CidrRange, Policy, Principal, TrustPolicy};
 pub use request::{

@@ -143,6 +143,7 @@ fn set_or_fail_closed<T>(
 impl BucketSettings {
     /// Loads a configuration from its stored form, or removes it. Returns false if it cannot be decoded.
     pub fn load(&mut self, kind: Kind, stored: Option<&[u8]>) -> bool {
+        self.stored_bytes.insert(kind, stored.map_or(0, <[u8]>::len));
         let policy = |bytes| Policy::parse_for_bucket(&decode::<String>(bytes)?).ok();
         let enforced = ObjectOwnership::BucketOwnerEnforced;
         let is_readable = match kind {

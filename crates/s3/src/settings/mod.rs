@@ -19,7 +19,7 @@ use crate::{
     cors, lifecycle, notification, website,
 };
 use model::{AccountName, DocumentKind, Grant, Tags};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub use config::{S3BucketConfig, kind_of};
 pub use encryption::EncryptionConfig;
@@ -42,9 +42,20 @@ pub struct BucketSettings {
     pub tags: Option<Tags>,
     /// The kinds of configuration that cannot be decoded. Their fields above hold the strictest value.
     pub unreadable: BTreeSet<DocumentKind>,
+    /// The size of each configuration in its stored form.
+    pub stored_bytes: BTreeMap<DocumentKind, usize>,
 }
 
 impl BucketSettings {
+    /// An estimate of the memory. A short text takes a few bytes in the stored form, and 56 in memory.
+    pub fn bytes(&self) -> usize {
+        let sizes = self.stored_bytes.iter().map(|(kind, stored)| match kind {
+            DocumentKind::Policy => self.policy.as_ref().map_or(0, Policy::bytes),
+            _ => 16 * stored,
+        });
+        size_of::<Self>() + sizes.sum::<usize>()
+    }
+
     /// The kinds of public access that are blocked.
     pub fn public_access_block(&self) -> PublicAccess {
         self.public_access.unwrap_or_default()

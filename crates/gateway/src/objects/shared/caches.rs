@@ -1,29 +1,35 @@
 //! The gateway's caches of look-ups and MD5s.
 
-use crate::objects::shared::{access_key::CachedAccessKey, principal::CachedPrincipal};
+use crate::objects::shared::access_key::CachedAccessKey;
 use client::{
     AccessKeyId, Account, AccountName, ClusterMap, Container, ContainerId, ContainerName,
-    ContentId, Documents, User, UserName, Version,
+    ContentId, Documents, Properties, User, UserName, Version,
 };
-use model::{AccountNumber, ContainerRole, IdentityName, KmsKey, PoliciesBind, Session};
+use model::{AccountNumber, ContainerRole, IdentityName, KmsKey, PoliciesBind};
 use parking_lot::Mutex;
-use quick_cache::sync::Cache;
 use s3::{
-    access::S3Caller, replication::ReplicationConfig, settings::BucketSettings,
+    access::{MAX_PARSED_POLICY_BYTES, ParsedPrincipal, Policy},
+    replication::ReplicationConfig,
+    settings::BucketSettings,
     storage_class::StorageClasses,
 };
 use std::{hash::Hash, sync::Arc, time::Duration};
 use tokio::{sync::OnceCell, time::Instant};
-use transport::{Budget, SealingKey};
+use transport::{AccountTag, Budget, Cache, CacheCharge, Interner, SealingKey};
 
 /// The time to live of a cached look-up.
 pub const CACHE_TTL: Duration = Duration::from_secs(5);
 
-/// The capacity of each cache.
-const CACHE_CAPACITY: usize = 4096;
+/// How long a bucket's parsed configurations are kept. Each use checks their revisions.
+const CONFIG_LIFETIME: Duration = Duration::from_secs(60);
 
-/// The capacity of the cache of sessions, each of which holds its parsed policies.
-const MAX_SESSIONS: usize = 1024;
+/// The maximum number of concurrent look-ups of principals, each of which can return 2.4 MB. One account can use half.
+const MAX_PRINCIPAL_LOOKUPS: u64 = 16;
+
+/// The memory of an account's name and of another name, at their longest.
+pub const NAMES_BYTES: usize = 512;
+
+const MIB: usize = 1 << 20;
 
 /// A cache of look-ups. An entry's age counts from the start of its look-up, so a hit reflects every change that was
 /// acknowledged [`CACHE_TTL`] ago, however slow the look-up was.
@@ -40,13 +46,20 @@ pub struct LookupStart {
     invalidations: u64,
 }
 
-impl<K: Eq + Hash, V: Clone> Default for TtlCache<K, V> {
-    fn default() -> Self {
-        Self { entries: Cache::new(CACHE_CAPACITY), invalidations: Mutex::default() }
+impl<K, V> TtlCache<K, V>
+where
+    K: Eq + Hash + Send + Sync + 'static,
+    V: Clone + Send + Sync + 'static,
+{
+    fn new(
+        name: &'static str,
+        max_bytes: usize,
+        charge: fn(&K, &(Instant, V)) -> CacheCharge,
+    ) -> Self {
+        let entries = Cache::new(name, max_bytes, CACHE_TTL, charge);
+        Self { entries, invalidations: Mutex::default() }
     }
-}
 
-impl<K: Eq + Hash, V: Clone> TtlCache<K, V> {
     /// The cached value, unless it has expired.
     pub fn get(&self, key: &K) -> Option<V> {
         let (at, value) = self.entries.get(key)?;
@@ -67,9 +80,9 @@ impl<K: Eq + Hash, V: Clone> TtlCache<K, V> {
     pub fn update(&self, start: LookupStart, key: K, value: Option<V>) {
         let invalidations = self.invalidations.lock();
         match value.filter(|_| *invalidations == start.invalidations) {
-            _ if self.entries.peek(&key).is_some_and(|(at, _)| at > start.at) => {}
+            _ if self.entries.get(&key).is_some_and(|(at, _)| at > start.at) => {}
             Some(value) => self.entries.insert(key, (start.at, value)),
-            None => drop(self.entries.remove(&key)),
+            None => self.entries.remove(&key),
         }
     }
 
@@ -80,23 +93,15 @@ impl<K: Eq + Hash, V: Clone> TtlCache<K, V> {
         self.entries.remove(key);
     }
 
-    /// Invalidates all entries.
-    pub fn clear(&self) {
+    /// Invalidates the entries of an account, or all entries.
+    pub fn clear(&self, account: Option<&AccountName>) {
         let mut invalidations = self.invalidations.lock();
         *invalidations += 1;
-        self.entries.clear();
+        match account {
+            Some(account) => self.entries.remove_account(tag(account)),
+            None => self.entries.clear(),
+        }
     }
-}
-
-/// A session's caller, which is valid only with the look-ups that it was built from.
-#[derive(Clone)]
-pub struct CachedSession {
-    /// The user or IAM role.
-    pub principal: Arc<CachedPrincipal>,
-    /// The access key that requested the session.
-    pub parent_key: Option<Arc<CachedAccessKey>>,
-    /// The caller.
-    pub caller: S3Caller,
 }
 
 /// A container's parsed bucket configurations.
@@ -114,18 +119,21 @@ pub struct LookupCaches {
     pub accounts: TtlCache<AccountName, Option<Arc<Account>>>,
     /// Existing containers.
     pub containers: TtlCache<(AccountName, ContainerName), (Arc<Container>, ContainerRole)>,
-    /// Replication rules, by container ID and revision.
-    pub replication_rules: TtlCache<(ContainerId, u64), Arc<ReplicationConfig>>,
+    /// Replication rules and their bytes, by container ID and revision.
+    pub replication_rules:
+        TtlCache<(AccountTag, ContainerId, u64), (Arc<ReplicationConfig>, usize)>,
     /// Bucket configurations, by container ID and incarnation.
-    pub bucket_configs: Cache<(ContainerId, u64), Arc<ParsedConfigs>>,
+    pub bucket_configs: Cache<(AccountTag, ContainerId, u64), Arc<ParsedConfigs>>,
     /// The account that has reserved each bucket name.
     pub bucket_owners: TtlCache<ContainerName, AccountName>,
     /// Existing users.
     pub users: TtlCache<UserName, Arc<User>>,
     /// Existing users and IAM roles, with their policies.
-    pub principals: TtlCache<IdentityName, Arc<CachedPrincipal>>,
-    /// The callers of sessions.
-    pub sessions: Cache<Session, CachedSession>,
+    pub principals: TtlCache<IdentityName, Arc<ParsedPrincipal>>,
+    /// One permit for each running look-up of a principal.
+    pub principal_lookups: Budget,
+    /// The parsed policies of identities, access keys and sessions.
+    pub policies: Interner<Policy>,
     /// The APIs that bucket policies bind, and the start of that look-up.
     pub policies_bind: Mutex<Option<(Instant, PoliciesBind)>>,
     /// Existing access keys.
@@ -145,18 +153,46 @@ pub struct LookupCaches {
 impl Default for LookupCaches {
     fn default() -> Self {
         Self {
-            accounts: TtlCache::default(),
-            containers: TtlCache::default(),
-            replication_rules: TtlCache::default(),
-            bucket_configs: Cache::new(CACHE_CAPACITY),
-            bucket_owners: TtlCache::default(),
-            users: TtlCache::default(),
-            principals: TtlCache::default(),
-            sessions: Cache::new(MAX_SESSIONS),
+            accounts: TtlCache::new("accounts", 4 * MIB, |name, (_, account)| match account {
+                Some(account) => (tag(name), record_bytes(&**account, &account.properties)),
+                // Strangers can invent any number of names, so the missing accounts count together.
+                None => (AccountTag::default(), NAMES_BYTES),
+            }),
+            containers: TtlCache::new("buckets", 8 * MIB, |(account, _), (_, (container, _))| {
+                (tag(account), record_bytes(&**container, &container.properties))
+            }),
+            replication_rules: TtlCache::new(
+                "replication_rules",
+                4 * MIB,
+                |key, (_, (_, bytes))| (key.0, *bytes),
+            ),
+            bucket_configs: Cache::new(
+                "bucket_configs",
+                16 * MIB,
+                CONFIG_LIFETIME,
+                |key, parsed| (key.0, parsed.settings.bytes()),
+            ),
+            bucket_owners: TtlCache::new("bucket_owners", 4 * MIB, |name, (_, account)| {
+                (tag(account), name.as_str().len() + account.as_str().len())
+            }),
+            users: TtlCache::new("users", 4 * MIB, |name, _| {
+                (AccountTag::of_account(name.account()), 2 * NAMES_BYTES)
+            }),
+            principals: TtlCache::new("principals", 16 * MIB, |name, (_, principal)| {
+                (AccountTag::of_account(name.account.as_ref()), principal.bytes())
+            }),
+            principal_lookups: Budget::new(MAX_PRINCIPAL_LOOKUPS),
+            policies: Interner::new("policies", MAX_PARSED_POLICY_BYTES),
             policies_bind: Mutex::default(),
-            access_keys: TtlCache::default(),
-            kms_keys_by_name: TtlCache::default(),
-            kms_keys_by_number: TtlCache::default(),
+            access_keys: TtlCache::new("access_keys", 8 * MIB, |_, (_, key)| {
+                let policy_bytes = key.info.policy.as_ref().map_or(0, String::len);
+                let bytes = size_of::<CachedAccessKey>() + 2 * NAMES_BYTES + policy_bytes;
+                (AccountTag::of_account(key.info.user.account()), bytes)
+            }),
+            kms_keys_by_name: TtlCache::new("kms_keys", 2 * MIB, |_, (_, key)| kms_key_charge(key)),
+            kms_keys_by_number: TtlCache::new("kms_keys", 2 * MIB, |_, (_, key)| {
+                kms_key_charge(key)
+            }),
             master_key: OnceCell::new(),
             map: Mutex::default(),
             probe: None.into(),
@@ -164,8 +200,24 @@ impl Default for LookupCaches {
     }
 }
 
-/// The capacity of the MD5 cache.
-const MAX_MD5S: usize = 65_536;
+/// The share of an account in a cache.
+pub fn tag(account: &AccountName) -> AccountTag {
+    AccountTag::of(account.as_str())
+}
+
+/// The memory of an account's or a container's record.
+fn record_bytes<T>(record: &T, properties: &Properties) -> usize {
+    let entries = properties.iter().map(|(key, value)| 160 + key.len() + value.len());
+    size_of_val(record) + 2 * NAMES_BYTES + entries.sum::<usize>()
+}
+
+fn kms_key_charge(key: &KmsKey) -> CacheCharge {
+    let versions = key.versions.iter().map(|version| 64 + version.0.len());
+    (tag(&key.account), size_of::<KmsKey>() + NAMES_BYTES + versions.sum::<usize>())
+}
+
+/// How long a computed MD5 is kept.
+const MD5_LIFETIME: Duration = Duration::from_secs(24 * 3600);
 
 /// The maximum number of concurrent MD5 computations. One account can use half of them.
 const MAX_CONCURRENT_MD5S: u64 = 8;
@@ -176,15 +228,17 @@ pub type Md5Key = (ContentId, Version, u64, u64);
 
 /// The MD5s that were computed.
 pub struct Md5Cache {
-    /// The finished computations.
-    pub values: Cache<Md5Key, [u8; 16]>,
+    /// The running and the finished computations.
+    pub values: Cache<(AccountTag, Md5Key), Arc<OnceCell<[u8; 16]>>>,
     /// One permit for each running computation.
     pub slots: Budget,
 }
 
 impl Default for Md5Cache {
     fn default() -> Self {
-        Self { values: Cache::new(MAX_MD5S), slots: Budget::new(MAX_CONCURRENT_MD5S) }
+        let values =
+            Cache::new("md5s", 16 * MIB, MD5_LIFETIME, |key: &(AccountTag, Md5Key), _| (key.0, 96));
+        Self { values, slots: Budget::new(MAX_CONCURRENT_MD5S) }
     }
 }
 
@@ -193,9 +247,13 @@ mod tests {
     use super::*;
     use tokio::time::advance;
 
+    fn cache() -> TtlCache<u8, &'static str> {
+        TtlCache::new("test", MIB, |_, _| (AccountTag::default(), 0))
+    }
+
     #[tokio::test(start_paused = true)]
     async fn the_age_of_an_entry_includes_its_look_up() {
-        let cache = TtlCache::default();
+        let cache = cache();
         let start = cache.begin();
         advance(CACHE_TTL / 2).await;
         cache.insert(start, 1, "slow");
@@ -206,9 +264,9 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn an_overtaken_look_up_is_not_cached() {
-        let cache = TtlCache::default();
+        let cache = cache();
         let start = cache.begin();
-        cache.clear();
+        cache.clear(None);
         cache.insert(start, 1, "old");
         assert_eq!(cache.get(&1), None);
         let start = cache.begin();

@@ -3,9 +3,7 @@
 use client::AccessKeyId;
 use model::{IdentityName, Limits};
 use parking_lot::Mutex;
-use quick_cache::sync::Cache;
 use std::{
-    convert::Infallible,
     net::{IpAddr, Ipv6Addr},
     sync::Arc,
     time::Duration,
@@ -14,6 +12,7 @@ use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
     time::{Instant, timeout},
 };
+use transport::{AccountTag, Cache};
 
 /// How far a caller may be ahead of its rates.
 const BURST: Duration = Duration::from_secs(1);
@@ -21,8 +20,11 @@ const BURST: Duration = Duration::from_secs(1);
 /// How long a transfer waits for its turn. A client may start the next one before the gateway has finished the last.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The maximum number of tracked callers. Idle ones are evicted.
-const MAX_METERS: usize = 65_536;
+/// The memory for the tracked callers.
+const MAX_BYTES: usize = 16 << 20;
+
+/// How long a caller is tracked after its last request. A transfer that is still running must keep counting.
+const LIFETIME: Duration = Duration::from_secs(24 * 3600);
 
 const LIMITED_METRIC: &str = "cairn_gateway_limited_total";
 
@@ -31,8 +33,8 @@ const LIMITED_METRIC: &str = "cairn_gateway_limited_total";
 pub enum LimitHolder {
     /// A user or an IAM role.
     Identity(IdentityName),
-    /// An access key.
-    Key(AccessKeyId),
+    /// An access key of an account.
+    Key(AccountTag, AccessKeyId),
     /// The anonymous callers in a network.
     Network(IpAddr),
 }
@@ -52,7 +54,16 @@ pub struct UsageMeters(Cache<LimitHolder, Arc<UsageMeter>>);
 
 impl Default for UsageMeters {
     fn default() -> Self {
-        Self(Cache::new(MAX_METERS))
+        Self(Cache::new("limits", MAX_BYTES, LIFETIME, |holder, _| {
+            let (account, name_bytes) = match holder {
+                LimitHolder::Identity(name) => {
+                    (AccountTag::of_account(name.account.as_ref()), name.name.len())
+                }
+                LimitHolder::Key(account, id) => (*account, id.as_str().len()),
+                LimitHolder::Network(_) => (AccountTag::default(), 0),
+            };
+            (account, size_of::<UsageMeter>() + size_of::<Semaphore>() + name_bytes)
+        }))
     }
 }
 
@@ -63,8 +74,7 @@ impl UsageMeters {
             return None;
         }
         let holder = holder();
-        let Ok(mut meter) =
-            self.0.get_or_insert_with(&holder, || Ok::<_, Infallible>(UsageMeter::new(limits)));
+        let mut meter = self.0.get_or_insert_with(holder.clone(), || UsageMeter::new(limits));
         if meter.limits != limits {
             meter = UsageMeter::new(limits);
             self.0.insert(holder, meter.clone());

@@ -1,4 +1,4 @@
-//! The state that a gateway's requests share: caches, access keys, principals, the cluster's feature level and limits.
+//! The state that a gateway's requests share: caches, access keys, the cluster's feature level and limits.
 //! `request_scope` and `reservation` are the state of one request.
 
 pub mod access_key;
@@ -6,7 +6,6 @@ pub mod caches;
 pub mod caller_limits;
 pub mod level;
 pub mod oidc;
-pub mod principal;
 pub mod rate_limiter;
 pub mod request_scope;
 pub mod reservation;

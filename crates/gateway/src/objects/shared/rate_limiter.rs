@@ -4,9 +4,9 @@
 use crate::config::RateLimits;
 use client::{AccountName, ContainerName};
 use parking_lot::Mutex;
-use quick_cache::sync::Cache;
 use std::{num::NonZeroU32, sync::Arc, time::Duration};
 use tokio::time::Instant;
+use transport::{AccountTag, Cache};
 
 /// The maximum delay of a request.
 pub const MAX_WAIT: Duration = Duration::from_secs(60);
@@ -14,8 +14,11 @@ pub const MAX_WAIT: Duration = Duration::from_secs(60);
 /// The burst allowance: how much idle time a client can make up for.
 const BURST: Duration = Duration::from_secs(5);
 
-/// The maximum number of tracked accounts and containers. Idle ones are evicted.
-const MAX_SCOPES: usize = 65_536;
+/// The memory for the tracked accounts and containers.
+const MAX_BYTES: usize = 8 << 20;
+
+/// How long an idle account or container is tracked. Longer than any delay.
+const LIFETIME: Duration = Duration::from_secs(600);
 
 /// The scope of a limit: an account's containers, or a container's objects.
 pub type RateScope = (AccountName, Option<ContainerName>);
@@ -29,7 +32,12 @@ pub struct WriteRateLimiter {
 
 impl Default for WriteRateLimiter {
     fn default() -> Self {
-        Self { started: Instant::now(), next_due: Cache::new(MAX_SCOPES) }
+        let charge = |(account, container): &RateScope, _: &Arc<Mutex<Duration>>| {
+            let name_bytes = container.as_ref().map_or(0, |name| name.as_str().len());
+            (AccountTag::of(account.as_str()), account.as_str().len() + name_bytes)
+        };
+        let next_due = Cache::new("write_rates", MAX_BYTES, LIFETIME, charge);
+        Self { started: Instant::now(), next_due }
     }
 }
 
@@ -59,14 +67,8 @@ impl WriteRateLimiter {
     /// # Errors
     /// The delay would exceed the maximum.
     pub async fn wait(&self, key: RateScope, rate: NonZeroU32) -> Result<(), RateExceeded> {
-        let next = match self.next_due.get(&key) {
-            Some(next) => next,
-            None => {
-                let next = Arc::new(Mutex::new(self.started.elapsed()));
-                self.next_due.insert(key, next.clone());
-                next
-            }
-        };
+        let next =
+            self.next_due.get_or_insert_with(key, || Arc::new(self.started.elapsed().into()));
         let wait = schedule(&mut next.lock(), self.started.elapsed(), rate);
         match wait {
             Some(Duration::ZERO) => Ok(()),

@@ -2,13 +2,13 @@
 
 use crate::{
     http::{pace::Pace, request_info::RequestInfo},
-    objects::shared::{caller_limits::UsageMeter, principal::CachedPrincipal},
+    objects::shared::caller_limits::UsageMeter,
 };
 use audit::{AuditLog, Event, Kind, Outcome};
 use client::{AccessKeyId, UserName};
 use model::{Protocol, iam::TlsVersion};
 use parking_lot::Mutex;
-use s3::access::S3Caller;
+use s3::access::{ParsedPrincipal, S3Caller};
 use std::{
     collections::VecDeque,
     net::IpAddr,
@@ -29,7 +29,7 @@ pub struct RequestScope {
     /// The listener's API.
     pub protocol: Protocol,
     /// The authenticated sender.
-    pub sender: OnceLock<(S3Caller, Arc<CachedPrincipal>)>,
+    pub sender: OnceLock<(S3Caller, Arc<ParsedPrincipal>)>,
     /// A temporary key, or the access key of a rejected signature.
     pub claimed_key: OnceLock<AccessKeyId>,
     /// Why the request's credential is invalid, and its user if that is known.

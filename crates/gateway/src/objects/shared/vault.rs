@@ -10,17 +10,19 @@ use api::VaultApi;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use http::Method;
 use model::{KmsKey, Sealed};
-use quick_cache::sync::Cache;
 use serde_json::json;
-use std::{convert::Infallible, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 use tokio::{
     sync::{Mutex, Notify},
     time::Instant,
 };
-use transport::BoxError;
+use transport::{AccountTag, BoxError, Cache};
 
-/// The maximum number of cached keys for each Vault.
-const MAX_KEYS: usize = 4096;
+/// The memory for the cached keys of each Vault.
+const MAX_BYTES: usize = 4 << 20;
+
+/// How much longer than its key a slot lives, so that concurrent requests share a call even if no key is cached.
+const SLOT_GRACE: Duration = Duration::from_secs(30);
 
 /// How long a failure is cached, so that a failing Vault is not called for every request.
 const FAILURE_LIFETIME: Duration = Duration::from_secs(1);
@@ -37,7 +39,7 @@ struct Vault {
     /// Wakes the watcher after a failed call.
     failed: Notify,
     /// Indexed by the wrapped key.
-    unwrapped: Cache<Vec<u8>, CacheSlot>,
+    unwrapped: Cache<(AccountTag, Vec<u8>), CacheSlot>,
 }
 
 impl Vault {
@@ -53,7 +55,12 @@ impl Vaults {
             config: config.clone(),
             api: VaultApi::new(config, gateway),
             failed: Notify::new(),
-            unwrapped: Cache::new(MAX_KEYS),
+            unwrapped: Cache::new(
+                "vault_keys",
+                MAX_BYTES,
+                config.key_lifetime + SLOT_GRACE,
+                |(account, wrapped), _| (*account, 512 + wrapped.len()),
+            ),
         };
         Self(gateway.vaults.iter().map(vault).collect())
     }
@@ -100,8 +107,8 @@ impl TransitKey<'_> {
     /// Unwraps a key, through the cache. Concurrent requests share one call.
     pub async fn unwrap_key(&self, wrapped: &Sealed) -> Result<[u8; 32], String> {
         let (asked, lifetime) = (Instant::now(), self.vault.config.key_lifetime);
-        let empty = || Ok::<_, Infallible>(CacheSlot::default());
-        let Ok(slot) = self.vault.unwrapped.get_or_insert_with(&wrapped.0, empty);
+        let cache_key = (AccountTag::of(self.key.account.as_str()), wrapped.0.clone());
+        let slot = self.vault.unwrapped.get_or_insert_with(cache_key, CacheSlot::default);
         let mut slot = slot.lock().await;
         if let Some((at, result)) = &*slot {
             let lifetime = if result.is_ok() { lifetime } else { lifetime.min(FAILURE_LIFETIME) };

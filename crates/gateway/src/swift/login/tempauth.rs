@@ -2,7 +2,7 @@
 
 use crate::{
     http::{headers, path::escape},
-    objects::{gateway::Gateway, shared::principal::CachedPrincipal},
+    objects::gateway::Gateway,
     swift::{
         access::caller::AuthenticatedUser,
         error::{SwiftError, SwiftResult},
@@ -13,6 +13,7 @@ use crate::{
 use client::{AccountName, Error, Role, User, UserKey, UserName};
 use http::{HeaderMap, Method, Response, StatusCode, header};
 use model::IdentityName;
+use s3::access::{ParsedPrincipal, S3Caller};
 use std::sync::Arc;
 use transport::{Claims, full_body};
 
@@ -115,7 +116,7 @@ impl Gateway {
     async fn resolve_token(
         &self,
         token: &str,
-    ) -> SwiftResult<Option<(Claims, Arc<CachedPrincipal>)>> {
+    ) -> SwiftResult<Option<(Claims, Arc<ParsedPrincipal>)>> {
         let signed = token.strip_prefix(MINTED_PREFIX).filter(|_| token.len() <= MAX_TOKEN_BYTES);
         let claims = signed.and_then(|signed| self.tokens.verify(signed, self.env.now_seconds()));
         let Some(claims) = claims else { return Ok(None) };
@@ -147,7 +148,7 @@ impl Gateway {
                 false => Ok(None),
             };
         };
-        self.set_sender(principal.caller(), principal);
+        self.set_sender(S3Caller::logged_in(&principal), principal);
         let with_service = match text("x-service-token") {
             Some(token) => {
                 self.verify_token(token).await?.is_some_and(|service| service.role == Role::Service)

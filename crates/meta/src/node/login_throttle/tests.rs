@@ -1,4 +1,3 @@
-
 use super::*;
 
 const RIGHT: u8 = 0;

@@ -11,17 +11,17 @@ use crate::{
 use kvstore::Read;
 use model::{
     ContainerId, DocumentKind, Error, IdentityName, Limits, PartitionId, PoliciesBind, Session,
-    UserName, level,
+    level,
 };
 use parking_lot::Mutex;
 use s3::{
-    access::{S3Caller, arn},
+    access::{MAX_PARSED_POLICY_BYTES, ParsedPrincipal, Policy, S3Caller, TOO_MANY_POLICIES, arn},
     settings::BucketSettings,
 };
 use state::{Failure, read};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::{Instant, timeout};
-use transport::Claims;
+use transport::{AccountTag, Cache, Claims, Interner};
 
 /// How long after its confirmation a replica may allow calls. A change of rights must hold within five seconds.
 pub(super) const MAX_AGE: Duration = Duration::from_secs(4);
@@ -29,8 +29,11 @@ pub(super) const MAX_AGE: Duration = Duration::from_secs(4);
 /// A leader that hangs is replaced after about this time. The client's retry then asks the successor.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Maximum number of cached users, and of cached buckets.
-const MAX_CACHED: usize = 1024;
+/// The memory for the cached principals, and for the cached buckets.
+const MAX_BYTES: usize = 16 << 20;
+
+/// How long an entry is kept. Each use checks that the replica has the same records.
+const LIFETIME: Duration = Duration::from_secs(10);
 
 /// The configurations that bind native calls.
 const KINDS: [DocumentKind; 3] =
@@ -46,18 +49,43 @@ pub(super) struct ResolvedUser {
     pub(super) resource: String,
     pub(super) limits: Limits,
     pub(super) bind: PoliciesBind,
-    credential_generation: u64,
-    /// The directory's applied index before the rights were read.
+}
+
+/// A user or IAM role, as the directory had it.
+#[derive(Clone)]
+struct CachedPrincipal {
+    principal: Arc<ParsedPrincipal>,
+    bind: PoliciesBind,
+    /// The directory's applied index before the records were read.
     applied: u64,
 }
 
-#[derive(Default)]
 pub(super) struct RightsCache {
     /// For each replica, a time before which all acknowledged changes are applied.
     confirmed: Mutex<BTreeMap<PartitionId, Instant>>,
-    users: Mutex<BTreeMap<UserName, Arc<ResolvedUser>>>,
-    buckets: Mutex<BTreeMap<ContainerId, (Revisions, Arc<BucketSettings>)>>,
+    principals: Cache<IdentityName, CachedPrincipal>,
+    policies: Interner<Policy>,
+    buckets: Cache<ContainerId, (AccountTag, Revisions, Arc<BucketSettings>)>,
     pub(super) no_settings: Arc<BucketSettings>,
+}
+
+impl Default for RightsCache {
+    fn default() -> Self {
+        Self {
+            confirmed: Mutex::default(),
+            principals: Cache::new("native_principals", MAX_BYTES, LIFETIME, |name, cached| {
+                (AccountTag::of_account(name.account.as_ref()), cached.principal.bytes())
+            }),
+            policies: Interner::new("native_policies", MAX_PARSED_POLICY_BYTES),
+            buckets: Cache::new(
+                "native_buckets",
+                MAX_BYTES,
+                LIFETIME,
+                |_, (account, _, settings)| (*account, settings.bytes()),
+            ),
+            no_settings: Arc::default(),
+        }
+    }
 }
 
 impl RightsCache {
@@ -98,22 +126,90 @@ impl RightsCache {
     ) -> Result<Arc<ResolvedUser>, RequestError> {
         let directory = node.directory();
         let is_confirmed = self.confirm(node, directory, max_age).await?;
-        let applied = *directory.watch_applied().borrow();
-        if session.is_none()
-            && let Some(user) = self.users.lock().get(&claims.user)
-            && (user.applied, user.credential_generation) == (applied, claims.revision)
-        {
-            return Ok(user.clone());
+        match self.resolve(node, claims, session)? {
+            Some(user) => Ok(Arc::new(user)),
+            None if is_confirmed => Err(transport::revoked().into()),
+            None => Err(Error::unavailable("this node does not know the user yet").into()),
         }
-        let user = match resolve(node, claims, session, applied).map_err(read_failed)? {
-            Some(user) => Arc::new(user),
-            None if is_confirmed => return Err(transport::revoked().into()),
-            None => return Err(Error::unavailable("this node does not know the user yet").into()),
+    }
+
+    /// Reads the rights of a token; `None` if the token or its session does not match the directory.
+    fn resolve(
+        &self,
+        node: &Node,
+        claims: &Claims,
+        session: Option<&Session>,
+    ) -> Result<Option<ResolvedUser>, RequestError> {
+        let name = session.map_or_else(
+            || IdentityName::of_user(&claims.user),
+            |session| session.principal.clone(),
+        );
+        let Some(CachedPrincipal { principal, bind, .. }) = self.principal(node, &name)? else {
+            return Ok(None);
         };
-        if session.is_none() {
-            insert_bounded(&mut self.users.lock(), claims.user.clone(), user.clone());
+        let mut parent_key = None;
+        if let Some(session) = session
+            && let Some(id) = &session.parent_key
+        {
+            let view = node.directory().local_view();
+            let key = match read::find_access_key(&*view, id).map_err(read_failed)? {
+                // A key that is created again with the same ID revives no session.
+                Some((key, _)) if key.enabled && key.created / 1_000_000 <= session.issued => key,
+                _ => return Ok(None),
+            };
+            let user = self.principal(node, &IdentityName::of_user(&key.user))?;
+            let generation = user.map(|user| user.principal.identity.session_generation);
+            if generation.is_none_or(|generation| generation > session.parent_generation) {
+                return Ok(None);
+            }
+            parent_key = Some(key);
         }
-        Ok(user)
+        let is_live = |session: &Session| {
+            principal.has_session(session) && node.time() / 1_000_000 < session.expires
+        };
+        if (principal.base_role, principal.credential_generation) != (claims.role, claims.revision)
+            || !session.is_none_or(is_live)
+        {
+            return Ok(None);
+        }
+        let parse = |text: &str| self.parsed_policy(&name, text);
+        Ok(Some(ResolvedUser {
+            caller: S3Caller::with_shared_policies(
+                &principal,
+                parent_key.as_ref(),
+                session,
+                &parse,
+            )?,
+            resource: arn::resource(&name, &principal.identity.path),
+            limits: principal.identity.limits,
+            bind,
+        }))
+    }
+
+    /// A user or IAM role in the local replica of the directory.
+    fn principal(
+        &self,
+        node: &Node,
+        name: &IdentityName,
+    ) -> Result<Option<CachedPrincipal>, RequestError> {
+        let applied = *node.directory().watch_applied().borrow();
+        if let Some(cached) = self.principals.get(name).filter(|cached| cached.applied == applied) {
+            return Ok(Some(cached));
+        }
+        let view = node.directory().local_view();
+        let found = read::resolve_principal(&*view, name).map_err(read_failed)?;
+        let Some(principal) = found else { return Ok(None) };
+        let principal = ParsedPrincipal::new(principal, &|text| self.parsed_policy(name, text))?;
+        let bind = read::policies_bind(&*view).map_err(read_failed)?;
+        let cached = CachedPrincipal { principal: Arc::new(principal), bind, applied };
+        self.principals.insert(name.clone(), cached.clone());
+        Ok(Some(cached))
+    }
+
+    fn parsed_policy(&self, holder: &IdentityName, text: &str) -> Result<Arc<Policy>, Error> {
+        let account = AccountTag::of_account(holder.account.as_ref());
+        let policy = self.policies.get(account, text, Policy::parse_stored);
+        policy.ok_or_else(|| Error::unavailable(TOO_MANY_POLICIES))
     }
 
     /// The settings of a bucket; empty ones if the bucket does not exist.
@@ -122,16 +218,16 @@ impl RightsCache {
         view: &dyn Read,
         id: &ContainerId,
     ) -> Result<Arc<BucketSettings>, Failure> {
-        let revisions = read::find_container(view, id)?.map(|bucket| {
-            (bucket.incarnation, KINDS.map(|kind| bucket.documents.get(&kind).copied()))
-        });
-        let Some(revisions) = revisions.filter(|(_, kinds)| kinds.iter().any(Option::is_some))
-        else {
+        let Some(bucket) = read::find_container(view, id)? else {
             return Ok(self.no_settings.clone());
         };
-        if let Some((_, settings)) = self.buckets.lock().get(id).filter(|(of, _)| *of == revisions)
-        {
-            return Ok(settings.clone());
+        let kinds = KINDS.map(|kind| bucket.documents.get(&kind).copied());
+        if kinds.iter().all(Option::is_none) {
+            return Ok(self.no_settings.clone());
+        }
+        let revisions = (bucket.incarnation, kinds);
+        if let Some((.., settings)) = self.buckets.get(id).filter(|(_, of, _)| *of == revisions) {
+            return Ok(settings);
         }
         let mut settings = BucketSettings::default();
         for kind in KINDS {
@@ -140,58 +236,8 @@ impl RightsCache {
             }
         }
         let settings = Arc::new(settings);
-        insert_bounded(&mut self.buckets.lock(), *id, (revisions, settings.clone()));
+        let account = AccountTag::of(bucket.account.as_str());
+        self.buckets.insert(*id, (account, revisions, settings.clone()));
         Ok(settings)
     }
-}
-
-/// Reads the rights of a token; `None` if the token or its session does not match the directory.
-fn resolve(
-    node: &Node,
-    claims: &Claims,
-    session: Option<&Session>,
-    applied: u64,
-) -> Result<Option<ResolvedUser>, Failure> {
-    let view = node.directory().local_view();
-    let name = session
-        .map_or_else(|| IdentityName::of_user(&claims.user), |session| session.principal.clone());
-    let Some(principal) = read::resolve_principal(&*view, &name)? else { return Ok(None) };
-    let parent_key =
-        match session.and_then(|session| Some((session.parent_key.as_ref()?, session.issued))) {
-            Some((id, issued)) => match read::find_access_key(&*view, id)? {
-                // A key that is created again with the same ID revives no session.
-                Some((key, _)) if key.enabled && key.created / 1_000_000 <= issued => Some(key),
-                _ => return Ok(None),
-            },
-            None => None,
-        };
-    if let Some((key, session)) = parent_key.as_ref().zip(session) {
-        let user = read::resolve_principal(&*view, &IdentityName::of_user(&key.user))?;
-        if user.is_none_or(|user| user.identity.session_generation > session.parent_generation) {
-            return Ok(None);
-        }
-    }
-    let is_live = |session: &Session| {
-        session.is_valid_for(&principal) && node.time() / 1_000_000 < session.expires
-    };
-    if (principal.base_role, principal.credential_generation) != (claims.role, claims.revision)
-        || !session.is_none_or(is_live)
-    {
-        return Ok(None);
-    }
-    Ok(Some(ResolvedUser {
-        caller: S3Caller::new(&principal, parent_key.as_ref(), session),
-        resource: arn::resource(&name, &principal.identity.path),
-        limits: principal.identity.limits,
-        bind: read::policies_bind(&*view)?,
-        credential_generation: principal.credential_generation,
-        applied,
-    }))
-}
-
-fn insert_bounded<K: Ord, V>(cache: &mut BTreeMap<K, V>, key: K, value: V) {
-    if cache.len() >= MAX_CACHED {
-        cache.clear();
-    }
-    cache.insert(key, value);
 }

@@ -3,8 +3,8 @@
 use super::rights::is_daemon;
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, compat::predates, read_failed},
     node::key_checker::ClientKind,
+    service::{Services, compat::predates, read_failed},
 };
 use model::{
     AccountName, Error, ErrorKind, IdentityName, KeyHash, Protocol, Subject, UserKey, UserName,

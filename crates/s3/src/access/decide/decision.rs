@@ -3,7 +3,8 @@
 use crate::{
     Code, Result,
     access::{
-        caller::{IdentityPolicy, S3Caller},
+        caller::S3Caller,
+        parsed_principal::IdentityPolicy,
         policy::{Policy, PolicyEvaluation, PolicyVerdict},
         request::AnyRequest,
     },
@@ -183,7 +184,7 @@ impl<'r> Evaluator<'r> {
             return Err(Denial::Rule(defect));
         }
         let mut allowance = None;
-        for named in &signer.policies {
+        for named in signer.policies.iter() {
             let allow = self.policy(&named.policy, PolicySource::Identity(named))?;
             allowance = allowance.or(allow.map(|allow| allow.reason));
         }

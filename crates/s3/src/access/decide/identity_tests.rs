@@ -279,7 +279,8 @@ fn a_session_carries_the_claims_that_policies_name() {
         (home, no_guests, "k", false),
     ] {
         let token = BTreeMap::from([("name".into(), names.split(',').map(Into::into).collect())]);
-        let claims = session_claims(&iam_role("main:r", at_login), None, &token);
+        let role_at_login = crate::access::ParsedPrincipal::unshared(&iam_role("main:r", at_login));
+        let claims = session_claims(&role_at_login, None, &token);
         assert_eq!(claims.len(), 1);
         let role = iam_role("main:r", now);
         let session = Session { issuer: Some("sso".into()), claims, ..session(&role, None) };

@@ -1,7 +1,7 @@
 //! Policy conditions: an operator, a key, and values of which one must match.
 
 use super::{
-    claim_rule,
+    ALLOCATION_BYTES, claim_rule,
     dialect::PolicyDialect,
     global_key::{ANONYMOUS, GlobalKey},
     json::{PolicyJson, malformed},
@@ -69,7 +69,19 @@ impl PolicyCondition {
                 conditions.push(Self::parse(operator, key, values, dialect)?);
             }
         }
+        conditions.shrink_to_fit();
         Ok(conditions)
+    }
+
+    /// An upper estimate of the memory, without the bytes of the texts.
+    pub fn bytes(&self) -> usize {
+        let matchers = self.matchers.iter().map(|matcher| match matcher {
+            ValueMatcher::Text(pattern) | ValueMatcher::TextInAnyCase(pattern) => {
+                size_of::<ValueMatcher>() + pattern.heap_bytes()
+            }
+            _ => size_of::<ValueMatcher>() + ALLOCATION_BYTES,
+        });
+        size_of::<Self>() + 3 * ALLOCATION_BYTES + matchers.sum::<usize>()
     }
 
     fn parse(

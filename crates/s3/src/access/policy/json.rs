@@ -78,12 +78,21 @@ impl PolicyJson {
         }
     }
 
-    /// Parses one string, or a list of strings.
+    /// Parses one string, or a list of strings. A repeated string changes no decision, and is left out.
     pub fn each<T>(&self, name: &str, read: impl Fn(&str) -> Result<T>) -> Result<Vec<T>> {
-        match self.items() {
-            [] => Err(malformed(format!("{name} needs a value"))),
-            items => items.iter().map(|item| read(item.text(name)?)).collect(),
+        let mut texts = std::collections::BTreeSet::new();
+        let mut values = Vec::new();
+        for item in self.items() {
+            let text = item.text(name)?;
+            if texts.insert(text) {
+                values.push(read(text)?);
+            }
         }
+        if values.is_empty() {
+            return Err(malformed(format!("{name} needs a value")));
+        }
+        values.shrink_to_fit();
+        Ok(values)
     }
 }
 

@@ -36,6 +36,9 @@ pub use trust::TrustPolicy;
 /// The longest policy, in bytes.
 const MAX_BYTES: usize = 20 * 1024;
 
+/// The most that the allocator adds to a block.
+const ALLOCATION_BYTES: usize = 32;
+
 /// A parsed policy.
 #[derive(Debug, Clone)]
 pub struct Policy {
@@ -63,6 +66,22 @@ impl Policy {
     /// Parses the policy of a user, group, IAM role or session. Actions of unknown services never match.
     pub fn parse_for_identity(text: &str) -> Result<Self> {
         Self::parse(text, PolicyKind::Identity)
+    }
+
+    /// Parses a stored policy of a user, group, IAM role, access key or session, and returns it with its
+    /// [bytes](Self::bytes). A policy that cannot be parsed denies everything.
+    pub fn parse_stored(text: &str) -> (Self, usize) {
+        let policy = Self::parse_for_identity(text).unwrap_or_else(|_| Self::deny_all());
+        let bytes = policy.bytes();
+        (policy, bytes)
+    }
+
+    /// An upper estimate of the memory.
+    pub fn bytes(&self) -> usize {
+        let statements = self.statements.iter().flatten().map(PolicyStatement::bytes);
+        let claims = self.needs.claims.len() * 2 * ALLOCATION_BYTES;
+        // The statements repeat the text, and actions do so twice.
+        size_of::<Self>() + 3 * self.text.len() + claims + statements.sum::<usize>()
     }
 
     /// The stand-in for a stored policy that cannot be read.
@@ -98,7 +117,9 @@ impl Policy {
             let issuers = parse_each(items, |json| statement::issuers(json, &dialect))?;
             dialect.issuers = issuers.concat();
         }
-        let statements = Some(parse_each(items, |json| PolicyStatement::parse(json, &dialect))?);
+        let mut statements = parse_each(items, |json| PolicyStatement::parse(json, &dialect))?;
+        statements.shrink_to_fit();
+        let statements = Some(statements);
         Ok(Self { text: text.to_owned(), statements, needs: dialect.needs.take() })
     }
 

@@ -1,6 +1,9 @@
 //! Texts with wildcards and variables, matched in a bounded number of steps.
 
-use super::{dialect::PolicyDialect, global_key::GlobalKey, json::malformed, key::ConditionKey};
+use super::{
+    ALLOCATION_BYTES, dialect::PolicyDialect, global_key::GlobalKey, json::malformed,
+    key::ConditionKey,
+};
 use crate::{
     Result,
     access::{
@@ -101,43 +104,65 @@ impl<'a> PolicyEvaluation<'a> {
 
 #[derive(Debug, Clone)]
 enum PatternPiece {
-    Bytes(Vec<u8>),
+    Bytes(Box<[u8]>),
     /// A variable `${key, 'default'}`: its condition key, and the default for a request without that key.
-    Variable(ConditionKey, Option<String>),
+    Variable(Box<(ConditionKey, Option<String>)>),
 }
 
-/// A policy string, possibly with wildcards and variables.
+/// A policy string, possibly with wildcards and variables. A policy can have thousands, so most take one allocation.
 #[derive(Debug, Clone)]
-pub struct PolicyPattern(Vec<PatternPiece>);
+pub struct PolicyPattern {
+    /// The text before the first `${`.
+    start: Box<[u8]>,
+    rest: Box<[PatternPiece]>,
+}
 
 impl PolicyPattern {
     /// Parses a string. `*` and `?` are special if `wildcards` is set, and `${key}` if the dialect has variables.
-    pub fn parse(mut text: &str, wildcards: bool, dialect: &PolicyDialect) -> Result<Self> {
-        let plain = |text: &str| {
-            PatternPiece::Bytes(if wildcards { encode_wildcards(text) } else { text.into() })
+    pub fn parse(text: &str, wildcards: bool, dialect: &PolicyDialect) -> Result<Self> {
+        // The encoded text before the first variable, and its length.
+        let split = |text: &str| -> (Box<[u8]>, usize) {
+            let variable_at = if dialect.variables { text.find("${") } else { None };
+            let plain = &text[..variable_at.unwrap_or(text.len())];
+            let bytes = if wildcards { encode_wildcards(plain) } else { plain.into() };
+            (bytes.into(), plain.len())
         };
-        let mut pieces = Vec::new();
-        while let Some((before, rest)) = text.split_once("${").filter(|_| dialect.variables) {
+        let (start, length) = split(text);
+        let mut unread = &text[length..];
+        let mut rest = Vec::new();
+        while let Some(opened) = unread.strip_prefix("${") {
             let unclosed = || malformed(format!("the variable in {text:?} has no closing brace"));
-            let (inside, after) = rest.split_once('}').ok_or_else(unclosed)?;
-            pieces.extend([plain(before), variable(inside, dialect)?]);
-            text = after;
+            let (inside, after) = opened.split_once('}').ok_or_else(unclosed)?;
+            rest.push(variable(inside, dialect)?);
+            let (bytes, length) = split(after);
+            if length > 0 {
+                rest.push(PatternPiece::Bytes(bytes));
+            }
+            unread = &after[length..];
         }
-        pieces.push(plain(text));
-        Ok(Self(pieces))
+        Ok(Self { start, rest: rest.into() })
+    }
+
+    /// An upper estimate of the memory that the pattern points to, without the bytes of the texts.
+    pub fn heap_bytes(&self) -> usize {
+        let pieces = self.rest.iter().map(|piece| match piece {
+            PatternPiece::Bytes(_) => ALLOCATION_BYTES,
+            PatternPiece::Variable(variable) => size_of_val(&**variable) + 2 * ALLOCATION_BYTES,
+        });
+        let blocks = if self.rest.is_empty() { 1 } else { 2 };
+        blocks * ALLOCATION_BYTES + size_of_val(&*self.rest) + pieces.sum::<usize>()
     }
 
     /// The literal prefix before the first wildcard or variable, and whether it is the whole pattern.
     pub fn literal_prefix(&self) -> (&[u8], bool) {
-        let [PatternPiece::Bytes(bytes), rest @ ..] = &self.0[..] else { return (&[], false) };
-        let prefix = before_wildcards(bytes);
-        (prefix, prefix.len() == bytes.len() && rest.is_empty())
+        let prefix = before_wildcards(&self.start);
+        (prefix, prefix.len() == self.start.len() && self.rest.is_empty())
     }
 
     /// The texts before, between and after the wildcards and variables.
     pub fn literals(&self) -> Vec<String> {
-        let mut encoded: Vec<u8> = Vec::new();
-        for piece in &self.0 {
+        let mut encoded = self.start.to_vec();
+        for piece in &self.rest {
             match piece {
                 PatternPiece::Bytes(bytes) => encoded.extend_from_slice(bytes),
                 PatternPiece::Variable(..) => encoded.push(ANY_TEXT),
@@ -149,14 +174,13 @@ impl PolicyPattern {
 
     /// Whether the literal prefix and the text agree as far as both go. This rules out most resources quickly.
     pub fn can_start_like(&self, text: &str) -> bool {
-        let Some(PatternPiece::Bytes(bytes)) = self.0.first() else { return true };
-        let difference = bytes.iter().zip(text.as_bytes()).find(|(a, b)| a != b);
+        let difference = self.start.iter().zip(text.as_bytes()).find(|(a, b)| a != b);
         difference.is_none_or(|(byte, _)| *byte >= ANY_CHARACTER)
     }
 
     /// Whether the pattern spells out an account's number.
     pub fn has_account_number(&self) -> bool {
-        matches!(self.0.first(), Some(PatternPiece::Bytes(bytes)) if arn::has_number(bytes))
+        arn::has_number(&self.start)
     }
 
     /// Whether the pattern, as a resource, can match a bucket.
@@ -170,9 +194,11 @@ impl PolicyPattern {
     }
 
     fn has_literal(&self, byte: u8) -> bool {
-        self.0
-            .iter()
-            .any(|piece| matches!(piece, PatternPiece::Bytes(bytes) if bytes.contains(&byte)))
+        self.start.contains(&byte)
+            || self
+                .rest
+                .iter()
+                .any(|piece| matches!(piece, PatternPiece::Bytes(bytes) if bytes.contains(&byte)))
     }
 
     /// Whether the pattern, as a resource, can match an object.
@@ -184,14 +210,15 @@ impl PolicyPattern {
 
     /// Substitutes the variables; `None` if one has no value.
     fn expand(&self, evaluation: &PolicyEvaluation<'_>) -> Option<Cow<'_, [u8]>> {
-        if let [PatternPiece::Bytes(bytes)] = &self.0[..] {
-            return Some(Cow::Borrowed(bytes));
+        if self.rest.is_empty() {
+            return Some(Cow::Borrowed(&self.start));
         }
-        let mut expanded = Vec::new();
-        for piece in &self.0 {
+        let mut expanded = self.start.to_vec();
+        for piece in &self.rest {
             match piece {
-                PatternPiece::Bytes(bytes) => expanded.extend(bytes),
-                PatternPiece::Variable(key, default) => {
+                PatternPiece::Bytes(bytes) => expanded.extend_from_slice(bytes),
+                PatternPiece::Variable(variable) => {
+                    let (key, default) = &**variable;
                     expanded
                         .extend(evaluation.variable(key).as_ref().or(default.as_ref())?.bytes());
                 }
@@ -239,11 +266,11 @@ impl PolicyPattern {
 
 fn variable(inside: &str, dialect: &PolicyDialect) -> Result<PatternPiece> {
     if matches!(inside, "*" | "?" | "$") {
-        return Ok(PatternPiece::Bytes(inside.into()));
+        return Ok(PatternPiece::Bytes(inside.as_bytes().into()));
     }
     let (name, default) = inside.split_once(',').map_or((inside, None), |(a, b)| (a, Some(b)));
     let default = default.map(|text| text.trim().trim_matches('\'').to_owned());
-    Ok(PatternPiece::Variable(ConditionKey::parse(name.trim(), dialect)?, default))
+    Ok(PatternPiece::Variable(Box::new((ConditionKey::parse(name.trim(), dialect)?, default))))
 }
 
 /// Encodes a text with wildcards for [`matches()`].

@@ -1,6 +1,7 @@
 //! The elements `Resource` and `NotResource`.
 
 use super::{
+    ALLOCATION_BYTES,
     dialect::PolicyDialect,
     json::malformed,
     pattern::{PolicyEvaluation, PolicyPattern},
@@ -70,6 +71,12 @@ impl ResourcePattern {
                 if other_services { " or arn:aws:iam::ACCOUNT:user/NAME" } else { "" }
             ))),
         }
+    }
+
+    /// An upper estimate of the memory, without the bytes of the texts.
+    pub fn bytes(&self) -> usize {
+        let texts = if matches!(self.scope, ArnScope::Service { .. }) { 2 } else { 0 };
+        size_of::<Self>() + texts * ALLOCATION_BYTES + self.name.heap_bytes()
     }
 
     /// The pattern for `BUCKET/KEY`, if the resource can be one of S3.

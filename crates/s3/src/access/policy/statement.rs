@@ -1,6 +1,7 @@
 //! One statement of a policy.
 
 use super::{
+    ALLOCATION_BYTES,
     actions::ActionPattern,
     claim_rule::is_shared_issuer,
     condition::PolicyCondition,
@@ -107,6 +108,21 @@ impl PolicyStatement {
             statement.conditions = PolicyCondition::parse_all(json, dialect)?;
         }
         Ok(statement)
+    }
+
+    /// An upper estimate of the memory, without the bytes of the texts.
+    pub fn bytes(&self) -> usize {
+        let principals = self.principals.listed.len() * 2 * size_of::<Principal>();
+        let actions = self.actions.listed.len() * size_of::<ActionPattern>();
+        let texts = 2 * (self.principals.listed.len() + self.actions.listed.len());
+        let resources: usize = self.resources.listed.iter().map(ResourcePattern::bytes).sum();
+        let conditions: usize = self.conditions.iter().map(PolicyCondition::bytes).sum();
+        size_of::<Self>()
+            + principals
+            + actions
+            + resources
+            + conditions
+            + (texts + 4) * ALLOCATION_BYTES
     }
 
     fn is_skipped(&self) -> bool {
