@@ -231,8 +231,13 @@ def test_settings_are_obeyed_or_refused(server, tab):
         expect(tab.page.locator("dl")).to_contain_text(words)
     tab.page.get_by_label("Quota").fill("1.5")
     tab.press("Set quota", "Let everybody read the objects")
+    tab.says("up to 1 object.")
+    tab.check("confirm-setting")
+    tab.press("Make public")
     tab.page.get_by_label("Delete objects").fill("30")
     tab.press("Set expiry")
+    tab.says("as they age: 1 object.")
+    tab.press("Set the rules")
     expect(tab.page.get_by_role("textbox", name="Lifecycle")).to_contain_text("<Days>30</Days>")
     assert server.cli("container", "show", container)["quota"] == 3 << 29
     assert urllib.request.urlopen(f"{server.daemon.ready()['s3']}/{container}/o").read() == b"for all"

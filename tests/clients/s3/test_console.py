@@ -162,7 +162,7 @@ def test_a_container_with_an_open_upload_is_not_empty(server, container):
 
 def test_a_shortcut_replaces_no_policy(server, container):
     admin = ConsoleSession(server, "a:admin", container)
-    assert [admin.post("settings?do=public").status_code for _ in range(2)] == [303, 409]
+    assert [admin.post("settings?do=public&sure").status_code for _ in range(2)] == [303, 409]
 
 
 def test_a_reader_sees_chunks_and_a_reseller_no_backups(server, container):

@@ -21,6 +21,7 @@ mod health_cache;
 mod links;
 mod markup;
 mod pages;
+mod public;
 mod reply;
 mod request;
 mod route;

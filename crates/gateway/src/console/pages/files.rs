@@ -6,13 +6,14 @@ use crate::console::{
     links::{Folder, link},
     markup::{Markup, name, prose},
     pages::components::{FactList, UploadForm},
+    public::public_apis,
     reply::{self, HandlerResult, Section},
     request::UserRequest,
     topology::VolumeCell,
 };
 use askama::Template;
 use client::{AccountName, ContainerEntry, Error, ListedName};
-use futures::{StreamExt, TryStreamExt};
+use futures::{StreamExt, TryStreamExt, stream};
 use model::Right;
 use s3::{
     access::{AccessRequest, decide},
@@ -21,6 +22,9 @@ use s3::{
 
 /// The number of names per page.
 pub const PAGE_SIZE: u32 = 200;
+
+/// The number of buckets that a page looks up at a time.
+const CONCURRENT_LOOKUPS: usize = 16;
 
 /// The container that is created for an account's first upload.
 const FIRST_CONTAINER: &str = "files";
@@ -47,6 +51,7 @@ struct ContainerRow {
     link: String,
     objects: String,
     size: String,
+    is_public: bool,
 }
 
 struct WelcomeSection {
@@ -78,13 +83,9 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
             page => page.map(|page| (page.items, page.next))?,
         }
     };
-    let row = |entry: ContainerEntry| ContainerRow {
-        name: name(entry.name.as_str()),
-        objects: format_number(entry.live_objects),
-        size: format_bytes(entry.bytes),
-        link: root_folder(&account, entry.name).link("folder", &[]),
-    };
-    let rows: Vec<_> = items.into_iter().filter_map(ListedName::entry).map(row).collect();
+    let entries = items.into_iter().filter_map(ListedName::entry);
+    let rows: Vec<_> = entries.map(|entry| Box::pin(row(request, &account, entry))).collect();
+    let rows: Vec<_> = stream::iter(rows).buffered(CONCURRENT_LOOKUPS).try_collect().await?;
     let page = |after: &str| link("files", &[("account", account.as_str()), ("after", after)]);
     let mut files = FilesPage {
         account: name(account.as_str()),
@@ -104,6 +105,25 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         files.accounts = Some(accounts(request).await?);
     }
     reply::page(Section::Files, "Files", &files)
+}
+
+async fn row(
+    request: &UserRequest,
+    account: &AccountName,
+    entry: ContainerEntry,
+) -> Result<ContainerRow> {
+    let mut is_public = false;
+    if let Some(container) = request.gateway.container_uncached(account, &entry.name).await? {
+        let settings = request.gateway.settings(&container).await?;
+        is_public = !public_apis(&container, &settings, request.context().bind).is_empty();
+    }
+    Ok(ContainerRow {
+        name: name(entry.name.as_str()),
+        objects: format_number(entry.live_objects),
+        size: format_bytes(entry.bytes),
+        link: root_folder(account, entry.name).link("folder", &[]),
+        is_public,
+    })
 }
 
 fn root_folder(account: &AccountName, container: client::ContainerName) -> Folder {

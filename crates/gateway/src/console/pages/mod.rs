@@ -3,6 +3,7 @@
 pub mod access;
 pub mod cluster;
 pub mod components;
+pub mod confirm;
 pub mod delete;
 pub mod error;
 pub mod files;

@@ -9,8 +9,10 @@ use crate::{
         markup::{Markup, name},
         pages::{
             components::{FactList, crumbs},
+            confirm::{self, Question},
             replication,
         },
+        public::public_apis,
         reply::{self, HandlerResult, Section},
         request::UserRequest,
     },
@@ -94,6 +96,10 @@ fn versioning_options(container: &Container) -> Vec<Versioning> {
     options
 }
 
+fn may_set_versions(request: &UserRequest, bucket: &UserBucket<'_>) -> bool {
+    request.may(Right::Write) || bucket.may("s3:PutBucketVersioning", Scope::Bucket)
+}
+
 /// Renders the page.
 pub async fn show(request: &UserRequest) -> HandlerResult {
     let folder = request.folder()?.with_prefix("");
@@ -105,6 +111,10 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     }
     let (settings, map) = (&container.settings, request.gateway.map().await?);
     let policy = container.policy.as_ref();
+    let publicity = match public_apis(&container, settings, request.context().bind).as_slice() {
+        [] => "no".to_owned(),
+        apis => format!("yes, through {}", apis.join(" and ")),
+    };
     let mut facts = FactList::default();
     facts
         .add_text("created", &timestamp(container.created))
@@ -131,7 +141,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         )
         .add_name("storage policy", policy.unwrap_or(&map.default_policy).as_str())
         .add_text("locks", if container.lock.is_some() { "objects can be locked" } else { "" })
-        .add_text("public through S3", if settings.is_public() { "yes" } else { "no" });
+        .add_text("public", &publicity);
 
     let text = |(field, heading, kind): (_, _, DocumentKind)| {
         let stored =
@@ -152,7 +162,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         is_replica: container.role.replica,
         may_rewind: container.versioning.keeps_versions() && container.may(PUT_OBJECT, Scope::Any),
         may_write: request.may(Right::Write),
-        may_set_versions: request.may(Right::Write) || may("s3:PutBucketVersioning"),
+        may_set_versions: may_set_versions(request, &container),
         may_delete: may("s3:DeleteBucket"),
         may_manage: request.may(Right::Manage),
         versionings: versioning_options(&container)
@@ -178,7 +188,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     reply::page(Section::Files, "Settings", &page)
 }
 
-/// Changes one setting.
+/// Changes one setting, or asks first if that would delete or publish objects.
 pub async fn change(request: &UserRequest) -> HandlerResult {
     let folder = request.folder()?;
     let container = UserBucket::open(request, &folder).await?;
@@ -190,7 +200,16 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
                 let chosen = versioning_options(&container)
                     .into_iter()
                     .find(|mode| versioning_label(*mode) == request.text("versions"));
-                update.versioning(chosen.ok_or_else(changed_meanwhile)?)
+                let chosen = chosen.ok_or_else(changed_meanwhile)?;
+                // The metadata nodes reject a user who may not set the mode, and write the audit line.
+                if may_set_versions(request, &container)
+                    && !confirm::is_confirmed(request)
+                    && let Some(question) =
+                        confirm::for_versioning(request, &container, chosen).await?
+                {
+                    return Ok(Some(question));
+                }
+                update.versioning(chosen)
             }
             "quota" => update.quota(request.query.non_empty("quota").map(parse_quota).transpose()?),
             "storage" => update.policy(request.optional("storage")?),
@@ -225,11 +244,15 @@ pub async fn change(request: &UserRequest) -> HandlerResult {
                 return put_config(request, &container, kind, request.text("text").trim()).await;
             }
         };
-        Ok(update.await?)
+        update.await?;
+        Ok(None)
     };
     let result = Box::pin(result).await;
     request.gateway.invalidate_container(&folder.account, &folder.container);
-    result.and_then(|()| reply::redirect(&folder.link("settings", &[])))
+    match result? {
+        Some(question) => confirm::ask(request, &folder, question),
+        None => reply::redirect(&folder.link("settings", &[])),
+    }
 }
 
 fn changed_meanwhile() -> ConsoleError {
@@ -270,24 +293,47 @@ fn expiry_rule(days: NonZeroU32) -> String {
 }
 
 /// Stores a bucket configuration, or removes it if `text` is empty. The metadata nodes accept this only from gateways.
+/// Returns a question instead if the user has to confirm the change.
 async fn put_config(
     request: &UserRequest,
     bucket: &UserBucket<'_>,
     kind: DocumentKind,
     text: &str,
-) -> Result<()> {
+) -> Result<Option<Question>> {
     let [_, set, remove] = actions(kind);
     let action = if text.is_empty() { remove } else { set };
     bucket.require(action, Scope::Bucket)?;
+    let config = match text {
+        "" => None,
+        text => Some(S3BucketConfig::parse(kind, text.as_bytes(), &bucket.account)?),
+    };
+    if !confirm::is_confirmed(request) {
+        let question = match (&config, kind) {
+            (Some(S3BucketConfig::Policy(policy)), _) => {
+                // A policy that is going to be rejected needs no question.
+                let checked = policy.check_for_bucket(&bucket.name);
+                match checked.and_then(|()| bucket.settings.check_new_policy(policy)) {
+                    Ok(()) => confirm::for_policy(request, bucket, Some(policy)),
+                    Err(_) => None,
+                }
+            }
+            (None, DocumentKind::Policy) => confirm::for_policy(request, bucket, None),
+            (Some(S3BucketConfig::Lifecycle(rules)), _) => {
+                Box::pin(confirm::for_lifecycle(request, bucket, rules)).await?
+            }
+            _ => None,
+        };
+        if question.is_some() {
+            return Ok(question);
+        }
+    }
     let access = ClusterAccess::of_gateway(&request.gateway);
-    let result: Result<()> = if text.is_empty() {
-        access.client().put_document(bucket, kind, None).await.map_err(Into::into)
-    } else {
-        let config = S3BucketConfig::parse(kind, text.as_bytes(), &bucket.account)?;
-        access.put_bucket_config(bucket, &bucket.settings, &config).await
+    let result: Result<()> = match &config {
+        None => access.client().put_document(bucket, kind, None).await.map_err(Into::into),
+        Some(config) => access.put_bucket_config(bucket, &bucket.settings, config).await,
     };
     bucket.audit(action, (None, None), result.as_ref().err());
-    result
+    result.map(|()| None)
 }
 
 #[cfg(test)]

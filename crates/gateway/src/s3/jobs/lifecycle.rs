@@ -116,7 +116,7 @@ pub async fn run_turn(gateway: &Gateway, lease: JobLease) -> Result<(), TurnErro
 
 /// Converts an entry for the lifecycle scan. The size of a dynamic large object or a symlink is left unknown, because
 /// listings lack the size of the data behind it.
-fn listed_version(entry: ObjectEntry) -> ListedVersion {
+pub fn listed_version(entry: ObjectEntry) -> ListedVersion {
     match (entry.properties.as_ref().and_then(IndirectKind::of_version), entry.notes.bytes) {
         (Some(_), None) => ListedVersion::from(entry).without_size(),
         _ => entry.into(),

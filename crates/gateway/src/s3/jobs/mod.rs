@@ -11,4 +11,6 @@ pub mod replicate;
 mod schedule;
 pub mod webhook;
 
+pub use lifecycle::listed_version;
+
 pub use schedule::run;

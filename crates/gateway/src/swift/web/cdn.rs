@@ -74,6 +74,11 @@ struct CdnSettings {
     logs: bool,
 }
 
+/// Whether a container with these properties is published.
+pub fn is_enabled(properties: &Properties) -> bool {
+    CdnSettings::of(properties).is_some_and(|settings| settings.enabled)
+}
+
 impl CdnSettings {
     fn of(properties: &Properties) -> Option<Self> {
         let enabled = properties::internal(properties, ENABLED)?;
