@@ -64,12 +64,13 @@ def main():
     parser.add_argument("--url", help="use this running server instead of starting one")
     parser.add_argument("--server", action="append", default=[], metavar="OPTION",
                         help="one more option for the server; may be repeated")
-    parser.add_argument("--full", action="store_true", help="run the load tests (reallife) at full size")
+    parser.add_argument("--full", action="store_true", help="run the load tests (reallife, crowd) at full size")
     parser.add_argument("part", nargs="?", default="all",
                         choices=["all", "swift", "clients", "functional", "reallife", "s3"])
     arguments, rest = parser.parse_known_args()
     if arguments.full:
-        os.environ.update(CAIRN_REALLIFE_GB="5", CAIRN_REALLIFE_OBJECTS="100000", CAIRN_REALLIFE_SECONDS="60")
+        os.environ.update(CAIRN_REALLIFE_GB="5", CAIRN_REALLIFE_OBJECTS="100000", CAIRN_REALLIFE_SECONDS="60",
+                          CAIRN_FULL="yes")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("ended"))
 
     if arguments.url:
