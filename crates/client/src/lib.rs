@@ -182,7 +182,7 @@ mod write;
 pub use admin::{
     access_key::AccessKeys,
     cluster::{Cluster, LostObject, NodeReport, problems},
-    iam::Iam,
+    iam::{Iam, NamePage},
     job::Jobs,
     level::Levels,
     members::{OneTimeToken, Welcome},

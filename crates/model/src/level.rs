@@ -79,3 +79,9 @@ pub const RECOVERY_CLAIMS: u32 = 13;
 
 /// The feature level from which a KMS key that Vault has never filled can be deleted.
 pub const UNUSED_KMS_KEYS: u32 = 13;
+
+/// The feature level from which users are indexed regardless of case, and names of identities are listed by page.
+pub const USER_INDEX: u32 = 13;
+
+/// The feature level from which an account's identities and access keys have a limit in bytes.
+pub const IAM_STORAGE_LIMIT: u32 = 13;

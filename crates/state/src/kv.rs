@@ -172,6 +172,10 @@ kinds! {
     /// A code that a policy had before it got less parity.
     FormerCode = 0x84,
     MinParity = 0x85,
+    /// Index of the users of each account, regardless of case.
+    UserIndex = 0x8A,
+    /// The size of an account's identities and access keys.
+    IamBytes = 0x8B,
 }
 
 /// A type that is stored as the value of a key.

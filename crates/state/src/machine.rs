@@ -22,8 +22,8 @@ use crate::{
     machine::{
         accounts::{account, bucket_name, outbox, quota, totals},
         admin::{
-            access_key, class, cluster, goal, identity, kms_key, members, recovery, redundancy,
-            user, volume, worker,
+            access_key, class, cluster, goal, iam_usage, identity, kms_key, members, recovery,
+            redundancy, user, volume, worker,
         },
         chunks::{blob, deletion, rebuild, repair, replace, scan, staging},
         containers::{configuration, container, empty, job, purge, snapshot},
@@ -316,6 +316,12 @@ fn raise_feature_level(cx: &mut ApplyContext, level: u32) -> Result<CommandRespo
     }
     if level >= level::IAM && before < level::IAM {
         identity::upgrade(cx, before)?;
+    }
+    if level >= level::USER_INDEX && before < level::USER_INDEX {
+        user::index_all(cx)?;
+    }
+    if level >= level::IAM_STORAGE_LIMIT && before < level::IAM_STORAGE_LIMIT {
+        iam_usage::count_all(cx)?;
     }
     Ok(CommandResponse::Done)
 }

@@ -50,8 +50,8 @@ pub use container::{
 };
 pub use expiry::{ExpiryCursor, ExpiryPage, expired, expiry_entries};
 pub use iam::{
-    account_of, find_identity, find_kms_key, holders, list_identities, list_kms_keys,
-    numbered_accounts, policies_bind, resolve_principal,
+    account_of, find_identity, find_kms_key, holder_names, holders, identity_names,
+    list_identities, list_kms_keys, numbered_accounts, policies_bind, resolve_principal,
 };
 pub use job::{due_jobs, events, jobs, jobs_of};
 pub use members::{invalid_token, members, token};

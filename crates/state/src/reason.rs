@@ -673,6 +673,13 @@ reasons! {
         format!("KMS key {name} does not exist");
     KmsKeyInUse { name: String } => Conflict, Request,
         format!("KMS key {name} may have objects, so it can only be disabled");
+
+    // The size of IAM
+    IamStorageFull { account: AccountName, max_mib: u64 } => Exhausted, User,
+        format!(
+            "the policies, tags and access keys of account {account} can have {max_mib} MiB in all: \
+             delete some, or old versions of policies"
+        );
 }
 
 impl Reason {

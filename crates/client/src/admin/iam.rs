@@ -31,6 +31,16 @@ pub struct Iam {
     client: Client,
 }
 
+/// One page of names, from [`Iam::names_from`] or [`Iam::holders_from`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct NamePage {
+    /// The names.
+    pub names: Vec<IdentityName>,
+    /// The first name of the next page; `None` on the last.
+    pub next: Option<IdentityName>,
+}
+
 impl Client {
     /// Returns the API for managing identities and KMS keys.
     pub fn iam(&self) -> Iam {
@@ -96,6 +106,49 @@ impl Iam {
     pub async fn holders(&self, name: &IdentityName) -> Result<Vec<IdentityName>, Error> {
         let holders = send!(self, Read, list_holders, v1::IdentityName::from(name.clone()))?;
         Ok(holders.names.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?)
+    }
+
+    /// Lists up to `limit` identities with the account and the kind of `first`, from that name on and regardless of
+    /// case. With a `path_prefix`, a page can be short although more follow. Needs feature level 13 and the
+    /// cluster secret.
+    #[boxed]
+    pub async fn names_from(
+        &self,
+        first: &IdentityName,
+        path_prefix: &str,
+        limit: u32,
+    ) -> Result<NamePage, Error> {
+        let first = Some(first.clone().into());
+        let path_prefix = path_prefix.to_owned();
+        self.name_page(v1::ListNamePageRequest { first, limit, path_prefix, holders_of: None })
+            .await
+    }
+
+    /// Lists up to `limit` of the [holders](Self::holders) of `target`, by kind and name, from `first` on. Needs feature
+    /// level 13 and the cluster secret.
+    #[boxed]
+    pub async fn holders_from(
+        &self,
+        target: &IdentityName,
+        first: &IdentityName,
+        limit: u32,
+    ) -> Result<NamePage, Error> {
+        let request = v1::ListNamePageRequest {
+            first: Some(first.clone().into()),
+            limit,
+            path_prefix: String::new(),
+            holders_of: Some(target.clone().into()),
+        };
+        self.name_page(request).await
+    }
+
+    async fn name_page(&self, request: v1::ListNamePageRequest) -> Result<NamePage, Error> {
+        let metadata = &self.client.inner.metadata;
+        let page =
+            call!(metadata, DIRECTORY, Read, IamClient::list_name_page, request, level::USER_INDEX)
+                .await?;
+        let names = page.names.into_iter().map(IdentityName::try_from).collect::<Result<_, _>>()?;
+        Ok(NamePage { names, next: page.next.map(IdentityName::try_from).transpose()? })
     }
 
     /// Stores an identity from [`Identity::new`], or one that was read and then changed, and returns it as stored.

@@ -120,21 +120,32 @@ impl Users {
     pub async fn list(&self, account: Option<&AccountName>) -> Result<Vec<User>, Error> {
         let mut users: Vec<User> = Vec::new();
         loop {
-            let request = v1::ListUsersRequest {
-                account: account.map(ToString::to_string),
-                after: users.last().map(|user| user.name.to_string()),
-                limit: PAGE_SIZE,
-            };
-            let page =
-                call!(self.metadata, DIRECTORY, Read, UsersClient::list_users, request).await?;
-            let has_more = page.truncated && !page.users.is_empty();
-            for user in page.users {
-                users.push(user.try_into()?);
-            }
+            let after = users.last().map(|user| &user.name);
+            let (page, has_more) = self.list_page(account, after, PAGE_SIZE).await?;
+            users.extend(page);
             if !has_more {
                 return Ok(users);
             }
         }
+    }
+
+    /// Lists up to `limit` users after a name, in the order of [`Self::list`], and returns whether more follow.
+    #[boxed]
+    pub async fn list_page(
+        &self,
+        account: Option<&AccountName>,
+        after: Option<&UserName>,
+        limit: u32,
+    ) -> Result<(Vec<User>, bool), Error> {
+        let request = v1::ListUsersRequest {
+            account: account.map(ToString::to_string),
+            after: after.map(ToString::to_string),
+            limit,
+        };
+        let page = call!(self.metadata, DIRECTORY, Read, UsersClient::list_users, request).await?;
+        let has_more = page.truncated && !page.users.is_empty();
+        let users = page.users.into_iter().map(User::try_from).collect::<Result<_, _>>()?;
+        Ok((users, has_more))
     }
 
     /// Deletes a user with its access keys and its identity. Its tokens stop working within five seconds.

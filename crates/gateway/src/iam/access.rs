@@ -124,7 +124,8 @@ impl<'a> IamAccess<'a> {
         }
         let mut found = self.get(*kind, name).await?;
         if found.is_none() && *kind != IdentityKind::Provider {
-            let mut names = self.names(*kind, "").await?;
+            // The spellings of a name are neighbours, and the one in upper case comes first.
+            let mut names = self.names(*kind, &name.to_ascii_uppercase(), "", 2).await?.names;
             names.retain(|stored| stored.eq_ignore_ascii_case(name));
             // Users of older releases may differ only in case. Then only the exact name selects one.
             if let [stored] = &names[..] {
@@ -156,25 +157,6 @@ impl<'a> IamAccess<'a> {
             None => self.client.iam().get(&self.name(kind, name)).await.map_err(store_error),
             policy => Ok(policy),
         }
-    }
-
-    /// The names of the identities of a kind below a path, with the built-in policies.
-    pub async fn names(&self, kind: IdentityKind, path_prefix: &str) -> Result<Vec<String>> {
-        let mut names =
-            self.client.iam().names(Some(self.account), kind).await.map_err(store_error)?;
-        if kind == IdentityKind::Policy {
-            names.extend(BUILT_IN_POLICIES.map(|(name, _)| (name.to_owned(), "/".to_owned())));
-        }
-        Ok(names
-            .into_iter()
-            .filter(|(_, path)| path.starts_with(path_prefix))
-            .map(|(name, _)| name)
-            .collect())
-    }
-
-    /// The members of a group, or the holders of a policy.
-    pub async fn holders(&self, identity: &Identity) -> Result<Vec<IdentityName>> {
-        self.client.iam().holders(&identity.name).await.map_err(store_error)
     }
 
     /// Describes what a call is about, for the audit log.

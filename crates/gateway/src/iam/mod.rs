@@ -7,6 +7,7 @@ pub mod access;
 pub mod call;
 mod change;
 mod credentials;
+pub(crate) mod names;
 mod respond;
 mod serve;
 

@@ -4,6 +4,7 @@ use crate::{
     iam::{
         access::{IamAccess, denied, store_error},
         call::QueryCall,
+        names::Names,
     },
     objects::shared::reservation::LISTING_BYTES,
     s3::error::Result,
@@ -99,24 +100,28 @@ impl IamAccess<'_> {
     ) -> Result<()> {
         match operation {
             IamOperation::List(page) => {
-                let names = page.select(self.names(kind, &page.path_prefix).await?, xml);
-                write_entities(
-                    xml,
-                    &format!("{}s", noun(kind)),
-                    &self.entities(kind, &names, page).await?,
-                );
+                let found = self.names(kind, &page.marker, &page.path_prefix, page.size).await?;
+                Page::write_next(found.next.as_ref(), xml);
+                let entities = self.entities(kind, &found.names, page).await?;
+                write_entities(xml, &format!("{}s", noun(kind)), &entities);
             }
             IamOperation::ListPolicies { page, built_in, only_attached } => {
-                let mut names = self.names(kind, &page.path_prefix).await?;
-                names.retain(|name| {
-                    built_in.is_none_or(|wanted| wanted == iam::built_in_policy(name).is_some())
-                });
-                let mut policies = self.entities(kind, &page.select(names, xml), page).await?;
+                let Page { marker, size, path_prefix } = page;
+                let mut found = Names { names: Vec::new(), next: None };
+                if *built_in != Some(true) {
+                    found = self.stored_names(kind, marker, path_prefix, *size).await?;
+                }
+                if *built_in != Some(false) {
+                    found = found.with_built_in_policies(marker, path_prefix, *size);
+                }
+                Page::write_next(found.next.as_ref(), xml);
+                let mut policies = self.entities(kind, &found.names, page).await?;
                 policies.retain(|policy| !only_attached || policy.attachments > 0);
                 write_entities(xml, "Policies", &policies);
             }
+            // This listing has no pages.
             IamOperation::ListProviders => {
-                let names = self.names(kind, "").await?;
+                let names = self.names(kind, "", "", iam::MAX_IDENTITIES).await?.names;
                 members(xml, "OpenIDConnectProviderList", &names, &|xml, name| {
                     xml.text("Arn", render::arn_of(&Identity::new(self.name(kind, name))));
                 });
@@ -214,27 +219,30 @@ impl IamAccess<'_> {
                 write_entities(xml, "Groups", &self.entities(Group, &names, page).await?);
             }
             Listing::Members => {
-                let users = self.holders(&identity).await?;
-                let names = page.select(users.into_iter().map(|user| user.name).collect(), xml);
+                let found = self.holders(&identity, (User, &page.marker), page.size).await?;
+                Page::write_next(found.next.map(|user| user.name).as_ref(), xml);
+                let names: Vec<_> = found.names.into_iter().map(|user| user.name).collect();
                 write_entities(xml, "Users", &self.entities(User, &names, page).await?);
                 Entity { identity, base_role: None, attachments: 0 }.write(&View::Whole, xml)?;
             }
             Listing::Holders(only) => {
-                let mut holders = self.holders(&identity).await?;
-                holders.retain(|holder| only.is_none_or(|only| only == noun(holder.kind)));
-                let markers = page.select(
-                    holders
-                        .iter()
-                        .map(|holder| [noun(holder.kind), &holder.name].concat())
-                        .collect(),
+                let is_listed = |kind| only.is_none_or(|only| only == noun(kind));
+                // A marker is a kind and a name. Without one, the page begins with the first kind that is listed.
+                let kinds = [User, Group, Role].into_iter().filter(|kind| is_listed(*kind));
+                let marked = kinds
+                    .clone()
+                    .find_map(|kind| Some((kind, page.marker.strip_prefix(noun(kind))?)));
+                let first = marked.unwrap_or((kinds.min().unwrap_or(User), ""));
+                let found = self.holders(&identity, first, page.size).await?;
+                let next = found.next.filter(|next| is_listed(next.kind));
+                Page::write_next(
+                    next.map(|next| [noun(next.kind), &next.name].concat()).as_ref(),
                     xml,
                 );
                 for kind in [User, Group, Role] {
-                    let names: Vec<_> = markers
-                        .iter()
-                        .filter_map(|marker| marker.strip_prefix(noun(kind)))
-                        .map(str::to_owned)
-                        .collect();
+                    let of_kind =
+                        found.names.iter().filter(|holder| holder.kind == kind && is_listed(kind));
+                    let names: Vec<_> = of_kind.map(|holder| holder.name.clone()).collect();
                     let holders = self.entities(kind, &names, page).await?;
                     members(xml, &format!("Policy{}s", noun(kind)), &holders, &|xml, holder| {
                         render::name_and_id(xml, &holder.identity)
@@ -270,7 +278,8 @@ impl IamAccess<'_> {
     async fn entity(&self, identity: Identity) -> Result<Entity> {
         let (mut base_role, mut attachments) = (None, 0);
         if identity.name.kind == Policy {
-            attachments = self.holders(&identity).await?.len();
+            attachments =
+                self.client.iam().holders(&identity.name).await.map_err(store_error)?.len();
         } else if let Some(root) = identity.name.user_name().filter(|user| user.user() == "root") {
             base_role = self.gateway.user(&root).await?.map(|user| user.role);
         }

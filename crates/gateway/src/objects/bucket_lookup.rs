@@ -124,6 +124,6 @@ impl Gateway {
     /// Whether an account exists. Before its first container it may only have users.
     pub(crate) async fn account_exists(&self, account: &AccountName) -> Result<bool, Error> {
         Ok(self.account(account).await?.is_some()
-            || !self.client.users().list(Some(account)).await?.is_empty())
+            || !self.client.users().list_page(Some(account), None, 1).await?.0.is_empty())
     }
 }

@@ -61,6 +61,7 @@ pub struct GatewayState {
     swift_level: FeatureLevelCheck,
     s3_level: FeatureLevelCheck,
     quota_level: FeatureLevelCheck,
+    user_index_level: FeatureLevelCheck,
 }
 
 impl Gateway {
@@ -82,6 +83,7 @@ impl Gateway {
             swift_level: FeatureLevelCheck::new(level::SWIFT),
             s3_level: FeatureLevelCheck::new(level::S3),
             quota_level: FeatureLevelCheck::new(level::QUOTAS),
+            user_index_level: FeatureLevelCheck::new(model::level::USER_INDEX),
         };
         Self { shared: Arc::new(shared), client, reservation: Weak::new(), scope: None }
     }
@@ -125,6 +127,11 @@ impl Gateway {
     /// Whether the cluster is at the feature level at which it enforces all quotas itself.
     pub(crate) async fn cluster_enforces_quotas(&self) -> bool {
         self.quota_level.check(&self.client).await.is_ok()
+    }
+
+    /// Whether the cluster is at the feature level at which it lists the names of identities by page.
+    pub(crate) async fn has_user_index(&self) -> bool {
+        self.user_index_level.check(&self.client).await.is_ok()
     }
 
     /// A clone for one request. The metadata nodes and chunk servers log its transaction ID too.

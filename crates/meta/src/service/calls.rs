@@ -212,6 +212,7 @@ calls! {
     list_identities: IdentityName => IdentityPage;
     list_identity_names: IdentityName => IdentityPage;
     list_holders: IdentityName => IdentityNames;
+    list_name_page: ListNamePageRequest => NamePage;
     put_identity: PutIdentityRequest => Identity;
     delete_identity: DeleteIdentityRequest => Empty;
     resolve_principal: IdentityName => ResolvePrincipalResponse;

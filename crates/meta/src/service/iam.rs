@@ -46,6 +46,18 @@ fn list_holders(view: &dyn Read, name: v1::IdentityName) -> Result<v1::IdentityN
     Ok(v1::IdentityNames { names: convert(read::holders(view, &name.try_into()?)?) })
 }
 
+fn list_name_page(
+    view: &dyn Read,
+    message: v1::ListNamePageRequest,
+) -> Result<v1::NamePage, Failure> {
+    let first = IdentityName::try_from(message.first.unwrap_or_default())?;
+    let (names, next) = match message.holders_of {
+        Some(target) => read::holder_names(view, &target.try_into()?, &first, message.limit)?,
+        None => read::identity_names(view, &first, &message.path_prefix, message.limit)?,
+    };
+    Ok(v1::NamePage { names: convert(names), next: next.map(Into::into) })
+}
+
 fn resolve_principal(
     view: &dyn Read,
     name: v1::IdentityName,
@@ -192,6 +204,14 @@ impl Services {
         message: v1::IdentityName,
     ) -> Result<v1::IdentityNames, RequestError> {
         list_holders(&*self.node.directory().linearizable_view().await?, message)
+            .map_err(read_failed)
+    }
+
+    pub(crate) async fn list_name_page(
+        &self,
+        message: v1::ListNamePageRequest,
+    ) -> Result<v1::NamePage, RequestError> {
+        list_name_page(&*self.node.directory().linearizable_view().await?, message)
             .map_err(read_failed)
     }
 

@@ -16,7 +16,7 @@ mod tests;
 
 pub use actions::action_named;
 pub use edit::{Edit, no_such};
-pub use page::Page;
+pub use page::{Page, name_order};
 pub use parameters::{MAX_FORM_BYTES, Parameters};
 pub use request::{Change, CredentialChange, IamOperation, IamRequest, Listing, Reference, View};
 pub use service::Service;

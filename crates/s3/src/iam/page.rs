@@ -10,8 +10,9 @@ const MAX_ENTRIES: u32 = 100;
 #[derive(Debug, Clone)]
 pub struct Page {
     /// The first name of the page.
-    marker: String,
-    size: usize,
+    pub marker: String,
+    /// The most entries.
+    pub size: usize,
     /// Only identities whose path begins with this text are listed.
     pub path_prefix: String,
 }
@@ -25,12 +26,21 @@ impl Page {
 
     /// Returns the names on this page, sorted regardless of case, and writes where the next page begins.
     pub fn select(&self, mut names: Vec<String>, xml: &mut XmlWriter) -> Vec<String> {
-        let order = |name: &String| (name.to_ascii_lowercase(), name.clone());
-        let start = order(&self.marker);
-        names.retain(|name| order(name) >= start);
-        names.sort_by_cached_key(order);
-        xml.text("IsTruncated", names.len() > self.size).optional("Marker", names.get(self.size));
+        let start = name_order(&self.marker);
+        names.retain(|name| name_order(name) >= start);
+        names.sort_by_cached_key(|name| name_order(name));
+        Self::write_next(names.get(self.size), xml);
         names.truncate(self.size);
         names
     }
+
+    /// Writes the marker of the next page, if there is one.
+    pub fn write_next(next: Option<&String>, xml: &mut XmlWriter) {
+        xml.text("IsTruncated", next.is_some()).optional("Marker", next);
+    }
+}
+
+/// The position of a name in a listing, which ignores case.
+pub fn name_order(name: &str) -> (String, String) {
+    (name.to_ascii_lowercase(), name.to_owned())
 }

@@ -5,6 +5,7 @@ mod account_number;
 pub(crate) mod class;
 pub(crate) mod cluster;
 pub(crate) mod goal;
+pub(crate) mod iam_usage;
 pub(crate) mod identity;
 pub(crate) mod kms_key;
 pub(crate) mod members;

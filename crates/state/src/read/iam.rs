@@ -1,5 +1,9 @@
 //! Identities, account numbers and KMS keys.
 
+mod names;
+
+pub use names::{holder_names, identity_names};
+
 use super::{cluster::all, find_user, list_users, recovery};
 use crate::{
     Failure, Fatal,

@@ -1,5 +1,7 @@
 //! Identities, account numbers, KMS keys and the reach of bucket policies.
 
+mod growth;
+
 use super::{harness::TestPartition, users};
 use crate::{AccessKeyRef, Command, PutAccessKey, PutIdentity, kv::RecordKind, read};
 use model::{

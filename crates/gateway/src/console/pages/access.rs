@@ -18,7 +18,7 @@ use model::Right;
 use s3::sts::TemporaryKey;
 
 /// The number of users per page.
-const PAGE_SIZE: usize = 200;
+const PAGE_SIZE: u32 = 200;
 
 #[derive(Template)]
 #[template(path = "access.html")]
@@ -105,20 +105,19 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         roles: roles(),
     };
     if request.may(Right::Cluster) {
-        let (users, from) = (
-            Box::pin(request.client().users().list(None)).await?,
-            request.optional::<UserName>("from")?,
-        );
-        let mut users =
-            users.iter().filter(|user| from.as_ref().is_none_or(|from| user.name >= *from));
+        let after = request.optional::<UserName>("after")?;
+        let (users, has_more) =
+            request.client().users().list_page(None, after.as_ref(), PAGE_SIZE).await?;
         let row = |User { name: user, role, changed, .. }: &User| UserRow {
             name: name(&user.to_string()),
             link: user_link(user),
             rights: rights(*role),
             changed: timestamp(*changed),
         };
-        access.users = Some(users.by_ref().take(PAGE_SIZE).map(row).collect());
-        access.next = users.next().map(|user| link("access", &[("from", &user.name.to_string())]));
+        access.users = Some(users.iter().map(row).collect());
+        if has_more && let Some(last) = users.last() {
+            access.next = Some(link("access", &[("after", &last.name.to_string())]));
+        }
     }
     reply::page(Section::Access, "Access", &access)
 }

@@ -2,7 +2,7 @@
 
 use crate::{
     Fatal, Reserved,
-    kv::{self, Record, RecordKey, RecordKind},
+    kv::{self, Record, RecordKey, RecordKind, key::KeyParser},
 };
 use kvstore::Read;
 use model::{AccountName, Identity, IdentityName, KmsKey, PoliciesBind};
@@ -28,6 +28,11 @@ pub(crate) struct KmsKeyRecord(pub(crate) KmsKey, pub(crate) Option<Reserved>);
 #[derive(Serialize, Deserialize)]
 pub(crate) struct KmsKeyNumber(pub(crate) u32);
 
+/// The bytes that an account's identities and access keys count.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct IamBytes(pub(crate) u64);
+
+impl Record for IamBytes {}
 impl Record for IdentityRecord {}
 impl Record for IdentityName {}
 impl Record for NumberedAccount {}
@@ -38,6 +43,21 @@ impl Record for PoliciesBind {}
 fn account_and_kind(record: RecordKind, name: &IdentityName) -> RecordKey {
     let account = name.account.as_ref().map_or("", AccountName::as_str);
     RecordKey::new(record).name(account).u8(name.kind as u8)
+}
+
+pub(crate) fn all() -> RecordKey {
+    RecordKey::new(RecordKind::Identity)
+}
+
+pub(crate) fn bytes_key(account: &AccountName) -> RecordKey {
+    RecordKey::new(RecordKind::IamBytes).name(account.as_str())
+}
+
+/// Parses a key in which a name in lower case and the name itself follow `prefix`.
+pub(crate) fn name_after(prefix: &RecordKey, key: &[u8]) -> Result<String, Fatal> {
+    let mut parts = KeyParser(key.get(prefix.as_bytes().len()..).unwrap_or_default());
+    let name = parts.name().and_then(|_lowercase| parts.name());
+    name.and_then(|name| parts.end(name)).ok_or_else(|| kv::malformed_key(key))
 }
 
 /// The key prefix of the identities with the account and the kind of `name`.

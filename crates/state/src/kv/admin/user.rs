@@ -32,6 +32,20 @@ pub(crate) fn key(name: &UserName) -> RecordKey {
     account_prefix(name.account()).name(name.user())
 }
 
+/// The key prefix of the index of an account's users, which ignores case.
+pub(crate) fn index_prefix(account: Option<&AccountName>) -> RecordKey {
+    RecordKey::new(RecordKind::UserIndex).name(account.map_or("", AccountName::as_str))
+}
+
+/// The key prefix in that index of the users whose names differ from `user` at most in case.
+pub(crate) fn any_case(account: Option<&AccountName>, user: &str) -> RecordKey {
+    index_prefix(account).name(&user.to_ascii_lowercase())
+}
+
+pub(crate) fn index_key(account: Option<&AccountName>, user: &str) -> RecordKey {
+    any_case(account, user).name(user)
+}
+
 /// Parses the user's name from a key.
 pub(crate) fn name(key: &[u8]) -> Result<UserName, Fatal> {
     let mut parts = KeyParser::of(key);

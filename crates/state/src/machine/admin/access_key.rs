@@ -1,6 +1,6 @@
 //! Access keys and the master key.
 
-use super::{cluster, identity};
+use super::{cluster, iam_usage, identity};
 use crate::{
     AccessKeyRef, CommandResponse, Fatal, PutAccessKey, PutMasterKey,
     error::ApplyError,
@@ -83,6 +83,8 @@ pub(crate) fn put(
     if record.policy.as_ref().is_some_and(|policy| policy.len() > MAX_POLICY_BYTES) {
         return Err(Reason::KeyPolicyTooLong { max: MAX_POLICY_BYTES }.into());
     }
+    let bytes_before = access_key::read(&cx.txn, &id)?.as_ref().map_or(0, iam_usage::of_key);
+    iam_usage::resize(cx, record.user.account(), bytes_before, iam_usage::of_key(&record))?;
     kv::put(&mut cx.txn, access_key::key(&id), &record)?;
     Ok(CommandResponse::AccessKey { created: record.created })
 }
@@ -112,21 +114,23 @@ pub(crate) fn delete(
     if is_restricted && key.acting_user.is_some() && cx.has_quotas() {
         return Err(Reason::KeyRestrictedByOperator { key: key.id.clone() }.into());
     }
-    remove(cx, &record.user, &key.id);
+    remove(cx, &record.user, &key.id)?;
     Ok(CommandResponse::Done)
 }
 
 /// Removes the keys of a user, so that a later user of the same name does not inherit them.
 pub(crate) fn remove_all(cx: &mut ApplyContext, user: &UserName) -> Result<(), Fatal> {
     for id in ids_of(cx, user)? {
-        remove(cx, user, &id);
+        remove(cx, user, &id)?;
     }
     Ok(())
 }
 
-fn remove(cx: &mut ApplyContext, user: &UserName, id: &AccessKeyId) {
+fn remove(cx: &mut ApplyContext, user: &UserName, id: &AccessKeyId) -> Result<(), Fatal> {
+    let bytes = access_key::read(&cx.txn, id)?.as_ref().map_or(0, iam_usage::of_key);
     cx.txn.delete(access_key::key(id).into_bytes());
     cx.txn.delete(access_key::index_key(user, id).into_bytes());
+    iam_usage::release(cx, user.account(), bytes)
 }
 
 fn ids_of(cx: &ApplyContext, user: &UserName) -> Result<Vec<AccessKeyId>, Fatal> {

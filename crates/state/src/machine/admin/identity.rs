@@ -1,7 +1,7 @@
 //! Identities, and the reach of bucket policies. Every group and policy that an identity names exists, and has a link
 //! to that identity.
 
-use super::{account_number, cluster, user};
+use super::{account_number, cluster, iam_usage, user};
 use crate::{
     CommandResponse, Fatal, PutIdentity, PutUser,
     error::ApplyError,
@@ -26,6 +26,7 @@ pub(crate) fn put(
     cluster::existing(cx)?;
     let (mut identity, name) = (command.identity.clone(), &command.identity.name);
     identity.check().map_err(|_| Reason::InvalidIdentity { name: name.clone() })?;
+    let mut bytes_before = 0;
     if command.creates() {
         create(cx, name, command.new_user.clone())?;
         (identity.id, identity.created) = (name.id_at(cx.now()), cx.now());
@@ -36,8 +37,9 @@ pub(crate) fn put(
             return Err(Reason::IdentityChanged { name: name.clone() }.into());
         }
         (identity.id, identity.created) = (before.id, before.created);
-        remove(cx, name)?;
+        bytes_before = unlink(cx, name)?;
     }
+    iam_usage::resize(cx, name.account.as_ref(), bytes_before, iam_usage::of_identity(&identity))?;
     if let Some(account) = &name.account {
         let count = account_number::reserve(cx, account, |record| record.identities += 1)?;
         // An existing user can always be restricted, even if that takes a new record.
@@ -74,10 +76,8 @@ fn create(
         return taken();
     }
     let Some(name) = name.user_name() else { return Ok(()) };
-    for pair in kv::scan(&cx.txn, &kv::admin::user::account_prefix(name.account())) {
-        if kv::admin::user::name(&pair?.0)?.user().eq_ignore_ascii_case(name.user()) {
-            return taken();
-        }
+    if user::exists_in_any_case(cx, &name)? {
+        return taken();
     }
     user::put(cx, &PutUser { name, role: Some(Role::Member), key, create: true }).map(drop)
 }
@@ -101,7 +101,13 @@ pub(crate) fn delete(
 
 /// Removes the record of an identity, if there is one, and the links from its groups and policies.
 pub(super) fn remove(cx: &mut ApplyContext, name: &IdentityName) -> Result<(), ApplyError> {
-    let Some(identity) = iam::read(&cx.txn, name)? else { return Ok(()) };
+    let bytes = unlink(cx, name)?;
+    Ok(iam_usage::release(cx, name.account.as_ref(), bytes)?)
+}
+
+/// Like [`remove`], but returns the record's bytes instead of releasing them.
+fn unlink(cx: &mut ApplyContext, name: &IdentityName) -> Result<u64, ApplyError> {
+    let Some(identity) = iam::read(&cx.txn, name)? else { return Ok(0) };
     cx.txn.delete(iam::key(name).into_bytes());
     for target in targets(&identity) {
         cx.txn.delete(iam::link_key(&target, name).into_bytes());
@@ -111,7 +117,7 @@ pub(super) fn remove(cx: &mut ApplyContext, name: &IdentityName) -> Result<(), A
             record.identities = record.identities.saturating_sub(1);
         })?;
     }
-    Ok(())
+    Ok(iam_usage::of_identity(&identity))
 }
 
 /// Removes the limits of an access key that is being deleted, and returns whether it had any.

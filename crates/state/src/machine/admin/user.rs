@@ -2,10 +2,10 @@
 
 use super::{access_key, account_number, cluster, identity};
 use crate::{
-    CommandResponse, PutUser,
+    CommandResponse, Fatal, PutUser,
     error::ApplyError,
     kv::{
-        self,
+        self, IndexEntry,
         admin::user::{self, UserRecord},
     },
     machine::ApplyContext,
@@ -43,6 +43,7 @@ pub(crate) fn put(cx: &mut ApplyContext, command: &PutUser) -> Result<CommandRes
             {
                 account_number::reserve(cx, account, |_| ())?;
             }
+            add_to_index(cx, name)?;
             let now = cx.now();
             UserRecord { role, key_hash: key, revision: cx.index, created: now, changed: now }
         }
@@ -63,9 +64,44 @@ pub(crate) fn delete(
         check_not_last(cx, name)?;
     }
     cx.txn.delete(user::key(name).into_bytes());
+    if has_index(cx) {
+        cx.txn.delete(user::index_key(name.account(), name.user()).into_bytes());
+    }
     access_key::remove_all(cx, name)?;
     identity::remove(cx, &IdentityName::of_user(name))?;
     Ok(CommandResponse::Done)
+}
+
+fn has_index(cx: &ApplyContext) -> bool {
+    cx.partition.feature_level >= level::USER_INDEX
+}
+
+fn add_to_index(cx: &mut ApplyContext, name: &UserName) -> Result<(), Fatal> {
+    if has_index(cx) {
+        kv::put(&mut cx.txn, user::index_key(name.account(), name.user()), &IndexEntry)?;
+    }
+    Ok(())
+}
+
+/// Indexes the users that predate the upgrade.
+pub(crate) fn index_all(cx: &mut ApplyContext) -> Result<(), Fatal> {
+    let names = kv::scan(&cx.txn, &user::all()).map(|pair| user::name(&pair?.0));
+    let names: Vec<_> = names.collect::<Result<_, Fatal>>()?;
+    names.iter().try_for_each(|name| add_to_index(cx, name))
+}
+
+/// Whether a user exists whose name differs from `name` at most in case.
+pub(super) fn exists_in_any_case(cx: &ApplyContext, name: &UserName) -> Result<bool, Fatal> {
+    if has_index(cx) {
+        let same_name = user::any_case(name.account(), name.user());
+        return Ok(kv::scan(&cx.txn, &same_name).next().transpose()?.is_some());
+    }
+    for pair in kv::scan(&cx.txn, &user::account_prefix(name.account())) {
+        if user::name(&pair?.0)?.user().eq_ignore_ascii_case(name.user()) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Rejects deleting or demoting the last operator: a new one could then be created only on a machine that runs a

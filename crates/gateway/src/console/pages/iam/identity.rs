@@ -1,6 +1,6 @@
 //! The page of a policy, group, role or user. It omits the parts that the viewer may not read.
 
-use super::selection::{IdentityLink, list_link, selected};
+use super::selection::{IdentityLink, KINDS, PAGE_SIZE, list_link, selected};
 use crate::{
     console::{
         markup::{Markup, name},
@@ -21,6 +21,8 @@ struct IdentityPage<'a> {
     arn: Markup,
     base_role: Option<client::Role>,
     lists: Vec<LinkList>,
+    /// The link to the next page of the last list.
+    next_holders: Option<String>,
     documents: Vec<Document<'a>>,
     is_built_in: bool,
     is_deletable: bool,
@@ -63,13 +65,17 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         let entries = identity.groups.iter().map(|name| link(Group, name)).collect();
         lists.push(LinkList { heading: "Groups", entries, form: None });
     }
+    let mut next_holders = None;
     if kind == Group || (kind == Policy && may("ListEntitiesForPolicy")) {
-        let entries = access
-            .holders(&identity)
-            .await?
-            .iter()
-            .map(|holder| link(holder.kind, &holder.name))
-            .collect();
+        let first_kind =
+            KINDS.into_iter().find(|(kind, _)| kind.as_str() == request.text("from-kind"));
+        let first = (first_kind.map_or(User, |(kind, _)| kind), request.text("from"));
+        let found = access.holders(&identity, first, PAGE_SIZE).await?;
+        let entries = found.names.iter().map(|holder| link(holder.kind, &holder.name)).collect();
+        next_holders = found.next.map(|next| {
+            let own_url = link(kind, &identity.name.name).url;
+            format!("{own_url}&from-kind={}&from={}", next.kind, s3::query::escape(&next.name))
+        });
         lists.push(match kind {
             Group => {
                 LinkList { heading: "Members", entries, form: Some(("User", "Add", "Remove")) }
@@ -104,6 +110,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         arn: name(&render::arn_of(&identity)),
         base_role: identity.base_role,
         lists,
+        next_holders,
         documents,
         is_built_in,
         is_deletable: kind != User && !is_built_in && may(&format!("Delete{noun}")),

@@ -1,6 +1,6 @@
 //! The overview of an account's identities.
 
-use super::selection::{IdentityLink, KINDS};
+use super::selection::{IdentityLink, KINDS, PAGE_SIZE};
 use crate::{
     console::{
         links::link,
@@ -19,8 +19,8 @@ struct ListPage<'a> {
     account: &'a str,
     title: Markup,
     is_operator: bool,
-    /// The lists that the user may see, with their headings.
-    lists: Vec<(&'static str, Vec<IdentityLink>)>,
+    /// The lists that the user may see, with their headings and the links to their next pages.
+    lists: Vec<(&'static str, Vec<IdentityLink>, Option<String>)>,
     action: String,
 }
 
@@ -32,12 +32,13 @@ pub async fn list(request: &UserRequest) -> HandlerResult {
     let mut lists = Vec::new();
     for (kind, plural) in KINDS {
         if access.allows(&format!("List{plural}"), None) {
-            let mut names = access.names(kind, "").await?;
-            names.sort_by_cached_key(|name| name.to_ascii_lowercase());
-            lists.push((
-                plural,
-                names.iter().map(|name| IdentityLink::new(&account, kind, name)).collect(),
-            ));
+            let first = request.text(kind.as_str());
+            let found = access.names(kind, first, "", PAGE_SIZE).await?;
+            let page_from = |name: String| {
+                link("iam", &[("account", account.as_str()), (kind.as_str(), &name)])
+            };
+            let entries = found.names.iter().map(|name| IdentityLink::new(&account, kind, name));
+            lists.push((plural, entries.collect(), found.next.map(page_from)));
         }
     }
     if lists.is_empty() {

@@ -13,6 +13,9 @@ use client::{AccountName, ErrorKind};
 use model::IdentityKind::{self, Group, Policy, Role, User};
 use s3::iam::Reference;
 
+/// The number of names in a list on one page.
+pub const PAGE_SIZE: usize = 200;
+
 /// The kinds that have pages, with their plurals.
 pub const KINDS: [(IdentityKind, &str); 4] =
     [(Policy, "Policies"), (Group, "Groups"), (Role, "Roles"), (User, "Users")];

@@ -1,0 +1,106 @@
+//! Limits the bytes that an account stores in identities and access keys. Every metadata node has them all.
+
+use crate::{
+    Fatal,
+    error::ApplyError,
+    kv::{
+        self,
+        admin::{
+            access_key::{self, AccessKeyRecord},
+            iam::{self, IamBytes, IdentityRecord},
+        },
+    },
+    machine::ApplyContext,
+    reason::Reason,
+};
+use model::{AccountName, Identity, level};
+use std::collections::BTreeMap;
+
+/// The most that one account can store.
+const MAX_BYTES: u64 = 64 << 20;
+
+/// What an access key counts without its policy.
+const KEY_BYTES: u64 = 256;
+
+/// The bytes of an identity's texts. Names, links and settings are free, so a full account can still attach a policy.
+pub(super) fn of_identity(identity: &Identity) -> u64 {
+    let texts = (identity.versions.values().map(|version| &version.document))
+        .chain(identity.inline_policies.values())
+        .chain(&identity.trust_policy)
+        .chain(identity.tags.iter().flat_map(|(key, value)| [key, value]))
+        .chain(&identity.audiences)
+        .chain([&identity.description]);
+    texts.map(|text| text.len() as u64).sum()
+}
+
+/// The bytes of an access key.
+pub(super) fn of_key(key: &AccessKeyRecord) -> u64 {
+    KEY_BYTES + key.policy.as_ref().map_or(0, |policy| policy.len() as u64)
+}
+
+/// Counts a record that changes its size. An account above the limit can still shrink and delete records.
+pub(super) fn resize(
+    cx: &mut ApplyContext,
+    account: Option<&AccountName>,
+    before: u64,
+    after: u64,
+) -> Result<(), ApplyError> {
+    let Some(account) = account else { return Ok(()) };
+    let total = update(cx, account, before, after)?;
+    if after > before && total > MAX_BYTES {
+        let account = account.clone();
+        return Err(Reason::IamStorageFull { account, max_mib: MAX_BYTES >> 20 }.into());
+    }
+    Ok(())
+}
+
+/// Counts the removal of a record.
+pub(super) fn release(
+    cx: &mut ApplyContext,
+    account: Option<&AccountName>,
+    bytes: u64,
+) -> Result<(), Fatal> {
+    account.map_or(Ok(()), |account| update(cx, account, bytes, 0).map(drop))
+}
+
+/// Returns the account's new total, which is 0 below the feature level of the limit.
+fn update(
+    cx: &mut ApplyContext,
+    account: &AccountName,
+    removed: u64,
+    added: u64,
+) -> Result<u64, Fatal> {
+    if cx.partition.feature_level < level::IAM_STORAGE_LIMIT {
+        return Ok(0);
+    }
+    let key = iam::bytes_key(account);
+    let before = kv::get::<IamBytes>(&cx.txn, key.as_bytes())?.map_or(0, |record| record.0);
+    let total = before.saturating_sub(removed) + added;
+    if total == 0 {
+        cx.txn.delete(key.into_bytes());
+    } else {
+        kv::put(&mut cx.txn, key, &IamBytes(total))?;
+    }
+    Ok(total)
+}
+
+/// Counts the records that predate the upgrade.
+pub(crate) fn count_all(cx: &mut ApplyContext) -> Result<(), Fatal> {
+    let mut totals = BTreeMap::<Option<AccountName>, u64>::new();
+    for pair in kv::scan(&cx.txn, &iam::all()) {
+        let (key, value) = pair?;
+        let identity = kv::decode::<IdentityRecord>(&key, &value)?.0;
+        *totals.entry(identity.name.account.clone()).or_default() += of_identity(&identity);
+    }
+    for pair in kv::scan(&cx.txn, &access_key::index()) {
+        if let Some(key) = access_key::read(&cx.txn, &access_key::parse_index_key(&pair?.0)?)? {
+            *totals.entry(key.user.account().cloned()).or_default() += of_key(&key);
+        }
+    }
+    for (account, bytes) in totals {
+        if let Some(account) = account {
+            update(cx, &account, 0, bytes)?;
+        }
+    }
+    Ok(())
+}

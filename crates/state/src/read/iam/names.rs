@@ -1,0 +1,82 @@
+//! Pages of the names of identities, which cost the same however many an account has.
+
+use super::find_identity;
+use crate::{
+    Failure,
+    kv::{
+        self,
+        admin::{iam, user},
+        partition::PartitionRecord,
+    },
+    read::MAX_PAGE_ENTRIES,
+};
+use kvstore::Read;
+use model::{Error, IdentityKind, IdentityName, level};
+
+/// Maximum number of records that a page reads to filter by path. The page may be short, or even empty.
+const MAX_FILTERED: usize = 1000;
+
+/// A page of names, and the first name of the next page.
+pub type NamePage = (Vec<IdentityName>, Option<IdentityName>);
+
+/// The identities with the account and the kind of `first` from that name on, sorted regardless of case, whose paths
+/// begin with `path_prefix`.
+pub fn identity_names(
+    view: &dyn Read,
+    first: &IdentityName,
+    path_prefix: &str,
+    limit: u32,
+) -> Result<NamePage, Failure> {
+    if PartitionRecord::read(view)?.feature_level < level::USER_INDEX {
+        let message = "listing names by page needs feature level 13: run `cairn cluster upgrade`";
+        return Err(Error::invalid(message).into());
+    }
+    let (prefix, from) = match first.kind {
+        IdentityKind::User => {
+            let account = first.account.as_ref();
+            (user::index_prefix(account), user::index_key(account, &first.name))
+        }
+        _ => (iam::same_kind(first), iam::key(first)),
+    };
+    let is_filtered = !["", "/"].contains(&path_prefix);
+    let mut names = Vec::new();
+    for (examined, pair) in kv::between(view, &from, &prefix).enumerate() {
+        let name = first.sibling(first.kind, &iam::name_after(&prefix, &pair?.0)?);
+        if is_filtered && examined == MAX_FILTERED {
+            return Ok((names, Some(name)));
+        }
+        if is_filtered
+            && !find_identity(view, &name)?.is_some_and(|found| found.path.starts_with(path_prefix))
+        {
+            continue;
+        }
+        if is_full(&names, limit) {
+            return Ok((names, Some(name)));
+        }
+        names.push(name);
+    }
+    Ok((names, None))
+}
+
+/// The members of a group or the holders of a policy, by kind and name, from `first` on.
+pub fn holder_names(
+    view: &dyn Read,
+    target: &IdentityName,
+    first: &IdentityName,
+    limit: u32,
+) -> Result<NamePage, Failure> {
+    let mut names = Vec::new();
+    for pair in kv::between(view, &iam::link_key(target, first), &iam::links(target)) {
+        let (key, value) = pair?;
+        let holder = kv::decode(&key, &value)?;
+        if is_full(&names, limit) {
+            return Ok((names, Some(holder)));
+        }
+        names.push(holder);
+    }
+    Ok((names, None))
+}
+
+fn is_full(names: &[IdentityName], limit: u32) -> bool {
+    names.len() >= limit.clamp(1, MAX_PAGE_ENTRIES) as usize
+}
