@@ -85,3 +85,6 @@ pub const USER_INDEX: u32 = 13;
 
 /// The feature level from which an account's identities and access keys have a limit in bytes.
 pub const IAM_STORAGE_LIMIT: u32 = 13;
+
+/// The feature level from which dates follow the leader's clock while log time is ahead of it.
+pub const DATES: u32 = 13;

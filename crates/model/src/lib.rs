@@ -5,10 +5,11 @@
 //! to one of these types, whose values are already validated.
 //!
 //! *Raft log time* is the time that a partition's leader records in a Raft log entry, so it is the same on all
-//! replicas.
+//! replicas. It never goes back. The *date* of an entry is the same, unless log time is [ahead of the clock](clock).
 #![forbid(unsafe_code)]
 
 mod auth;
+pub mod clock;
 mod clock_and_random;
 mod cluster;
 mod data;

@@ -7,6 +7,7 @@
 pub(crate) mod accounts;
 pub(crate) mod admin;
 pub(crate) mod chunks;
+pub(crate) mod clock;
 pub(crate) mod containers;
 pub(crate) mod key;
 pub(crate) mod multipart;

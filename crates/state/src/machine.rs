@@ -6,6 +6,7 @@ pub(crate) mod accounts;
 pub(crate) mod admin;
 pub(crate) mod chunks;
 pub(crate) mod containers;
+mod dates;
 pub(crate) mod multipart;
 pub(crate) mod objects;
 pub(crate) mod packs;
@@ -61,7 +62,7 @@ pub(crate) struct ApplyContext<'a> {
 }
 
 impl ApplyContext<'_> {
-    /// Log time.
+    /// Log time: for order, leases and grace periods. What users see is a [date](Self::date).
     pub(crate) fn now(&self) -> u64 {
         self.partition.log_time
     }
@@ -130,9 +131,14 @@ pub(crate) fn run(view: &dyn Read, entry: &Entry) -> Result<(Changes, Reply), Fa
         );
         return Err(Fatal::Entry { reason });
     }
-    partition.log_time = partition.log_time.max(entry.time);
+    let previous = partition.log_time;
+    partition.log_time = previous.max(entry.time);
     let clock = entry.time.saturating_sub(entry.ahead);
     let mut cx = ApplyContext { txn: Txn::new(view), partition, index: entry.index, clock };
+    // An entry that another has overtaken carries an outdated clock.
+    if entry.time >= previous {
+        cx.observe_clock(previous);
+    }
     let reply = match request::recall(&cx, entry)? {
         Some(reply) => reply,
         None => {
@@ -322,6 +328,9 @@ fn raise_feature_level(cx: &mut ApplyContext, level: u32) -> Result<CommandRespo
     }
     if level >= level::IAM_STORAGE_LIMIT && before < level::IAM_STORAGE_LIMIT {
         iam_usage::count_all(cx)?;
+    }
+    if level >= level::DATES && before < level::DATES {
+        cx.accept_clock();
     }
     Ok(CommandResponse::Done)
 }

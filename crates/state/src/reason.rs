@@ -680,6 +680,15 @@ reasons! {
             "the policies, tags and access keys of account {account} can have {max_mib} MiB in all: \
              delete some, or old versions of policies"
         );
+
+    // Clocks
+    ClockSetBack { days: u64, seconds: u64 } => Conflict, Request,
+        format!(
+            "the clock of the metadata nodes went back by {}, so the bucket's default retention \
+             could end early: correct the clock, or if it is right, repeat the request in \
+             {seconds} s",
+            count(days, "day")
+        );
 }
 
 impl Reason {

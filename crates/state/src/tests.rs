@@ -12,6 +12,7 @@ mod cluster;
 mod commits;
 mod conditions;
 mod containers;
+mod dates;
 mod deletes;
 mod encoding;
 mod encrypted;

@@ -104,7 +104,9 @@ impl PartitionHandle {
         if former.is_empty() {
             return Ok(own);
         }
-        let oldest = self.read(read::oldest_unpacked)?.unwrap_or(u64::MAX);
+        let Some(oldest) = self.read(read::oldest_unpacked)? else { return Ok(own) };
+        // The partition's log time may be ahead of the directory's.
+        let oldest = self.read(|view| read::date_at(view, oldest))?.unwrap_or(0);
         let recent = former.iter().filter(|code| oldest <= code.until + FORMER_CODE_SLACK);
         let codes = recent.map(|code| code.method).chain([own]);
         Ok(codes.max_by_key(|method| method.parity()).unwrap_or(own))

@@ -58,7 +58,7 @@ pub struct Event {
     pub id: EventId,
     /// Its kind.
     pub kind: EventKind,
-    /// Raft log time, in microseconds since 1970.
+    /// The date, in microseconds since 1970.
     pub time: u64,
     /// The object.
     pub object: ObjectName,

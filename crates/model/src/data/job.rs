@@ -62,7 +62,7 @@ pub struct JobCounts {
 /// A complete pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pass {
-    /// Raft log time of its end, in microseconds since 1970.
+    /// The date of its end, in microseconds since 1970.
     pub ended: u64,
     /// Its counts.
     pub counts: JobCounts,

@@ -23,7 +23,7 @@ pub struct Account {
     pub live_objects: u64,
     /// Bytes of those versions.
     pub live_bytes: u64,
-    /// Raft log time of its creation, in microseconds since 1970.
+    /// The date of its creation, in microseconds since 1970.
     pub created: u64,
     /// User properties.
     pub properties: Properties,
@@ -42,9 +42,9 @@ pub struct ContainerEntry {
     pub live_objects: u64,
     /// Bytes of those versions.
     pub live_bytes: u64,
-    /// Raft log time of its last change, in microseconds since 1970.
+    /// The date of its last change, in microseconds since 1970.
     pub modified: u64,
-    /// Raft log time of its creation. For a container of release 0.1, absent until the container changes.
+    /// The date of its creation. For a container of release 0.1, absent until the container changes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub created: Option<u64>,
 }
@@ -181,9 +181,9 @@ pub struct Container {
     /// Distinguishes this container from earlier ones of the same name. Commits specify it, so they fail if the
     /// container was re-created meanwhile.
     pub incarnation: u64,
-    /// Raft log time of its creation, in microseconds since 1970.
+    /// The date of its creation, in microseconds since 1970.
     pub created: u64,
-    /// Raft log time of its last change, in microseconds since 1970.
+    /// The date of its last change, in microseconds since 1970.
     pub modified: u64,
     /// The container's policy. `None` means the cluster's default.
     pub policy: Option<PolicyName>,
@@ -238,7 +238,7 @@ pub struct ObjectEntry {
     pub id: Option<VersionId>,
     /// Whether this is the object's current version, or the delete marker in its place.
     pub latest: bool,
-    /// Raft log time at which the version was explicitly made current, in microseconds since 1970. `None` if it is
+    /// The date at which the version was explicitly made current, in microseconds since 1970. `None` if it is
     /// current only because it is the newest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub current_since: Option<u64>,
@@ -277,9 +277,9 @@ pub struct ObjectEntry {
     pub parts: Option<Assembly>,
     /// The policy it was written with.
     pub policy: PolicyName,
-    /// Raft log time of the first commit of this version, in microseconds since 1970.
+    /// The date of the first commit of this version, in microseconds since 1970.
     pub created: u64,
-    /// Raft log time of the last change of its data or properties, in microseconds since 1970.
+    /// The date of the last change of its data or properties, in microseconds since 1970.
     pub modified: u64,
     /// The expiry time, in seconds since 1970. A delete marker has one only if it was added because the version below
     /// it expired, and not by a delete request.

@@ -58,7 +58,7 @@ pub struct ReplicaStatus {
     pub identity: Peer,
     /// The only source that it accepts. The first session sets it.
     pub source: Option<Peer>,
-    /// Raft log time at which a session was last opened, or reported progress.
+    /// The date at which a session was last opened, or reported progress.
     pub contact: Option<u64>,
     /// The source's last report of [`ReplicationStatus::complete_up_to`](crate::ReplicationStatus::complete_up_to).
     pub complete_up_to: Option<u64>,

@@ -328,8 +328,15 @@ pub struct ReplicationStatus {
     pub revision: u64,
     /// When the rule was last changed.
     pub started: u64,
-    /// When this status was read, by the node's clock, but not before log time.
+    /// When this status was read, by the node's clock, but not before log time. Log time stays ahead after a clock was
+    /// set back. All times of the status are then ahead too, except `complete_up_to` and the dates.
     pub time: u64,
+    /// The date at `time`.
+    pub date: u64,
+    /// The date at `connected`, unless the clock has gone back behind it since.
+    pub connected_date: Option<u64>,
+    /// The date at which `compared` ended, unless the clock has gone back behind it since.
+    pub compared_date: Option<u64>,
     /// The container's identity as a source.
     pub identity: Peer,
     /// The container's versioning. A change ends the lease.
@@ -363,6 +370,7 @@ pub struct ReplicationStatus {
     pub behind_since: Option<u64>,
     /// The target has every change up to and including this time, which does not advance while the job has an error.
     /// `None` while the job is paused, and until the initial comparison has ended and all differences are repaired.
+    /// Also `None` while that time is one of a clock that was set back since.
     pub complete_up_to: Option<u64>,
     /// The running comparison.
     pub comparison: Option<Comparison>,
@@ -380,6 +388,9 @@ impl ReplicationStatus {
             revision: 0,
             started: 0,
             time: 0,
+            date: 0,
+            connected_date: None,
+            compared_date: None,
             identity: Peer::named(b""),
             versioning: Versioning::OFF,
             lock: None,

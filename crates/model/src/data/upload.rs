@@ -2,7 +2,7 @@
 
 use crate::{
     BlobId, Checksum, Description, Hash, ListedName, Lock, ObjectName, PolicyName, Protection,
-    UploadId, UserName,
+    UploadId, UserName, clock::period_start,
 };
 use serde::{Deserialize, Serialize};
 
@@ -16,7 +16,7 @@ pub struct Upload {
     pub id: UploadId,
     /// The name of the object.
     pub object: ObjectName,
-    /// Raft log time of its creation, in microseconds since 1970.
+    /// The date of its creation, in microseconds since 1970.
     pub created: u64,
     /// The user who created the upload, if known.
     pub initiator: Option<UserName>,
@@ -36,6 +36,15 @@ pub struct Upload {
     pub completed: bool,
 }
 
+impl Upload {
+    /// The time from which lifecycle rules count its age at `now`; see [`period_start`].
+    pub fn age_start(&self, now: u64) -> u64 {
+        // The id has the log time of the creation after the slot.
+        let log_time = self.id.0[2..9].iter().fold(0, |time, byte| time << 8 | u64::from(*byte));
+        period_start(self.created, log_time, now)
+    }
+}
+
 /// A part of an upload.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Part {
@@ -43,7 +52,7 @@ pub struct Part {
     pub number: u32,
     /// Its blob. A part that is uploaded again gets a new blob.
     pub blob: BlobId,
-    /// Raft log time at which it was stored, in microseconds since 1970.
+    /// The date at which it was stored, in microseconds since 1970.
     pub time: u64,
     /// The size in bytes.
     pub size: u64,

@@ -226,6 +226,14 @@ impl TryFrom<v1::ReplicationStatus> for ReplicationStatus {
         status.complete_up_to = m.complete_up_to;
         status.comparison = m.comparison.map(TryInto::try_into).transpose()?;
         status.compared = m.compared.map(TryInto::try_into).transpose()?;
+        status.date = m.date.unwrap_or(m.time);
+        if m.date.is_some() {
+            status.connected_date = m.connected_date;
+            status.compared_date = m.compared_date;
+        } else {
+            status.connected_date = m.connected;
+            status.compared_date = status.compared.as_ref().and_then(|last| last.ended);
+        }
         Ok(status)
     }
 }
@@ -239,6 +247,9 @@ impl From<ReplicationStatus> for v1::ReplicationStatus {
             revision: s.revision,
             started: s.started,
             time: s.time,
+            date: Some(s.date),
+            connected_date: s.connected_date,
+            compared_date: s.compared_date,
             identity: Some(s.identity.into()),
             versioning: versioning_to(s.versioning),
             lock: s.lock.map(Into::into),

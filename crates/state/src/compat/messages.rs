@@ -568,6 +568,7 @@ pub(crate) fn error(reason: &Reason) -> Option<Error> {
         | Reason::TooManySyncedRemovals
         | Reason::InvalidForeignId { .. }
         | Reason::DuplicateAlias { .. }
+        | Reason::ClockSetBack { .. }
         | Reason::IamStorageFull { .. }
         | Reason::VersionZero => return None,
     };

@@ -1,8 +1,8 @@
 //! The partition's own record, which every command writes, and the hash over all other records.
 
-use super::{Record, RecordKey, RecordKind, get, put};
+use super::{Record, RecordKey, RecordKind, clock::ClockHistory, get, put};
 use crate::{
-    Fatal, StateHash,
+    Fatal, Reserved, StateHash,
     added::{self, AddedField},
     txn::Txn,
 };
@@ -43,6 +43,9 @@ pub(crate) struct PartitionRecord {
     /// Queued transitions (feature level 12).
     #[serde(skip)]
     pub(crate) transitions: u64,
+    /// Feature level 13.
+    #[serde(skip)]
+    pub(crate) clock: ClockHistory,
 }
 
 /// The counters of a partition's small objects.
@@ -72,6 +75,12 @@ impl Record for PartitionRecord {
     const FORMAT: u8 = 2;
 
     fn encode(&self) -> postcard::Result<Vec<u8>> {
+        if self.clock != ClockHistory::default() {
+            // Stored in the reserved option after the number of transitions.
+            let clock = Some((&self.clock, None::<Reserved>));
+            let counters = Some((self.small, Some((self.transitions, clock))));
+            return postcard::to_extend(&(self, counters), vec![2]);
+        }
         match self.transitions {
             0 => added::encode(self, self.small),
             // Stored in the reserved option after the counters of small objects.
@@ -84,7 +93,9 @@ impl Record for PartitionRecord {
             return Ok(bytes);
         }
         let (counters, rest) = postcard::take_from_bytes::<Option<_>>(bytes)?;
-        (self.small, AddedField(self.transitions)) = counters.unwrap_or_default();
+        let (small, more) = counters.unwrap_or_default();
+        self.small = small;
+        (self.transitions, AddedField(self.clock)) = Option::unwrap_or_default(more);
         Ok(rest)
     }
 }

@@ -12,8 +12,15 @@ use std::{collections::BTreeMap, ops::Bound};
 const MAX_STEPS: usize = 4096;
 
 /// A position in the expiry index.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ExpiryCursor(Vec<u8>);
+
+impl ExpiryCursor {
+    /// The position before the versions that expire in the second of `micros`.
+    pub fn before(micros: u64) -> Self {
+        Self(expiry::all().u64(micros / 1_000_000).into_bytes())
+    }
+}
 
 /// A page of expired versions.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -10,6 +10,7 @@ use crate::{
     Failure,
     kv::{
         self, RecordKind,
+        clock::TOLERANCE,
         containers::{container, event},
         key::RecordKey,
         objects::version,
@@ -36,7 +37,7 @@ pub fn container_role(view: &dyn Read, id: &ContainerId) -> Result<ContainerRole
     Ok(container::read(view, id)?.map(|container| container.role).unwrap_or_default())
 }
 
-/// The replication of a container, if it has a rule. `now` is the node's clock in microseconds since 1970.
+/// The replication of a container, if it has a rule. `now` is the log time of a command proposed now.
 pub fn replication(
     view: &dyn Read,
     id: &ContainerId,
@@ -90,19 +91,34 @@ fn source_status(
     now: u64,
 ) -> Result<ReplicationStatus, Failure> {
     let (container, queue) = (container::existing(view, id)?, Queue::read(view, id)?);
-    let (identity, log_time) =
-        (identity(view, (id, &container), 0)?, PartitionRecord::read(view)?.log_time);
+    let identity = identity(view, (id, &container), 0)?;
+    let PartitionRecord { log_time, clock, .. } = PartitionRecord::read(view)?;
+    let time = now.max(log_time);
+    let date = clock.date_at(time).unwrap_or(time);
+    // The latest date that had certainly passed at a log time.
+    let passed_at = |at: u64| {
+        let date = clock.date_at(at)?;
+        Some(if date == at { date } else { date.saturating_sub(TOLERANCE) })
+    };
     let rule = ReplicationRule::new(record.remote.clone(), record.bucket.clone(), String::new());
     let mut status = ReplicationStatus::new(container.account, container.name, rule);
     status.paused = record.pause(identity.generation);
     if status.paused.is_none() {
         (status.holder, status.due) = (record.holder, Some(record.due(&queue)));
-        status.complete_up_to = complete_up_to(&record, &queue, log_time);
+        status.complete_up_to = complete_up_to(&record, &queue, log_time).and_then(passed_at);
     }
-    status.behind_since =
+    let behind_since =
         record.initial().map(|_| record.reset).into_iter().chain(queue.oldest()).min();
+    // The lag is measured by the clock, because log time may have jumped or run at half speed.
+    status.behind_since = behind_since.map(|since| match clock.date_at(since) {
+        Some(then) => time.saturating_sub(date.saturating_sub(then)),
+        None => since,
+    });
+    status.date = date;
+    status.connected_date = record.connected.and_then(passed_at);
+    status.compared_date = record.compared.as_ref().and_then(|last| clock.date_at(last.ended?));
     (status.queued, status.failed) = (queue.pending.length, queue.failed.length);
-    (status.time, status.identity) = (now.max(log_time), identity);
+    (status.time, status.identity) = (time, identity);
     (status.versioning, status.lock) = (container.versioning, container.lock);
     (status.revision, status.started) = (record.revision, record.started);
     (status.mode, status.peer) = record.target.unzip();

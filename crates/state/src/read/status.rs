@@ -55,6 +55,11 @@ pub fn status(view: &dyn Read) -> Result<PartitionSummary, Failure> {
     })
 }
 
+/// The date at a log time, in microseconds since 1970. `None` if the clock has gone back behind that date since.
+pub fn date_at(view: &dyn Read, log_time: u64) -> Result<Option<u64>, Failure> {
+    Ok(PartitionRecord::read(view)?.clock.date_at(log_time))
+}
+
 /// The recorded reply to a request, until it expires.
 pub fn recorded_reply(view: &dyn Read, request: &RequestId) -> Result<Option<Reply>, Failure> {
     let recorded: Option<request::RequestRecord> = kv::get(view, request::key(request).as_bytes())?;

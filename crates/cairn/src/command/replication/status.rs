@@ -40,7 +40,7 @@ pub async fn show(bucket: &Bucket) -> Result<()> {
 pub async fn wait(bucket: &Bucket, timeout: Duration) -> Result<()> {
     let first = bucket.source().await?;
     let is_complete =
-        |status: &ReplicationStatus| has_caught_up(status, first.time) && status.error.is_none();
+        |status: &ReplicationStatus| has_caught_up(status, first.date) && status.error.is_none();
     let last = bucket.watch(&first, timeout, &is_complete).await?;
     bucket.output.show(&StatusView::of_source(&last), StatusView::text)?;
     ensure!(is_complete(&last), "the target is not known to be complete: {}", activity(&last));

@@ -49,7 +49,7 @@ pub async fn run(bucket: &Bucket, timeout: Duration) -> Result<Exit> {
         bucket.replication.resume(false).await?;
     }
     // A comparison leaves out queued names, and would call a target equal that lacks them all.
-    let is_settled = |now: &ReplicationStatus| has_caught_up(now, first.time) || now.failed > 0;
+    let is_settled = |now: &ReplicationStatus| has_caught_up(now, first.date) || now.failed > 0;
     wait_until(&is_settled).await?;
     let requested = bucket.replication.verify().await?;
     let number =

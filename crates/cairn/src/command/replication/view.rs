@@ -71,11 +71,12 @@ impl StatusView {
             error: status.error.as_ref().map(|error| error.message.clone()),
             error_reason: status.error.as_ref().map(|error| error.reason),
             paused: status.paused,
-            contact: status.connected.map(rfc3339),
-            verified: compared.and_then(|last| last.ended).map(rfc3339),
+            contact: status.connected_date.map(rfc3339),
+            verified: status.compared_date.map(rfc3339),
             differences: compared.map(|last| last.differing),
             notes: report.notes,
-            comparisons: [status.comparison.as_ref(), compared].map(|one| one.map(comparison_text)),
+            comparisons: [status.comparison.as_ref(), compared]
+                .map(|one| Some(comparison_text(one?, status))),
             ..Self::new(&status.account, &status.container)
         }
     }
@@ -163,8 +164,15 @@ impl StatusView {
     }
 }
 
-fn comparison_text(comparison: &Comparison) -> String {
-    let time = comparison.ended.map_or(format!("since {}", rfc3339(comparison.started)), rfc3339);
+fn comparison_text(comparison: &Comparison, status: &ReplicationStatus) -> String {
+    let time = match (comparison.ended, status.compared_date) {
+        (Some(_), Some(date)) => rfc3339(date),
+        (Some(_), None) => "before the clock was set back".to_owned(),
+        (None, _) => {
+            let age = status.time.saturating_sub(comparison.started);
+            format!("since {}", rfc3339(status.date.saturating_sub(age)))
+        }
+    };
     let versions = format_count(comparison.versions, "version");
     match comparison.initial {
         true => {

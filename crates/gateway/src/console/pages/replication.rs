@@ -56,10 +56,7 @@ pub async fn facts(request: &UserRequest, bucket: &UserBucket<'_>) -> Result<Opt
             .add_text("lag", &format_duration(report.lag_seconds))
             .add_text("queued", &format_count(status.queued, "object"))
             .add_text("failed", &format_count(status.failed, "object"))
-            .add_text(
-                "last comparison",
-                &time(status.compared.and_then(|last| last.ended), "none"),
-            );
+            .add_text("last comparison", &time(status.compared_date, "none"));
         for note in report.notes {
             let step = note.step.as_deref().map(sentence).unwrap_or_default();
             facts.add_text("to do", &format!("{} {step}", sentence(&note.text)));

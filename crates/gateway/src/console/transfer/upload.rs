@@ -49,9 +49,8 @@ pub async fn begin(request: &UserRequest) -> HandlerResult {
     let Some(name) = free_name(request, &container).await? else {
         return json_reply(&json!({ "exists": true }));
     };
-    if let Some(rejection) =
-        container.frozen.refusal(&container.name, request.gateway.env.now_micros())
-    {
+    // A snapshot's lease ends in log time, so only the metadata nodes can judge it.
+    if let Some(rejection) = container.frozen.refusal(&container.name, u64::MAX) {
         return Err(rejection.into());
     }
     if size <= PART_BYTES {

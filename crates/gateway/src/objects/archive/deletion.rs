@@ -71,7 +71,9 @@ async fn archive_and_delete(
             saved => saved?,
         }
     }
-    let name = archived_name(address.object, access.gateway.env.now_micros())?;
+    // The marker must sort after the version, whose number is ahead if a clock was. Names have steps of 10 µs.
+    let after_current = current.map_or(0, |current| current.version.0.saturating_add(10));
+    let name = archived_name(address.object, access.gateway.env.now_micros().max(after_current))?;
     let put_marker = client
         .put_object(account, &archive.container, &name, "")
         .autocreate(false)

@@ -18,9 +18,11 @@ impl Services {
         message: v1::ShowReplicationRequest,
     ) -> Result<v1::Replications, RequestError> {
         let (_, _, id) = parse_container(&message.account, &message.container)?;
-        let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
+        let partition = self.node.partition_for_container(&id)?;
+        let view = partition.linearizable_view().await?;
         read::show_container(&*view, &id).map_err(read_failed)?;
-        let source = read::replication(&*view, &id, self.node.now()).map_err(read_failed)?;
+        let source =
+            read::replication(&*view, &id, partition.time(self.node.now())).map_err(read_failed)?;
         let replica = read::replica(&*view, &id).map_err(read_failed)?;
         Ok(v1::Replications {
             sources: Vec::from_iter(source.map(Into::into)),
@@ -106,7 +108,8 @@ impl Services {
         });
         self.propose(partition, &message.request_id, command).await?;
         let view = partition.linearizable_view().await?;
-        let status = read::replication(&*view, &id, self.node.now()).map_err(read_failed)?;
+        let status =
+            read::replication(&*view, &id, partition.time(self.node.now())).map_err(read_failed)?;
         status.map(Into::into).ok_or_else(|| {
             let message = format!("the replication of bucket {name} was stopped");
             Error::new(ErrorKind::Conflict, Subject::Container, message).into()

@@ -13,7 +13,7 @@ pub(crate) struct GoalRecord {
     pub(crate) reserved: Option<Reserved>,
 }
 
-/// A policy, and the log time at which it last ceased to be the default or the default's policy for small objects.
+/// A policy, and the date at which it last ceased to be the default or the default's policy for small objects.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FormerDefault(pub(crate) PolicyName, pub(crate) u64);
 

@@ -76,7 +76,7 @@ pub(crate) struct CurrentLink {
     pub(crate) version: Option<Version>,
     /// When it ceases to be current, in seconds since 1970.
     pub(crate) until: Option<u64>,
-    /// Log time at which it became current, in microseconds.
+    /// The date at which it became current, in microseconds.
     pub(crate) since: u64,
 }
 

@@ -27,7 +27,7 @@ pub(crate) fn create(
     if find(cx, name)?.is_some() {
         return Ok(CommandResponse::Created { created: false });
     }
-    let account = AccountRecord { created: cx.now(), ..AccountRecord::default() };
+    let account = AccountRecord { created: cx.date(), ..AccountRecord::default() };
     kv::put(&mut cx.txn, account::key(name), &account)?;
     properties::write(&mut cx.txn, properties::account_key(name), properties.clone())?;
     Ok(CommandResponse::Created { created: true })
@@ -90,7 +90,7 @@ fn apply_state(
         return Ok(());
     }
     // The first state of a container creates its account if necessary.
-    let new = || AccountRecord { created: cx.now(), ..AccountRecord::default() };
+    let new = || AccountRecord { created: cx.date(), ..AccountRecord::default() };
     let mut account = find(cx, &state.account)?.unwrap_or_else(new);
     // If the totals are being recomputed, this container may already have been counted.
     let recount = account.refresh.as_mut().filter(|refresh| state.container <= refresh.upto);

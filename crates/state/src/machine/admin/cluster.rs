@@ -131,7 +131,7 @@ fn record_former_defaults(
     let old: cluster::PolicyRecord = kv::required(&cx.txn, &cluster::policy_key(old))?;
     for name in old.small.map(|small| small.policy).into_iter().chain([old.name]) {
         if name != new.name && new.small.as_ref().is_none_or(|small| small.policy != name) {
-            let (key, now) = (goal::former_defaults().name(name.as_str()), cx.now());
+            let (key, now) = (goal::former_defaults().name(name.as_str()), cx.date());
             kv::put(&mut cx.txn, key, &goal::FormerDefault(name, now))?;
         }
     }

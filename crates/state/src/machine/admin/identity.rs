@@ -29,7 +29,8 @@ pub(crate) fn put(
     let mut bytes_before = 0;
     if command.creates() {
         create(cx, name, command.new_user.clone())?;
-        (identity.id, identity.created) = (name.id_at(cx.now()), cx.now());
+        identity.id = name.id_at(cx.now());
+        identity.created = cx.date();
     } else {
         let before = existing(cx, name, Some(identity.revision))?;
         // Every user begins with revision 0, so only the id shows that the user was created again.

@@ -20,7 +20,7 @@ pub(crate) fn put(cx: &mut ApplyContext, key: &KmsKey) -> Result<CommandResponse
     let (account, name) = (&key.account, key.name.clone());
     let before = read::find_kms_key(&cx.txn, account, &KmsKeyRef::Name(name.clone()))?;
     let (number, created) = match (before, key.revision) {
-        (None, 0) => (assign_number(cx, key)?, cx.now()),
+        (None, 0) => (assign_number(cx, key)?, cx.date()),
         (Some(_), 0) => return Err(Reason::KmsKeyExists { name }.into()),
         (Some(before), revision) if revision == before.revision => {
             if !keeps_versions(&before, key) {

@@ -110,7 +110,7 @@ pub(crate) fn record(
 
 pub(crate) fn finish(cx: &mut ApplyContext) -> Result<CommandResponse, ApplyError> {
     let Some(mut recovery) = read::recovery(&cx.txn)? else { return Ok(CommandResponse::Done) };
-    recovery.finished.get_or_insert(cx.now());
+    recovery.finished.get_or_insert(cx.date());
     save(cx, &recovery)
 }
 

@@ -32,7 +32,7 @@ pub(crate) fn put(cx: &mut ApplyContext, command: &PutUser) -> Result<CommandRes
             if (role, &key) == (before.role, &before.key_hash) {
                 return Ok(CommandResponse::Done);
             }
-            UserRecord { role, key_hash: key, revision: cx.index, changed: cx.now(), ..before }
+            UserRecord { role, key_hash: key, revision: cx.index, changed: cx.date(), ..before }
         }
         (None, true) => {
             let (Some(role), Some(key)) = (command.role, command.key.clone()) else {
@@ -44,7 +44,7 @@ pub(crate) fn put(cx: &mut ApplyContext, command: &PutUser) -> Result<CommandRes
                 account_number::reserve(cx, account, |_| ())?;
             }
             add_to_index(cx, name)?;
-            let now = cx.now();
+            let now = cx.date();
             UserRecord { role, key_hash: key, revision: cx.index, created: now, changed: now }
         }
     };

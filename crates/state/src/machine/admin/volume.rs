@@ -12,7 +12,7 @@ use crate::{
     read,
     reason::Reason,
 };
-use model::{Administrative, Drive, Liveness, Standing, Volume, VolumeId};
+use model::{Administrative, Drive, Liveness, Standing, Volume, VolumeId, clock::is_future};
 
 /// The longest identity, in bytes.
 const MAX_IDENTITY_BYTES: usize = 128;
@@ -136,7 +136,7 @@ pub(crate) fn mark(
         VolumeMark::Pause(seconds) => status.paused_until = cx.end_of_pause(seconds),
         VolumeMark::AllowGarbage => status.garbage_allowed = cluster::existing(cx)?.epoch + 1,
         VolumeMark::Remove { down_since } if status.down_since == Some(down_since) => {
-            status.removed = Some(cx.now());
+            status.removed = Some(cx.date());
             marked.administrative = Administrative::Out;
         }
         VolumeMark::Remove { .. } => {
@@ -165,6 +165,9 @@ fn change(
     edit(&mut record);
     if cx.has_volume_status() {
         let since = &mut record.history.status.down_since;
+        if cx.has_dates() && cx.partition.clock.doubt.is_none() {
+            since.take_if(|since| is_future(*since, cx.date()));
+        }
         *since = (record.liveness == Liveness::Down).then_some(since.unwrap_or(cx.expiry_clock()));
     }
     if record != before {

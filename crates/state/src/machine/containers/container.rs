@@ -50,8 +50,8 @@ pub(crate) fn create(
         account: command.account.clone(),
         name: command.container.clone(),
         incarnation: cx.index,
-        created: cx.now(),
-        modified: cx.now(),
+        created: cx.date(),
+        modified: cx.date(),
         policy: command.policy.clone(),
         versioning: command.versioning,
         quota: command.quota,
@@ -151,7 +151,7 @@ pub(crate) fn update(
     if is_unchanged && container == before {
         return Ok(CommandResponse::Done);
     }
-    container.modified = cx.now();
+    container.modified = cx.latest_date(&container);
     save(cx, id, &container)?;
     if !changes {
         job::touch(cx, id)?;

@@ -53,7 +53,7 @@ pub(crate) fn step(
     container.check_incarnation(command.incarnation)?;
     let step = empty(cx, (id, &mut container), after, command.limit, command.delete_grace)?;
     if step.versions + step.markers > 0 || step.uploads > 0 {
-        container.modified = cx.now();
+        container.modified = cx.latest_date(&container);
         container::save(cx, id, &container)?;
     }
     Ok(step)

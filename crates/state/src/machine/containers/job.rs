@@ -87,25 +87,25 @@ pub(crate) fn record(
         job::read(&cx.txn, id, command.kind)?.filter(can_proceed).ok_or(Reason::JobNotAvailable)?;
     let job = &mut record.job;
     let touched = is_touched(cx, job);
-    let wait = match command.step.clone() {
+    let due = match command.step.clone() {
         JobStep::Hold { lease, cursor, counts } => {
             if lease > MAX_JOB_LEASE || cursor.len() > MAX_CURSOR_BYTES {
                 return Err(Reason::InvalidJobStep.into());
             }
             let cursor = if touched { SENDING.to_vec() } else { cursor };
             (job.holder, job.cursor, job.counts) = (Some(command.holder), cursor, counts);
-            lease
+            now.saturating_add(lease)
         }
         JobStep::End { counts, pause } => {
             // A notification job pauses only after a failure.
             let unsent = touched && (job.cursor == TOUCHED || pause > 0);
             (job.holder, job.counts) = Default::default();
             job.cursor = if unsent { TOUCHED.to_vec() } else { Vec::new() };
-            job.last = Some(Pass { ended: now, counts });
-            pause
+            job.last = Some(Pass { ended: cx.date(), counts });
+            cx.after_pause(pause)
         }
     };
-    save(cx, id, &mut record, now.saturating_add(wait))?;
+    save(cx, id, &mut record, due)?;
     Ok(CommandResponse::Job(Box::new(record.job)))
 }
 

@@ -82,7 +82,7 @@ pub(crate) fn purge(cx: &mut ApplyContext, command: &Purge) -> Result<CommandRes
     let (batch, next) = pick(cx, command)?;
     let (versions, markers) = batch.remove(cx, (id, &mut container), command.delete_grace)?;
     if versions + markers > 0 {
-        container.modified = cx.now();
+        container.modified = cx.latest_date(&container);
         container::save(cx, id, &container)?;
     }
     Ok(CommandResponse::Purged { versions, markers, next })

@@ -31,6 +31,9 @@ use model::{BlobId, ContainerId, Frozen, JobId, Version, VersionId};
 /// How far the versions of other partitions may be ahead of log time, in microseconds.
 pub(crate) const MAX_VERSION_LEAD: u64 = 24 * 3600 * 1_000_000;
 
+/// How far the log time of another partition may be ahead: a hundred years.
+const MAX_LOG_TIME_LEAD: u64 = 36_500 * MAX_VERSION_LEAD;
+
 /// Creates a hidden target, or takes over one that another job abandoned.
 pub(crate) fn create(
     cx: &mut ApplyContext,
@@ -61,8 +64,8 @@ pub(crate) fn create(
         account: command.account.clone(),
         name: command.container.clone(),
         incarnation: cx.index,
-        created: cx.now(),
-        modified: cx.now(),
+        created: cx.date(),
+        modified: cx.date(),
         policy: None,
         versioning: command.versioning,
         quota: None,
@@ -126,6 +129,23 @@ pub(crate) fn import_object(
     Ok(CommandResponse::Done)
 }
 
+/// Keeps later commits from using the number of an imported revision. A number far in the future would leave none for
+/// them. From feature level 13 on, such a number binds only the later revisions of its object, because the source's log
+/// time may be years ahead.
+fn reserve_number(cx: &mut ApplyContext, version: Version) -> Result<(), Reason> {
+    let limit = match cx.has_dates() {
+        true => cx.now().saturating_add(MAX_LOG_TIME_LEAD),
+        false => cx.now().max(cx.partition.last_version).saturating_add(MAX_VERSION_LEAD),
+    };
+    if version.0 > limit {
+        return Err(Reason::VersionInFuture { version });
+    }
+    if !cx.has_dates() || version.0 <= cx.now().saturating_add(MAX_VERSION_LEAD) {
+        cx.partition.last_version = cx.partition.last_version.max(version.0);
+    }
+    Ok(())
+}
+
 /// Checks an imported revision, writes its data, and returns its version record with the body filled in.
 pub(crate) fn with_body(
     cx: &mut ApplyContext,
@@ -138,11 +158,7 @@ pub(crate) fn with_body(
     if version::exact(&cx.txn, id, name, version)?.is_some() {
         return Err(Reason::AlreadyImported { object: name.clone(), version }.into());
     }
-    // A number far in the future would leave no numbers for later commits.
-    if version.0 > cx.now().max(cx.partition.last_version).saturating_add(MAX_VERSION_LEAD) {
-        return Err(Reason::VersionInFuture { version }.into());
-    }
-    cx.partition.last_version = cx.partition.last_version.max(version.0);
+    reserve_number(cx, version)?;
     if let &ImportBody::Parts { content, upload, ref parts } = body {
         let assembly = PartAssembly::check(cx, object, upload, parts)?.with_format(authenticated);
         let record = VersionRecord { overhead: assembly.overhead()?, ..record };
@@ -222,7 +238,7 @@ pub(crate) fn publish(
     // Each interrupted job may have left a few open uploads.
     orphan_parts::abort_some(cx, (id, &mut container))?;
     container.frozen = Frozen::Forever;
-    container.modified = cx.now();
+    container.modified = cx.latest_date(&container);
     kv::put(&mut cx.txn, containers::key(id), &container)?;
     outbox::announce(cx, &container)?;
     Ok(CommandResponse::Done)

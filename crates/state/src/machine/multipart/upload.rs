@@ -49,7 +49,7 @@ pub(crate) fn create(
     validate::protection(&protection)?;
     check_metadata(description.clone())?;
     let id = mint(cx, command)?;
-    let (created, authenticated) = (cx.now(), cx.is_authenticated(&protection));
+    let (created, authenticated) = (cx.date(), cx.is_authenticated(&protection));
     let record =
         UploadRecord { created, initiator, policy, description, protection, lock, reserved: None };
     kv::put(&mut cx.txn, upload::key(&container, object.as_str(), &id), &record)?;
@@ -131,7 +131,7 @@ pub(crate) fn store_part(
     container.uploading = container.uploading.saturating_add(size);
     let target = object.at(NO_VERSION);
     let extent = extents::write(cx, target, &[], &added)?.pop();
-    let (time, checksum) = (cx.now(), command.checksum.clone());
+    let (time, checksum) = (cx.date(), command.checksum.clone());
     let record = PartRecord { blob, time, hash, md5, checksum, salt, extent, reserved: None };
     kv::put(&mut cx.txn, part::key(id), &record)?;
     kv::put(&mut cx.txn, owner::key(&blob), &BlobOwner { part: Some(id), ..target.owner() })?;

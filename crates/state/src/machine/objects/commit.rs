@@ -191,7 +191,7 @@ pub(crate) fn create(
         body,
         notes: command.description.notes.clone(),
         lock: lock::for_new_version(cx, revisions.container, command.lock)?,
-        ..VersionRecord::marker(command.policy.clone(), cx.now(), cx.now())
+        ..VersionRecord::marker(command.policy.clone(), cx.date(), cx.date())
     };
     let id = revisions.container.id_of(version, !numbered);
     let stored = StoredVersion { id, ..revisions.stored(version, &record) };

@@ -81,7 +81,7 @@ fn new_event(
     revisions.container.configurations.contains_key(&DocumentKind::Notifications).then(|| {
         EventRecord {
             kind,
-            time: cx.now(),
+            time: cx.date(),
             object: revisions.object.name.clone(),
             version: None,
             size: 0,

@@ -49,7 +49,7 @@ pub(crate) fn expire(
         }
     }
     if versions > 0 {
-        container.modified = cx.now();
+        container.modified = cx.latest_date(&container);
         container::save(cx, id, &container)?;
     }
     Ok(CommandResponse::Expired { versions, looked_at })

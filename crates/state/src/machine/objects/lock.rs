@@ -101,11 +101,10 @@ pub(crate) fn for_new_version(
     if !requested.is_empty() {
         check_requested(cx, container, requested.retention)?;
     }
-    let default = container.lock.and_then(|lock| lock.default).map(|default| Retention {
-        mode: default.mode,
-        until: cx.now().div_ceil(1_000_000) + default.period.seconds(),
-    });
-    Ok(Lock { retention: requested.retention.or(default), ..requested })
+    let default = container.lock.and_then(|lock| lock.default);
+    let (None, Some(default)) = (requested.retention, default) else { return Ok(requested) };
+    let until = cx.retention_start(container)?.div_ceil(1_000_000) + default.period.seconds();
+    Ok(Lock { retention: Some(Retention { mode: default.mode, until }), ..requested })
 }
 
 /// The last second of the year 9999. Later times cannot be formatted, and are probably milliseconds by mistake.
@@ -175,7 +174,8 @@ pub(crate) fn lock_container(
     if container.lock != Some(*lock) {
         source::interrupt(&mut cx.txn, &id, cx.partition.log_time)?;
     }
-    (container.lock, container.modified) = (Some(*lock), cx.now());
+    container.lock = Some(*lock);
+    container.modified = cx.latest_date(&container);
     check_versioning(&container)?;
     container::save(cx, &id, &container)?;
     Ok(CommandResponse::Created { created })

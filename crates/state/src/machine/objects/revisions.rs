@@ -37,7 +37,7 @@ use crate::{
             extents::{self, VersionRef},
             remove::{self, disown},
         },
-        containers::container,
+        containers::{container, snapshot::MAX_VERSION_LEAD},
         multipart::orphan_parts,
         packs::inline,
     },
@@ -71,7 +71,7 @@ pub(crate) enum NextCurrent {
 
 /// Records an append, a truncation or the discarding of a version's data.
 pub(crate) fn data_changed(cx: &ApplyContext, record: &mut VersionRecord) {
-    record.modified = cx.now();
+    record.modified = cx.date();
     if cx.partition.feature_level >= level::DATA_TIMES {
         record.data_modified = Some(record.modified);
     }
@@ -82,7 +82,7 @@ pub(crate) fn metadata_changed(cx: &ApplyContext, record: &mut VersionRecord) {
     if cx.partition.feature_level >= level::DATA_TIMES {
         record.data_modified.get_or_insert(record.modified);
     }
-    record.modified = cx.now();
+    record.modified = cx.date();
 }
 
 /// Removes up to `limit` delete markers from a container that holds nothing else. Returns whether none remain.
@@ -119,7 +119,7 @@ pub(crate) fn edit<T>(
     revisions.rules = rules;
     let result = command(cx, &mut revisions)?;
     if revisions.modifies || counters(&container) != before {
-        container.modified = cx.now();
+        container.modified = cx.latest_date(&container);
         container::save(cx, object.container, &container)?;
     }
     Ok(result)
@@ -182,7 +182,16 @@ impl<'a> ObjectRevisions<'a> {
     /// The number for a new revision: log time in steps of 10 microseconds, and above every earlier number, so that
     /// none is reused.
     pub(crate) fn next_version(&self, cx: &mut ApplyContext) -> Version {
-        let last = cx.partition.last_version.max(self.last.map_or(0, |version| version.0));
+        let own = self.last.map_or(0, |version| version.0);
+        let horizon = cx.partition.last_version.max(cx.now().saturating_add(MAX_VERSION_LEAD));
+        if cx.has_dates() && own > horizon {
+            // The object came from a partition whose log time is far ahead. Its numbers keep that lead, and so rise
+            // with time even if the newest revision is removed.
+            let created = self.newest.as_ref().map_or(u64::MAX, |(_, newest)| newest.created);
+            let steps = cx.date().saturating_sub(created) / 10 + 1;
+            return Version(own.saturating_add(steps * 10));
+        }
+        let last = cx.partition.last_version.max(own);
         let now = cx.now().div_ceil(10).saturating_mul(10);
         cx.partition.last_version = now.max(last.saturating_add(10));
         Version(cx.partition.last_version)
@@ -222,7 +231,7 @@ impl<'a> ObjectRevisions<'a> {
         let version = self.next_version(cx);
         let marker = VersionRecord {
             delete_at: expired_at,
-            ..VersionRecord::marker(policy, cx.now(), cx.now())
+            ..VersionRecord::marker(policy, cx.date(), cx.date())
         };
         self.add(cx, numbered, version, marker, Description::default())?;
         Ok(Revision { version, id: self.container.id_of(version, !numbered), marker: true })
@@ -291,7 +300,7 @@ impl<'a> ObjectRevisions<'a> {
         let marked = current.map_or(self.newest_version(), |current| current.version);
         let current = match next {
             _ if marked != Some(version) => current,
-            NextCurrent::None => Some(CurrentLink { version: None, until: None, since: cx.now() }),
+            NextCurrent::None => Some(CurrentLink { version: None, until: None, since: cx.date() }),
             NextCurrent::Newest => None,
         };
         let null_revision = self.null(cx)?.map(|(null, _)| null).filter(|null| *null != version);

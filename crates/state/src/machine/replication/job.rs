@@ -72,8 +72,8 @@ pub(crate) fn record(
             record.set_paused(*reason);
         }
         ReplicationStep::Release { pause, idle, error } => {
-            record.lease(None, now.saturating_add(*pause));
-            record.idle_due = now.saturating_add(*idle);
+            record.lease(None, cx.after_pause(*pause));
+            record.idle_due = cx.after_pause(*idle);
             record.error = error.as_ref().map(|error| counted(cx, error, record.failed_turns));
             record.failed_turns = record.error.as_ref().map_or(0, |error| error.attempts);
         }

@@ -48,7 +48,7 @@ pub(crate) fn set(
         }
         ReplicaAction::Progress { session, complete_up_to, checkpoint } => {
             let mut record = replica::existing(&cx.txn, (id, &container), Some(session))?;
-            (record.contact, record.complete_up_to) = (Some(cx.now()), complete_up_to);
+            (record.contact, record.complete_up_to) = (Some(cx.date()), complete_up_to);
             record.checkpoints = Checkpoints { received: checkpoint, required: 0 };
             kv::put(&mut cx.txn, replica::key(id), &record)?;
             progress(true)
@@ -147,7 +147,7 @@ fn open(
     let identity = identity(&cx.txn, (id, container), record.accepted)?;
     // A disk image that is rolled back repeats log indexes, but not their times.
     let session = JobId(((u128::from(cx.now()) << 64) | u128::from(cx.index)).to_be_bytes());
-    (record.session, record.contact) = (Some((session, identity.generation)), Some(cx.now()));
+    (record.session, record.contact) = (Some((session, identity.generation)), Some(cx.date()));
     record.complete_up_to.take_if(|_| discard);
     kv::put(&mut cx.txn, replica::key(id), &record)?;
     Ok(CommandResponse::Session { session, identity })
@@ -169,7 +169,8 @@ fn promote(
         })?;
     }
     cx.txn.delete(replica::key(id).into_bytes());
-    (container.role.replica, container.modified) = (false, container.modified.max(cx.now()));
+    container.role.replica = false;
+    container.modified = super::sync::last_change(cx, container);
     container::save(cx, id, container)?;
     job::reschedule_lifecycle(cx, id, container)?;
     Ok(true)

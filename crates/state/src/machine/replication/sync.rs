@@ -4,6 +4,7 @@ use crate::{
     CommandResponse, ImportBody, MAX_REMOVED, SyncObject, SyncedVersion,
     error::ApplyError,
     kv::{
+        containers::container::ContainerRecord,
         objects::version::{StoredRevision, VersionRecord},
         replication::alias,
     },
@@ -53,9 +54,16 @@ pub(crate) fn sync(
         }
         revisions.set_current(cx, command.current)?;
     }
-    container.modified = container.modified.max(latest_time(cx.now(), command));
+    container.modified = last_change(cx, &container).max(latest_time(cx.date(), command));
     container::save(cx, object.container, &container)?;
     Ok(CommandResponse::Progress { complete })
+}
+
+/// The date of a replica's last change, which is now or, by the source's clock, up to a day later.
+pub(super) fn last_change(cx: &ApplyContext, container: &ContainerRecord) -> u64 {
+    let now = cx.latest_date(container);
+    let is_wrong = container.modified > now.saturating_add(snapshot::MAX_VERSION_LEAD);
+    if is_wrong && cx.has_dates() { now } else { container.modified.max(now) }
 }
 
 /// The source's clock may be ahead, and a rewind skips what is later than the container's last change.
@@ -112,7 +120,9 @@ fn check(
         return Err(Reason::VersionZero.into());
     }
     // The limit does not move with the highest number, or each write could add another day.
-    if version.0.max(created).max(modified) > cx.now().saturating_add(snapshot::MAX_VERSION_LEAD) {
+    let latest =
+        if cx.has_dates() { created.max(modified) } else { version.0.max(created).max(modified) };
+    if latest > cx.now().saturating_add(snapshot::MAX_VERSION_LEAD) {
         return Err(Reason::VersionInFuture { version }.into());
     }
     validate::description(&attributes.description)?;

@@ -1,7 +1,11 @@
 //! A source's rule, queue and job, and the time up to which its target is complete.
 
 use super::*;
-use crate::{MAX_REMOVED, kv::RecordKind, tests::harness::delete};
+use crate::{
+    MAX_REMOVED,
+    kv::RecordKind,
+    tests::{dates::TEN_YEARS, harness::delete},
+};
 use model::{ErrorKind, PauseReason, ReplicationState, Rules};
 
 fn state(source: &TestPartition) -> ReplicationState {
@@ -238,4 +242,24 @@ fn the_audit_notices_each_missing_record() {
             assert!(!read::audit_replication(&damaged).unwrap().is_empty(), "{key:?}");
         }
     }
+}
+
+#[test]
+fn the_complete_time_and_the_lag_follow_a_corrected_clock() {
+    let mut source = TestPartition::source();
+    let now = source.time + 20 * SECOND;
+    source.set_clock(now + TEN_YEARS);
+    source.store(Rules::S3, 1);
+    source.set_clock(now);
+    source.put(&container(), "p", 1);
+    assert_eq!(source.replication().complete_up_to, None, "the oldest change has a wrong date");
+    source.settle_all(&source.queue(false), None);
+
+    source.store(Rules::S3, 2);
+    // Log time stands still while the node is off.
+    source.set_clock(now + 600 * SECOND);
+    source.put(&container(), "p", 2);
+    let status = source.replication();
+    assert!((now - SECOND..now).contains(&status.complete_up_to.unwrap()), "{status:?}");
+    assert!(status.lag().abs_diff(600 * SECOND) < SECOND, "{status:?}");
 }

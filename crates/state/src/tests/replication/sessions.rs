@@ -180,7 +180,7 @@ fn invalid_attributes_are_rejected() {
     replica.audited(sync(session, &[], Some(ahead)));
     let edits: [Edit; 7] = [
         |new| new.version = Version(0),
-        |new| new.version = Version(START + DAY + SECOND),
+        |new| new.version = Version(START + 40_000 * DAY),
         |new| new.modified = u64::MAX,
         |new| new.foreign.id = Some("null".into()),
         |new| new.foreign.etag = Some("e".repeat(1025)),
@@ -195,4 +195,16 @@ fn invalid_attributes_are_rejected() {
             ErrorKind::Invalid
         );
     }
+}
+
+#[test]
+fn a_number_from_a_log_far_ahead_binds_only_its_object() {
+    let (mut replica, session) = TestPartition::replica();
+    let mut ahead = synced(2);
+    ahead.attributes.version = Version(START + 3650 * DAY);
+    ahead.attributes.created = START;
+    replica.audited(sync(session, &[], Some(ahead)));
+    replica.audited(set_replica(ReplicaAction::Promote));
+    assert!(replica.store(model::Rules::S3, 1) > Version(START + 3650 * DAY));
+    assert!(replica.put(&container(), "p", 1) < Version(START + DAY));
 }

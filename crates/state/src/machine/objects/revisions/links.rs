@@ -23,7 +23,7 @@ impl ObjectRevisions<'_> {
         if version.is_some() && version != newest && null_revision == newest {
             null_revision = None;
         }
-        let current = Some(CurrentLink { version, until, since: cx.now() });
+        let current = Some(CurrentLink { version, until, since: cx.date() });
         self.link(cx, RevisionLinks { null_revision, current })
     }
 
@@ -34,7 +34,7 @@ impl ObjectRevisions<'_> {
         version: Version,
         until: Option<u64>,
     ) -> Result<(), Fatal> {
-        let current = Some(CurrentLink { version: Some(version), until, since: cx.now() });
+        let current = Some(CurrentLink { version: Some(version), until, since: cx.date() });
         self.link(cx, RevisionLinks { current, ..self.links() })
     }
 
@@ -59,7 +59,7 @@ impl ObjectRevisions<'_> {
             CurrentVersion::Unchanged => return Ok(()),
             CurrentVersion::Newest => None,
             CurrentVersion::None => {
-                Some(CurrentLink { version: None, until: None, since: cx.now() })
+                Some(CurrentLink { version: None, until: None, since: cx.date() })
             }
             CurrentVersion::Version { version, since, until } => {
                 let missing =
@@ -102,7 +102,7 @@ impl ObjectRevisions<'_> {
         }
         let own = is_null.then_some(version);
         // Without a current version, the object counts as deleted from now on, so that no purge removes it early.
-        let since = self.newest.as_ref().map_or(cx.now(), |(_, newest)| newest.created);
+        let since = self.newest.as_ref().map_or(cx.date(), |(_, newest)| newest.created);
         let implied = CurrentLink { version: self.newest_version(), until: None, since };
         let links = RevisionLinks {
             null_revision: own.or(self.links().null_revision),

@@ -11,7 +11,7 @@ use crate::{
 };
 use client::{KeyHolder, ObjectEntry, OpenObject, Version};
 use http::Method;
-use model::{Change, DetailsQuery, FailureReason, PauseReason, VersionPosition};
+use model::{Change, DetailsQuery, FailureReason, PauseReason, VersionPosition, clock::is_future};
 use s3::{replication::PrefixRule, settings::tags};
 use std::collections::VecDeque;
 
@@ -25,6 +25,18 @@ pub struct ObjectCopy<'a> {
     rule: &'a PrefixRule,
     change: &'a mut Change,
     target: TargetObject,
+}
+
+/// How long after its queue entry was read a name's history is read at most, in microseconds.
+const MAX_READ_DELAY: u64 = 3600 * 1_000_000;
+
+/// Whether a version was written before its name was queued. The queue has log time. While that is ahead of the dates,
+/// only the version's number shows its log time; but the number of an imported version can be from another log.
+fn predates(entry: &ObjectEntry, change: &Change) -> bool {
+    let since_queued = change.since..change.read.saturating_add(MAX_READ_DELAY);
+    let is_numbered_since =
+        is_future(entry.version.0, entry.created) && since_queued.contains(&entry.version.0);
+    entry.created < change.since && !is_numbered_since
 }
 
 /// Where the unsent versions begin.
@@ -142,7 +154,7 @@ impl<'a> ObjectCopy<'a> {
         start: HistoryStart,
         below: Option<Version>,
     ) -> Result<Option<(VecDeque<(Version, bool)>, bool)>, JobError> {
-        let Change { name, since, .. } = &*self.change;
+        let name = &self.change.name;
         let max = MAX_HISTORY_PAGES * self.source.gateway.config.s3.replication.page as usize;
         let after = below.map(|version| VersionPosition { name: name.clone(), version });
         // Usually the first version read was sent already.
@@ -153,9 +165,9 @@ impl<'a> ObjectCopy<'a> {
             for entry in page.versions.iter().map(|details| &details.entry) {
                 let was_sent = match start {
                     HistoryStart::After(sent) => entry.version <= sent,
-                    HistoryStart::Queued => entry.created < *since,
+                    HistoryStart::Queued => predates(entry, self.change),
                     HistoryStart::AtTarget => {
-                        entry.created < *since && self.target.has_data_of(entry)
+                        predates(entry, self.change) && self.target.has_data_of(entry)
                     }
                 };
                 if was_sent {

@@ -72,7 +72,7 @@ impl Target for Mirror {
         let mut comparisons = status.comparison.iter().chain(&status.compared);
         let is_disproved = comparisons.any(|it| !it.initial && it.differing > 0);
         let earlier = self.session.complete_up_to().filter(|_| !is_disproved);
-        let complete_up_to = status.complete_up_to.min(status.connected).or(earlier);
+        let complete_up_to = status.complete_up_to.min(status.connected_date).or(earlier);
         self.session.progress(complete_up_to, status.connected.unwrap_or(0)).err_into().boxed()
     }
 

@@ -1,0 +1,94 @@
+//! What a partition remembers of its leaders' clocks (feature level 13).
+//!
+//! Log time stays ahead after a clock was set back. Dates then follow the clock, and this record relates the two. All
+//! times are in microseconds since 1970.
+
+use model::clock::{MAX_SKEW, is_future};
+use serde::{Deserialize, Serialize};
+
+/// A longer interval between two entries is remembered, because the clock may have jumped over it.
+const MIN_GAP: u64 = 10 * 60 * 1_000_000;
+
+/// How long an unexplained setback must last until the clock counts as right. A time service corrects a clock sooner.
+pub(crate) const DOUBT_PERIOD: u64 = 15 * 60 * 1_000_000;
+
+/// By how much [`ClockHistory::date_at`] can differ from the dates that entries got while log time was ahead.
+pub(crate) const TOLERANCE: u64 = 100_000;
+
+const MAX_READINGS: usize = 16;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ClockHistory {
+    /// The dates before and after the last long interval without entries.
+    gap: (u64, u64),
+    /// A recent setback that did not return into the gap, so that the clock may be behind.
+    pub(crate) doubt: Option<Setback>,
+    /// The entries whose date did not follow from the previous reading, oldest first.
+    readings: Vec<Reading>,
+}
+
+/// A step of the clock into the past.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Setback {
+    /// The date after the step.
+    pub(crate) date: u64,
+    /// The size of the step.
+    pub(crate) micros: u64,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+struct Reading {
+    log_time: u64,
+    date: u64,
+}
+
+/// The date of an entry: the leader's clock. While that agrees with log time, log time serves instead, so that dates
+/// rise with the log although proposals overtake each other and leaders change.
+pub(crate) fn date(log_time: u64, clock: u64) -> u64 {
+    if is_future(log_time, clock) { clock } else { log_time }
+}
+
+impl ClockHistory {
+    /// Takes note of an entry with this `date` that moves log time from `previous` to `log_time`.
+    pub(crate) fn observe(&mut self, previous: u64, log_time: u64, date: u64) {
+        let before = self.estimate(previous);
+        if is_future(before, date) {
+            let undoes_jump = (self.gap.0..self.gap.1).contains(&date.saturating_add(MAX_SKEW));
+            self.doubt = (!undoes_jump).then_some(Setback { date, micros: before - date });
+        } else if date > before.saturating_add(MIN_GAP) && self.doubt.is_none() {
+            self.gap = (before, date);
+        }
+        let is_over = |setback: &mut Setback| date >= setback.date.saturating_add(DOUBT_PERIOD);
+        self.doubt.take_if(|setback| date == log_time || is_over(setback));
+        self.record(log_time, date);
+    }
+
+    /// Adds a reading, unless the date follows from the last one.
+    pub(crate) fn record(&mut self, log_time: u64, date: u64) {
+        if self.estimate(log_time).abs_diff(date) <= TOLERANCE {
+            return;
+        }
+        // The first reading stays: without it, the log times that follow it would pass for dates.
+        if self.readings.len() >= MAX_READINGS {
+            self.readings.remove(1);
+        }
+        self.readings.push(Reading { log_time, date });
+    }
+
+    /// The date at a log time. `None` if the clock has gone back behind that date since, so that it may be wrong.
+    pub(crate) fn date_at(&self, log_time: u64) -> Option<u64> {
+        let date = self.estimate(log_time);
+        let mut later = self.readings.iter().filter(|reading| reading.log_time > log_time);
+        let is_disproved = later.any(|reading| is_future(date, reading.date));
+        (!is_disproved).then_some(date)
+    }
+
+    /// Continues the last reading before a log time. While log time is ahead, the clock runs twice as fast.
+    fn estimate(&self, log_time: u64) -> u64 {
+        let last = self.readings.iter().rfind(|reading| reading.log_time <= log_time);
+        last.map_or(log_time, |reading| {
+            let elapsed = (log_time - reading.log_time).saturating_mul(2);
+            reading.date.saturating_add(elapsed).min(log_time)
+        })
+    }
+}

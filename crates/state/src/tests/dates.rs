@@ -1,0 +1,93 @@
+//! Dates and default retentions while log time is ahead of the clock.
+
+use super::{harness::TestPartition, objects::*};
+use crate::{Command, read};
+use model::{
+    DefaultRetention, ErrorKind, LockMode, ObjectEntry, Period, Rules, Version, Versioning, level,
+};
+
+const HOUR: u64 = 3600 * SECOND;
+const ONE_DAY: u64 = 24 * HOUR;
+pub(super) const TEN_YEARS: u64 = 3650 * ONE_DAY;
+
+impl TestPartition {
+    /// Sets the leader's clock for the next entries.
+    pub(super) fn set_clock(&mut self, clock: u64) {
+        self.time = self.time.max(clock);
+        self.ahead = self.time - clock;
+    }
+
+    fn store_dated(&mut self) -> ObjectEntry {
+        let version: Version = self.store(Rules::S3, 1);
+        read::show_object(&self.memory, &container(), &object(), Some(version)).unwrap().entry
+    }
+}
+
+/// A partition at a feature level, whose container has a default retention of one day.
+fn with_retention(level: u32) -> TestPartition {
+    let (mut partition, _) = TestPartition::with_container(Versioning::Unlimited);
+    partition.apply_ok(Command::RaiseFeatureLevel { level });
+    let default = DefaultRetention { mode: LockMode::Compliance, period: Period::Days(1) };
+    partition.apply_ok(lock_container(Some(default)));
+    partition
+}
+
+fn retention_start(entry: &ObjectEntry) -> u64 {
+    entry.lock.retention.unwrap().until * SECOND - ONE_DAY
+}
+
+#[track_caller]
+fn assert_near(time: u64, expected: u64) {
+    assert!(time.abs_diff(expected) <= 2 * SECOND, "{time} is not {expected}");
+}
+
+#[test]
+fn dates_follow_a_corrected_clock_from_level_13_on() {
+    for error in [8 * HOUR, TEN_YEARS] {
+        let mut partition = with_retention(level::DATES - 1);
+        let now = partition.time + 20 * SECOND;
+        partition.set_clock(now + error);
+        partition.store_dated();
+        partition.set_clock(now);
+        let before = partition.store_dated();
+        assert_near(before.created, now + error);
+
+        partition.upgrade();
+        let after = partition.store_dated();
+        assert!(after.version > before.version);
+        for time in [after.created, after.modified, retention_start(&after)] {
+            assert_near(time, now);
+        }
+    }
+}
+
+#[test]
+fn a_clock_that_undoes_its_jump_is_trusted_at_once() {
+    let mut partition = with_retention(level::DATES);
+    let now = partition.time + 20 * SECOND;
+    partition.set_clock(now + TEN_YEARS);
+    partition.store_dated();
+    partition.set_clock(now);
+    assert_near(retention_start(&partition.store_dated()), now);
+}
+
+#[test]
+fn a_clock_that_may_be_behind_shortens_no_retention() {
+    let mut partition = with_retention(level::DATES);
+    let now = partition.time;
+    partition.set_clock(now - 8 * HOUR);
+    assert_near(retention_start(&partition.store_dated()), now);
+
+    partition.set_clock(now - TEN_YEARS);
+    let error = partition.expect_error(partition.build_store(Rules::S3, 1));
+    assert_eq!(error.kind, ErrorKind::Conflict);
+    assert!(error.message.contains("repeat the request in 900 s"), "{error}");
+
+    let mut corrected = partition.clone();
+    corrected.set_clock(now + SECOND);
+    assert_near(retention_start(&corrected.store_dated()), now);
+
+    let later = now - TEN_YEARS + HOUR / 2;
+    partition.set_clock(later);
+    assert_near(retention_start(&partition.store_dated()), later);
+}
