@@ -6,7 +6,10 @@ use super::{
     transition::{TransitionTime, final_class},
 };
 use crate::time;
-use model::{Condition, Lock, ObjectEntry, ObjectName, PolicyName, Tags, Version, Which};
+use model::{
+    Condition, Lock, ObjectEntry, ObjectName, PolicyName, Tags, Version, Which,
+    clock::{is_future, period_start},
+};
 
 /// A listed version or delete marker, as lifecycle rules see it. Times are microseconds since 1970.
 #[derive(Debug, Clone)]
@@ -48,6 +51,11 @@ impl ListedVersion {
 
     fn size_and_tags(&self) -> Option<(Option<u64>, &Tags)> {
         self.size_and_tags.as_ref().map(|(size, tags)| (*size, tags))
+    }
+
+    /// The time from which the rules count the version's age.
+    fn age_start(&self, now: u64) -> u64 {
+        period_start(self.modified, self.version.0, now)
     }
 
     fn unchanged(&self) -> Condition {
@@ -128,9 +136,16 @@ impl<'a> LifecycleScan<'a> {
     }
 
     /// Processes the next entry, and adds the actions that are due at `now`.
-    pub fn step(&mut self, version: ListedVersion, now: u64, due: &mut DueActions) {
+    pub fn step(&mut self, mut version: ListedVersion, now: u64, due: &mut DueActions) {
         if self.previous.as_ref().is_some_and(|previous| previous.key != version.key) {
             self.finish(due);
+        }
+        version.created = period_start(version.created, version.version.0, now);
+        // A date in the future is wrong: the version is older than its successor.
+        if let Some(successor) = &self.previous
+            && is_future(version.created, now)
+        {
+            version.created = version.created.min(successor.created);
         }
         self.expired_marker = None;
         let by_number = Which::Number(version.version);
@@ -173,9 +188,13 @@ impl<'a> LifecycleScan<'a> {
     }
 
     fn current_expired(&self, version: &ListedVersion, now: u64) -> bool {
-        let ListedVersion { key, modified, .. } = version;
-        let expiry =
-            self.rules.current_expiry(key.as_str(), version.size_and_tags(), *modified, self.day);
+        let start = version.age_start(now);
+        let expiry = self.rules.current_expiry(
+            version.key.as_str(),
+            version.size_and_tags(),
+            start,
+            self.day,
+        );
         expiry.is_some_and(|(expiry, _)| expiry <= now)
     }
 
@@ -186,11 +205,11 @@ impl<'a> LifecycleScan<'a> {
         let due = matching.filter_map(|transition| {
             let time = match (transition.when, version.current) {
                 (TransitionTime::Days(days), true) => {
-                    self.day.midnight_after(version.modified, days)
+                    self.day.midnight_after(version.age_start(now), days)
                 }
                 (TransitionTime::Date(date), true) => date,
                 (TransitionTime::NoncurrentDays(days), false) => {
-                    self.day.midnight_after(self.noncurrent_since(version)?, days)
+                    self.day.midnight_after(self.noncurrent_since(version, now)?, days)
                 }
                 _ => return None,
             };
@@ -210,12 +229,14 @@ impl<'a> LifecycleScan<'a> {
 
     /// When a version became noncurrent: when its successor was created. The metadata does not record periods in which
     /// an older version was current again, nor when Swift left the newest version noncurrent.
-    fn noncurrent_since(&self, version: &ListedVersion) -> Option<u64> {
-        Some(self.previous.as_ref()?.created.max(version.modified))
+    fn noncurrent_since(&self, version: &ListedVersion, now: u64) -> Option<u64> {
+        let replaced = self.previous.as_ref()?.created;
+        let has_wrong_date = is_future(version.modified, now);
+        Some(if has_wrong_date { replaced } else { replaced.max(version.modified) })
     }
 
     fn noncurrent_expired(&self, version: &ListedVersion, now: u64) -> bool {
-        let Some(since) = self.noncurrent_since(version) else { return false };
+        let Some(since) = self.noncurrent_since(version, now) else { return false };
         let expiry = self.rules.earliest(version.key.as_str(), version.size_and_tags(), |rule| {
             let rule =
                 rule.noncurrent.filter(|rule| self.noncurrent_count >= rule.newer.unwrap_or(0))?;

@@ -293,8 +293,10 @@ impl LifecyclePass<'_> {
     async fn abort_old(&mut self, mut uploads: Vec<Upload>) -> Result<(), TurnError> {
         self.lease.counts.seen += uploads.len() as u64;
         uploads.retain(|upload| {
-            let end = self.rules.upload_expiry(upload.object.as_str(), upload.created, self.day);
-            end.is_some_and(|(end, _)| end <= self.lease.safe_now())
+            let now = self.lease.safe_now();
+            let end =
+                self.rules.upload_expiry(upload.object.as_str(), upload.age_start(now), self.day);
+            end.is_some_and(|(end, _)| end <= now)
         });
         if !uploads.is_empty() {
             self.lease.renew(self.cursor.encode()).await?;
