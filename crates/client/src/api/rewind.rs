@@ -1,5 +1,6 @@
 //! Rewinds a container to an earlier time. A rewind only adds versions and delete markers, so another rewind undoes it.
 
+mod dates;
 mod history;
 mod object;
 
@@ -8,7 +9,7 @@ use futures::{StreamExt, stream::FuturesUnordered};
 use history::Histories;
 use model::{
     AccountName, Container, ContainerName, DocumentKind, ErrorKind, ObjectName, Rules, Subject,
-    Versioning,
+    Versioning, clock::is_future,
 };
 use object::{ObjectRewind, Outcome};
 use serde::Serialize;
@@ -143,8 +144,13 @@ impl RewindContainer {
     }
 
     async fn run(self) -> Result<RewindReport, Error> {
-        let (started, container) = (Instant::now(), self.checked_container().await?);
-        let (to, began) = (self.to, self.began.unwrap_or(container.modified));
+        let started = Instant::now();
+        // The map brings the cluster's time, which the client has not seen if the clock was just set.
+        self.client.cluster().map().await?;
+        let container = self.checked_container().await?;
+        let now = self.client.inner.metadata.time.now().unwrap_or(u64::MAX);
+        let last_change = if is_future(container.modified, now) { now } else { container.modified };
+        let (to, began) = (self.to, self.began.unwrap_or(last_change));
         let (applied, warnings) = (self.applies, warnings(&container, to));
         let mut report = RewindReport { to, began, applied, warnings, ..Default::default() };
         (self.on_progress)(&report);
@@ -153,7 +159,10 @@ impl RewindContainer {
             ObjectRewind { client: &self.client, container: &container, to, began, applied };
         let listing = self.client.list_objects(&self.account, &self.container).versions(true);
         let entries = listing.prefix(&self.prefix).marker(&self.after).entries();
-        let (mut histories, mut running) = (Histories::new(entries, to), FuturesUnordered::new());
+        let (mut histories, mut running) = (
+            Histories::new(entries, to, self.client.inner.metadata.time.clone()),
+            FuturesUnordered::new(),
+        );
         let mut result = async {
             for count in 1.. {
                 let Some(history) = histories.next().await? else { break };

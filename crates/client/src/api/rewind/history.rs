@@ -1,11 +1,13 @@
 //! Reduces a listing of all versions to what a rewind needs to know of each object.
 
+use super::dates::DateCheck;
 use crate::Error;
 use futures::{
     StreamExt, TryStreamExt,
     stream::{BoxStream, Fuse},
 };
 use model::{ObjectEntry, ObjectName};
+use transport::ClusterTime;
 
 /// An object now, and at the time of the rewind.
 pub(super) struct History {
@@ -34,11 +36,17 @@ pub(super) struct Histories {
     /// The newest entry of the next object.
     peeked: Option<ObjectEntry>,
     time: u64,
+    /// The cluster's time. It advances, because objects are written during the rewind.
+    clock: ClusterTime,
 }
 
 impl Histories {
-    pub(super) fn new(entries: BoxStream<'static, Result<ObjectEntry, Error>>, time: u64) -> Self {
-        Self { entries: entries.fuse(), peeked: None, time }
+    pub(super) fn new(
+        entries: BoxStream<'static, Result<ObjectEntry, Error>>,
+        time: u64,
+        clock: ClusterTime,
+    ) -> Self {
+        Self { entries: entries.fuse(), peeked: None, time, clock }
     }
 
     pub(super) async fn next(&mut self) -> Result<Option<History>, Error> {
@@ -51,9 +59,11 @@ impl Histories {
         let (mut current, mut earlier, mut written) = (None, None, 0);
         // Whether the first revision after the time is the marker that an expired version left.
         let mut has_expired = false;
+        let mut dates = DateCheck::new(self.time, self.clock.now().unwrap_or(u64::MAX));
         while let Some(entry) = self.peeked.take_if(|entry| entry.name == name) {
+            dates.add(&entry);
             let since = entry.current_since.unwrap_or(entry.created);
-            written = written.max(since);
+            written = written.max(if dates.is_future(since) { 0 } else { since });
             if entry.latest && !entry.marker {
                 current = Some(entry.clone());
             }
@@ -67,6 +77,9 @@ impl Histories {
         }
         let earlier = earlier.filter(|entry: &ObjectEntry| !entry.marker);
         let obstacle = match &earlier {
+            _ if dates.is_unclear() => Some(
+                "a wrong clock has dated one of its versions, so the version of that time is unknown",
+            ),
             _ if has_expired => Some("a version has expired since then"),
             Some(entry) if entry.drained && (entry.modified > self.time || !entry.latest) => {
                 Some("the data of its version was discarded")
