@@ -1,13 +1,14 @@
 //! The daily backup of the metadata, which the leader of the cluster partition stores in the cluster itself.
 
-use crate::output::time;
+use crate::{identity::now_micros, output::time};
 use client::{Client, ObjectEntry, Source};
 use meta::Node;
 use model::{
-    AccountName, BACKUPS_CONTAINER, ClusterMap, ContainerName, Error, PolicyName, SYSTEM_ACCOUNT,
-    Worker,
+    AccountName, BACKUPS_CONTAINER, ClusterMap, ContainerName, Error, ObjectName, PolicyName,
+    SYSTEM_ACCOUNT, Worker,
+    clock::{MAX_SKEW, is_future},
 };
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 use tokio::time::Instant;
 use work::{BackgroundTask, NextStep, WorkMeter};
 
@@ -51,12 +52,11 @@ struct BackupWorker {
 impl BackgroundTask for BackupWorker {
     async fn step(&mut self, _: &WorkMeter) -> Result<NextStep, Error> {
         let (period, step_started) = (self.node.worker_period(Worker::Backup), Instant::now());
-        let now =
-            self.client.cluster().time(UNIX_EPOCH.elapsed().unwrap_or_default().as_micros() as u64);
+        let now = now_micros(&self.client);
         let age = |time: u64| Duration::from_micros(now.saturating_sub(time));
         let (due, wait) = (self.node.backup_schedule()?, period.min(STARTUP_DELAY));
-        let is_fresh =
-            due.due_since().is_none() && self.newest.is_some_and(|time| age(time) < period);
+        let is_recent = |time: u64| age(time) < period && !is_future(time, now);
+        let is_fresh = due.due_since().is_none() && self.newest.is_some_and(is_recent);
         if !due.is_requested() && (is_fresh || step_started < self.idle_until) {
             return Ok(IDLE);
         }
@@ -79,7 +79,8 @@ impl BackgroundTask for BackupWorker {
         }
         Box::pin(self.store(now)).await.map_err(to_worker_error)?;
         self.idle_until = step_started + step_started.elapsed() * DUTY_CYCLE_DIVISOR;
-        self.newest = Some(self.prune().await.map_err(to_worker_error)?);
+        self.prune().await.map_err(to_worker_error)?;
+        self.newest = Some(now_micros(&self.client));
         if due.due_since().is_some() {
             self.node.set_backup_due(due, false).await?;
         }
@@ -104,10 +105,11 @@ impl BackupWorker {
         Ok(())
     }
 
-    /// Deletes old backups and returns the time of the newest. Backups from before a restore may be missing from the
-    /// disks, so they do not count, and are deleted once a later backup exists.
-    async fn prune(&self) -> Result<u64, client::Error> {
-        let ((account, container), restored_at) = (location()?, self.node.restored_at()?);
+    /// Deletes old backups. Backups from before a restore may be missing from the disks, so they do not count, and are
+    /// deleted once a later backup exists.
+    async fn prune(&self) -> Result<(), client::Error> {
+        let (account, container) = location()?;
+        let first = self.node.first_backup_version()?;
         let mut backups: Vec<ObjectEntry> =
             match self.client.list_objects(&account, &container).await {
                 Ok(page) => page.items.into_iter().filter_map(|item| item.entry()).collect(),
@@ -117,18 +119,22 @@ impl BackupWorker {
                 Err(error) => return Err(error),
             };
         backups.sort_by_key(|backup| std::cmp::Reverse(backup.version));
-        let keep_count = backups
-            .iter()
-            .take(BACKUPS_TO_KEEP)
-            .take_while(|backup| backup.version.0 >= restored_at)
-            .count();
-        if keep_count == 0 {
-            return Ok(0);
+        let usable = backups.iter().filter(|backup| backup.version >= first);
+        let mut kept: Vec<_> = usable.take(BACKUPS_TO_KEEP).map(|backup| &backup.name).collect();
+        if kept.is_empty() {
+            return Ok(());
         }
-        for old in &backups[keep_count..] {
+        // A name from the future passes for the newest. But if only the last name is from the past, the clock may be
+        // behind.
+        let soon = time::rfc3339_from_seconds((now_micros(&self.client) + MAX_SKEW) / 1_000_000);
+        let is_past = |name: &&ObjectName| name.as_str() <= soon.as_str();
+        if kept.iter().copied().filter(is_past).count() > 1 {
+            kept.retain(is_past);
+        }
+        for old in backups.iter().filter(|backup| !kept.contains(&&backup.name)) {
             self.client.delete_object(&account, &container, &old.name).await?;
         }
-        Ok(backups[0].version.0)
+        Ok(())
     }
 }
 

@@ -12,7 +12,7 @@ use crate::{
 };
 use boxed::boxed;
 use kvstore::Store;
-use model::{ClusterId, ContainerId, NodeId, PartitionId, level};
+use model::{ClusterId, ContainerId, NodeId, PartitionId, clock::is_future, level};
 use serde::Serialize;
 use state::{BeginRecovery, Command, Entry, Failure, InitCluster, read};
 use std::{collections::BTreeMap, path::Path, sync::Arc};
@@ -126,7 +126,8 @@ pub async fn restore(
 fn verify_backup_and_clock(path: &Path, seams: &Seams) -> Result<VerifiedBackup, Error> {
     let backup = check(&*seams.disk, path)?;
     if (seams.clock)() + CLOCK_SLACK < backup.header.time {
-        let why = "the backup is newer than this machine's clock: correct the clock";
+        let why = "the backup is newer than this machine's clock: correct the clock, or if the backup \
+                   was made with a clock that was ahead, restore another";
         return Err(Error::Backup { path: path.into(), why: why.to_owned() });
     }
     Ok(backup)
@@ -157,10 +158,25 @@ impl StateEditor {
     }
 
     fn apply(&mut self, id: PartitionId, command: Command) -> Result<(), Failure> {
+        self.apply_at(id, self.now, command)
+    }
+
+    /// A log time that the lost cluster cannot have passed in a partition. A recovery examines the chunks with earlier
+    /// write ids. If log time was ahead at the backup, the clock does not bound it.
+    fn unreached_time(&self, id: PartitionId, backup_time: u64) -> Result<u64, Failure> {
+        let log_time = read::status(&*self.stores[&id].snapshot())?.log_time;
+        let was_ahead = backup_time > 0 && is_future(log_time, backup_time);
+        let lead = if was_ahead { log_time - backup_time } else { 0 };
+        Ok(self.now + lead)
+    }
+
+    fn apply_at(&mut self, id: PartitionId, time: u64, command: Command) -> Result<(), Failure> {
         self.commands += 1;
         let index = raft::sequence(self.last_index(), self.commands as usize % MAX_BATCH);
-        let (store, entry) =
-            (&self.stores[&id], Entry { index, time: self.now, ahead: 0, request: None, command });
+        let (store, entry) = (
+            &self.stores[&id],
+            Entry { index, time, ahead: time - self.now, request: None, command },
+        );
         let applied = state::apply(&*store.snapshot(), &entry)?;
         store.write(applied.changes)?;
         Ok(applied.reply.map(drop)?)
@@ -178,8 +194,9 @@ impl StateEditor {
             .into());
         };
         for id in Vec::from_iter(self.stores.keys().copied()) {
-            self.apply(id, Command::RaiseFeatureLevel { level: level::HIGHEST })?;
-            self.apply(id, Command::BeginRecovery(begin.clone()))?;
+            let time = self.unreached_time(id, begin.backup_time)?;
+            self.apply_at(id, time, Command::RaiseFeatureLevel { level: level::HIGHEST })?;
+            self.apply_at(id, time, Command::BeginRecovery(begin.clone()))?;
         }
         for id in map.partitions.iter().map(|partition| partition.id) {
             let (view, mut after) = (self.stores[&id].snapshot(), None);

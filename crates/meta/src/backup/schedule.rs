@@ -7,11 +7,11 @@ use crate::{consensus::partition::RequestError, node::Node};
 use boxed::boxed;
 use model::{
     BACKUPS_CONTAINER, ContainerId, Error, ErrorKind, ListQuery, Passes, SYSTEM_ACCOUNT, Stage,
-    Subject, Worker, WorkerPass, WorkerReport,
+    Subject, Version, Worker, WorkerPass, WorkerReport,
 };
 use state::{AdvanceWorker, Command, Failure, read};
 
-/// How many backups to list. Their names sort by time, and only a few are kept.
+/// How many backups to list. Only a few are kept.
 const LIST_LIMIT: u32 = 10;
 
 /// The record of the next backup.
@@ -90,10 +90,19 @@ impl Node {
         Ok(reports)
     }
 
-    /// The time of the newest stored backup, in microseconds since 1970. Ignores backups from before a restore,
+    /// The lowest version number of a backup that was stored after the last restore.
+    pub fn first_backup_version(&self) -> Result<Version, Error> {
+        let Ok(partition) = self.partition_for_container(&backups_id()?) else {
+            return Ok(Version(0));
+        };
+        let recovery = read::recovery(&*partition.local_view()).map_err(internal_error)?;
+        Ok(Version(recovery.map_or(0, |recovery| recovery.began)))
+    }
+
+    /// The date of the last stored backup, in microseconds since 1970. Ignores backups from before a restore,
     /// whose chunks may be gone.
     pub fn last_backup(&self) -> Result<Option<u64>, Error> {
-        let id = ContainerId::of(&SYSTEM_ACCOUNT.parse()?, &BACKUPS_CONTAINER.parse()?);
+        let id = backups_id()?;
         let Ok(partition) = self.partition_for_container(&id) else { return Ok(None) };
         let query = ListQuery { limit: LIST_LIMIT, reverse: true, ..ListQuery::default() };
         let items = match read::list_objects(&*partition.local_view(), &id, &query) {
@@ -101,10 +110,15 @@ impl Node {
             Err(Failure::Rejected(_)) => return Ok(None),
             Err(failure) => return Err(internal_error(failure)),
         };
-        let restored_at = self.restored_at()?;
-        let times = items.into_iter().filter_map(|item| Some(item.entry()?.version.0));
-        Ok(times.max().filter(|newest| *newest >= restored_at))
+        let first = self.first_backup_version()?;
+        let backups = items.into_iter().filter_map(|item| item.entry());
+        let last = backups.max_by_key(|backup| backup.version);
+        Ok(last.filter(|backup| backup.version >= first).map(|backup| backup.created))
     }
+}
+
+fn backups_id() -> Result<ContainerId, Error> {
+    Ok(ContainerId::of(&SYSTEM_ACCOUNT.parse()?, &BACKUPS_CONTAINER.parse()?))
 }
 
 fn internal_error(failure: Failure) -> Error {
