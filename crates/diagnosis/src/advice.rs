@@ -14,7 +14,7 @@ use crate::{
     Verdict, VolumeName, Warning,
     words::{format_bytes, format_count, format_duration},
 };
-use model::{Margin, VolumeId, Worker};
+use model::{Margin, VolumeId, Worker, clock::is_future};
 use safety::HostLoss;
 use serde::Serialize;
 
@@ -268,7 +268,7 @@ fn checks_note(health: &Health) -> Note {
         let Some((entry, since)) = entry.and_then(|entry| Some((entry, entry.proof?))) else {
             return format!("{check}: none yet");
         };
-        let text = format!("{check}: {} ago", age_text(health, since));
+        let text = format!("{check}: {}", age_text(health.time, since));
         match worker == Worker::Comparison && !entry.volumes.is_empty() {
             true => format!("{text}, except {}", volume_list(&entry.volumes)),
             false => text,
@@ -291,18 +291,29 @@ fn backup_note(health: &Health) -> Note {
         let text = "no backup of the metadata is known yet; `cairn worker run backup` stores one";
         return note("backup", text.to_owned(), None);
     };
+    if is_future(backed_up_at, health.time) {
+        let text = format!(
+            "the last backup of the metadata is dated {}",
+            age_text(health.time, backed_up_at)
+        );
+        let step = "check the clock; if it is right, run `cairn worker run backup`";
+        return note("backup", text, step.to_owned());
+    }
     // Overdue after two periods; times are in microseconds.
     let is_overdue = health.time.saturating_sub(backed_up_at) / 2_000_000 > period;
     let step = is_overdue.then(|| "run `cairn worker run backup`".to_owned());
     note(
         "backup",
-        format!("the metadata was backed up {} ago", age_text(health, backed_up_at)),
+        format!("the metadata was backed up {}", age_text(health.time, backed_up_at)),
         step,
     )
 }
 
-fn age_text(health: &Health, time: u64) -> String {
-    format_duration(health.time.saturating_sub(time) / 1_000_000)
+fn age_text(now: u64, time: u64) -> String {
+    match is_future(time, now) {
+        true => format!("{} in the future", format_duration((time - now) / 1_000_000)),
+        false => format!("{} ago", format_duration(now.saturating_sub(time) / 1_000_000)),
+    }
 }
 
 fn volume_list(volumes: &[VolumeId]) -> String {

@@ -134,6 +134,14 @@ pub enum Warning {
         /// The time that is left.
         seconds: u64,
     },
+    /// Log time is ahead of the cluster's time: a clock was ahead and has been corrected, or the clock is behind.
+    #[non_exhaustive]
+    LogTimeAhead {
+        /// The largest lead of a partition.
+        seconds: u64,
+        /// Whether new objects get the clock's date nevertheless, as they do from feature level 13 on.
+        dates_follow_clock: bool,
+    },
     /// The target of a replication has lacked a change for 15 minutes.
     #[non_exhaustive]
     ReplicationBehind {
@@ -186,6 +194,7 @@ impl Warning {
         "reencode_stuck",
         "cheaper_code",
         "stronger_goal",
+        "log_time_ahead",
         "audit_log_failing",
         "vault_failing",
         "vault_token_expiring",
@@ -193,6 +202,13 @@ impl Warning {
         "replication_failed",
         "replication_paused",
     ];
+
+    /// The warning about a log time that is this many microseconds ahead at a feature level, unless that is little.
+    pub fn of_log_time(ahead: u64, feature_level: u32) -> Option<Self> {
+        let seconds = ahead / 1_000_000;
+        let dates_follow_clock = feature_level >= model::level::DATES;
+        (seconds >= 60).then_some(Self::LogTimeAhead { seconds, dates_follow_clock })
+    }
 
     /// The name of its kind in JSON and in metrics.
     pub fn kind(&self) -> &'static str {
@@ -204,6 +220,7 @@ impl Warning {
             Self::ReencodeStuck { .. } => "reencode_stuck",
             Self::CheaperCode { .. } => "cheaper_code",
             Self::StrongerGoal { .. } => "stronger_goal",
+            Self::LogTimeAhead { .. } => "log_time_ahead",
             Self::PoliciesBindS3 => "policies_bind_s3",
             Self::NoMinParity { .. } => "no_min_parity",
             Self::AuditLogFailing { .. } => "audit_log_failing",

@@ -133,8 +133,8 @@ impl Cluster {
         }
     }
 
-    /// The warnings about access control, Vaults and replication, and about the audit logs of the nodes that responded to this
-    /// client's survey.
+    /// The warnings about access control, Vaults, log time and replication, and about the audit logs of the nodes
+    /// that responded to this client's survey.
     #[boxed]
     pub async fn access_warnings(&self, survey: &Survey) -> Vec<Warning> {
         let features = self.cached_features();
@@ -144,10 +144,12 @@ impl Cluster {
             warnings.extend(survey.min_parity_warning());
         }
         let mut vaults = BTreeMap::new();
+        let mut log_time_ahead = 0;
         for node in &survey.map.nodes {
             if survey.nodes.iter().any(|status| status.id == node.id)
                 && let Ok(status) = self.fetch_node_status(node).await
             {
+                log_time_ahead = log_time_ahead.max(status.log_time_ahead);
                 if !status.audit_trouble.is_empty() {
                     let node = node.address.clone();
                     warnings.push(Warning::AuditLogFailing { node, reason: status.audit_trouble });
@@ -159,6 +161,7 @@ impl Cluster {
             }
         }
         warnings.extend(vaults.into_values().filter_map(VaultStatus::warning));
+        warnings.extend(Warning::of_log_time(log_time_ahead, features.level));
         // The listing fails without a leader, which the survey reports.
         let metadata = Arc::new(self.metadata.until(self.status_deadline()));
         if features.level >= level::REPLICATION

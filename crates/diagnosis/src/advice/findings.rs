@@ -1,6 +1,6 @@
 //! Renders findings as text.
 
-use super::{Note, age_text, disk_label, note, volume_label, volume_list};
+use super::{Note, disk_label, note, volume_label, volume_list};
 use crate::{
     Finding, Health,
     words::{format_count, format_duration, format_metachunks},
@@ -44,8 +44,9 @@ pub(super) fn note_of(finding: &Finding, health: &Health) -> Option<Note> {
                 .to_owned(),
         ),
         Finding::VolumeDown { volume, out, since, chunks, why } => {
-            let since =
-                since.map_or(String::new(), |since| format!(" (for {})", age_text(health, since)));
+            let since = since.map_or(String::new(), |since| {
+                format!(" (for {})", format_duration(health.time.saturating_sub(since) / 1_000_000))
+            });
             let why = why.as_ref().map_or(String::new(), |why| format!(": {why}"));
             let text = format!(
                 "{} is down{since} and holds {} in use{why}",

@@ -93,6 +93,7 @@ impl SafetyReport {
                     | Warning::StrongerGoal { .. }
                     | Warning::PoliciesBindS3
                     | Warning::NoMinParity { .. }
+                    | Warning::LogTimeAhead { dates_follow_clock: true, .. }
             )
         };
         self.warnings

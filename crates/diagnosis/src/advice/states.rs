@@ -60,10 +60,7 @@ impl WorkerHealth {
     pub fn last_pass(&self, now: u64) -> Option<String> {
         let counts = self.last.map(|counts| pass_counts(self.worker, counts)).unwrap_or_default();
         let verb = if self.worker == Worker::Backup { "stored" } else { "began" };
-        Some(format!(
-            "{verb} {} ago{counts}",
-            format_duration(now.saturating_sub(self.proof?) / 1_000_000)
-        ))
+        Some(format!("{verb} {}{counts}", super::age_text(now, self.proof?)))
     }
 }
 

@@ -172,6 +172,12 @@ impl Partition {
         self.inner.replica.applied_state.time.next(clock)
     }
 
+    /// The time to which the node's `clock` has recently jumped ahead. The clock may be wrong, so deletions that the jump
+    /// has made due must wait.
+    pub fn clock_jump(&self, clock: u64) -> Option<u64> {
+        self.inner.replica.applied_state.time.clock_jump(clock)
+    }
+
     /// The partition's feature level, as far as this replica has applied the log.
     pub fn feature_level(&self) -> u32 {
         self.inner.replica.applied_state.level()

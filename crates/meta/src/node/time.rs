@@ -26,6 +26,14 @@ impl Node {
         self.cluster_time().unwrap_or_else(|| self.now())
     }
 
+    /// By how many microseconds the log time of a partition is ahead of the cluster's time, at most.
+    pub(crate) fn log_time_ahead(&self) -> u64 {
+        // A node whose own clock is ahead must not count that.
+        let clock = self.now().min(self.time());
+        let log_times = self.partitions.values().map(|partition| partition.time(clock));
+        log_times.max().unwrap_or(0).saturating_sub(self.time())
+    }
+
     /// The expiry time of a token or capability issued now, in seconds since 1970.
     pub(crate) fn expiry(&self, lifetime: Duration) -> u64 {
         (self.time() / 1_000_000).saturating_add(lifetime.as_secs())

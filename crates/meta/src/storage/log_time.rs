@@ -3,17 +3,49 @@
 //! Log time never goes back, and all timers use it. Correcting a fast clock leaves log time in the future. If
 //! it stood still until the clock caught up, no object or lease would expire meanwhile. The leader therefore
 //! advances it at half speed, which lets the clock catch up.
+//!
+//! A clock that jumps ahead may be wrong, so automatic deletions wait a while after a jump.
 
+use model::clock::is_future;
 use parking_lot::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::{
+    sync::atomic::{AtomicU64, Ordering},
+    time::Duration,
+};
 use tokio::time::Instant;
+
+/// The smallest step of the clock that counts as a jump, in microseconds. A downtime looks the same.
+const MIN_JUMP: u64 = 2 * 3600 * 1_000_000;
+
+/// How long a clock stays in doubt after a jump. A time service corrects it sooner.
+const DOUBT_PERIOD: Duration = Duration::from_secs(15 * 60);
 
 /// The log time of a replica, in microseconds since 1970.
 #[derive(Debug, Default)]
 pub struct LogTime {
     applied: AtomicU64,
-    /// The log time at which the clock was found to be behind, and when that was.
-    ahead: Mutex<Option<(u64, Instant)>>,
+    readings: Mutex<Readings>,
+}
+
+/// Times, each with the instant at which it was read.
+#[derive(Debug, Default)]
+struct Readings {
+    /// The log time at which the clock was found to be behind.
+    ahead: Option<(u64, Instant)>,
+    /// The clock at the last call.
+    last: Option<(u64, Instant)>,
+    /// The clock after its last jump.
+    jump: Option<(u64, Instant)>,
+}
+
+impl Readings {
+    fn observe(&mut self, clock: u64, applied: u64, now: Instant) {
+        let continued = self.last.map_or(0, |(then, at)| then + (now - at).as_micros() as u64);
+        if applied > 0 && clock > applied.max(continued).saturating_add(MIN_JUMP) {
+            self.jump = Some((clock, now));
+        }
+        self.last = Some((clock, now));
+    }
 }
 
 impl LogTime {
@@ -25,12 +57,14 @@ impl LogTime {
     /// The log time of the next command, given the node's `clock`.
     pub fn next(&self, clock: u64) -> u64 {
         let applied = self.applied.load(Ordering::Relaxed);
-        let mut ahead = self.ahead.lock();
+        let mut readings = self.readings.lock();
+        let now = Instant::now();
+        readings.observe(clock, applied, now);
+        let ahead = &mut readings.ahead;
         if clock >= applied {
             *ahead = None;
             return clock;
         }
-        let now = Instant::now();
         let (from, since) = *ahead.get_or_insert((applied, now));
         let time = from + now.duration_since(since).as_micros() as u64 / 2;
         if time >= applied {
@@ -40,12 +74,19 @@ impl LogTime {
         *ahead = Some((applied, now));
         applied
     }
+
+    /// The time to which the `clock` has recently jumped ahead, unless it has come back.
+    pub fn clock_jump(&self, clock: u64) -> Option<u64> {
+        let mut readings = self.readings.lock();
+        readings.observe(clock, self.applied.load(Ordering::Relaxed), Instant::now());
+        let (to, at) = readings.jump?;
+        (!is_future(to, clock) && at.elapsed() < DOUBT_PERIOD).then_some(to)
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::time::Duration;
 
     const NOON: u64 = 1_700_000_000_000_000;
     const HOUR: u64 = 3_600_000_000;
@@ -72,5 +113,23 @@ mod tests {
         time.advance_to(further + 1);
         tokio::time::advance(Duration::from_secs(36_000)).await;
         assert_eq!(time.next(further), further + 1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_jump_is_doubted_until_it_is_undone_or_has_lasted() {
+        let time = LogTime::default();
+        assert_eq!(time.clock_jump(NOON), None, "a new partition has seen no other clock");
+        time.advance_to(NOON);
+        tokio::time::advance(Duration::from_secs(5 * 3600)).await;
+        assert_eq!(time.clock_jump(NOON + 5 * HOUR), None, "the partition was only idle");
+        time.advance_to(time.next(NOON + 13 * HOUR));
+        assert_eq!(time.clock_jump(NOON + 13 * HOUR), Some(NOON + 13 * HOUR));
+        assert_eq!(time.clock_jump(NOON + 5 * HOUR), None, "the clock was corrected");
+
+        let restarted = LogTime::default();
+        restarted.advance_to(NOON);
+        assert_eq!(restarted.clock_jump(NOON + 8 * HOUR), Some(NOON + 8 * HOUR));
+        tokio::time::advance(DOUBT_PERIOD).await;
+        assert_eq!(restarted.clock_jump(NOON + 8 * HOUR + HOUR / 4), None);
     }
 }

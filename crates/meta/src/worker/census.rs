@@ -97,13 +97,22 @@ impl PartitionLeader {
             counting: last.is_none_or(|last| last.requests < state.requests) || is_unsure,
             off: unavailable,
             queued: queued.map(|minimum| minimum - silent as i32),
-            comparison: read::passes(&*view, Worker::Comparison).map_err(internal_error)?,
-            moves: read::passes(&*view, Worker::Moves).map_err(internal_error)?,
+            comparison: dated_passes(&*view, Worker::Comparison).map_err(internal_error)?,
+            moves: dated_passes(&*view, Worker::Moves).map_err(internal_error)?,
             goals: Arc::unwrap_or_clone(registry.goals()?),
             weakened: last.is_some_and(|last| last.alarms != self.partition.goal_watch().alarms()),
             reencode,
         })
     }
+}
+
+/// A worker's passes, with dates in place of the log times at which they began.
+fn dated_passes(view: &dyn kvstore::Read, worker: Worker) -> Result<model::Passes, state::Failure> {
+    let mut passes = read::passes(view, worker)?;
+    for pass in passes.current.iter_mut().chain(&mut passes.last) {
+        pass.began = read::date_at(view, pass.began)?.unwrap_or(pass.began);
+    }
+    Ok(passes)
 }
 
 /// The census worker.
@@ -158,6 +167,7 @@ impl CensusWorker {
                 || last.inputs.epoch < settings.of(Worker::Census).requested
                 || node.time()
                     >= last.census.began.saturating_add(settings.period_micros(Worker::Census))
+                || model::clock::is_future(last.census.began, node.time())
                 || ((last.inputs != inputs || has_new_goal_work)
                     && idle >= (DELAY_AFTER_CHANGE * took).max(CHECK_INTERVAL))
                 || (last.applied != applied && idle >= (factor * took).max(minimum));

@@ -64,6 +64,7 @@ async fn expire_next_page(
     let page = {
         let view = partition.local_view();
         let clock = node.now();
+        pass.cursor = pass.cursor.take().max(partition.clock_jump(clock).map(ExpiryCursor::before));
         let log_time = partition.time(clock);
         state::read::expired(&*view, pass.cursor.as_ref(), clock, log_time, MAX_EXPIRED)
             .map_err(|e| Error::internal(e.to_string()))?

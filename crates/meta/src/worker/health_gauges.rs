@@ -51,6 +51,7 @@ async fn assess(node: &Node) -> Result<(Health, Vec<Warning>), Error> {
     survey.problems = known_problems(&node.status()?, &survey.map);
     let health = survey.health();
     let mut warnings = survey.warnings(&health);
+    warnings.extend(Warning::of_log_time(node.log_time_ahead(), node.directory().feature_level()));
     if let Some(reason) = node.config.audit.problem() {
         warnings.push(Warning::AuditLogFailing { node: node.id.to_string(), reason });
     }

@@ -1,7 +1,7 @@
 //! Removes permanently lost volumes from the cluster, once no chunk map references them.
 
 use super::PartitionLeader;
-use model::{Administrative, Error, Volume, Worker};
+use model::{Administrative, Error, Volume, Worker, clock::is_future, level};
 use state::{Command, VolumeMark};
 use std::time::Duration;
 use work::{BackgroundTask, NextStep, WorkMeter};
@@ -19,6 +19,20 @@ pub(super) struct RemovalWorker {
 impl BackgroundTask for RemovalWorker {
     async fn step(&mut self, _: &WorkMeter) -> Result<NextStep, Error> {
         let node = &self.leader.node;
+        let is_misdated = |volume: &&Volume| {
+            let is_ahead = volume.standing.down_since.is_some_and(|at| is_future(at, node.now()));
+            is_ahead && volume.exists() && !volume.is_paused(node.time())
+        };
+        if self.leader.partition.feature_level() >= level::DATES {
+            // Any change of a volume corrects the time since when it is down.
+            for volume in node.registry.logged_map()?.volumes.iter().filter(is_misdated) {
+                let mark = VolumeMark::Pause(0);
+                self.leader.propose(Command::MarkVolume { volume: volume.id, mark }).await?;
+            }
+        }
+        if self.leader.partition.clock_jump(node.now()).is_some() {
+            return Ok(NextStep::Wait(CHECK_INTERVAL));
+        }
         let period = node.registry.settings().period_micros(Worker::Removal);
         let removable_since = |volume: &Volume| {
             let is_out = volume.administrative == Administrative::Out;

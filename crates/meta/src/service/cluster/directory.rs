@@ -319,10 +319,12 @@ impl Services {
         &self,
         _: v1::GetStatusRequest,
     ) -> Result<v1::NodeStatus, RequestError> {
-        Ok(status_to_proto(
+        let mut message = status_to_proto(
             self.node.status()?,
             self.node.config.audit.problem(),
             self.node.vaults.recent(),
-        ))
+        );
+        message.log_time_ahead = self.node.log_time_ahead();
+        Ok(message)
     }
 }

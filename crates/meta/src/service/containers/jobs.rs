@@ -4,7 +4,7 @@ use crate::{
     consensus::partition::{Partition, RequestError},
     service::{Services, parse_container, read_failed, unexpected_result},
 };
-use model::{Error, Job, JobId};
+use model::{Error, ErrorKind, Job, JobId, Subject};
 use proto::v1;
 use state::{Command, CommandResponse, ExpectedJob, RecordJob, read};
 use std::collections::BTreeMap;
@@ -13,8 +13,15 @@ use std::collections::BTreeMap;
 const MAX_PAGE: usize = 1000;
 
 /// After a restore, lifecycle rules would act on outdated metadata.
-fn is_deferred(job: &Job, partition: &Partition) -> bool {
-    job.kind == model::JobKind::Lifecycle && partition.recovery().is_some()
+fn is_deferred(job: &Job, partition: &Partition, clock: u64) -> bool {
+    (job.kind == model::JobKind::Lifecycle && partition.recovery().is_some())
+        || is_due_by_jump(job, partition, clock)
+}
+
+/// Whether a lifecycle pass became due or was running when the `clock` jumped ahead, to a time that may be wrong.
+fn is_due_by_jump(job: &Job, partition: &Partition, clock: u64) -> bool {
+    job.kind == model::JobKind::Lifecycle
+        && job.due.zip(partition.clock_jump(clock)).is_some_and(|(due, jump)| due < jump)
 }
 
 /// Keeps a page of jobs: the oldest of each account, then the second oldest of each, and so on.
@@ -48,19 +55,25 @@ impl Services {
         // Confirm leadership: a node that is cut off would never show new jobs.
         drop(self.node.directory().linearizable_view().await?);
         let (limit, mut jobs) = (MAX_PAGE.min(message.limit as usize), Vec::new());
+        let mut may_hide_jobs = false;
         for (id, partition) in &self.node.partitions {
             let from = self.node.first_due.lock().get(id).copied().unwrap_or(0);
             let now = partition.time(self.node.now());
             let (due, from) =
                 read::due_jobs(&*partition.local_view(), from, now, limit).map_err(read_failed)?;
             self.node.first_due.lock().insert(*id, from);
-            jobs.extend(due.into_iter().filter(|job| !is_deferred(job, partition)));
+            may_hide_jobs |= due.len() == limit
+                && due.iter().any(|job| is_deferred(job, partition, self.node.now()));
+            jobs.extend(
+                due.into_iter().filter(|job| !is_deferred(job, partition, self.node.now())),
+            );
             jobs.sort_by_key(|job| job.due);
             jobs.truncate(limit);
         }
-        // The caller cannot ask for a longer list, so one account must not fill this one.
-        if jobs.len() == MAX_PAGE {
+        // The caller cannot ask for a longer list, so one account must not fill this one. Nor must deferred jobs.
+        if jobs.len() == MAX_PAGE || may_hide_jobs {
             jobs = self.due_jobs_of_all_accounts().await?;
+            jobs.truncate(limit);
         }
         Ok(jobs.into())
     }
@@ -76,7 +89,8 @@ impl Services {
                 let Some(last) = page.last() else { break };
                 after = Some(last.place());
                 page.retain(|job| {
-                    job.due.is_some_and(|due| due <= now) && !is_deferred(job, partition)
+                    job.due.is_some_and(|due| due <= now)
+                        && !is_deferred(job, partition, self.node.now())
                 });
                 jobs.extend(page);
                 truncate_fairly(&mut jobs);
@@ -113,6 +127,11 @@ impl Services {
         };
         let (job, holder) = (Job::try_from(job)?, JobId::try_from(&message.holder[..])?);
         let (container, kind) = job.place();
+        let partition = self.node.partition_for_container(&container)?;
+        if is_due_by_jump(&job, partition, self.node.now()) {
+            let why = "the clock has jumped ahead, so lifecycle rules wait for 15 minutes";
+            return Err(Error::new(ErrorKind::Conflict, Subject::Request, why).into());
+        }
         let record = RecordJob {
             container,
             kind,
@@ -121,10 +140,7 @@ impl Services {
             step: step.into(),
         };
         let command = Command::RecordJob(Box::new(record));
-        match self
-            .propose(self.node.partition_for_container(&container)?, &message.request_id, command)
-            .await?
-        {
+        match self.propose(partition, &message.request_id, command).await? {
             CommandResponse::Job(job) => Ok((*job).into()),
             other => Err(unexpected_result(other)),
         }

@@ -122,13 +122,19 @@ impl ReconcileWorker {
         };
         let is_time = match last {
             // Wait for the trash to age, or passes in quick succession would never purge it.
-            Some(last) => {
-                self.leader.log_time() >= last.began.saturating_add(self.period())
-                    && self.is_trash_old(passes)
-            }
+            Some(last) => self.has_period_passed(last.began) && self.is_trash_old(passes),
             None => idle >= FIRST_PASS_DELAY.min(Duration::from_micros(self.period())),
         };
         is_requested || is_time || map.volumes.iter().any(needs_pass)
+    }
+
+    /// Whether a period has passed since a log time, or the clock was set back since. While log time is ahead, it
+    /// runs slower than the clock.
+    fn has_period_passed(&self, since: u64) -> bool {
+        let date =
+            read::date_at(&*self.leader.partition.local_view(), since).unwrap_or(Some(since));
+        self.leader.log_time() >= since.saturating_add(self.period())
+            || date.is_none_or(|date| self.leader.node.now() >= date.saturating_add(self.period()))
     }
 
     /// Whether the trash has been kept long enough for slow readers, and for an operator to intervene.
