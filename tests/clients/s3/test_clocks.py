@@ -1,0 +1,186 @@
+"""A server whose clock was wrong for a moment, and is right again. libfaketime gives only the server that clock."""
+
+import glob
+import shlex
+import time
+from datetime import UTC, datetime, timedelta
+
+import pytest
+from conftest import serving
+from harness import eventually
+
+TEN_YEARS = timedelta(days=3650)
+DAY = timedelta(days=1)
+BACKUPS = ("object", "list", "backups", "--account", ".cairn")
+
+
+def restart(store, error=None):
+    """Restarts the server with a clock that is off by `error`, and returns a client of S3 for its new port."""
+    store.stop()
+    right = store.environment
+    if error:
+        [library] = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
+        store.environment = right | {"LD_PRELOAD": library, "FAKETIME": f"{error.total_seconds():+.0f}",
+                                     "DONT_FAKE_MONOTONIC": "1"}
+    store.start()
+    store.environment = right
+    return store.user().client()
+
+
+def put(store, bucket, key, body, *options, **more):
+    """Writes with the command line, which follows the server's clock."""
+    return store.cairn("object", "put", bucket, key, "-", "-a", "main", *options, input=body, **more)
+
+
+def create_buckets(s3):
+    for bucket in ("office", "mirrored"):
+        s3.create_bucket(Bucket=bucket)
+        s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    s3.create_bucket(Bucket="vault", ObjectLockEnabledForBucket=True)
+    s3.put_object_lock_configuration(Bucket="vault", ObjectLockConfiguration={
+        "ObjectLockEnabled": "Enabled", "Rule": {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 1}}})
+
+
+def expire(s3, bucket, *rules):
+    rules = [{"ID": f"r{n}", "Status": "Enabled", "Filter": {}} | rule for n, rule in enumerate(rules)]
+    s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": rules})
+
+
+def versions(s3, bucket, prefix=""):
+    return [one["Key"] for one in s3.list_object_versions(Bucket=bucket, Prefix=prefix).get("Versions", [])]
+
+
+def assert_now(date):
+    assert abs(date - datetime.now(UTC)) < timedelta(minutes=2)
+
+
+def moment():
+    """The present time, apart from the writes before and after it."""
+    time.sleep(0.01)
+    now = datetime.now(UTC).isoformat()
+    time.sleep(0.01)
+    return now
+
+
+@pytest.fixture(scope="module")
+def target(start):
+    return start()
+
+
+@pytest.fixture(scope="module")
+def store(start, target, tmp_path_factory):
+    """A server that ran ten years ahead, and has `target` as its remote `b`."""
+    mirror = target.user()
+    key_file = tmp_path_factory.mktemp("remote") / "b.toml"
+    key_file.touch(0o600)
+    key_file.write_text(f'key_id = "{mirror.access_key}"\nkey = "{mirror.secret_key}"\n')
+    remote = f'[[s3.remote]]\nname = "b"\nurl = "{target.url}"\nkey_file = "{key_file}"\naccounts = ["main"]\n'
+    store = start("--lifecycle-day", "500ms", settings=remote + 'mode = "mirror"\n')
+    s3 = store.user().s3
+    create_buckets(s3)
+    s3.put_object(Bucket="office", Key="report", Body=b"draft")
+    s3.create_bucket(Bucket="logs")
+    s3.put_object(Bucket="logs", Key="by-rule")
+    expire(s3, "logs", {"Expiration": {"Days": 10_000}})
+    store.user().swift.put_object("logs", "by-header", b"", headers={"x-delete-after": "3600"})
+    store.cairn("worker", "run", "backup", "--wait", "1m")
+
+    restart(store, TEN_YEARS)
+    for key in ("report", "misdated", "old/a"):
+        put(store, "office", key, b"from the future")
+    for bucket in ("vault", "mirrored", "logs"):
+        store.cairn("bucket", "set", bucket, "-a", "main", "--property", "touched=yes")
+    store.cairn("worker", "run", "backup", "--wait", "1m")
+    restart(store)
+    return store
+
+
+@pytest.fixture
+def s3(store):
+    return store.user().client()
+
+
+def test_nothing_has_expired_by_the_wrong_clock(s3):
+    assert versions(s3, "logs") == ["by-header", "by-rule"]
+
+
+def test_new_things_have_the_right_date(store, s3):
+    s3.put_object(Bucket="vault", Key="new")
+    head = s3.head_object(Bucket="vault", Key="new")
+    assert_now(head["LastModified"])
+    assert_now(head["ObjectLockRetainUntilDate"] - DAY)
+    s3.create_multipart_upload(Bucket="office", Key="parts")
+    assert_now(s3.list_multipart_uploads(Bucket="office")["Uploads"][0]["Initiated"])
+    s3.create_bucket(Bucket="fresh")
+    assert_now(datetime.fromtimestamp(store.json("bucket", "show", "fresh", "-a", "main")["created"] / 1e6, UTC))
+
+
+def test_a_rewind_finds_the_version_of_a_time_or_says_that_it_cannot(store, s3):
+    def read(key):
+        return s3.get_object(Bucket="office", Key=key)["Body"].read()
+
+    s3.put_object(Bucket="office", Key="report", Body=b"figures")
+    rewind = ("bucket", "rewind", "office", "-a", "main", "--to", moment(), "--apply", "--prefix")
+    s3.put_object(Bucket="office", Key="report", Body=b"garbage")
+    output = store.cairn(*rewind, "report").decode()
+    assert read("report") == b"figures"
+    store.cairn(*shlex.split(output.partition("Undo: cairn")[2]))
+    assert read("report") == b"garbage"
+    store.cairn(*rewind, "misdated", code=1)
+    assert read("misdated") == b"from the future"
+
+
+def test_lifecycle_rules_expire_new_objects_and_replaced_ones_from_the_future(s3):
+    s3.put_object(Bucket="office", Key="old/a")
+    expire(s3, "office", {"Filter": {"Prefix": "old/"}, "Expiration": {"Days": 1},
+                          "NoncurrentVersionExpiration": {"NoncurrentDays": 1}})
+
+    def check():
+        assert versions(s3, "office", "old/") == []
+
+    eventually(check)
+
+
+def test_backups_go_on_and_health_names_what_is_ahead(store):
+    health = store.cairn("cluster", "health").decode()
+    assert "ahead of the clock" in health
+    assert "the last backup of the metadata is dated 36" in health
+    store.cairn("cluster", "status", "--check")
+    store.cairn("worker", "set", "backup", "--period", "1s")
+
+    def check():
+        names = [row["name"] for row in store.rows(*BACKUPS)]
+        assert len(names) >= 2
+        assert_now(datetime.fromisoformat(max(names)))
+
+    eventually(check, 60)
+    store.cairn("worker", "set", "backup", "--period", "1d")
+    assert "the metadata was backed up" in store.cairn("cluster", "health").decode()
+
+
+def test_a_mirror_gets_new_versions_and_is_complete_up_to_the_right_time(store, target, s3):
+    target.cairn("replication", "accept", "mirrored", "-a", "main", "--user", "admin")
+    store.cairn("replication", "start", "mirrored", "-a", "main", "--to", "b/mirrored")
+    version = s3.put_object(Bucket="mirrored", Key="a", Body=b"new")["VersionId"]
+    status = store.json("replication", "status", "mirrored", "-a", "main", "--wait", "30s")
+    assert target.user().read("mirrored", "a", VersionId=version) == b"new"
+    assert_now(datetime.fromisoformat(status["complete_up_to"]))
+    assert_now(datetime.fromisoformat(status["contact"]))
+
+
+def test_a_clock_that_was_behind_ends_nothing_early():
+    with serving() as store:
+        create_buckets(store.user().s3)
+        restart(store, -TEN_YEARS)
+        assert b"correct the clock" in put(store, "vault", "refused", b"", code=6)
+        put(store, "office", "a", b"")
+        s3 = restart(store)
+        s3.put_object(Bucket="office", Key="z")
+        # A pass visits the keys in order.
+        past = {"Filter": {"Prefix": "z"}, "Expiration": {"Date": datetime(2020, 1, 1, tzinfo=UTC)}}
+        expire(s3, "office", {"Expiration": {"Days": 30}}, past)
+
+        def check():
+            assert [one["Key"] for one in s3.list_objects_v2(Bucket="office").get("Contents", [])] == ["a"]
+
+        eventually(check)
