@@ -83,6 +83,10 @@ impl<'a> Needs<'a> {
             DrainObjectRequest => self.discard_data(numbered(name, m.version)),
             DeleteObjectRequest => {
                 self.remove(numbered(name, m.version), false, None);
+                // Such a marker records an expiry, and a rewind cannot get past that.
+                if m.silent {
+                    self.actions.push(Need { if_versioned: true, ..Need::new(DELETE_VERSION, current) });
+                }
                 self.precondition(m.precondition.as_ref());
             },
             RemoveObjectRequest => {

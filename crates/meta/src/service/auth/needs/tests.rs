@@ -52,6 +52,8 @@ fn fields_of_objects_add_actions() {
     let expiring = "PutObject DeleteObject DeleteObjectVersion";
     assert_needs!("Commit", CommitRequest { delete_at: Some(0) }, expiring);
     assert_needs!("StoreObject", StoreObjectRequest { delete_at: Some(1) }, expiring);
+    let as_expiry = "DeleteObject DeleteObjectVersion";
+    assert_needs!("DeleteObject", DeleteObjectRequest { silent: true }, as_expiry);
     assert_needs!("CompleteUpload", CompleteUploadRequest { delete_at: Some(1) }, expiring);
     assert_needs!("UpdateObject", UpdateObjectRequest { delete_at: Some(1) }, expiring);
     assert_needs!("DescribeObject", DescribeObjectRequest { delete_at: Some(1) }, expiring);
