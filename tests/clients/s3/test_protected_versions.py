@@ -307,8 +307,8 @@ def test_the_minimum_parity_binds_every_way_to_choose_a_policy(start):
         done = run_as(main, *arguments, input=body)
         assert done.returncode != 0 and b"minimum parity" in done.stderr, (arguments, done.stderr)
     assert b"minimum parity" in store.cairn("redundancy", "set", "--host-failures", "0", "--force", "--yes", code=6)
+    rule = {"Status": "Enabled", "Filter": {}, "Transitions": [{"Days": 1, "StorageClass": "SINGLE"}]}
     with raises_s3_error(400, "InvalidStorageClass"):
-        rule = {"Status": "Enabled", "Filter": {}, "Transitions": [{"Days": 1, "StorageClass": "SINGLE"}]}
         s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": [rule]})
     with raises_s3_error(400, "InvalidStorageClass"):
         s3.create_multipart_upload(Bucket=bucket, Key="a", StorageClass="SINGLE")

@@ -21,6 +21,8 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Default)]
 pub struct ObservedState {
     pub storage_policies: Vec<PolicyName>,
+    /// The storage policies below the cluster's minimum parity.
+    pub forbidden_policies: Vec<PolicyName>,
     /// Read only if lifecycle transitions or replication are declared.
     pub feature_level: u32,
     /// Whether the cluster has the feature level of IAM.
@@ -55,8 +57,10 @@ impl ObservedState {
     pub async fn read(client: &Client, declarations: &Declarations) -> Result<Self, Error> {
         let users = client.users().list(None).await?;
         let keys = client.access_keys().list(None).await?;
-        let map = client.cluster().map().await?;
+        let (map, goals) = client.map_and_goals().await?;
+        let names = map.policies.iter().map(|policy| &policy.name);
         let mut state = Self {
+            forbidden_policies: names.filter(|name| !goals.allows(&map, name)).cloned().collect(),
             storage_policies: map.policies.iter().map(|policy| policy.name.clone()).collect(),
             users: users.into_iter().map(|user| (user.name, user.role)).collect(),
             keys: keys.into_iter().map(|key| (key.id.clone(), key)).collect(),

@@ -316,6 +316,8 @@ fn transitions_need_their_class_and_feature_level_but_no_confirmation() {
     state.storage_policies.push("COLD".parse().unwrap());
     let steps = plan(declared(), &state).unwrap();
     assert_eq!(steps, ["~ bucket default/logs: lifecycle rules (with transitions)"]);
+    state.forbidden_policies.push("COLD".parse().unwrap());
+    assert_rejected(plan(declared(), &state), "no storage class COLD");
 }
 
 #[test]

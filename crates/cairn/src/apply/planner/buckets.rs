@@ -205,8 +205,10 @@ impl<'a> Planner<'a, '_> {
         config: &DeclaredConfig,
     ) -> Result<()> {
         if let S3BucketConfig::Lifecycle(rules) = &config.parsed {
+            let mut policies = self.state.storage_policies.clone();
+            policies.retain(|policy| !self.state.forbidden_policies.contains(policy));
             rules
-                .check_transitions(&self.state.storage_policies, self.state.feature_level)
+                .check_transitions(&policies, self.state.feature_level)
                 .map_err(|error| anyhow!(error.message))?;
         }
         let (kind, container) = (config.parsed.kind(), observed.container.as_ref());
