@@ -217,6 +217,12 @@ impl Error {
         Some(error)
     }
 
+    /// Whether a login with the right key was rejected because the user or its account is suspended. The error is an
+    /// [`Error::Denied`].
+    pub fn is_suspended(&self) -> bool {
+        matches!(self, Self::Denied(error) if model::Suspension::is_login_error(error))
+    }
+
     /// Whether the version's retention or legal hold prevented the change.
     pub fn is_locked(&self) -> bool {
         matches!(self, Self::Denied(error) if error.subject == Subject::Object)

@@ -2,5 +2,6 @@
 
 pub(crate) mod access_key;
 pub(crate) mod kms_key;
+pub(crate) mod suspension;
 pub(crate) mod token;
 pub(crate) mod user;

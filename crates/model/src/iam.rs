@@ -14,7 +14,7 @@ pub use bounds::{
 pub use built_in::{BUILT_IN_POLICIES, built_in_policy};
 pub use name::{AccountNumber, IdentityKind, IdentityName};
 
-use crate::{AccessKeyId, Error, Role, User, UserName};
+use crate::{AccessKeyId, Error, Role, Suspension, User, UserName};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -70,6 +70,9 @@ pub struct Identity {
     pub audiences: Vec<String>,
     /// A provider's certificate thumbprints.
     pub thumbprints: Vec<String>,
+    /// Why the user or IAM role is locked out. Set only within a [`Principal`], and never stored with the identity.
+    #[serde(skip)]
+    pub suspension: Option<Suspension>,
 }
 
 /// A version of a named policy.
@@ -220,6 +223,7 @@ impl Identity {
             last_version: 0,
             audiences: Vec::new(),
             thumbprints: Vec::new(),
+            suspension: None,
         }
     }
 

@@ -88,3 +88,12 @@ pub const IAM_STORAGE_LIMIT: u32 = 13;
 
 /// The feature level from which dates follow the leader's clock while log time is ahead of it.
 pub const DATES: u32 = 13;
+
+/// The feature level from which users and accounts can be suspended.
+pub const SUSPENSIONS: u32 = 13;
+
+/// The feature level from which access keys can expire, and the IDs of deleted keys stay reserved.
+pub const KEY_EXPIRY: u32 = 13;
+
+/// The feature level from which a container that any API creates holds its S3 bucket name.
+pub const BUCKET_NAMES: u32 = 13;

@@ -24,8 +24,11 @@ pub mod text;
 mod trace;
 pub mod units;
 
-pub use auth::access_key::{AccessKey, AccessKeyId, MAX_ACCESS_KEYS, Sealed, SecretKey};
+pub use auth::access_key::{
+    AccessKey, AccessKeyDetails, AccessKeyId, MAX_ACCESS_KEYS, Sealed, SecretKey,
+};
 pub use auth::kms_key::{KmsKey, KmsKeyRef};
+pub use auth::suspension::{AccountDetails, Suspension, UserDetails};
 pub use auth::token::TokenKind;
 pub use auth::user::{KeyHash, Right, Role, User, UserKey, UserName};
 pub use clock_and_random::{Clock, Random};

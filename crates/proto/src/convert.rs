@@ -121,6 +121,7 @@ impl From<Account> for v1::Account {
             live_bytes: a.live_bytes,
             created: a.created,
             properties: properties_to(a.properties),
+            suspended: false,
         }
     }
 }

@@ -28,12 +28,12 @@ use model::{
 };
 use serde::{Deserialize, Serialize};
 
-pub use access_key::{AccessKeyRef, PutAccessKey, PutMasterKey};
+pub use access_key::{AccessKeyRef, PutAccessKey, PutExpiringKey, PutMasterKey};
 pub use bucket::{ClaimBucket, DatedState, ExpectedJob, MAX_EVENT_BATCH, PutDocument, RecordJob};
 pub use container::{CorrectCounters, Flush, MAX_REMOVED, Purge, PurgeCursor, SetFrozen};
 pub use conversion::{Conversion, RatedConversion};
 pub use directory::{InitCluster, PutUser, RegisterVolume};
-pub use iam::PutIdentity;
+pub use iam::{PutIdentity, SetSuspended, SuspensionTarget};
 pub use lock::{FlushUnlocked, LockContainer, LockObject};
 pub use maintenance::{AdvanceWorker, OpenVolume, SetWorker, VolumeMark};
 pub use members::{Adoption, BeginRecovery, SetMembers};
@@ -423,6 +423,10 @@ pub enum Command {
         /// The key's name.
         name: String,
     },
+    /// Suspends a user or an account, or lifts the suspension. Returns `Done`.
+    SetSuspended(SetSuspended),
+    /// Creates or changes an access key, and sets its expiry. Returns `AccessKey`.
+    PutExpiringKey(PutExpiringKey),
 }
 
 impl From<Conversion> for Command {

@@ -177,6 +177,14 @@ kinds! {
     UserIndex = 0x8A,
     /// The size of an account's identities and access keys.
     IamBytes = 0x8B,
+    /// The suspensions of a user or an account.
+    Suspension = 0x90,
+    /// The ID of a deleted access key.
+    DeletedKey = 0x91,
+    /// Index of an account's deleted access keys by age.
+    DeletedKeyOrder = 0x92,
+    /// Index of containers by name and age.
+    NamedContainer = 0x93,
 }
 
 /// A type that is stored as the value of a key.

@@ -24,7 +24,7 @@ use crate::{
         accounts::{account, bucket_name, outbox, quota, totals},
         admin::{
             access_key, class, cluster, goal, iam_usage, identity, kms_key, members, recovery,
-            redundancy, user, volume, worker,
+            redundancy, suspension, user, volume, worker,
         },
         chunks::{blob, deletion, rebuild, repair, replace, scan, staging},
         containers::{configuration, container, empty, job, purge, snapshot},
@@ -247,6 +247,8 @@ fn execute(cx: &mut ApplyContext, command: &Command) -> Result<CommandResponse, 
         Command::RemoveParts(command) => orphan_parts::remove_due(cx, command),
         Command::PutMasterKey(command) => access_key::put_master(cx, command),
         Command::PutAccessKey(command) => access_key::put(cx, command),
+        Command::PutExpiringKey(command) => access_key::put_expiring(cx, command),
+        Command::SetSuspended(command) => suspension::set(cx, command),
         Command::DeleteAccessKey(key) => access_key::delete(cx, key),
         Command::ClaimBucket(command) => bucket_name::claim(cx, command),
         Command::ReleaseBucket { bucket, claim } => bucket_name::release(cx, bucket, claim),
@@ -319,6 +321,9 @@ fn raise_feature_level(cx: &mut ApplyContext, level: u32) -> Result<CommandRespo
     }
     if cx.has_quotas() && before < level::QUOTAS {
         quota::count_all(cx)?;
+    }
+    if level >= level::BUCKET_NAMES && before < level::BUCKET_NAMES {
+        bucket_name::index_all(cx)?;
     }
     if level >= level::IAM && before < level::IAM {
         identity::upgrade(cx, before)?;

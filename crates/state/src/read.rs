@@ -42,7 +42,7 @@ pub use access_key::{find_access_key, list_access_keys, master_key};
 pub(crate) use account::existing as existing_account;
 pub use account::{account_quota, account_usage, list_accounts, list_containers, show_account};
 pub use audit::{audit_small, small_objects};
-pub use bucket::{bucket_configuration, claim};
+pub use bucket::{bucket_configuration, claim, oldest_container};
 pub use cluster::{cluster_map, former_codes, goals, volume_by_identity, volume_starts};
 pub use container::{
     find_container, find_containers, list_objects, list_snapshot_target, policies_in_use,
@@ -101,7 +101,7 @@ pub use status::{
     PartitionSummary, compute_state_hash, date_at, recorded_reply, state_hash, status,
 };
 pub use upload::{completed_version, list_parts, list_uploads, replaced_part_bytes};
-pub use user::{find_user, list_users};
+pub use user::{find_user, is_account_suspended, list_users, suspended_accounts, user_suspension};
 pub use worker::{passes, worker_settings};
 
 /// Maximum number of entries of a page.

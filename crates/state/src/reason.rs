@@ -145,7 +145,7 @@ reasons! {
     IncompleteUser => Invalid, Request,
         "a new user needs a role and a key";
     LastOperator { user: UserName } => Conflict, User,
-        format!("user {user} is the last operator: create another operator first");
+        format!("user {user} is the last operator: create or enable another operator first");
     WrongRole { user: UserName, role: Role } => Invalid, User,
         message_of(user.check_role(*role));
     NoSuchAccessKey { key: AccessKeyId } => NotFound, User,
@@ -689,6 +689,14 @@ reasons! {
              {seconds} s",
             count(days, "day")
         );
+
+    // Suspensions, and the expiry and IDs of access keys
+    SuspendedUserDeleted { user: UserName } => Conflict, User,
+        format!("user {user} is suspended: only an operator can delete it, with `cairn user delete`");
+    KeyExpirySetByOperator { key: AccessKeyId } => Denied, User,
+        format!("an operator has set the expiry of access key {key}: only an operator can extend it");
+    AccessKeyIdReserved { key: AccessKeyId } => AlreadyExists, User,
+        format!("{key} is the ID of a deleted access key: choose another, or ask an operator to create the key");
 }
 
 impl Reason {

@@ -40,6 +40,7 @@ mod samples;
 mod small;
 mod snapshots;
 mod staged;
+mod tenants;
 mod truncates;
 mod uploads;
 mod users;

@@ -34,6 +34,8 @@ pub struct ObservedState {
     pub buckets: BTreeMap<ContainerName, ObservedBucket>,
     pub users: BTreeMap<UserName, Role>,
     pub keys: BTreeMap<AccessKeyId, AccessKey>,
+    /// The keys that their own users created.
+    pub keys_created_by_users: BTreeSet<AccessKeyId>,
     /// The users that have their declared password.
     pub matching_passwords: BTreeSet<UserName>,
     /// The keys that have their declared secret.
@@ -56,14 +58,16 @@ pub struct ObservedBucket {
 impl ObservedState {
     pub async fn read(client: &Client, declarations: &Declarations) -> Result<Self, Error> {
         let users = client.users().list(None).await?;
-        let keys = client.access_keys().list(None).await?;
+        let keys = client.access_keys().list_details(None).await?;
+        let created_by_users = keys.iter().filter(|details| details.is_created_by_user);
         let (map, goals) = client.map_and_goals().await?;
         let names = map.policies.iter().map(|policy| &policy.name);
         let mut state = Self {
             forbidden_policies: names.filter(|name| !goals.allows(&map, name)).cloned().collect(),
             storage_policies: map.policies.iter().map(|policy| policy.name.clone()).collect(),
             users: users.into_iter().map(|user| (user.name, user.role)).collect(),
-            keys: keys.into_iter().map(|key| (key.id.clone(), key)).collect(),
+            keys_created_by_users: created_by_users.map(|details| details.key.id.clone()).collect(),
+            keys: keys.into_iter().map(|details| (details.key.id.clone(), details.key)).collect(),
             has_iam: client.cluster().features().await?.level >= level::IAM,
             ..Self::default()
         };
@@ -156,6 +160,9 @@ impl ObservedState {
             {
                 match client.users().authenticate(&user.name, password).await {
                     Ok(user) => self.matching_passwords.extend([user.name]),
+                    Err(error) if error.is_suspended() => {
+                        self.matching_passwords.insert(user.name.clone());
+                    }
                     Err(Error::Denied(_)) => {}
                     Err(error) => return Err(error),
                 }

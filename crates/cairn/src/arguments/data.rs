@@ -42,15 +42,20 @@ pub enum AccountAction {
     /// List all accounts
     #[command(after_help = "Example: cairn account list")]
     List,
-    /// Delete accounts, which must be empty
+    /// Delete accounts, which must have no buckets, users, IAM roles, groups or named policies
     #[command(after_help = "Example: cairn account delete work play")]
     Delete {
         /// Account names
         #[arg(value_name = "ACCOUNT", required = true)]
         accounts: Vec<OsString>,
     },
-    /// Set the quota or properties of an account
-    #[command(after_help = "Example: cairn account set work --quota 1.5TiB --property owner=ada")]
+    /// Set the quota or properties of an account, or suspend the account
+    #[command(after_help = "\
+Only operators and resellers reach a suspended account. Its lifecycle rules and replication continue.
+
+Examples:
+  cairn account set work --quota 1.5TiB --property owner=ada
+  cairn account set work --disable")]
     Set {
         /// Account name
         account: OsString,
@@ -59,6 +64,8 @@ pub enum AccountAction {
         /// Storage quota, such as 500GiB (the property quota-bytes); requires the reseller role
         #[arg(long, value_name = "SIZE")]
         quota: Option<ByteSize>,
+        #[command(flatten)]
+        suspension: super::user::SuspensionArgs,
     },
     /// Recalculate the usage counters of accounts
     #[command(after_help = "\

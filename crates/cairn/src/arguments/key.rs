@@ -22,6 +22,7 @@ pub enum KeyAction {
 Examples:
   cairn key create acme:alice
   cairn key create acme:alice --policy backups-only.json
+  cairn key create acme:alice --expires 90d
   cairn key create acme:alice --access-key OLDSTOREKEY --secret-key-file old.secret
   cairn key create root --save ~/.config/cairn/credentials.toml")]
     Create(NewKey),
@@ -31,13 +32,14 @@ Examples:
         /// User name: account:user, or just user for a user without an account
         user: Option<UserName>,
     },
-    /// Disable or enable an access key, or change its policy
+    /// Disable or enable an access key, or change its policy or its expiry
     #[command(after_help = "\
 Gateways apply the change within five seconds. Only an operator can lift a restriction that an
 operator has set.
 
 Examples:
   cairn key set CKQ4ZJ7M2XW5RT3B6NYA --disable
+  cairn key set CKQ4ZJ7M2XW5RT3B6NYA --expires 12h
   cairn key set CKQ4ZJ7M2XW5RT3B6NYA --enable --policy backups-only.json")]
     Set(KeyChange),
     /// Delete an access key
@@ -69,6 +71,9 @@ pub struct NewKey {
     /// IAM policy (JSON) that restricts the user's permissions for this key; `-` is standard input
     #[arg(long, value_name = "FILE")]
     pub policy: Option<PathBuf>,
+    /// When the key stops working, with its sessions and presigned URLs: 90d, or 2027-01-31T12:00:00Z
+    #[arg(long, value_name = "TIME")]
+    pub expires: Option<String>,
     /// Save the key pair in the user's credentials file instead of printing the secret key
     #[arg(long, value_name = "FILE")]
     pub save: Option<PathBuf>,
@@ -95,4 +100,10 @@ pub struct KeyChange {
     /// Remove the key's policy, which gives the key all permissions of its user
     #[arg(long, group = "change")]
     pub no_policy: bool,
+    /// When the key stops working, with its sessions and presigned URLs: 90d, or 2027-01-31T12:00:00Z
+    #[arg(long, value_name = "TIME", group = "change", conflicts_with = "no_expiry")]
+    pub expires: Option<String>,
+    /// Remove the key's expiry
+    #[arg(long, group = "change")]
+    pub no_expiry: bool,
 }

@@ -80,15 +80,16 @@ To create a cluster's first operator, run this on a daemon's machine (adds an S3
         #[command(flatten)]
         selector: UserSelector,
     },
-    /// Change the role or the key of a user
+    /// Change the role or the key of a user, or suspend the user
     #[command(after_help = "\
 The user's sessions are revoked, at gateways within five seconds. Clients must log in again, with
-the new key if it changed.
+the new key if it changed. A suspended user cannot use any password, access key or session.
 
 Examples:
   cairn user set acme:alice --role admin
   cairn user set acme:alice --new-key
-  cairn user set acme:alice --ask-key")]
+  cairn user set acme:alice --ask-key
+  cairn user set acme:alice --disable")]
     Set {
         #[command(flatten)]
         selector: UserSelector,
@@ -100,6 +101,8 @@ Examples:
         /// Generate a random 256-bit key, which is shown only once
         #[arg(long, conflicts_with_all = ["key", "key_file", "ask_key"])]
         new_key: bool,
+        #[command(flatten)]
+        suspension: SuspensionArgs,
     },
     /// Delete a user
     #[command(after_help = "\
@@ -124,6 +127,24 @@ pub struct UserSelector {
     /// Account of the user, if the name does not include it
     #[arg(long, value_name = "ACCOUNT")]
     pub account: Option<OsString>,
+}
+
+/// The flags that suspend a user or an account.
+#[derive(Debug, Args)]
+pub struct SuspensionArgs {
+    /// Suspend: reject all access within five seconds, and delete nothing; requires the operator role
+    #[arg(long, visible_alias = "suspend", conflicts_with = "enable")]
+    disable: bool,
+    /// Lift the suspension; earlier tokens and sessions stay invalid
+    #[arg(long)]
+    enable: bool,
+}
+
+impl SuspensionArgs {
+    /// Whether to suspend; `None` without either flag.
+    pub fn suspended(&self) -> Option<bool> {
+        (self.disable || self.enable).then_some(self.disable)
+    }
 }
 
 /// The ways to supply a key of your own.

@@ -82,6 +82,8 @@ pub async fn ensure_own(
             Ok(_) => {
                 return credentials::update(&existing.at(peers).with_public_key(public_key), file);
             }
+            // A new operator would lift the suspension.
+            Err(error) if error.is_suspended() => return Ok(()),
             Err(Error::Denied(_)) => {}
             Err(error) => return Err(error.into()),
         }

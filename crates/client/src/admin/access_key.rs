@@ -5,8 +5,12 @@ use crate::{
     rpc::metadata::{DIRECTORY, MetadataRpc, call},
 };
 use boxed::boxed;
-use model::{AccessKey, AccessKeyId, Sealed, SecretKey, UserName, level};
-use proto::v1::{self, keys_client::KeysClient, update_access_key_request::Policy};
+use model::{AccessKey, AccessKeyDetails, AccessKeyId, Sealed, SecretKey, UserName, level};
+use proto::v1::{
+    self,
+    keys_client::KeysClient,
+    update_access_key_request::{Expiry, Policy},
+};
 use std::sync::Arc;
 use transport::SealingKey;
 
@@ -27,7 +31,7 @@ impl AccessKeys {
     /// Creates a key with its user's permissions, restricted by `policy` (at most 20 KiB; only gateways parse it).
     ///
     /// # Errors
-    /// [`Error::AlreadyExists`] if the ID is in use, [`Error::Exhausted`] if the user has 100 keys,
+    /// [`Error::AlreadyExists`] if the ID is in use or reserved, [`Error::Exhausted`] if the user has 100 keys,
     /// [`Error::Conflict`] if the cluster secret does not decrypt the master key.
     #[boxed]
     pub async fn create(
@@ -37,12 +41,30 @@ impl AccessKeys {
         secret: &SecretKey,
         policy: Option<String>,
     ) -> Result<AccessKey, Error> {
+        Ok(self.create_with_expiry(user, id, secret, policy, None).await?.key)
+    }
+
+    /// Like [`Self::create`], for a key that stops working at `expires`, in seconds since 1970. So do its sessions and
+    /// presigned URLs. An expiry needs feature level 13.
+    #[boxed]
+    pub async fn create_with_expiry(
+        &self,
+        user: &UserName,
+        id: &AccessKeyId,
+        secret: &SecretKey,
+        policy: Option<String>,
+        expires: Option<u64>,
+    ) -> Result<AccessKeyDetails, Error> {
+        if expires.is_some() {
+            self.require_level(level::KEY_EXPIRY).await?;
+        }
         let request = v1::CreateAccessKeyRequest {
             request_id: self.metadata.request_id(),
             id: id.to_string(),
             user: user.to_string(),
             secret: secret.reveal().to_owned(),
             policy,
+            expires,
         };
         let key = call!(
             self.metadata,
@@ -58,7 +80,16 @@ impl AccessKeys {
     /// Lists the keys of one user, or all keys visible to the caller, sorted by user and ID.
     #[boxed]
     pub async fn list(&self, user: Option<&UserName>) -> Result<Vec<AccessKey>, Error> {
-        let mut keys: Vec<AccessKey> = Vec::new();
+        Ok(self.list_details(user).await?.into_iter().map(|details| details.key).collect())
+    }
+
+    /// Like [`Self::list`], with each key's expiry.
+    #[boxed]
+    pub async fn list_details(
+        &self,
+        user: Option<&UserName>,
+    ) -> Result<Vec<AccessKeyDetails>, Error> {
+        let mut keys: Vec<AccessKeyDetails> = Vec::new();
         loop {
             let request = v1::ListAccessKeysRequest {
                 user: user.map(ToString::to_string),
@@ -91,7 +122,24 @@ impl AccessKeys {
         enabled: Option<bool>,
         policy: Option<Option<String>>,
     ) -> Result<(), Error> {
-        self.update_as(None, id, enabled, policy).await
+        self.update_as(None, id, enabled, policy, None).await
+    }
+
+    /// Like [`Self::update`], and also sets the expiry, in seconds since 1970. With `None`, the key never expires.
+    /// Needs feature level 13.
+    ///
+    /// # Errors
+    /// [`Error::Denied`] if a user extends an expiry that an operator has set.
+    #[boxed]
+    pub async fn update_with_expiry(
+        &self,
+        id: &AccessKeyId,
+        enabled: Option<bool>,
+        policy: Option<Option<String>>,
+        expires: Option<u64>,
+    ) -> Result<(), Error> {
+        self.require_level(level::KEY_EXPIRY).await?;
+        self.update_as(None, id, enabled, policy, Some(Expiry { at: expires })).await
     }
 
     /// Enables or disables a key as its user would: the key must be that user's, and an operator's restrictions hold.
@@ -103,19 +151,25 @@ impl AccessKeys {
         id: &AccessKeyId,
         enabled: bool,
     ) -> Result<(), Error> {
-        self.update_as(Some(user), id, Some(enabled), None).await
+        self.update_as(Some(user), id, Some(enabled), None, None).await
     }
 
     /// Encodes the acting user. Older metadata nodes would ignore the field, and act with the caller's rights.
     async fn acting_user(&self, user: Option<&UserName>) -> Result<Option<String>, Error> {
         let Some(user) = user else { return Ok(None) };
-        if (Cluster { metadata: self.metadata.clone() }).features().await?.level < level::IAM {
-            let (prefix, level) = (proto::NEEDS_LEVEL, level::IAM);
-            return Err(Error::unavailable(format!(
-                "{prefix} {level}: run `cairn cluster upgrade`"
-            )));
-        }
+        self.require_level(level::IAM).await?;
         Ok(Some(user.to_string()))
+    }
+
+    /// Fails below the feature level from which all metadata nodes know a field of a request.
+    async fn require_level(&self, level: u32) -> Result<(), Error> {
+        if (Cluster { metadata: self.metadata.clone() }).features().await?.level >= level {
+            return Ok(());
+        }
+        Err(Error::unavailable(format!(
+            "{} {level}: run `cairn cluster upgrade`",
+            proto::NEEDS_LEVEL
+        )))
     }
 
     async fn update_as(
@@ -124,6 +178,7 @@ impl AccessKeys {
         id: &AccessKeyId,
         enabled: Option<bool>,
         policy: Option<Option<String>>,
+        expiry: Option<Expiry>,
     ) -> Result<(), Error> {
         let request = v1::UpdateAccessKeyRequest {
             acting_user: self.acting_user(user).await?,
@@ -131,6 +186,7 @@ impl AccessKeys {
             id: id.to_string(),
             enabled,
             policy: policy.map(|text| Policy { text }),
+            expiry,
         };
         call!(
             self.metadata,
@@ -223,12 +279,23 @@ impl AccessKeys {
 
     /// Returns a key, enabled or not, with its decrypted secret. For daemons. Returns `None` if the key does not exist,
     /// or was created before [`reset_master_key`](Self::reset_master_key), so that its secret cannot be decrypted.
+    /// An expired key counts as disabled.
     #[boxed]
     pub async fn open(
         &self,
         id: &AccessKeyId,
         master: &SealingKey,
     ) -> Result<Option<(AccessKey, SecretKey)>, Error> {
+        Ok(self.open_details(id, master).await?.map(|(details, secret)| (details.key, secret)))
+    }
+
+    /// Like [`Self::open`], with the key's expiry.
+    #[boxed]
+    pub async fn open_details(
+        &self,
+        id: &AccessKeyId,
+        master: &SealingKey,
+    ) -> Result<Option<(AccessKeyDetails, SecretKey)>, Error> {
         let request = v1::FindAccessKeyRequest { id: id.to_string() };
         let response = call!(
             self.metadata,
@@ -239,13 +306,15 @@ impl AccessKeys {
             level::ACCESS_KEYS
         )
         .await?;
-        let Some(key) = response.key.map(AccessKey::try_from).transpose()? else { return Ok(None) };
-        let secret = master.open_secret(id, &key.user, &Sealed(response.sealed_secret));
+        let Some(details) = response.key.map(AccessKeyDetails::try_from).transpose()? else {
+            return Ok(None);
+        };
+        let secret = master.open_secret(id, &details.key.user, &Sealed(response.sealed_secret));
         if secret.is_none() {
             tracing::warn!(%id, "an access key is encrypted with a master key that was lost: delete the key and \
              create a new one");
         }
-        Ok(Some(key).zip(secret))
+        Ok(Some(details).zip(secret))
     }
 
     /// Returns the master key, decrypted with the sealing key that derives from the cluster secret.

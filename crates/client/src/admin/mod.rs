@@ -11,4 +11,5 @@ pub(crate) mod members;
 pub(crate) mod recovery;
 pub(crate) mod replication;
 pub(crate) mod survey;
+mod suspension;
 pub(crate) mod user;

@@ -8,7 +8,7 @@ use crate::{
     },
 };
 use boxed::boxed;
-use model::{AccountName, Role, User, UserKey, UserName, iam::Protocol};
+use model::{AccountName, Role, User, UserDetails, UserKey, UserName, iam::Protocol, level};
 use proto::{
     convert::role_to,
     v1::{self, users_client::UsersClient},
@@ -73,6 +73,7 @@ impl Users {
     ///
     /// # Errors
     /// [`Error::Denied`] if the key is wrong or the user does not exist. Message and timing are the same in both cases.
+    /// With the right key of a suspended user, the error [is one of suspension](Error::is_suspended).
     #[boxed]
     pub async fn authenticate(&self, user: &UserName, key: &UserKey) -> Result<User, Error> {
         self.verify_key(user, key, None).await
@@ -110,6 +111,12 @@ impl Users {
     /// Returns a user.
     #[boxed]
     pub async fn show(&self, user: &UserName) -> Result<User, Error> {
+        Ok(self.show_details(user).await?.user)
+    }
+
+    /// Like [`Self::show`], with the user's suspension.
+    #[boxed]
+    pub async fn show_details(&self, user: &UserName) -> Result<UserDetails, Error> {
         let request = v1::UserRequest { name: user.to_string() };
         let user = call!(self.metadata, DIRECTORY, Read, UsersClient::show_user, request).await?;
         Ok(user.try_into()?)
@@ -118,9 +125,18 @@ impl Users {
     /// Lists the users of one account, or all users: those without an account first, then by account and name.
     #[boxed]
     pub async fn list(&self, account: Option<&AccountName>) -> Result<Vec<User>, Error> {
-        let mut users: Vec<User> = Vec::new();
+        Ok(self.list_details(account).await?.into_iter().map(|details| details.user).collect())
+    }
+
+    /// Like [`Self::list`], with each user's suspension.
+    #[boxed]
+    pub async fn list_details(
+        &self,
+        account: Option<&AccountName>,
+    ) -> Result<Vec<UserDetails>, Error> {
+        let mut users: Vec<UserDetails> = Vec::new();
         loop {
-            let after = users.last().map(|user| &user.name);
+            let after = users.last().map(|last| &last.user.name);
             let (page, has_more) = self.list_page(account, after, PAGE_SIZE).await?;
             users.extend(page);
             if !has_more {
@@ -129,14 +145,14 @@ impl Users {
         }
     }
 
-    /// Lists up to `limit` users after a name, in the order of [`Self::list`], and returns whether more follow.
+    /// Lists up to `limit` users after a name, in the order of [`Self::list_details`], and returns whether more follow.
     #[boxed]
     pub async fn list_page(
         &self,
         account: Option<&AccountName>,
         after: Option<&UserName>,
         limit: u32,
-    ) -> Result<(Vec<User>, bool), Error> {
+    ) -> Result<(Vec<UserDetails>, bool), Error> {
         let request = v1::ListUsersRequest {
             account: account.map(ToString::to_string),
             after: after.map(ToString::to_string),
@@ -144,8 +160,33 @@ impl Users {
         };
         let page = call!(self.metadata, DIRECTORY, Read, UsersClient::list_users, request).await?;
         let has_more = page.truncated && !page.users.is_empty();
-        let users = page.users.into_iter().map(User::try_from).collect::<Result<_, _>>()?;
+        let users = page.users.into_iter().map(UserDetails::try_from).collect::<Result<_, _>>()?;
         Ok((users, has_more))
+    }
+
+    /// Suspends a user, or lifts the suspension. Within five seconds, no credential of a suspended user works, and its
+    /// tokens and sessions have ended. Needs feature level 13.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] for the last operator who can log in.
+    #[boxed]
+    pub async fn set_suspended(&self, user: &UserName, suspended: bool) -> Result<(), Error> {
+        let request = v1::SetSuspendedRequest {
+            request_id: self.metadata.request_id(),
+            name: user.to_string(),
+            is_account: false,
+            suspended,
+        };
+        call!(
+            self.metadata,
+            DIRECTORY,
+            Write,
+            UsersClient::set_suspended,
+            request,
+            level::SUSPENSIONS
+        )
+        .await?;
+        Ok(())
     }
 
     /// Deletes a user with its access keys and its identity. Its tokens stop working within five seconds.

@@ -10,7 +10,8 @@ use crate::{
 use boxed::boxed;
 use futures::{StreamExt, TryStreamExt, stream, stream::BoxStream};
 use model::{
-    Account, AccountName, ContainerEntry, ListQuery, Listing, Partition, PartitionId, Properties,
+    Account, AccountDetails, AccountName, ContainerEntry, ListQuery, Listing, Partition,
+    PartitionId, Properties,
 };
 use proto::{
     convert::properties_to,
@@ -31,11 +32,21 @@ impl Client {
     /// Returns an account with its usage totals and properties.
     #[boxed]
     pub async fn show_account(&self, account: &AccountName) -> Result<Account, Error> {
+        Ok(self.show_account_details(account).await?.account)
+    }
+
+    /// Like [`Self::show_account`], with the account's suspension.
+    #[boxed]
+    pub async fn show_account_details(
+        &self,
+        account: &AccountName,
+    ) -> Result<AccountDetails, Error> {
         let request = v1::AccountRequest { account: account.to_string() };
         let route = CallRoute::Slot(account.slot());
         let response =
             call!(self.inner.metadata, route, Read, MetadataClient::show_account, request).await?;
-        Ok(response.try_into()?)
+        let suspended = response.suspended;
+        Ok(AccountDetails::new(response.try_into()?, suspended))
     }
 
     /// Changes the properties of an account.
@@ -47,7 +58,8 @@ impl Client {
         }
     }
 
-    /// Deletes an account without containers; [`Error::Conflict`] if it has any.
+    /// Deletes an account with its OIDC providers. Fails with [`Error::Conflict`] while it has containers, users, IAM
+    /// roles, groups or named policies, or is suspended.
     #[boxed]
     pub async fn delete_account(&self, account: &AccountName) -> Result<(), Error> {
         let metadata = &self.inner.metadata;

@@ -35,7 +35,9 @@ impl ConsoleUser {
                     // The login may be newer than the cached user.
                     _ => Box::pin(gateway.principal_uncached(&name)).await?,
                 };
-                let user = user.filter(|user| user.credential_generation == revision);
+                let user = user.filter(|user| {
+                    user.credential_generation == revision && user.identity.suspension.is_none()
+                });
                 (user.map(|user| gateway.set_sender(S3Caller::logged_in(&user), user)), revision)
             }
         };

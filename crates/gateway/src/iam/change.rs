@@ -174,7 +174,7 @@ impl IamAccess<'_> {
         let key = caller.session().map_or(caller.key(), |session| session.parent_key.as_ref());
         if let Some(key) = key {
             let Some(key) = self.gateway.access_key(key).await? else { return Ok(true) };
-            names.push(IdentityName::of_user(&key.info.user));
+            names.push(IdentityName::of_user(&key.details.key.user));
         }
         for name in names {
             let Some(principal) = self.gateway.principal(&name).await? else { return Ok(true) };

@@ -42,6 +42,12 @@ impl IamAccess<'_> {
         if Box::pin(self.has_limits()).await? {
             return Err(limited());
         }
+        let gives_credential = matches!(change, CreateKey | CreatePassword(_) | UpdatePassword(_));
+        if gives_credential && Box::pin(self.has_expiring_key()).await? {
+            return Err(denied(
+                "an access key that expires cannot create credentials that would outlast it",
+            ));
+        }
         let (keys, env) = (self.client.access_keys(), &self.gateway.env);
         match change {
             CreateKey => {
@@ -82,6 +88,12 @@ impl IamAccess<'_> {
             }
         }
         Ok(None)
+    }
+
+    /// Whether the caller's access key, or the key behind its session, has an expiry.
+    async fn has_expiring_key(&self) -> Result<bool> {
+        let Some(id) = self.context.caller.key() else { return Ok(false) };
+        Ok(self.gateway.access_key(id).await?.is_none_or(|key| key.details.expires.is_some()))
     }
 
     async fn set_password(&self, user: &UserName, password: &UserKey) -> Result<()> {

@@ -39,11 +39,13 @@ impl Gateway {
         self.invalidate_account(account);
     }
 
-    /// A container's bucket configurations. Only those with a new revision are fetched.
+    /// A container's bucket configurations. Only those with a new revision are fetched. Every decision on a bucket needs
+    /// them, so this is also where strangers are kept from a suspended account.
     pub(crate) async fn settings(
         &self,
         container: &Container,
     ) -> Result<Arc<BucketSettings>, Error> {
+        self.check_not_suspended(&container.account).await?;
         if container.documents.is_empty() {
             return Ok(DEFAULT_SETTINGS.clone());
         }

@@ -195,8 +195,8 @@ impl Gateway {
         }
         let master = self.master_key().await?;
         let start = self.caches.access_keys.begin();
-        let value = Box::pin(self.client.access_keys().open(id, master)).await?;
-        let value = value.map(|(info, secret)| Arc::new(CachedAccessKey::new(info, secret)));
+        let value = Box::pin(self.client.access_keys().open_details(id, master)).await?;
+        let value = value.map(|(details, secret)| Arc::new(CachedAccessKey::new(details, secret)));
         self.caches.access_keys.update(start, id.clone(), value.clone());
         Ok(value)
     }

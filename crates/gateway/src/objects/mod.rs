@@ -40,6 +40,7 @@ mod reserve;
 pub mod resolve;
 pub mod rights;
 pub mod shared;
+mod suspension;
 mod transfer_key;
 pub mod write;
 pub mod write_context;

@@ -7,7 +7,10 @@ use crate::objects::{
     gateway::Gateway,
     shared::{access_key::CachedAccessKey, caller_limits::LimitHolder},
 };
-use model::{AccessKey, AccountName, IdentityName, PoliciesBind, Protocol, Session};
+use model::{
+    AccessKey, AccountName, Identity, IdentityKind, IdentityName, PoliciesBind, Protocol, Session,
+    Suspension,
+};
 use s3::access::{ConditionContext, ParsedPrincipal, Policy, S3Caller, TOO_MANY_POLICIES};
 use std::{sync::Arc, time::Duration};
 use transport::{AccountTag, Permit, Tenant};
@@ -71,15 +74,20 @@ impl Gateway {
         })
     }
 
-    /// Makes a principal the sender, with the policies of an access key and a session.
+    /// Makes a principal the sender, with the policies of an access key and a session, and the restrictions of the user who started the session.
     fn set_signer(
         &self,
         principal: Arc<ParsedPrincipal>,
         key: Option<&AccessKey>,
         session: Option<&Session>,
+        requester: Option<Arc<ParsedPrincipal>>,
     ) -> Result<S3Caller, Error> {
         let parse = |text: &str| self.parsed_policy(&principal.identity.name, text);
-        let caller = S3Caller::with_shared_policies(&principal, key, session, &parse)?;
+        let caller =
+            S3Caller::with_requester(&principal, key, session, requester.as_deref(), &parse)?;
+        if let Some((scope, requester)) = self.scope.as_ref().zip(requester) {
+            scope.requester.get_or_init(|| requester);
+        }
         Ok(self.set_sender(caller, principal))
     }
 
@@ -90,14 +98,28 @@ impl Gateway {
         self.caches.principals.clear(account);
     }
 
-    /// Makes the holder of a key the sender, after its signature was verified. `None` if the key is disabled or its
-    /// user is gone.
+    /// Makes the holder of a key the sender, after its signature was verified. `None` if the key is disabled or has
+    /// expired, or its user is gone or suspended.
     pub(crate) async fn identify_key(
         &self,
         key: &CachedAccessKey,
     ) -> Result<Option<S3Caller>, Error> {
-        let principal = self.principal(&key.identity).await?.filter(|_| key.info.enabled);
-        principal.map(|principal| self.set_signer(principal, Some(&key.info), None)).transpose()
+        let Some(user) = self.user_of_key(key).await? else { return Ok(None) };
+        self.set_signer(user, Some(&key.details.key), None, None).map(Some)
+    }
+
+    /// The user of a key, unless the key or the user cannot be used.
+    async fn user_of_key(
+        &self,
+        key: &CachedAccessKey,
+    ) -> Result<Option<Arc<ParsedPrincipal>>, Error> {
+        let Some(user) = self.principal(&key.identity).await? else { return Ok(None) };
+        let suspension = user.identity.suspension.map(Suspension::reason);
+        let Some(reason) = key.details.denial(self.env.now_seconds()).or(suspension) else {
+            return Ok(Some(user));
+        };
+        self.note_invalid_credential(reason, Some(key.details.key.user.clone()));
+        Ok(None)
     }
 
     /// Makes a session the sender, after its token was verified. `None` if the session has expired or was revoked.
@@ -116,23 +138,20 @@ impl Gateway {
                 Box::pin(self.principal_uncached(&session.principal)).await?.filter(is_valid);
         }
         let Some(principal) = principal else { return Ok(None) };
-        let mut parent_key = None;
-        if let Some(id) = &session.parent_key {
-            // A later key with the same id does not revive the sessions of a deleted one.
-            let is_parent = |key: &Arc<CachedAccessKey>| {
-                key.info.enabled && key.info.created / 1_000_000 <= session.issued
-            };
-            parent_key = self.access_key(id).await?.filter(is_parent);
-            let Some(key) = &parent_key else { return Ok(None) };
-            // The cached user may be older than the session.
-            let user = self.principal(&key.identity).await?;
-            if user.is_none_or(|user| user.identity.session_generation > session.parent_generation)
-            {
-                return Ok(None);
-            }
+        let Some(id) = &session.parent_key else {
+            return self.set_signer(principal, None, Some(session), None).map(Some);
+        };
+        // A later key with the same id does not revive the sessions of a deleted one.
+        let is_parent =
+            |key: &Arc<CachedAccessKey>| key.details.key.created / 1_000_000 <= session.issued;
+        let Some(key) = self.access_key(id).await?.filter(is_parent) else { return Ok(None) };
+        let Some(user) = self.user_of_key(&key).await? else { return Ok(None) };
+        // The cached user may be older than the session.
+        if user.identity.session_generation > session.parent_generation {
+            return Ok(None);
         }
-        let key = parent_key.as_ref().map(|key| &key.info);
-        self.set_signer(principal, key, Some(session)).map(Some)
+        let requester = (session.principal.kind == IdentityKind::Role).then_some(user);
+        self.set_signer(principal, Some(&key.details.key), Some(session), requester).map(Some)
     }
 
     /// Attributes this request's audit lines, limits and memory to a caller, unless it has a sender already.
@@ -176,25 +195,28 @@ impl Gateway {
         };
         let meters = match scope.sender.get() {
             Some((caller, principal)) => {
-                let identity = &principal.identity;
+                let requester = scope.requester.get();
+                let user = &requester.unwrap_or(principal).identity;
                 let of_key = caller.key().and_then(|key| {
-                    self.meters.get(*identity.key_limits.get(key)?, &|| {
+                    self.meters.get(*user.key_limits.get(key)?, &|| {
                         LimitHolder::Key(
-                            AccountTag::of_account(identity.name.account.as_ref()),
+                            AccountTag::of_account(user.name.account.as_ref()),
                             key.clone(),
                         )
                     })
                 });
-                // The key comes first, so that its rejected requests do not use up the rate of the user's other keys.
-                [
-                    of_key,
+                let of_identity = |identity: &Identity| {
                     self.meters
-                        .get(identity.limits, &|| LimitHolder::Identity(identity.name.clone())),
-                ]
+                        .get(identity.limits, &|| LimitHolder::Identity(identity.name.clone()))
+                };
+                let of_role = requester.and_then(|_| of_identity(&principal.identity));
+                // The key comes first, so that its rejected requests do not use up the rate of the user's other keys.
+                [of_key, of_identity(user), of_role]
             }
             None => [
                 self.meters
                     .get(self.config.anonymous_limits, &|| LimitHolder::address(scope.source)),
+                None,
                 None,
             ],
         };

@@ -42,9 +42,8 @@ pub async fn verify(
     let Some(token) = signature.session_token() else {
         let key = gateway.access_key(&id).await?.ok_or_else(|| count_rejection(unknown_key()))?;
         let unknown = || reject(unknown_key());
-        if !key.info.enabled {
-            gateway
-                .note_invalid_credential("the access key is disabled", Some(key.info.user.clone()));
+        if let Some(reason) = key.details.denial(gateway.env.now_seconds()) {
+            gateway.note_invalid_credential(reason, Some(key.details.key.user.clone()));
             return Err(unknown().into());
         }
         let chain = signature.verify_with(&key.verifier).map_err(reject)?;
@@ -66,7 +65,7 @@ pub async fn verify(
             }
             false => (
                 Code::InvalidToken,
-                "The session was revoked, or the key that requested it is disabled.",
+                "The session was revoked, its user or account was suspended, or the key that requested it is disabled or has expired.",
                 "the session was revoked",
             ),
         };

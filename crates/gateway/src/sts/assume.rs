@@ -62,14 +62,14 @@ impl SessionRequest {
         let key = gateway
             .access_key(id)
             .await?
-            .filter(|key| Some(&key.info.user) == context.caller.user());
+            .filter(|key| Some(&key.details.key.user) == context.caller.user());
         let key = key.ok_or_else(|| self.deny("the access key was deleted"))?;
         let keys = ClusterAccess::of_gateway(gateway).client().access_keys();
         if !keys
-            .list(Some(&key.info.user))
+            .list(Some(&key.details.key.user))
             .await?
             .iter()
-            .any(|stored| stored.id == *id && stored.created == key.info.created)
+            .any(|stored| stored.id == *id && stored.created == key.details.key.created)
         {
             return Err(self.deny("the access key was deleted"));
         }
@@ -80,12 +80,18 @@ impl SessionRequest {
         }
         let user = gateway.principal_uncached(&key.identity).await?;
         let user = user.ok_or_else(|| self.deny("the user was deleted"))?;
+        // The signature was checked against caches. A session that began now would work once the suspension is lifted.
+        if let Some(suspension) = user.identity.suspension {
+            return Err(self.deny(suspension.reason()));
+        }
+        let session = self.session(&principal, key.details.key.user.to_string(), context.now)?;
         Ok(Session {
+            expires: session.expires.min(key.details.expires.unwrap_or(u64::MAX)),
             parent_key: Some(id.clone()),
             parent_generation: user.identity.session_generation,
             // A session that seems older than its key is invalid.
-            issued: context.now.max(s3::time::seconds(key.info.created)),
-            ..self.session(&principal, key.info.user.to_string(), context.now)?
+            issued: context.now.max(s3::time::seconds(key.details.key.created)),
+            ..session
         })
     }
 

@@ -189,6 +189,7 @@ impl SwiftRights {
         facts: Option<ObjectFacts<'_>>,
     ) -> Result<SwiftPermit, Error> {
         let (gateway, account) = (&self.gateway, SwiftAccount::from_stored_name(action.account));
+        self.check_not_suspended(&account).await?;
         let (mut grant, is_owner) = self.own_grant(action, &account).await?;
         if action.needs_owner && !is_owner {
             grant = ApiGrant::Withheld;
@@ -238,6 +239,21 @@ impl SwiftRights {
         };
         decision.map_err(|_| denied(&self.caller, &account))?;
         Ok(SwiftPermit { is_owner, used_tags: tagged.is_some() })
+    }
+
+    /// Keeps strangers from a suspended account, and from the data that services store for it.
+    async fn check_not_suspended(&self, account: &SwiftAccount) -> Result<(), Error> {
+        let mut result = self.gateway.check_not_suspended(&account.name).await;
+        if result.is_ok()
+            && account.prefix == AccountPrefix::Service
+            && let Ok(owner) = account.owner.parse()
+        {
+            result = self.gateway.check_not_suspended(&owner).await;
+        }
+        match result {
+            Err(Error::Denied) => Err(denied(&self.caller, account)),
+            other => other,
+        }
     }
 
     /// The headers that conditions see. Swift ignores a request's `x-amz-*` headers, so they must satisfy no condition.

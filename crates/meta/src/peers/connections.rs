@@ -4,8 +4,9 @@ use super::outage_log::OutageLog;
 use model::Error;
 use parking_lot::Mutex;
 use proto::v1::{
-    directory_client::DirectoryClient, membership_client::MembershipClient,
-    peer_client::PeerClient, upkeep_client::UpkeepClient, volumes_client::VolumesClient,
+    buckets_client::BucketsClient, directory_client::DirectoryClient, iam_client::IamClient,
+    membership_client::MembershipClient, peer_client::PeerClient, upkeep_client::UpkeepClient,
+    volumes_client::VolumesClient,
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -84,6 +85,16 @@ impl PeerConnections {
     /// A client of the `Membership` service of the peer at an address.
     pub fn membership(&self, address: &str) -> Result<MembershipClient<PeerConnection>, Error> {
         Ok(MembershipClient::new(self.connection(address, DEADLINE)?))
+    }
+
+    /// A client of the `Buckets` service of the peer at an address.
+    pub fn buckets(&self, address: &str) -> Result<BucketsClient<PeerConnection>, Error> {
+        Ok(BucketsClient::new(self.connection(address, DEADLINE)?))
+    }
+
+    /// A client of the `Iam` service of the peer at an address.
+    pub fn iam(&self, address: &str) -> Result<IamClient<PeerConnection>, Error> {
+        Ok(IamClient::new(self.connection(address, DEADLINE)?))
     }
 
     /// A client of the `Directory` service of the peer at an address.

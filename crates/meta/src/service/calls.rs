@@ -7,6 +7,7 @@ use super::{
         access_keys::restricted_to,
         caller::{denied_items, extensions},
         rights::{admit, highest_right, is_daemon, right_to_see},
+        suspensions::ignores_suspensions,
         tokens::is_plaintext,
         users::{ignores_policies, supervised_call},
     },
@@ -76,7 +77,7 @@ macro_rules! calls {
 calls! {
     metadata_server::Metadata:
     create_account: CreateAccountRequest => CreatedResponse;
-    show_account: AccountRequest => Account with right_to_see;
+    show_account: AccountRequest => Account with right_to_see, ignores_suspensions;
     update_account: UpdateAccountRequest => Empty with highest_right;
     delete_account: DeleteAccountRequest => Empty;
     list_accounts: ListAccountsRequest => ListAccountsResponse;
@@ -85,7 +86,7 @@ calls! {
     refresh_account: AccountStepRequest => StepResponse;
     flush_account: AccountStepRequest => StepResponse;
     create_container: CreateContainerRequest => CreatedResponse;
-    show_container: ContainerRequest => Container with right_to_see;
+    show_container: ContainerRequest => Container with right_to_see, ignores_suspensions;
     update_container: UpdateContainerRequest => Empty with highest_right;
     delete_container: DeleteContainerRequest => Empty;
     delete_empty_container: DeleteEmptyContainerRequest => Empty;
@@ -191,6 +192,9 @@ calls! {
     show_user: UserRequest => User with ignores_policies;
     list_users: ListUsersRequest => ListUsersResponse;
     delete_user: DeleteUserRequest => Empty;
+    set_suspended: SetSuspendedRequest => Empty;
+    list_suspended_accounts: ListSuspendedAccountsRequest => ListAccountsResponse;
+    is_account_suspended: IsAccountSuspendedRequest => IsAccountSuspendedResponse;
 }
 
 calls! {
@@ -215,7 +219,7 @@ calls! {
     list_name_page: ListNamePageRequest => NamePage;
     put_identity: PutIdentityRequest => Identity;
     delete_identity: DeleteIdentityRequest => Empty;
-    resolve_principal: IdentityName => ResolvePrincipalResponse;
+    resolve_principal: IdentityName => ResolvePrincipalResponse with ignores_suspensions;
     list_numbered_accounts: ListNumberedAccountsRequest => ListAccountsResponse;
     set_policies_bind: SetPoliciesBindRequest => Empty;
     get_kms_key: GetKmsKeyRequest => KmsKeyPage;

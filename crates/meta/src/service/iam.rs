@@ -58,14 +58,6 @@ fn list_name_page(
     Ok(v1::NamePage { names: convert(names), next: next.map(Into::into) })
 }
 
-fn resolve_principal(
-    view: &dyn Read,
-    name: v1::IdentityName,
-) -> Result<v1::ResolvePrincipalResponse, Failure> {
-    let principal = read::resolve_principal(view, &name.try_into()?)?;
-    Ok(v1::ResolvePrincipalResponse { principal: principal.map(Into::into) })
-}
-
 fn list_numbered_accounts(
     view: &dyn Read,
     message: v1::ListNumberedAccountsRequest,
@@ -218,9 +210,15 @@ impl Services {
     pub(crate) async fn resolve_principal(
         &self,
         message: v1::IdentityName,
+        ignores_suspensions: bool,
     ) -> Result<v1::ResolvePrincipalResponse, RequestError> {
-        resolve_principal(&*self.node.directory().linearizable_view().await?, message)
-            .map_err(read_failed)
+        let view = self.node.directory().linearizable_view().await?;
+        let principal =
+            read::resolve_principal(&*view, &message.try_into()?).map_err(read_failed)?;
+        // An older gateway rejects the requests of a principal that it cannot find.
+        let principal =
+            principal.filter(|found| !ignores_suspensions || found.identity.suspension.is_none());
+        Ok(v1::ResolvePrincipalResponse { principal: principal.map(Into::into) })
     }
 
     pub(crate) async fn list_numbered_accounts(

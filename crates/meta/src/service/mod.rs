@@ -59,6 +59,16 @@ impl Services {
             )
     }
 
+    /// Waits until the local replica of a partition has all acknowledged changes, for a call that another one serves.
+    async fn catch_up(&self, partition: &Partition) -> Result<(), RequestError> {
+        // No command was proposed, so the error must not be *indeterminate*.
+        Ok(self
+            .node
+            .catch_up(partition)
+            .await
+            .map_err(|error| Error::unavailable(error.message))?)
+    }
+
     /// Replicates a command in a partition, and returns its result.
     async fn propose(
         &self,

@@ -35,6 +35,38 @@ pub struct AccessKey {
     pub policy: Option<String>,
 }
 
+/// An access key with its expiry and its origin.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct AccessKeyDetails {
+    /// The key.
+    pub key: AccessKey,
+    /// When the key stops working, in seconds since 1970.
+    pub expires: Option<u64>,
+    /// Whether the key's user created it, and so chose its ID. False for keys from before feature level 13.
+    pub is_created_by_user: bool,
+}
+
+impl AccessKeyDetails {
+    /// The details of an operator's key that never expires.
+    pub fn new(key: AccessKey) -> Self {
+        Self { key, expires: None, is_created_by_user: false }
+    }
+
+    /// Whether the key has expired at `now`, in seconds since 1970.
+    pub fn has_expired(&self, now: u64) -> bool {
+        self.expires.is_some_and(|expires| expires <= now)
+    }
+
+    /// Why the key cannot be used at `now`, in seconds since 1970; `None` if it can.
+    pub fn denial(&self, now: u64) -> Option<&'static str> {
+        if self.has_expired(now) {
+            return Some("the access key has expired");
+        }
+        (!self.key.enabled).then_some("the access key is disabled")
+    }
+}
+
 /// Maps each random byte to a character of `alphabet`, whose length must divide 256.
 fn encode_random(random: &[u8], alphabet: &[u8]) -> String {
     random.iter().map(|byte| char::from(alphabet[usize::from(*byte) % alphabet.len()])).collect()

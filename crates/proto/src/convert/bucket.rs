@@ -2,7 +2,7 @@
 
 use super::unknown;
 use crate::v1;
-use model::{AccessKey, Claim, DocumentKind, Documents, Error};
+use model::{AccessKey, AccessKeyDetails, Claim, DocumentKind, Documents, Error};
 
 /// Decodes a kind of bucket configuration.
 pub fn document_kind_from(number: i32) -> Result<DocumentKind, Error> {
@@ -43,13 +43,37 @@ impl From<Claim> for v1::Claim {
 impl TryFrom<v1::AccessKey> for AccessKey {
     type Error = Error;
     fn try_from(m: v1::AccessKey) -> Result<Self, Error> {
-        let v1::AccessKey { id, user, created, enabled, policy } = m;
+        let v1::AccessKey { id, user, created, enabled, policy, .. } = m;
         Ok(Self { id: id.parse()?, user: user.parse()?, created, enabled, policy })
     }
 }
 
 impl From<AccessKey> for v1::AccessKey {
     fn from(AccessKey { id, user, created, enabled, policy }: AccessKey) -> Self {
-        Self { id: id.to_string(), user: user.to_string(), created, enabled, policy }
+        Self {
+            id: id.to_string(),
+            user: user.to_string(),
+            created,
+            enabled,
+            policy,
+            ..Self::default()
+        }
+    }
+}
+
+impl TryFrom<v1::AccessKey> for AccessKeyDetails {
+    type Error = Error;
+    fn try_from(m: v1::AccessKey) -> Result<Self, Error> {
+        let v1::AccessKey { expires, is_created_by_user, .. } = m;
+        let mut details = Self::new(m.try_into()?);
+        details.expires = expires;
+        details.is_created_by_user = is_created_by_user;
+        Ok(details)
+    }
+}
+
+impl From<AccessKeyDetails> for v1::AccessKey {
+    fn from(AccessKeyDetails { key, expires, is_created_by_user, .. }: AccessKeyDetails) -> Self {
+        Self { expires, is_created_by_user, ..key.into() }
     }
 }

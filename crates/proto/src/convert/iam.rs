@@ -1,6 +1,9 @@
 //! Identities and KMS keys. Their bounds are checked where they are written, so that a later release can raise them.
 
-use super::{missing, role_from, role_to, unknown};
+use super::{
+    missing, role_from, role_to, unknown,
+    user::{suspension_from, suspension_to},
+};
 use crate::v1;
 use model::{
     EffectivePolicy, Error, Identity, IdentityKind, IdentityName, KmsKey, Limits, PolicyVersion,
@@ -102,9 +105,12 @@ impl TryFrom<v1::Principal> for Principal {
             group,
             document,
         };
+        let base_role = role_from(m.base_role()).ok_or_else(|| missing("base role"))?;
+        let mut identity = Identity::try_from(m.identity.ok_or_else(|| missing("identity"))?)?;
+        identity.suspension = suspension_from(m.suspension);
         Ok(Self {
-            base_role: role_from(m.base_role()).ok_or_else(|| missing("base role"))?,
-            identity: m.identity.ok_or_else(|| missing("identity"))?.try_into()?,
+            base_role,
+            identity,
             credential_generation: m.credential_generation,
             cluster_generation: m.cluster_generation,
             policies: m.policies.into_iter().map(policy).collect(),
@@ -120,6 +126,7 @@ impl From<Principal> for v1::Principal {
             document,
         };
         Self {
+            suspension: suspension_to(principal.identity.suspension),
             identity: Some(principal.identity.into()),
             base_role: role_to(Some(principal.base_role)).into(),
             credential_generation: principal.credential_generation,

@@ -1,7 +1,7 @@
 //! Users.
 
 use crate::v1;
-use model::{Error, Role, User};
+use model::{Error, Role, Suspension, User, UserDetails};
 
 /// Decodes a role; `None` if it is unspecified.
 pub fn role_from(role: v1::Role) -> Option<Role> {
@@ -31,6 +31,37 @@ pub fn role_to(role: Option<Role>) -> v1::Role {
     }
 }
 
+/// Decodes a suspension. One of a later release counts as the user's.
+pub(super) fn suspension_from(number: i32) -> Option<Suspension> {
+    match v1::Suspension::try_from(number) {
+        Ok(v1::Suspension::Unspecified) => None,
+        Ok(v1::Suspension::Account) => Some(Suspension::Account),
+        Ok(v1::Suspension::User) | Err(_) => Some(Suspension::User),
+    }
+}
+
+pub(super) fn suspension_to(suspension: Option<Suspension>) -> i32 {
+    i32::from(match suspension {
+        None => v1::Suspension::Unspecified,
+        Some(Suspension::Account) => v1::Suspension::Account,
+        Some(_) => v1::Suspension::User,
+    })
+}
+
+impl TryFrom<v1::User> for UserDetails {
+    type Error = Error;
+    fn try_from(m: v1::User) -> Result<Self, Error> {
+        let suspension = suspension_from(m.suspension);
+        Ok(Self::new(m.try_into()?, suspension))
+    }
+}
+
+impl From<UserDetails> for v1::User {
+    fn from(UserDetails { user, suspension, .. }: UserDetails) -> Self {
+        Self { suspension: suspension_to(suspension), ..user.into() }
+    }
+}
+
 impl TryFrom<v1::User> for User {
     type Error = Error;
     fn try_from(m: v1::User) -> Result<Self, Error> {
@@ -53,6 +84,7 @@ impl From<User> for v1::User {
             created: user.created,
             changed: user.changed,
             revision: user.revision,
+            suspension: suspension_to(None),
         }
     }
 }

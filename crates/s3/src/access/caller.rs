@@ -10,7 +10,7 @@ use crate::{
 };
 use model::{
     AccessKey, AccessKeyId, AccountName, Identity, IdentityKind, IdentityName, Principal, Role,
-    Session, UserName,
+    Session, Suspension, UserName,
 };
 use std::{
     collections::BTreeMap,
@@ -52,6 +52,8 @@ pub struct CallerIdentity {
     pub(super) policies: Arc<[IdentityPolicy]>,
     pub(super) key_policy: Option<Arc<Policy>>,
     pub(super) session_policy: Option<Arc<Policy>>,
+    /// The user who assumed the IAM role, whose explicit Denies bind the session.
+    pub(super) requester: Option<S3Caller>,
     /// Why the caller is denied everything.
     pub(super) defect: Option<&'static str>,
 }
@@ -81,9 +83,11 @@ impl CallerIdentity {
             policies: Arc::default(),
             key_policy: None,
             session_policy: None,
+            requester: None,
             // A caller without an account acts in every account.
             defect: (role.is_of_account() != account.is_some())
-                .then_some("the base role does not fit the account"),
+                .then_some("the base role does not fit the account")
+                .or(identity.suspension.map(Suspension::reason)),
         }
     }
 
@@ -130,6 +134,18 @@ impl S3Caller {
         session: Option<&Session>,
         parse: PolicyParser<'_, E>,
     ) -> Result<Self, E> {
+        Self::with_requester(principal, key, session, None, parse)
+    }
+
+    /// Like [`Self::with_shared_policies`], for a session that the user `requester` started. That user's explicit Denies
+    /// bind the session of an IAM role too.
+    pub fn with_requester<E>(
+        principal: &ParsedPrincipal,
+        key: Option<&AccessKey>,
+        session: Option<&Session>,
+        requester: Option<&ParsedPrincipal>,
+        parse: PolicyParser<'_, E>,
+    ) -> Result<Self, E> {
         let ParsedPrincipal { identity, base_role, policies, .. } = principal;
         let name = &identity.name;
         let (user, is_consistent) = match session {
@@ -148,6 +164,9 @@ impl S3Caller {
         signer.session_policy =
             session.and_then(|session| session.policy.as_deref()).map(parse).transpose()?;
         signer.session = session.cloned();
+        if name.kind == IdentityKind::Role {
+            signer.requester = requester.map(Self::logged_in);
+        }
         Ok(Self::Signed(Arc::new(signer)))
     }
 
@@ -202,6 +221,7 @@ impl S3Caller {
     /// Whether more than the base role determines the caller's own rights.
     pub fn has_policies(&self) -> bool {
         self.is_narrowed()
+            || self.requester().is_some_and(Self::has_policies)
             || self
                 .signer()
                 .is_some_and(|signer| !signer.policies.is_empty() || signer.defect.is_some())
@@ -213,11 +233,17 @@ impl S3Caller {
             .is_some_and(|signer| signer.key_policy.is_some() || signer.session_policy.is_some())
     }
 
+    pub(super) fn requester(&self) -> Option<&Self> {
+        self.signer()?.requester.as_ref()
+    }
+
     pub(super) fn policies(&self) -> impl Iterator<Item = &Policy> {
-        self.signer().into_iter().flat_map(|signer| {
-            let named = signer.policies.iter().map(|named| &named.policy);
-            named.chain(&signer.key_policy).chain(&signer.session_policy).map(Arc::as_ref)
-        })
+        self.signer().into_iter().chain(self.requester().and_then(Self::signer)).flat_map(
+            |signer| {
+                let named = signer.policies.iter().map(|named| &named.policy);
+                named.chain(&signer.key_policy).chain(&signer.session_policy).map(Arc::as_ref)
+            },
+        )
     }
 
     /// The user.

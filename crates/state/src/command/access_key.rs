@@ -66,3 +66,12 @@ pub struct AccessKeyRef {
     /// from feature level 12 on an operator's restrictions hold.
     pub acting_user: Option<UserName>,
 }
+
+/// Creates or changes an access key, and sets its expiry. From feature level 13 on.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PutExpiringKey {
+    /// The key, its other changes, and who makes them.
+    pub put: PutAccessKey,
+    /// In seconds since 1970; `None` removes the expiry.
+    pub expires: Option<u64>,
+}

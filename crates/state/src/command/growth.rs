@@ -39,6 +39,8 @@ impl Command {
                 | Self::SetPoliciesBind(_)
                 | Self::PutMasterKey(_)
                 | Self::PutAccessKey(_)
+                | Self::PutExpiringKey(_)
+                | Self::SetSuspended(_)
                 | Self::DeleteAccessKey(_)
                 | Self::ReleaseBucket { .. }
                 | Self::PutDocument(PutDocument { bytes: None, .. })

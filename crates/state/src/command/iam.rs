@@ -1,7 +1,7 @@
-//! Identities, from feature level 12 on.
+//! Identities, from feature level 12 on, and suspensions, from feature level 13 on.
 
 use super::Reserved;
-use model::{Identity, IdentityKind, KeyHash};
+use model::{AccountName, Identity, IdentityKind, KeyHash, UserName};
 use serde::{Deserialize, Serialize};
 
 /// Creates an identity, or replaces the one with the same revision.
@@ -21,4 +21,22 @@ impl PutIdentity {
         let Identity { name, revision, .. } = &self.identity;
         self.new_user.is_some() || (*revision == 0 && name.kind != IdentityKind::User)
     }
+}
+
+/// Suspends a user or an account, or lifts the suspension.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SetSuspended {
+    /// The user or account.
+    pub target: SuspensionTarget,
+    /// Whether it is suspended from now on.
+    pub suspended: bool,
+}
+
+/// What a suspension locks out.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SuspensionTarget {
+    /// A user, which must exist.
+    User(UserName),
+    /// An account. Its own record is in another partition, and need not exist.
+    Account(AccountName),
 }

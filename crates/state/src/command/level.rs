@@ -6,7 +6,7 @@
 
 use super::{
     ChunkMapSource, Command, Commit, CommitExtent, CommitMode, ImportBody, LockContainer,
-    PutAccessKey, Reserved, ScanStep, StoreObject, VersionPayload, VolumeMark,
+    PutAccessKey, Reserved, ScanStep, StoreObject, SuspensionTarget, VersionPayload, VolumeMark,
 };
 use model::{
     Administrative, Cause, Checksum, ChecksumAlgorithm, Condition, ContainerLock, Description,
@@ -158,6 +158,10 @@ impl Command {
             | Self::SetPolicyClass { .. } => level::MEMBERS,
             Self::PutAccessKey(PutAccessKey::Own { .. }) => level::QUOTAS,
             Self::PutAccessKey(PutAccessKey::Secret { .. }) => level::KEY_ROTATION,
+            Self::PutExpiringKey(_) => level::KEY_EXPIRY,
+            Self::SetSuspended(command) => match command.target {
+                SuspensionTarget::User(_) | SuspensionTarget::Account(_) => level::SUSPENSIONS,
+            },
             Self::WithinQuota(within) => level::QUOTAS.max(within.command.level()),
             Self::QueueTransition(command) => {
                 level::REENCODING.max(addressing(Which::Current, &command.conditions))

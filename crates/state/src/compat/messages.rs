@@ -570,6 +570,9 @@ pub(crate) fn error(reason: &Reason) -> Option<Error> {
         | Reason::DuplicateAlias { .. }
         | Reason::ClockSetBack { .. }
         | Reason::IamStorageFull { .. }
+        | Reason::SuspendedUserDeleted { .. }
+        | Reason::KeyExpirySetByOperator { .. }
+        | Reason::AccessKeyIdReserved { .. }
         | Reason::VersionZero => return None,
     };
     Some(Error { message, ..reason.to_error() })

@@ -5,7 +5,7 @@ use crate::{
     kv::{self, admin::access_key},
 };
 use kvstore::Read;
-use model::{AccessKey, AccessKeyId, Sealed, UserName};
+use model::{AccessKey, AccessKeyDetails, AccessKeyId, Sealed, UserName};
 
 /// Maximum number of keys in a page: 5 MiB if all have the longest policy.
 const MAX_PAGE_KEYS: usize = 256;
@@ -20,10 +20,14 @@ pub fn master_key(view: &dyn Read) -> Result<Vec<Sealed>, Failure> {
 pub fn find_access_key(
     view: &dyn Read,
     id: &AccessKeyId,
-) -> Result<Option<(AccessKey, Sealed)>, Failure> {
+) -> Result<Option<(AccessKeyDetails, Sealed)>, Failure> {
     Ok(access_key::read(view, id)?.map(|record| {
         let access_key::AccessKeyRecord { user, secret, created, enabled, policy, .. } = record;
-        (AccessKey { id: id.clone(), user, created, enabled, policy }, secret)
+        let mut details =
+            AccessKeyDetails::new(AccessKey { id: id.clone(), user, created, enabled, policy });
+        details.expires = record.expiry.map(|expiry| expiry.at);
+        details.is_created_by_user = record.is_created_by_user;
+        (details, secret)
     }))
 }
 
@@ -32,7 +36,7 @@ pub fn list_access_keys(
     view: &dyn Read,
     user: Option<&UserName>,
     after: Option<&AccessKey>,
-) -> Result<(Vec<AccessKey>, bool), Failure> {
+) -> Result<(Vec<AccessKeyDetails>, bool), Failure> {
     let within = user.map_or_else(access_key::index, access_key::user_prefix);
     // A cursor never leads to the keys of another user.
     let after = after.map(|key| access_key::index_key(user.unwrap_or(&key.user), &key.id).u8(0));

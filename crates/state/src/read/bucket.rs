@@ -16,6 +16,12 @@ pub fn claim(view: &dyn Read, name: &ContainerName) -> Result<Option<Claim>, Fai
     Ok(kv::get(view, bucket_name::key(name).as_bytes())?)
 }
 
+/// The account and the time of creation of this partition's oldest container with a name. Needs feature level 13.
+pub fn oldest_container(view: &dyn Read, name: &ContainerName) -> Result<Option<Claim>, Failure> {
+    let first = kv::scan(view, &bucket_name::containers_named(name)).next().transpose()?;
+    Ok(first.map(|(key, value)| kv::decode(&key, &value)).transpose()?)
+}
+
 /// The revision number and the bytes of a bucket configuration. A missing container is *not found*.
 pub fn bucket_configuration(
     view: &dyn Read,

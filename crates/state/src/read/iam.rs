@@ -10,6 +10,7 @@ use crate::{
     kv::{
         self, Record,
         admin::iam::{self, IdentityRecord, KmsKeyNumber, KmsKeyRecord, NumberedAccount},
+        admin::suspension,
         key::RecordKey,
     },
 };
@@ -63,7 +64,7 @@ pub fn resolve_principal(
     view: &dyn Read,
     name: &IdentityName,
 ) -> Result<Option<Principal>, Failure> {
-    let (base_role, credential_generation, identity) = match name.user_name() {
+    let (base_role, credential_generation, mut identity) = match name.user_name() {
         Some(user) => {
             let Some((user, _)) = find_user(view, &user)? else { return Ok(None) };
             (user.role, user.revision, identity_of(view, &user)?)
@@ -74,6 +75,11 @@ pub fn resolve_principal(
         }
         None => return Ok(None),
     };
+    let effect = suspension::effect(view, name.account.as_ref(), name.user_name().as_ref())?;
+    identity.suspension = effect.suspension;
+    // A suspension ends the sessions, as a revocation does.
+    identity.session_generation =
+        identity.session_generation.wrapping_add(effect.session_generations);
     let mut policies = Vec::new();
     add_policies(view, &identity, &mut policies)?;
     for group in &identity.groups {

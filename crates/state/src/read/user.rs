@@ -1,21 +1,25 @@
-//! Users.
+//! Users, and the suspensions of users and accounts.
 
 use super::MAX_PAGE_ENTRIES;
 use crate::{
-    Failure,
+    Failure, Fatal,
     kv::{
         self,
-        admin::user::{self, UserRecord},
+        admin::{
+            suspension,
+            user::{self, UserRecord},
+        },
     },
 };
 use kvstore::Read;
-use model::{AccountName, KeyHash, User, UserName};
+use model::{AccountName, KeyHash, Suspension, User, UserName};
 use std::ops::Bound;
 
 /// A user and the hash of its key, if there is such a user.
 pub fn find_user(view: &dyn Read, name: &UserName) -> Result<Option<(User, KeyHash)>, Failure> {
     let record: Option<UserRecord> = kv::get(view, user::key(name).as_bytes())?;
-    Ok(record.map(|record| (to_model(name.clone(), &record), record.key_hash)))
+    let Some(record) = record else { return Ok(None) };
+    Ok(Some((to_model(view, name.clone(), &record)?, record.key_hash)))
 }
 
 /// Up to `limit` (and at most 10,000) users after `after`, of one account or of all, and whether there are more. Users
@@ -43,12 +47,44 @@ pub fn list_users(
             return Ok((users, true));
         }
         let record: UserRecord = kv::decode(&key, &value)?;
-        users.push(to_model(user::name(&key)?, &record));
+        users.push(to_model(view, user::name(&key)?, &record)?);
     }
     Ok((users, false))
 }
 
-fn to_model(name: UserName, record: &UserRecord) -> User {
+fn to_model(view: &dyn Read, name: UserName, record: &UserRecord) -> Result<User, Fatal> {
     let UserRecord { role, revision, created, changed, .. } = *record;
-    User { name, role, revision, created, changed }
+    // A suspension ends the user's tokens, as a new key does.
+    let effect = suspension::effect(view, name.account(), Some(&name))?;
+    Ok(User { name, role, revision: revision.max(effect.credential_generation), created, changed })
+}
+
+/// Why a user is locked out, if it is.
+pub fn user_suspension(view: &dyn Read, name: &UserName) -> Result<Option<Suspension>, Failure> {
+    Ok(suspension::effect(view, name.account(), Some(name))?.suspension)
+}
+
+/// Whether an account is suspended.
+pub fn is_account_suspended(view: &dyn Read, account: &AccountName) -> Result<bool, Failure> {
+    Ok(suspension::read(view, &suspension::account_key(account))?.is_suspended)
+}
+
+/// Up to 10,000 suspended accounts after `after` in byte order, and whether there are more.
+pub fn suspended_accounts(
+    view: &dyn Read,
+    after: Option<&AccountName>,
+) -> Result<(Vec<AccountName>, bool), Failure> {
+    let all = suspension::accounts();
+    let from = after.map(|account| suspension::account_key(account).u8(0));
+    let mut accounts = Vec::new();
+    for pair in kv::between(view, from.as_ref().unwrap_or(&all), &all) {
+        let (key, value) = pair?;
+        if accounts.len() >= MAX_PAGE_ENTRIES as usize {
+            return Ok((accounts, true));
+        }
+        if kv::decode::<suspension::SuspensionRecord>(&key, &value)?.is_suspended {
+            accounts.push(suspension::account_name(&key)?);
+        }
+    }
+    Ok((accounts, false))
 }

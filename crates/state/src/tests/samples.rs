@@ -10,6 +10,7 @@ mod redundancy;
 mod reencoding;
 mod replication;
 mod small;
+mod tenants;
 mod uploads;
 mod workers;
 

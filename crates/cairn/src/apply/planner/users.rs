@@ -5,7 +5,7 @@ use crate::apply::{
     declarations::{DeclaredKey, DeclaredUser},
     step::{KeyChange, Operation, Step, UserChange},
 };
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use model::{IdentityName, Role, UserKey, UserName};
 use s3::access::Policy;
 use std::collections::BTreeMap;
@@ -81,9 +81,20 @@ impl<'a> Planner<'a, '_> {
     }
 
     pub(super) fn key(&mut self, user: &'a UserName, key: &'a DeclaredKey) -> Result<()> {
-        let (id, current) = (&key.id, self.state.keys.get(&key.id));
-        if let Some(other) = current.filter(|current| current.user != *user) {
-            bail!("the access key {id} belongs to the user {}, not to {user}", other.user);
+        let id = &key.id;
+        let mut current = self.state.keys.get(id);
+        if let Some(other) = current.take_if(|current| current.user != *user) {
+            let holder = &other.user;
+            ensure!(
+                self.state.keys_created_by_users.contains(id),
+                "the access key {id} belongs to the user {holder}, not to {user}"
+            );
+            // Any user can choose an ID, and must not keep a declaration from being applied.
+            if !key.is_absent {
+                let delete = Operation::Key(user, id.clone(), KeyChange::Delete);
+                let detail = format!("which {holder} created with the declared ID");
+                self.steps.push(Step::new(&key.origin, delete, detail));
+            }
         }
         if let Some(Some(text)) = &key.policy
             && Policy::parse_for_key(text).is_ok_and(|policy| policy.needs_iam_level())

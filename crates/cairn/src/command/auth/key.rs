@@ -3,12 +3,13 @@
 use super::user;
 use crate::{
     arguments::{KeyAction, KeyChange, KeyCommand, NewKey},
-    command::common::{input, session},
+    command::common::{input, session, timestamp},
     credentials,
     failure::usage,
+    identity::now_micros,
     output::{Output, Table, printable, time},
 };
-use client::{AccessKeyId, AccessKeyInfo, Client, Credentials, SecretKey, UserName};
+use client::{AccessKeyDetails, AccessKeyId, Client, Credentials, SecretKey, UserName};
 use model::level;
 use serde::Serialize;
 use serde_json::json;
@@ -32,10 +33,14 @@ struct AccessKeyView<'a> {
     created: u64,
     enabled: bool,
     policy: Option<&'a str>,
+    /// In seconds since 1970.
+    expires: Option<u64>,
+    expired: bool,
 }
 
 impl<'a> AccessKeyView<'a> {
-    fn of(key: &'a AccessKeyInfo) -> Self {
+    fn of(details: &'a AccessKeyDetails, now: u64) -> Self {
+        let key = &details.key;
         Self {
             access_key: &key.id,
             secret_key: None,
@@ -43,6 +48,18 @@ impl<'a> AccessKeyView<'a> {
             created: key.created,
             enabled: key.enabled,
             policy: key.policy.as_deref(),
+            expires: details.expires,
+            expired: details.has_expired(now),
+        }
+    }
+
+    fn state(&self) -> &'static str {
+        if self.expired {
+            "expired"
+        } else if self.enabled {
+            "enabled"
+        } else {
+            "disabled"
         }
     }
 }
@@ -55,22 +72,48 @@ pub async fn run(command: KeyCommand, output: Output) -> anyhow::Result<()> {
     match command.action {
         KeyAction::Create(args) => create(&client, args, output).await?,
         KeyAction::List { user } => {
-            let keys = client.access_keys().list(user.as_ref()).await?;
-            output.list(&keys.iter().map(AccessKeyView::of).collect::<Vec<_>>(), table)?;
+            let keys = client.access_keys().list_details(user.as_ref()).await?;
+            let now = now_seconds(&client).await?;
+            let views: Vec<_> = keys.iter().map(|key| AccessKeyView::of(key, now)).collect();
+            output.list(&views, table)?;
         }
-        KeyAction::Set(KeyChange { access_key, disable, enable, policy, no_policy }) => {
-            let enabled = (enable || disable).then_some(enable);
-            let policy = read_policy(&client, policy).await?;
-            let policy = (no_policy || policy.is_some()).then_some(policy);
-            client.access_keys().update(&access_key, enabled, policy).await?;
-            report("changed", &access_key, output)?;
-        }
+        KeyAction::Set(args) => change(&client, args, output).await?,
         KeyAction::Delete { access_key } => {
             client.access_keys().delete(&access_key).await?;
             report("deleted", &access_key, output)?;
         }
     }
     Ok(())
+}
+
+async fn change(client: &Client, args: KeyChange, output: Output) -> anyhow::Result<()> {
+    let KeyChange { access_key, disable, enable, policy, no_policy, expires, no_expiry } = args;
+    let enabled = (enable || disable).then_some(enable);
+    let policy = read_policy(client, policy).await?;
+    let policy = (no_policy || policy.is_some()).then_some(policy);
+    let expires = parse_expiry(client, expires.as_deref(), output).await?;
+    let keys = client.access_keys();
+    if no_expiry || expires.is_some() {
+        keys.update_with_expiry(&access_key, enabled, policy, expires).await?;
+    } else {
+        keys.update(&access_key, enabled, policy).await?;
+    }
+    Ok(report("changed", &access_key, output)?)
+}
+
+/// The cluster's time, which arrives with its map.
+async fn now_seconds(client: &Client) -> anyhow::Result<u64> {
+    client.cluster().cached_map().await?;
+    Ok(now_micros(client) / 1_000_000)
+}
+
+async fn parse_expiry(
+    client: &Client,
+    text: Option<&str>,
+    output: Output,
+) -> anyhow::Result<Option<u64>> {
+    let Some(text) = text else { return Ok(None) };
+    Ok(Some(timestamp::parse_future(text, now_seconds(client).await?, output)?))
 }
 
 async fn create(client: &Client, args: NewKey, output: Output) -> anyhow::Result<()> {
@@ -80,7 +123,8 @@ async fn create(client: &Client, args: NewKey, output: Output) -> anyhow::Result
     if let Some(file) = &args.save {
         check_owner(file, &user)?;
     }
-    let key = client.access_keys().create(&user, &id, &secret, policy).await?;
+    let expires = parse_expiry(client, args.expires.as_deref(), output).await?;
+    let key = client.access_keys().create_with_expiry(&user, &id, &secret, policy, expires).await?;
     if let Some(file) = &args.out {
         let text = format!("key_id = {}\nkey = {}\n", json!(id), json!(secret.reveal()));
         if let Err(error) = transport::write_private(file, &text) {
@@ -97,15 +141,17 @@ async fn create(client: &Client, args: NewKey, output: Output) -> anyhow::Result
     let file = args.save.or(args.out);
     let view = AccessKeyView {
         secret_key: file.is_none().then(|| secret.reveal()),
-        ..AccessKeyView::of(&key)
+        ..AccessKeyView::of(&key, now_micros(client) / 1_000_000)
     };
     let secret = match file {
         Some(file) => format!("in {}", file.display()),
         None => format!("{}\nThe secret key is shown only once.", secret.reveal()),
     };
     let user = printable(&user.to_string());
+    let until = expires.map(|at| format!(", until {}", time::rfc3339_from_seconds(at)));
+    let until = until.unwrap_or_default();
     Ok(output.show(&view, |_| {
-        format!("created an access key for {user}\naccess key  {id}\nsecret key  {secret}")
+        format!("created an access key for {user}{until}\naccess key  {id}\nsecret key  {secret}")
     })?)
 }
 
@@ -165,14 +211,15 @@ fn report(verb: &str, id: &AccessKeyId, output: Output) -> io::Result<()> {
 }
 
 fn table(views: &[AccessKeyView<'_>]) -> String {
-    let mut table = Table::new(&["ACCESS KEY", "USER", "STATE", "POLICY", "CREATED"]);
+    let mut table = Table::new(&["ACCESS KEY", "USER", "STATE", "POLICY", "CREATED", "EXPIRES"]);
     for view in views {
         table.row([
             view.access_key.to_string(),
             printable(&view.user.to_string()),
-            if view.enabled { "enabled" } else { "disabled" }.to_owned(),
+            view.state().to_owned(),
             if view.policy.is_some() { "yes" } else { "-" }.to_owned(),
             time::rfc3339(view.created),
+            view.expires.map_or_else(|| "-".to_owned(), time::rfc3339_from_seconds),
         ]);
     }
     table.render()

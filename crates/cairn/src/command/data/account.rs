@@ -12,9 +12,9 @@ use crate::{
 };
 use client::Client;
 use futures::{StreamExt, stream};
-use model::{Account, AccountName, ErrorKind, Properties, Quota, Subject};
+use model::{Account, AccountDetails, AccountName, ErrorKind, Properties, Quota, Subject};
 use serde::Serialize;
-use std::ffi::OsString;
+use std::{collections::BTreeSet, ffi::OsString};
 
 /// The property that `--quota` stands for.
 const QUOTA_PROPERTY: &str = Quota::ACCOUNT_PROPERTIES[0];
@@ -51,6 +51,7 @@ struct FlushedAccountView<'a> {
 #[derive(Serialize)]
 struct AccountNameView<'a> {
     name: &'a str,
+    suspended: bool,
 }
 
 pub async fn run(command: AccountCommand, output: Output) -> anyhow::Result<Exit> {
@@ -72,14 +73,7 @@ pub async fn run(command: AccountCommand, output: Output) -> anyhow::Result<Exit
         AccountAction::Show { account } => {
             show(&client, &input::account(&account)?, output).await?;
         }
-        AccountAction::List => {
-            let accounts = client.list_accounts().await?;
-            let listed: Vec<_> =
-                accounts.iter().map(|a| AccountNameView { name: a.as_str() }).collect();
-            output.list(&listed, |listed| {
-                listed.iter().map(|l| format!("{}\n", printable(l.name))).collect()
-            })?;
-        }
+        AccountAction::List => list(&client, output).await?,
         AccountAction::Delete { accounts } => {
             let accounts = input::parse_all(&accounts, input::account)?;
             let mut batch = BatchResults::new(output, accounts.len());
@@ -135,19 +129,26 @@ pub async fn run(command: AccountCommand, output: Output) -> anyhow::Result<Exit
                  `cairn account delete ACCOUNT`; `cairn account refresh --all` lists them again",
             );
         }
-        AccountAction::Set { account, change, quota } => {
+        AccountAction::Set { account, change, quota, suspension } => {
             let properties = with_quota(&change.properties, quota)?;
-            if properties.is_empty() && !change.replace {
-                return Err(usage!("nothing to set: pass --property KEY=VALUE or --quota"));
+            let has_properties = !properties.is_empty() || change.replace;
+            let suspended = suspension.suspended();
+            if !has_properties && suspended.is_none() {
+                return Err(usage!(
+                    "nothing to set: pass --property KEY=VALUE, --quota, --disable or --enable"
+                ));
             }
             let account = input::account(&account)?;
-            let mut update = client.update_account(&account);
-            if change.replace {
-                let current = client.show_account(&account).await.map_err(advise_creation)?;
-                let keys = swift_properties::user_keys(&current.properties);
-                update = keys.fold(update, |update, key| update.remove(key));
+            if let Some(suspended) = suspended {
+                client.set_account_suspended(&account, suspended).await?;
+                // An account that only has users would not be listed or shown.
+                if let Err(client::Error::NoSuchAccount(_)) = client.show_account(&account).await {
+                    client.create_account(&account).await?;
+                }
             }
-            update.set_all(properties).await.map_err(advise_creation)?;
+            if has_properties {
+                set_properties(&client, &account, properties, change.replace).await?;
+            }
             report_change(&client, &account, output).await?;
         }
         AccountAction::Unset { account, unset, quota } => {
@@ -168,6 +169,36 @@ pub async fn run(command: AccountCommand, output: Output) -> anyhow::Result<Exit
         }
     }
     Ok(Exit::Ok)
+}
+
+async fn list(client: &Client, output: Output) -> anyhow::Result<()> {
+    let mut accounts = BTreeSet::from_iter(client.list_accounts().await?);
+    let suspended = BTreeSet::from_iter(client.suspended_accounts().await?);
+    accounts.extend(suspended.iter().cloned());
+    let listed: Vec<_> = accounts
+        .iter()
+        .map(|name| AccountNameView { name: name.as_str(), suspended: suspended.contains(name) })
+        .collect();
+    let line = |view: &AccountNameView<'_>| {
+        format!("{}{}\n", printable(view.name), if view.suspended { "  (suspended)" } else { "" })
+    };
+    Ok(output.list(&listed, |listed| listed.iter().map(line).collect())?)
+}
+
+/// Sets properties. With `replace`, removes the user's other properties.
+async fn set_properties(
+    client: &Client,
+    account: &AccountName,
+    properties: Properties,
+    replace: bool,
+) -> Result<(), client::Error> {
+    let mut update = client.update_account(account);
+    if replace {
+        let current = client.show_account(account).await.map_err(advise_creation)?;
+        let keys = swift_properties::user_keys(&current.properties);
+        update = keys.fold(update, |update, key| update.remove(key));
+    }
+    update.set_all(properties).await.map_err(advise_creation)
 }
 
 /// Creates an account, and returns whether it is new.
@@ -230,7 +261,7 @@ fn advise_creation(error: client::Error) -> client::Error {
 }
 
 async fn show(client: &Client, account: &AccountName, output: Output) -> anyhow::Result<()> {
-    Ok(output.show(&client.show_account(account).await?, text)?)
+    Ok(output.show(&client.show_account_details(account).await?, text)?)
 }
 
 /// Reports that an account was changed; with `--json`, prints the updated account.
@@ -259,11 +290,12 @@ pub fn properties_text(properties: &Properties) -> String {
     properties.iter().map(line).collect()
 }
 
-fn text(account: &Account) -> String {
+fn text(AccountDetails { account, suspended, .. }: &AccountDetails) -> String {
+    let state = if *suspended { "suspended" } else { "enabled" };
     let quota = quota_of(account).map_or("none".to_owned(), words::format_bytes);
     format!(
         "account     {}\nbuckets     {}\nobjects     {}\nbytes       {} ({})\nlive        {} ({})\n\
-         quota       {quota}\ncreated     {}\n{}",
+         quota       {quota}\nstate       {state}\ncreated     {}\n{}",
         printable(account.name.as_str()),
         account.containers,
         account.objects,

@@ -13,7 +13,10 @@ use crate::{
 };
 use askama::Template;
 use audit::Event;
-use client::{AccessKeyId, AccessKeyInfo, ErrorKind, Role, SecretKey, User, UserName};
+use client::{
+    AccessKeyDetails, AccessKeyId, AccessKeyInfo, ErrorKind, Role, SecretKey, Suspension,
+    UserDetails, UserName,
+};
 use model::Right;
 use s3::sts::TemporaryKey;
 
@@ -36,6 +39,7 @@ struct UserRow {
     name: Markup,
     link: String,
     rights: &'static str,
+    suspension: Option<&'static str>,
     changed: String,
 }
 
@@ -43,7 +47,15 @@ struct UserRow {
 #[template(path = "keys.html")]
 struct KeyList {
     create: String,
-    keys: Vec<(AccessKeyInfo, String, String)>,
+    keys: Vec<KeyRow>,
+}
+
+struct KeyRow {
+    key: AccessKeyInfo,
+    created: String,
+    expires: Option<String>,
+    has_expired: bool,
+    action: String,
 }
 
 #[derive(Template)]
@@ -74,6 +86,14 @@ pub fn rights(role: Role) -> &'static str {
         Role::Reader => "read one account",
         Role::Member => "only what policies and ACLs grant",
         Role::Service => "act as a Swift service",
+    }
+}
+
+/// Describes why a user is locked out.
+pub fn suspension_label(suspension: Suspension) -> &'static str {
+    match suspension {
+        Suspension::Account => "account suspended",
+        _ => "suspended",
     }
 }
 
@@ -108,15 +128,16 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         let after = request.optional::<UserName>("after")?;
         let (users, has_more) =
             request.client().users().list_page(None, after.as_ref(), PAGE_SIZE).await?;
-        let row = |User { name: user, role, changed, .. }: &User| UserRow {
-            name: name(&user.to_string()),
-            link: user_link(user),
-            rights: rights(*role),
-            changed: timestamp(*changed),
+        let row = |UserDetails { user, suspension, .. }: &UserDetails| UserRow {
+            name: name(&user.name.to_string()),
+            link: user_link(&user.name),
+            rights: rights(user.role),
+            suspension: suspension.map(suspension_label),
+            changed: timestamp(user.changed),
         };
         access.users = Some(users.iter().map(row).collect());
         if has_more && let Some(last) = users.last() {
-            access.next = Some(link("access", &[("after", &last.name.to_string())]));
+            access.next = Some(link("access", &[("after", &last.user.name.to_string())]));
         }
     }
     reply::page(Section::Access, "Access", &access)
@@ -125,10 +146,13 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
 /// Renders a user's access keys, with their buttons.
 pub async fn render_key_list(request: &UserRequest, user: &UserName) -> Result<Markup> {
     let action = |id: &str| link("key", &[("user", &user.to_string()), ("id", id)]);
-    let keys = Box::pin(request.client().access_keys().list(Some(user))).await?;
-    let row = |key: AccessKeyInfo| {
-        let (created, action) = (timestamp(key.created), action(key.id.as_str()));
-        (key, created, action)
+    let keys = Box::pin(request.client().access_keys().list_details(Some(user))).await?;
+    let row = |details: AccessKeyDetails| KeyRow {
+        created: timestamp(details.key.created),
+        expires: details.expires.map(timestamp_seconds),
+        has_expired: details.has_expired(request.gateway.env.now_seconds()),
+        action: action(details.key.id.as_str()),
+        key: details.key,
     };
     Ok(Markup::of(&KeyList { create: action(""), keys: keys.into_iter().map(row).collect() }))
 }

@@ -36,7 +36,7 @@ pub async fn home(request: &UserRequest) -> HandlerResult {
 /// Renders the login form.
 pub async fn show(request: &ConsoleRequest) -> HandlerResult {
     let outdated = "Your session has ended because your key or role was changed or revoked, or your user \
-     was deleted. Log in again, or ask an operator for your current key.";
+     was deleted or suspended. Log in again, or ask an operator for your current key.";
     form(request, if request.query.has("outdated") { outdated } else { "" })
 }
 
@@ -78,10 +78,14 @@ pub async fn log_in(request: &ConsoleRequest) -> HandlerResult {
     };
     let user = with_timeout(async {
         let name = Box::pin(user_of_access_key(request, &name)).await.unwrap_or(name);
-        Ok(Box::pin(request.gateway.authenticate(&name, &key)).await?)
+        match Box::pin(request.gateway.authenticate(&name, &key)).await {
+            Err(error) if !error.is_suspended() => Err(error.into()),
+            result => Ok(result),
+        }
     });
     match user.await {
-        Ok(user) => session::begin(request, user, "./").await,
+        Ok(Ok(user)) => session::begin(request, user, "./").await,
+        Ok(Err(suspended)) => form(request, &sentence(&suspended.to_string())),
         Err(ConsoleError { kind: ErrorKind::Denied | ErrorKind::Unauthenticated, .. }) => {
             wrong_credentials()
         }
@@ -97,7 +101,7 @@ async fn user_of_access_key(request: &ConsoleRequest, name: &UserName) -> Option
     let id = name.to_string().parse().ok()?;
     let key = request.gateway.access_key(&id).await.ok()??;
     let is_user = request.gateway.user_uncached(name).await.ok()?.is_some();
-    (key.info.enabled && !is_user).then(|| key.info.user.clone())
+    (key.details.key.enabled && !is_user).then(|| key.details.key.user.clone())
 }
 
 /// The page of a login URL. The code is in the URL's fragment, so it is sent only when the button is pressed.

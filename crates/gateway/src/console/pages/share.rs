@@ -127,10 +127,13 @@ fn check_bucket_name(folder: &Folder) -> Result<()> {
     })
 }
 
-/// Finds an enabled access key of the user that no policy restricts.
+/// Finds an enabled access key of the user that no policy restricts, and that does not expire.
 async fn find_signing_key(request: &UserRequest) -> Result<Option<(AccessKeyId, SecretKey)>> {
-    let keys = Box::pin(request.client().access_keys().list(Some(&request.user.name))).await?;
-    let Some(key) = keys.into_iter().find(|key| key.enabled && key.policy.is_none()) else {
+    let keys =
+        Box::pin(request.client().access_keys().list_details(Some(&request.user.name))).await?;
+    let mut lasting =
+        keys.into_iter().filter(|key| key.expires.is_none()).map(|details| details.key);
+    let Some(key) = lasting.find(|key| key.enabled && key.policy.is_none()) else {
         return Ok(None);
     };
     let (gateway_access, master) =

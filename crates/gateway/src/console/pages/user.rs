@@ -3,12 +3,12 @@
 use crate::console::{
     failure::ConsoleError,
     markup::{Markup, name},
-    pages::access::{render_key_list, roles, user_link},
+    pages::access::{render_key_list, roles, suspension_label, user_link},
     reply::{self, HandlerResult, Section},
     request::UserRequest,
 };
 use askama::Template;
-use client::{Role, UserKey, UserName};
+use client::{Role, UserDetails, UserKey, UserName};
 
 #[derive(Template)]
 #[template(path = "user.html")]
@@ -17,6 +17,7 @@ struct UserPage {
     action: String,
     role: Role,
     roles: Vec<(Role, &'static str)>,
+    suspension: Option<&'static str>,
     is_self: bool,
     keys: Markup,
 }
@@ -31,7 +32,8 @@ struct NewLoginKeyPage<'a> {
 
 /// Renders the page.
 pub async fn show(request: &UserRequest) -> HandlerResult {
-    let user = Box::pin(request.client().users().show(&request.required("user")?)).await?;
+    let UserDetails { user, suspension, .. } =
+        Box::pin(request.client().users().show_details(&request.required("user")?)).await?;
     let page = UserPage {
         name: name(&user.name.to_string()),
         action: user_link(&user.name),
@@ -40,6 +42,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
             .into_iter()
             .filter(|(role, _)| user.name.check_role(*role).is_ok())
             .collect(),
+        suspension: suspension.map(suspension_label),
         is_self: user.name == request.user.name,
         keys: render_key_list(request, &user.name).await?,
     };

@@ -1,13 +1,13 @@
 //! A cached access key, prepared for verifying many requests.
 
-use client::{AccessKeyInfo, SecretKey};
+use client::{AccessKeyDetails, SecretKey};
 use model::IdentityName;
 use s3::signature::SignatureVerifier;
 
 /// An access key that was looked up.
 pub struct CachedAccessKey {
     /// The key without its secret.
-    pub info: AccessKeyInfo,
+    pub details: AccessKeyDetails,
     /// Verifies signatures with the key's secret.
     pub verifier: SignatureVerifier,
     /// The key's user.
@@ -16,9 +16,9 @@ pub struct CachedAccessKey {
 
 impl CachedAccessKey {
     /// Wraps a key and its secret.
-    pub fn new(info: AccessKeyInfo, secret: SecretKey) -> Self {
-        let (identity, verifier) =
-            (IdentityName::of_user(&info.user), SignatureVerifier::new(secret));
-        Self { info, verifier, identity }
+    pub fn new(details: AccessKeyDetails, secret: SecretKey) -> Self {
+        let identity = IdentityName::of_user(&details.key.user);
+        let verifier = SignatureVerifier::new(secret);
+        Self { details, verifier, identity }
     }
 }

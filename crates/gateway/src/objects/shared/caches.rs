@@ -117,6 +117,8 @@ pub struct ParsedConfigs {
 pub struct LookupCaches {
     /// Accounts.
     pub accounts: TtlCache<AccountName, Option<Arc<Account>>>,
+    /// Whether each account is suspended.
+    pub suspensions: TtlCache<AccountName, bool>,
     /// Existing containers.
     pub containers: TtlCache<(AccountName, ContainerName), (Arc<Container>, ContainerRole)>,
     /// Replication rules and their bytes, by container ID and revision.
@@ -158,6 +160,10 @@ impl Default for LookupCaches {
                 // Strangers can invent any number of names, so the missing accounts count together.
                 None => (AccountTag::default(), NAMES_BYTES),
             }),
+            // Strangers can invent any number of names, so all entries count together.
+            suspensions: TtlCache::new("suspensions", 4 * MIB, |name, _| {
+                (AccountTag::default(), name.as_str().len())
+            }),
             containers: TtlCache::new("buckets", 8 * MIB, |(account, _), (_, (container, _))| {
                 (tag(account), record_bytes(&**container, &container.properties))
             }),
@@ -185,9 +191,9 @@ impl Default for LookupCaches {
             policies: Interner::new("policies", MAX_PARSED_POLICY_BYTES),
             policies_bind: Mutex::default(),
             access_keys: TtlCache::new("access_keys", 8 * MIB, |_, (_, key)| {
-                let policy_bytes = key.info.policy.as_ref().map_or(0, String::len);
+                let policy_bytes = key.details.key.policy.as_ref().map_or(0, String::len);
                 let bytes = size_of::<CachedAccessKey>() + 2 * NAMES_BYTES + policy_bytes;
-                (AccountTag::of_account(key.info.user.account()), bytes)
+                (AccountTag::of_account(key.details.key.user.account()), bytes)
             }),
             kms_keys_by_name: TtlCache::new("kms_keys", 2 * MIB, |_, (_, key)| kms_key_charge(key)),
             kms_keys_by_number: TtlCache::new("kms_keys", 2 * MIB, |_, (_, key)| {

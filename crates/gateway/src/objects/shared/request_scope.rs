@@ -30,12 +30,14 @@ pub struct RequestScope {
     pub protocol: Protocol,
     /// The authenticated sender.
     pub sender: OnceLock<(S3Caller, Arc<ParsedPrincipal>)>,
+    /// The user who assumed the sender's IAM role.
+    pub requester: OnceLock<Arc<ParsedPrincipal>>,
     /// A temporary key, or the access key of a rejected signature.
     pub claimed_key: OnceLock<AccessKeyId>,
     /// Why the request's credential is invalid, and its user if that is known.
     pub invalid_credential: OnceLock<(&'static str, Option<UserName>)>,
-    /// The meters of the sender's key and identity, once the request is admitted.
-    pub meters: OnceLock<[Option<Arc<UsageMeter>>; 2]>,
+    /// The meters of the sender's key, user and IAM role, once the request is admitted.
+    pub meters: OnceLock<[Option<Arc<UsageMeter>>; 3]>,
     /// The progress of the request's audit lines.
     pub trail: Mutex<AuditTrail>,
     log: AuditLog,
@@ -112,6 +114,7 @@ impl RequestScope {
             tls_version: info.tls_version,
             protocol,
             sender: OnceLock::new(),
+            requester: OnceLock::new(),
             claimed_key: OnceLock::new(),
             invalid_credential: OnceLock::new(),
             meters: OnceLock::new(),

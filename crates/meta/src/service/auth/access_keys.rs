@@ -6,7 +6,7 @@ use crate::{
 };
 use model::{AccessKey, Error, Right, UserName, level};
 use proto::v1;
-use state::{AccessKeyRef, Command, CommandResponse, PutAccessKey, read};
+use state::{AccessKeyRef, Command, CommandResponse, PutAccessKey, PutExpiringKey, read};
 use tonic::Request;
 use transport::{AdmittedCall, Caller, denied};
 
@@ -48,11 +48,25 @@ impl Services {
             true => PutAccessKey::Own { id, user, secret, policy: policy.clone() },
             false => PutAccessKey::New { id, user, secret, policy: policy.clone() },
         };
-        let command = Command::PutAccessKey(put);
+        let expires = message.expires;
+        let command = match expires {
+            Some(_) => Command::PutExpiringKey(PutExpiringKey { put, expires }),
+            None => Command::PutAccessKey(put),
+        };
         match self.propose(self.node.directory(), &message.request_id, command).await? {
             CommandResponse::AccessKey { created } => {
                 let (id, user) = (message.id, message.user);
-                Ok(v1::AccessKey { id, user, created, enabled: true, policy })
+                let is_created_by_user =
+                    is_own && self.node.directory().feature_level() >= level::KEY_EXPIRY;
+                Ok(v1::AccessKey {
+                    id,
+                    user,
+                    created,
+                    enabled: true,
+                    policy,
+                    expires,
+                    is_created_by_user,
+                })
             }
             other => Err(unexpected_result(other)),
         }
@@ -66,11 +80,15 @@ impl Services {
         let restricted_to = restricted_to?;
         let policy = message.policy.as_ref().and_then(|policy| policy.text.as_deref());
         check_key_policy(self.node.directory().feature_level(), policy)?;
-        let command = Command::PutAccessKey(PutAccessKey::Existing {
+        let put = PutAccessKey::Existing {
             key: key_ref(&message.id, restricted_to, message.acting_user)?,
             enabled: message.enabled,
             policy: message.policy.map(|policy| policy.text),
-        });
+        };
+        let command = match message.expiry {
+            Some(expiry) => Command::PutExpiringKey(PutExpiringKey { put, expires: expiry.at }),
+            None => Command::PutAccessKey(put),
+        };
         self.propose(self.node.directory(), &message.request_id, command).await?;
         Ok(v1::Empty {})
     }
@@ -115,7 +133,9 @@ impl Services {
             read::find_access_key(&*view, &id).map_err(read_failed)?
         };
         let stored = match found {
-            Some((key, sealed)) => self.master_key().await?.open_secret(&id, &key.user, &sealed),
+            Some((details, sealed)) => {
+                self.master_key().await?.open_secret(&id, &details.key.user, &sealed)
+            }
             None => None,
         };
         // `blake3::Hash` compares in constant time.
@@ -144,10 +164,10 @@ impl Services {
         let id = message.id.parse()?;
         let view = self.node.directory().linearizable_view().await?;
         let access_key = read::find_access_key(&*view, &id).map_err(read_failed)?;
-        Ok(access_key.map_or_else(Default::default, |(key, secret)| v1::FindAccessKeyResponse {
-            key: Some(key.into()),
-            sealed_secret: secret.0,
-        }))
+        let Some((mut details, secret)) = access_key else { return Ok(Default::default()) };
+        // Gateways of earlier releases know no expiry.
+        details.key.enabled &= !details.has_expired(self.node.time() / 1_000_000);
+        Ok(v1::FindAccessKeyResponse { key: Some(details.into()), sealed_secret: secret.0 })
     }
 }
 

@@ -18,6 +18,7 @@ pub(super) fn describe(node: &Node, request: &dyn Any) -> Option<String> {
             changes.add_each("role", role_from(m.role()));
             changes.add_if(!m.create && m.key.is_some(), "new password");
         },
+        SetSuspendedRequest => changes.add_if(true, if m.suspended { "suspend" } else { "enable" }),
         PutIdentityRequest => {
             let new = Identity::try_from(m.identity.clone()?).ok()?;
             // The check limits the length of the line.

@@ -260,6 +260,7 @@ fn target(request: &dyn Any) -> Option<String> {
         PutUserRequest => m.name.clone(),
         DeleteUserRequest => m.name.clone(),
         CreateAccessKeyRequest => format!("{} of {}", m.id, m.user),
+        SetSuspendedRequest => format!("{} {}", if m.is_account { "account" } else { "user" }, m.name),
         SetSecretKeyRequest => format!("{} of {}", m.id, m.user),
         UpdateAccessKeyRequest => m.id.clone(),
         DeleteAccessKeyRequest => m.id.clone(),

@@ -18,6 +18,7 @@ pub(crate) mod properties;
 pub(crate) mod rights;
 mod rights_cache;
 mod supervisor;
+pub(super) mod suspensions;
 pub(crate) mod tokens;
 pub(crate) mod users;
 

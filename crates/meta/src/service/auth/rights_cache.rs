@@ -147,37 +147,45 @@ impl RightsCache {
         let Some(CachedPrincipal { principal, bind, .. }) = self.principal(node, &name)? else {
             return Ok(None);
         };
+        let now = node.time() / 1_000_000;
         let mut parent_key = None;
+        let mut requester = None;
         if let Some(session) = session
             && let Some(id) = &session.parent_key
         {
             let view = node.directory().local_view();
             let key = match read::find_access_key(&*view, id).map_err(read_failed)? {
                 // A key that is created again with the same ID revives no session.
-                Some((key, _)) if key.enabled && key.created / 1_000_000 <= session.issued => key,
+                Some((found, _))
+                    if found.denial(now).is_none()
+                        && found.key.created / 1_000_000 <= session.issued =>
+                {
+                    found.key
+                }
                 _ => return Ok(None),
             };
             let user = self.principal(node, &IdentityName::of_user(&key.user))?;
-            let generation = user.map(|user| user.principal.identity.session_generation);
+            requester = user.map(|user| user.principal);
+            let generation = requester.as_ref().map(|user| user.identity.session_generation);
             if generation.is_none_or(|generation| generation > session.parent_generation) {
                 return Ok(None);
             }
             parent_key = Some(key);
         }
-        let is_live = |session: &Session| {
-            principal.has_session(session) && node.time() / 1_000_000 < session.expires
-        };
+        let is_live = |session: &Session| principal.has_session(session) && now < session.expires;
         if (principal.base_role, principal.credential_generation) != (claims.role, claims.revision)
             || !session.is_none_or(is_live)
+            || principal.identity.suspension.is_some()
         {
             return Ok(None);
         }
         let parse = |text: &str| self.parsed_policy(&name, text);
         Ok(Some(ResolvedUser {
-            caller: S3Caller::with_shared_policies(
+            caller: S3Caller::with_requester(
                 &principal,
                 parent_key.as_ref(),
                 session,
+                requester.as_deref(),
                 &parse,
             )?,
             resource: arn::resource(&name, &principal.identity.path),

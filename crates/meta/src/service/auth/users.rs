@@ -6,9 +6,10 @@ use crate::{
     node::key_checker::ClientKind,
     service::{Services, compat::predates, read_failed},
 };
+use kvstore::Read;
 use model::{
-    AccountName, Error, ErrorKind, IdentityName, KeyHash, Protocol, Subject, UserKey, UserName,
-    level,
+    AccountName, Error, ErrorKind, IdentityName, KeyHash, Principal, Protocol, Subject, User,
+    UserDetails, UserKey, UserName, level,
 };
 use proto::{convert::role_from, v1};
 use state::{Command, PutUser};
@@ -40,6 +41,11 @@ pub(crate) fn ignores_policies<T>(request: &Request<T>) -> bool {
     is_daemon(request) && predates(request.metadata(), level::IAM)
 }
 
+fn with_suspension(view: &dyn Read, user: User) -> Result<v1::User, RequestError> {
+    let suspension = state::read::user_suspension(view, &user.name).map_err(read_failed)?;
+    Ok(UserDetails::new(user, suspension).into())
+}
+
 impl Services {
     /// Issues a token to a caller who presents a user's key. An unknown user and a wrong key are indistinguishable.
     pub(crate) async fn login(
@@ -68,6 +74,11 @@ impl Services {
         let outcome = if is_valid { "ok" } else { "refused" };
         metrics::counter!("cairn_logins_total", "outcome" => outcome).increment(1);
         let (user, _) = record.filter(|_| is_valid).ok_or_else(rejected)?;
+        if let Some(suspension) =
+            state::read::user_suspension(&*view, &user.name).map_err(read_failed)?
+        {
+            return Err(suspension.login_error().into());
+        }
         let lifetime = self.node.config.token_lifetime;
         let claims = Claims {
             user: user.name.clone(),
@@ -154,10 +165,12 @@ impl Services {
     ) -> Result<v1::User, RequestError> {
         let name: UserName = message.name.parse()?;
         let view = self.node.directory().linearizable_view().await?;
-        // An older gateway would ignore the user's policies. It rejects the requests of a user whom it cannot find.
+        // An older gateway would ignore the user's policies and suspension. It rejects the requests of a user whom it cannot find.
         if ignores_policies {
             let principal = state::read::resolve_principal(&*view, &IdentityName::of_user(&name));
-            if principal.map_err(read_failed)?.is_some_and(|user| !user.policies.is_empty()) {
+            let is_restricted =
+                |user: Principal| !user.policies.is_empty() || user.identity.suspension.is_some();
+            if principal.map_err(read_failed)?.is_some_and(is_restricted) {
                 let message =
                     format!("this program is too old for the policies of user {name}: upgrade it");
                 return Err(Error::not_found(Subject::User, message).into());
@@ -165,7 +178,7 @@ impl Services {
         }
         let record = state::read::find_user(&*view, &name).map_err(read_failed)?;
         let not_found = || Error::not_found(Subject::User, format!("there is no user {name}"));
-        Ok(record.ok_or_else(not_found)?.0.into())
+        with_suspension(&*view, record.ok_or_else(not_found)?.0)
     }
 
     pub(crate) async fn list_users(
@@ -179,7 +192,10 @@ impl Services {
         let (users, truncated) =
             state::read::list_users(&*view, account.as_ref(), after.as_ref(), limit)
                 .map_err(read_failed)?;
-        let users = users.into_iter().map(Into::into).collect();
+        let users = users
+            .into_iter()
+            .map(|user| with_suspension(&*view, user))
+            .collect::<Result<_, _>>()?;
         Ok(v1::ListUsersResponse { users, truncated })
     }
 

@@ -8,7 +8,7 @@ use crate::{
         property_changes_from, read_failed, unexpected_result,
     },
 };
-use model::{AccountName, ContainerId, ListQuery, Listing, PartitionId, Right};
+use model::{AccountName, ContainerId, ListQuery, Listing, PartitionId, Right, level};
 use proto::{convert::properties_from, v1};
 use state::{Command, CommandResponse};
 
@@ -34,12 +34,23 @@ impl Services {
         &self,
         message: v1::AccountRequest,
         highest_right: Right,
+        ignores_suspensions: bool,
     ) -> Result<v1::Account, RequestError> {
         let account = message.account.parse()?;
         let view = self.node.partition_for_account(&account)?.linearizable_view().await?;
         let mut record = state::read::show_account(&*view, &account).map_err(read_failed)?;
         properties::hide_private(&mut record.properties, highest_right);
-        Ok(record.into())
+        drop(view);
+        if ignores_suspensions {
+            self.reject_suspended(&account)?;
+        }
+        // The account's own users cannot call while it is suspended, and gateways ask the directory.
+        let directory = self.node.directory();
+        let is_above_accounts = matches!(highest_right, Right::Accounts | Right::Cluster);
+        if is_above_accounts && directory.feature_level() >= level::SUSPENSIONS {
+            self.catch_up(directory).await?;
+        }
+        Ok(v1::Account { suspended: self.is_suspended(&account)?, ..record.into() })
     }
 
     pub(crate) async fn update_account(
@@ -68,6 +79,7 @@ impl Services {
     ) -> Result<v1::Empty, RequestError> {
         let account = message.account.parse()?;
         let partition = self.node.partition_for_account(&account)?;
+        self.prepare_account_deletion(partition, &account).await?;
         let command = Command::DeleteAccount { account };
         self.propose(partition, &message.request_id, command).await?;
         Ok(v1::Empty {})

@@ -1,4 +1,4 @@
-//! Bucket name reservations (`Claim`), and bucket configurations, which the RPCs call documents.
+//! Bucket configurations, which the RPCs call documents.
 
 use crate::{
     consensus::partition::RequestError,
@@ -7,49 +7,10 @@ use crate::{
         unexpected_result,
     },
 };
-use model::{Claim, Error};
 use proto::{convert::document_kind_from, v1};
-use state::{ClaimBucket, Command, CommandResponse, PutDocument, read};
+use state::{Command, CommandResponse, PutDocument, read};
 
 impl Services {
-    pub(crate) async fn claim_bucket(
-        &self,
-        message: v1::ClaimBucketRequest,
-    ) -> Result<v1::Claim, RequestError> {
-        let (account, bucket, _) = parse_container(&message.account, &message.bucket)?;
-        let replacing = message.replacing.map(Claim::try_from).transpose()?;
-        let partition = self.node.partition_for_slot(Claim::slot(&bucket))?;
-        let command = Command::ClaimBucket(ClaimBucket { bucket, account, replacing });
-        match self.propose(partition, &message.request_id, command).await? {
-            CommandResponse::Claim(claim) => Ok(claim.into()),
-            other => Err(unexpected_result(other)),
-        }
-    }
-
-    pub(crate) async fn show_claim(
-        &self,
-        message: v1::ShowClaimRequest,
-    ) -> Result<v1::ShowClaimResponse, RequestError> {
-        let bucket = message.bucket.parse()?;
-        let view = self.node.partition_for_slot(Claim::slot(&bucket))?.linearizable_view().await?;
-        let claim = read::claim(&*view, &bucket).map_err(read_failed)?;
-        Ok(v1::ShowClaimResponse { claim: claim.map(Into::into) })
-    }
-
-    pub(crate) async fn release_bucket(
-        &self,
-        message: v1::ReleaseBucketRequest,
-    ) -> Result<v1::Empty, RequestError> {
-        let bucket = message.bucket.parse()?;
-        let claim = message
-            .claim
-            .ok_or_else(|| Error::invalid("the bucket name reservation is missing"))?;
-        let partition = self.node.partition_for_slot(Claim::slot(&bucket))?;
-        let command = Command::ReleaseBucket { bucket, claim: claim.try_into()? };
-        self.propose(partition, &message.request_id, command).await?;
-        Ok(v1::Empty {})
-    }
-
     pub(crate) async fn put_document(
         &self,
         message: v1::PutDocumentRequest,

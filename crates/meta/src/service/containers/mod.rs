@@ -1,7 +1,9 @@
 //! Handlers for containers. The submodules handle accounts, bucket names and configuration, jobs, replication, and
 //! bulk operations.
 
+mod account_deletion;
 pub(crate) mod accounts;
+mod bucket_names;
 pub(crate) mod buckets;
 pub(crate) mod bulk;
 pub(crate) mod jobs;
@@ -17,7 +19,8 @@ use super::{
 };
 use crate::consensus::partition::{Partition, RequestError};
 use model::{
-    AccountName, Container, ContainerId, ListQuery, PolicyName, RequestId, Right, Versioning,
+    AccountName, Container, ContainerId, ContainerName, ListQuery, PolicyName, RequestId, Right,
+    Versioning,
 };
 use proto::{
     convert::{properties_from, rules_from, versioning_from},
@@ -78,8 +81,10 @@ impl Services {
         message: v1::CreateContainerRequest,
     ) -> Result<v1::CreatedResponse, RequestError> {
         let request_id = message.request_id.clone();
-        let (id, new) = self.new_container(message)?;
-        self.create(&id, &request_id, Command::CreateContainer(new)).await
+        let new = self.new_container(message)?;
+        let account = new.account.clone();
+        let name = new.container.clone();
+        self.create(&account, &name, &request_id, Command::CreateContainer(new)).await
     }
 
     pub(crate) async fn lock_container(
@@ -88,7 +93,7 @@ impl Services {
     ) -> Result<v1::CreatedResponse, RequestError> {
         let v1::LockContainerRequest { request_id, account, container, lock, create } = message;
         let lock = lock.unwrap_or_default().try_into()?;
-        let (_, _, id) = parse_container(&account, &container)?;
+        let (owner, name, id) = parse_container(&account, &container)?;
         let command = match create {
             Some(v1::lock_container_request::Create { policy, versioning, quota, properties }) => {
                 let versioning = versioning.or(Some(Versioning::Unlimited.number()));
@@ -101,18 +106,18 @@ impl Services {
                     quota,
                     properties,
                 };
-                LockContainer::New(self.new_container(message)?.1, lock)
+                LockContainer::New(self.new_container(message)?, lock)
             }
             None => LockContainer::Existing(id, lock),
         };
-        self.create(&id, &request_id, Command::LockContainer(command)).await
+        self.create(&owner, &name, &request_id, Command::LockContainer(command)).await
     }
 
     fn new_container(
         &self,
         message: v1::CreateContainerRequest,
-    ) -> Result<(ContainerId, CreateContainer), RequestError> {
-        let (account, container, id) = parse_container(&message.account, &message.container)?;
+    ) -> Result<CreateContainer, RequestError> {
+        let (account, container, _) = parse_container(&message.account, &message.container)?;
         let new = CreateContainer {
             account,
             container,
@@ -121,20 +126,24 @@ impl Services {
             quota: message.quota,
             properties: properties_from(message.properties)?,
         };
-        Ok((id, new))
+        Ok(new)
     }
 
     async fn create(
         &self,
-        id: &ContainerId,
+        account: &AccountName,
+        name: &ContainerName,
         request_id: &[u8],
         command: Command,
     ) -> Result<v1::CreatedResponse, RequestError> {
-        let partition = self.node.partition_for_container(id)?;
+        let partition = self.node.partition_for_container(&ContainerId::of(account, name))?;
         let reply = self.propose(partition, request_id, command).await?;
         let CommandResponse::Created { created } = reply else {
             return Err(unexpected_result(reply));
         };
+        if created {
+            self.reserve_name(account, name).await;
+        }
         // Read-your-writes: update the account's listing before responding.
         self.node.deliver_outbox(partition.id()).await;
         Ok(v1::CreatedResponse { created })
@@ -144,6 +153,7 @@ impl Services {
         &self,
         message: v1::ContainerRequest,
         highest_right: Right,
+        ignores_suspensions: bool,
     ) -> Result<v1::Container, RequestError> {
         let id = match &message.id[..] {
             [] => parse_container(&message.account, &message.container)?.2,
@@ -159,6 +169,9 @@ impl Services {
             return Err(transport::denied().into());
         }
         let mut record = record.map_err(read_failed)?;
+        if ignores_suspensions {
+            self.reject_suspended(&record.account)?;
+        }
         properties::hide_private(&mut record.properties, highest_right);
         let role = state::read::container_role(&*view, &id).map_err(read_failed)?;
         Ok(v1::Container { role: Some(role.into()), ..record.into() })
@@ -198,28 +211,36 @@ impl Services {
         &self,
         message: v1::DeleteContainerRequest,
     ) -> Result<v1::Empty, RequestError> {
-        let (_, _, id) = parse_container(&message.account, &message.container)?;
-        self.delete_in_steps(&id, message.request_id, Command::DeleteContainer { container: id })
-            .await
+        let (account, name, id) = parse_container(&message.account, &message.container)?;
+        self.delete_in_steps(
+            &account,
+            &name,
+            message.request_id,
+            Command::DeleteContainer { container: id },
+        )
+        .await
     }
 
     pub(crate) async fn delete_empty_container(
         &self,
         message: v1::DeleteEmptyContainerRequest,
     ) -> Result<v1::Empty, RequestError> {
-        let (_, _, id) = parse_container(&message.account, &message.container)?;
+        let (account, name, id) = parse_container(&message.account, &message.container)?;
         let rules = rules_from(message.rules)?.unwrap_or_default();
         let command = Command::DeleteEmptyContainer { container: id, rules };
-        self.delete_in_steps(&id, message.request_id, command).await
+        self.delete_in_steps(&account, &name, message.request_id, command).await
     }
 
     async fn delete_in_steps(
         &self,
-        id: &ContainerId,
+        account: &AccountName,
+        name: &ContainerName,
         request_id: Vec<u8>,
         command: Command,
     ) -> Result<v1::Empty, RequestError> {
-        let partition = self.node.partition_for_container(id)?;
+        let partition = self.node.partition_for_container(&ContainerId::of(account, name))?;
+        partition.check_is_leader()?;
+        let reservation = self.own_reservation(account, name).await;
         let mut reply = self.propose(partition, &request_id, command.clone()).await?;
         // Each step removes a bounded number of delete markers. Its id is derived from the request's, so a retry gets
         // the recorded results, and does not delete a container that was created meanwhile.
@@ -227,6 +248,9 @@ impl Services {
         while let CommandResponse::ContainerDeleted { complete: false } = reply {
             step_id = next_step_id(&step_id);
             reply = self.propose(partition, &step_id, command.clone()).await?;
+        }
+        if let Some(reservation) = reservation {
+            self.release_name(name, reservation).await;
         }
         self.node.deliver_outbox(partition.id()).await;
         Ok(v1::Empty {})

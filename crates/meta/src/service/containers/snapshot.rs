@@ -142,7 +142,7 @@ impl Services {
         &self,
         message: v1::PublishSnapshotRequest,
     ) -> Result<v1::Empty, RequestError> {
-        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let (account, name, container) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&container)?;
         let command = Command::PublishSnapshot(PublishSnapshot {
             container,
@@ -151,6 +151,7 @@ impl Services {
             bytes: message.bytes,
         });
         self.propose(partition, &message.request_id, command).await?;
+        self.reserve_name(&account, &name).await;
         self.node.deliver_outbox(partition.id()).await;
         Ok(v1::Empty {})
     }

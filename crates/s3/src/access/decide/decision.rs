@@ -6,7 +6,7 @@ use crate::{
         caller::S3Caller,
         parsed_principal::IdentityPolicy,
         policy::{Policy, PolicyEvaluation, PolicyVerdict},
-        request::AnyRequest,
+        request::{AccessRequest, AnyRequest, ConditionContext, ServiceRequest},
     },
 };
 use std::{cell::OnceCell, fmt};
@@ -24,6 +24,8 @@ pub enum PolicySource<'a> {
     Session,
     Trust,
     Identity(&'a IdentityPolicy),
+    /// A policy of the user who assumed the IAM role.
+    Requester(&'a IdentityPolicy),
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -128,6 +130,9 @@ impl fmt::Display for PolicySource<'_> {
                 write!(f, "policy {name} (group {group})")
             }
             Self::Identity(policy) => write!(f, "policy {}", policy.name),
+            Self::Requester(policy) => {
+                write!(f, "{} of the user who assumed the role", Self::Identity(policy))
+            }
         }
     }
 }
@@ -183,6 +188,9 @@ impl<'r> Evaluator<'r> {
         if let Some(defect) = signer.defect {
             return Err(Denial::Rule(defect));
         }
+        if let Some(requester) = &signer.requester {
+            self.requester(requester)?;
+        }
         let mut allowance = None;
         for named in signer.policies.iter() {
             let allow = self.policy(&named.policy, PolicySource::Identity(named))?;
@@ -200,5 +208,28 @@ impl<'r> Evaluator<'r> {
             }
         }
         Ok(allowance)
+    }
+
+    /// Fails if a policy of the user who assumed the role denies the request. The request counts as that user's own, so
+    /// that conditions and variables such as `${aws:username}` keep their meaning.
+    fn requester<'a>(&self, requester: &'a S3Caller) -> Result<(), Denial<'a>> {
+        let context = ConditionContext { caller: requester, ..*self.request.context() };
+        let check = |request: AnyRequest<'_>| -> Result<(), Denial<'a>> {
+            let evaluator = Evaluator::new(request);
+            for named in requester.signer().into_iter().flat_map(|signer| signer.policies.iter()) {
+                evaluator.policy(&named.policy, PolicySource::Requester(named))?;
+            }
+            Ok(())
+        };
+        match self.request {
+            AnyRequest::S3(request) => {
+                check(AnyRequest::S3(&AccessRequest { context, ..*request }))
+            }
+            AnyRequest::Service(request) => {
+                check(AnyRequest::Service(&ServiceRequest { context, ..*request }))
+            }
+            // A session assumes no role.
+            AnyRequest::Assume(_) => Ok(()),
+        }
     }
 }

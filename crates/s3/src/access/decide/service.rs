@@ -81,6 +81,9 @@ fn assume_outcome<'a>(request: &AssumeRequest<'a>) -> Outcome<'a> {
     if caller.is_anonymous() == request.web_identity.is_none() {
         return Err(Denial::Rule("the request needs either a signature or a web identity token"));
     }
+    if let Some(suspension) = request.role.suspension {
+        return Err(Denial::Rule(suspension.reason()));
+    }
     let text = request.role.trust_policy.as_deref().ok_or(Denial::NoAllow(source))?;
     let trust = TrustPolicy::parse(text).map_err(|_| Denial::Unreadable(source))?;
     let token = request.web_identity;

@@ -161,6 +161,12 @@ impl Principal {
         }
     }
 
+    /// Whether the principal is the user who assumed the caller's IAM role.
+    pub(super) fn is_requester(&self, request: AnyRequest<'_>) -> bool {
+        let requester = request.context().caller.requester().and_then(|user| user.signer());
+        matches!((self, requester), (Self::User(user), Some(signer)) if names_user(user, signer))
+    }
+
     /// The verdict of an Allow for this principal.
     pub(super) fn allow_verdict(&self, request: AnyRequest<'_>) -> PolicyVerdict {
         let is_caller = match (self, request.signer()) {

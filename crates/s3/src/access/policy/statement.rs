@@ -325,6 +325,10 @@ impl PolicyStatement {
     }
 
     fn verdict_on_caller(&self, request: AnyRequest<'_>) -> PolicyVerdict {
+        let denies_listed = !self.allows && !self.principals.inverted;
+        if denies_listed && self.principals.listed.iter().any(|user| user.is_requester(request)) {
+            return PolicyVerdict::Denies;
+        }
         let verdicts = self.principals.listed.iter().map(|listed| listed.allow_verdict(request));
         match verdicts.max().unwrap_or(PolicyVerdict::NotApplicable) {
             verdict if self.allows => verdict,

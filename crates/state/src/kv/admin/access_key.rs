@@ -1,7 +1,7 @@
-//! Access keys, their index by user, and the master key (only in the directory).
+//! Access keys, their index by user, the IDs of deleted keys, and the master key (only in the directory).
 
 use crate::{
-    Fatal, added,
+    Fatal, Reserved, added,
     kv::{Record, RecordKey, RecordKind, get, key::KeyParser, malformed_key},
 };
 use kvstore::Read;
@@ -18,6 +18,34 @@ pub(crate) struct AccessKeyRecord {
     /// Added in format 2.
     #[serde(skip)]
     pub(crate) by_user: UserRestrictions,
+    /// Added in format 3.
+    #[serde(skip)]
+    pub(crate) expiry: Option<KeyExpiry>,
+    /// Added in format 3.
+    #[serde(skip)]
+    pub(crate) is_created_by_user: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct KeyExpiry {
+    /// In seconds since 1970. Only readers compare it with a clock.
+    pub(crate) at: u64,
+    /// Whether the key's user has set it, and may therefore lift it.
+    pub(crate) is_by_user: bool,
+}
+
+/// The end of format 3.
+type KeyExtension = (UserRestrictions, Option<KeyExpiry>, bool, Option<Reserved>);
+
+/// Keeps the ID of a deleted key from users.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct DeletedKey {
+    pub(crate) user: UserName,
+    /// Whether that user deleted the key, and may therefore use the ID again.
+    pub(crate) is_by_user: bool,
+    /// Log index of the deletion.
+    pub(crate) index: u64,
+    pub(crate) reserved: Option<Reserved>,
 }
 
 /// The restrictions of a key that its user has set, and may therefore lift. All others are an operator's, also those
@@ -36,6 +64,10 @@ impl AccessKeyRecord {
     pub(crate) fn has_policy_of_operator(&self) -> bool {
         self.policy.is_some() && !self.by_user.policy
     }
+
+    pub(crate) fn expiry_of_operator(&self) -> Option<u64> {
+        self.expiry.filter(|expiry| !expiry.is_by_user).map(|expiry| expiry.at)
+    }
 }
 
 /// The master key, encrypted under each valid secret.
@@ -43,18 +75,29 @@ impl AccessKeyRecord {
 pub(crate) struct MasterKey(pub(crate) Vec<Sealed>);
 
 impl Record for AccessKeyRecord {
-    const FORMAT: u8 = 2;
+    const FORMAT: u8 = 3;
 
     fn encode(&self) -> postcard::Result<Vec<u8>> {
-        added::encode(self, self.by_user)
+        if self.expiry.is_none() && !self.is_created_by_user {
+            return added::encode(self, self.by_user);
+        }
+        let extension: KeyExtension = (self.by_user, self.expiry, self.is_created_by_user, None);
+        postcard::to_extend(&(self, extension), vec![3])
     }
 
     fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
-        added::read_rest(&mut self.by_user, format, bytes)
+        if format < 3 {
+            return added::read_rest(&mut self.by_user, format, bytes);
+        }
+        let (extension, rest) = postcard::take_from_bytes::<KeyExtension>(bytes)?;
+        (self.by_user, self.expiry, self.is_created_by_user, _) = extension;
+        Ok(rest)
     }
 }
 
 impl Record for MasterKey {}
+impl Record for DeletedKey {}
+impl Record for AccessKeyId {}
 
 pub(crate) fn master_key() -> RecordKey {
     RecordKey::new(RecordKind::MasterKey)
@@ -85,4 +128,17 @@ pub(crate) fn parse_index_key(key: &[u8]) -> Result<AccessKeyId, Fatal> {
     let mut parts = KeyParser::of(key);
     let id = std::iter::from_fn(|| parts.name()).nth(2);
     id.and_then(|id| parts.end(id)?.parse().ok()).ok_or_else(|| malformed_key(key))
+}
+
+pub(crate) fn deleted_key(id: &AccessKeyId) -> RecordKey {
+    RecordKey::new(RecordKind::DeletedKey).name(id.as_str())
+}
+
+/// The key prefix of the deleted keys of a user's account.
+pub(crate) fn deleted_in_account(user: &UserName) -> RecordKey {
+    RecordKey::new(RecordKind::DeletedKeyOrder).name(user.account().map_or("", AccountName::as_str))
+}
+
+pub(crate) fn deleted_order_key(id: &AccessKeyId, deleted: &DeletedKey) -> RecordKey {
+    deleted_in_account(&deleted.user).u64(deleted.index).name(id.as_str())
 }

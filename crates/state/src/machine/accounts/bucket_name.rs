@@ -1,13 +1,16 @@
-//! Reservations of bucket names.
+//! Reservations of bucket names, and the index of containers by name.
 
 use crate::{
-    ClaimBucket, CommandResponse,
+    ClaimBucket, CommandResponse, Fatal,
     error::ApplyError,
-    kv::{self, accounts::bucket_name},
+    kv::{
+        self, RecordKind, accounts::bucket_name, containers::container::ContainerRecord,
+        key::RecordKey,
+    },
     machine::ApplyContext,
     read,
 };
-use model::{Claim, ContainerName};
+use model::{Claim, ContainerName, SYSTEM_ACCOUNT, level};
 
 /// How long an account has to create the container for its reservation, in microseconds.
 const RESERVATION_GRACE: u64 = 60 * 1_000_000;
@@ -42,4 +45,48 @@ pub(crate) fn release(
         cx.txn.delete(bucket_name::key(name).into_bytes());
     }
     Ok(CommandResponse::Done)
+}
+
+/// Updates the index after a command has changed a container from `old` to `new`.
+pub(super) fn update_index(
+    cx: &mut ApplyContext,
+    old: Option<&ContainerRecord>,
+    new: Option<&ContainerRecord>,
+) -> Result<(), Fatal> {
+    let old = old.filter(|container| holds_name(container));
+    let new = new.filter(|container| holds_name(container));
+    let is_unchanged = old.map(|old| old.created) == new.map(|new| new.created);
+    if is_unchanged || cx.partition.feature_level < level::BUCKET_NAMES {
+        return Ok(());
+    }
+    if let Some(old) = old {
+        cx.txn.delete(index_entry(old).0.into_bytes());
+    }
+    if let Some((key, claim)) = new.map(index_entry) {
+        kv::put(&mut cx.txn, key, &claim)?;
+    }
+    Ok(())
+}
+
+/// Indexes the existing containers when the partition is upgraded to feature level 13.
+pub(crate) fn index_all(cx: &mut ApplyContext) -> Result<(), Fatal> {
+    let mut entries = Vec::new();
+    for pair in kv::scan(&cx.txn, &RecordKey::new(RecordKind::Container)) {
+        let (key, value) = pair?;
+        let container: ContainerRecord = kv::decode(&key, &value)?;
+        if holds_name(&container) {
+            entries.push(index_entry(&container));
+        }
+    }
+    entries.into_iter().try_for_each(|(key, claim)| kv::put(&mut cx.txn, key, &claim))
+}
+
+/// The system account holds no names: with one, resellers could reach the metadata backups through S3.
+fn holds_name(container: &ContainerRecord) -> bool {
+    !container.is_hidden() && container.account.as_str() != SYSTEM_ACCOUNT
+}
+
+fn index_entry(container: &ContainerRecord) -> (RecordKey, Claim) {
+    let claim = Claim { account: container.account.clone(), time: container.created };
+    (bucket_name::index_key(&container.name, &claim), claim)
 }

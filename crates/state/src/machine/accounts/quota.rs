@@ -1,5 +1,6 @@
 //! The usage of accounts, and the quotas in the properties of containers and accounts.
 
+use super::bucket_name;
 use crate::{
     Command, Fatal,
     error::ApplyError,
@@ -14,7 +15,8 @@ use model::{AccountName, ContainerId, Quota, Subject, Usage};
 use std::collections::BTreeMap;
 
 /// Runs after every command: adds the changes of containers to the usage of their accounts, and rejects a write that
-/// exceeds a quota. It compares the records before and after, so no command can bypass it.
+/// exceeds a quota. It compares the records before and after, so no command can bypass it. The same
+/// comparison updates the index of container names.
 pub(crate) fn update_usage(cx: &mut ApplyContext, command: &Command) -> Result<(), ApplyError> {
     if !cx.has_quotas() {
         return Ok(());
@@ -22,6 +24,7 @@ pub(crate) fn update_usage(cx: &mut ApplyContext, command: &Command) -> Result<(
     for key in cx.txn.changed_keys(RecordKind::Container as u8) {
         let old: Option<ContainerRecord> = kv::get(cx.txn.unchanged(), &key)?;
         let new: Option<ContainerRecord> = kv::get(&cx.txn, &key)?;
+        bucket_name::update_index(cx, old.as_ref(), new.as_ref())?;
         let [before, after] = [&old, &new]
             .map(|record| record.as_ref().map(ContainerRecord::usage).unwrap_or_default());
         let Some(container) = new.or(old).filter(|_| before != after) else { continue };

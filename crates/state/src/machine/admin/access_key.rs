@@ -1,18 +1,18 @@
 //! Access keys and the master key.
 
-use super::{cluster, iam_usage, identity};
+use super::{cluster, deleted_key, iam_usage, identity};
 use crate::{
-    AccessKeyRef, CommandResponse, Fatal, PutAccessKey, PutMasterKey,
+    AccessKeyRef, CommandResponse, Fatal, PutAccessKey, PutExpiringKey, PutMasterKey,
     error::ApplyError,
     kv::{
         self, IndexEntry,
-        admin::access_key::{self, AccessKeyRecord, MasterKey, UserRestrictions},
+        admin::access_key::{self, AccessKeyRecord, KeyExpiry, MasterKey, UserRestrictions},
     },
     machine::ApplyContext,
     read,
     reason::Reason,
 };
-use model::{AccessKeyId, MAX_ACCESS_KEYS, UserName};
+use model::{AccessKeyId, MAX_ACCESS_KEYS, UserName, level};
 
 /// The maximum size of a key's policy, the same as for a bucket policy on AWS.
 const MAX_POLICY_BYTES: usize = 20 * 1024;
@@ -49,10 +49,18 @@ pub(crate) fn put(
             kv::put(&mut cx.txn, access_key::index_key(&user, &id), &IndexEntry)?;
             let is_own = matches!(command, PutAccessKey::Own { .. });
             let by_user = UserRestrictions { disabled: false, policy: is_own && policy.is_some() };
-            (
-                id,
-                AccessKeyRecord { user, secret, created: cx.now(), enabled: true, policy, by_user },
-            )
+            deleted_key::reuse(cx, &id, is_own.then_some(&user))?;
+            let record = AccessKeyRecord {
+                user,
+                secret,
+                created: cx.now(),
+                enabled: true,
+                policy,
+                by_user,
+                expiry: None,
+                is_created_by_user: is_own && cx.partition.feature_level >= level::KEY_EXPIRY,
+            };
+            (id, record)
         }
         PutAccessKey::Secret { id, user, secret } => {
             let key = AccessKeyRef { id, acting_user: Some(user) };
@@ -89,6 +97,29 @@ pub(crate) fn put(
     Ok(CommandResponse::AccessKey { created: record.created })
 }
 
+pub(crate) fn put_expiring(
+    cx: &mut ApplyContext,
+    command: &PutExpiringKey,
+) -> Result<CommandResponse, ApplyError> {
+    let response = put(cx, &command.put)?;
+    let (id, is_by_user) = match &command.put {
+        PutAccessKey::New { id, .. } | PutAccessKey::Secret { id, .. } => (id, false),
+        PutAccessKey::Own { id, .. } => (id, true),
+        PutAccessKey::Existing { key, .. } => (&key.id, key.acting_user.is_some()),
+    };
+    let mut record: AccessKeyRecord = kv::required(&cx.txn, &access_key::key(id))?;
+    record.expiry = match (record.expiry_of_operator(), command.expires) {
+        // An earlier expiry stays the operator's, or the user could then remove it.
+        (Some(latest), Some(at)) if at <= latest => Some(KeyExpiry { at, is_by_user: false }),
+        (Some(_), _) if is_by_user => {
+            return Err(Reason::KeyExpirySetByOperator { key: id.clone() }.into());
+        }
+        (_, expires) => expires.map(|at| KeyExpiry { at, is_by_user }),
+    };
+    kv::put(&mut cx.txn, access_key::key(id), &record)?;
+    Ok(response)
+}
+
 fn check_new(cx: &ApplyContext, id: &AccessKeyId, user: &UserName) -> Result<(), ApplyError> {
     let reason = if read::find_user(&cx.txn, user)?.is_none() {
         Reason::NoSuchUser { user: user.clone() }
@@ -109,21 +140,26 @@ pub(crate) fn delete(
     let record = existing(cx, key)?;
     let had_limits = identity::remove_key_limits(cx, &record.user, &key.id)?;
     // Otherwise the user could delete the key and create the same one again, without the restriction.
-    let is_restricted =
-        had_limits || record.is_disabled_by_operator() || record.has_policy_of_operator();
+    let is_restricted = had_limits
+        || record.is_disabled_by_operator()
+        || record.has_policy_of_operator()
+        || record.expiry_of_operator().is_some();
     if is_restricted && key.acting_user.is_some() && cx.has_quotas() {
         return Err(Reason::KeyRestrictedByOperator { key: key.id.clone() }.into());
     }
     remove(cx, &record.user, &key.id)?;
+    let is_by_user = key.acting_user.is_some();
+    deleted_key::record(cx, &record.user, std::slice::from_ref(&key.id), is_by_user)?;
     Ok(CommandResponse::Done)
 }
 
 /// Removes the keys of a user, so that a later user of the same name does not inherit them.
 pub(crate) fn remove_all(cx: &mut ApplyContext, user: &UserName) -> Result<(), Fatal> {
-    for id in ids_of(cx, user)? {
-        remove(cx, user, &id)?;
+    let ids = ids_of(cx, user)?;
+    for id in &ids {
+        remove(cx, user, id)?;
     }
-    Ok(())
+    deleted_key::record(cx, user, &ids, false)
 }
 
 fn remove(cx: &mut ApplyContext, user: &UserName, id: &AccessKeyId) -> Result<(), Fatal> {

@@ -90,6 +90,10 @@ pub(crate) fn delete(
 ) -> Result<CommandResponse, ApplyError> {
     existing(cx, name, revision)?;
     if let Some(user) = name.user_name() {
+        // Tenants reach this command through IAM, and could create the user again.
+        if user::is_suspended(cx, &user)? {
+            return Err(Reason::SuspendedUserDeleted { user }.into());
+        }
         return user::delete(cx, &user);
     }
     if let Some((key, value)) = kv::scan(&cx.txn, &iam::links(name)).next().transpose()? {

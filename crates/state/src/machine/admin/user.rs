@@ -6,7 +6,10 @@ use crate::{
     error::ApplyError,
     kv::{
         self, IndexEntry,
-        admin::user::{self, UserRecord},
+        admin::{
+            suspension,
+            user::{self, UserRecord},
+        },
     },
     machine::ApplyContext,
     reason::Reason,
@@ -25,8 +28,8 @@ pub(crate) fn put(cx: &mut ApplyContext, command: &PutUser) -> Result<CommandRes
         (None, false) => return Err(missing(name).into()),
         (Some(before), false) => {
             let role = command.role.unwrap_or(before.role);
-            if before.role == Role::Operator && role != Role::Operator {
-                check_not_last(cx, name)?;
+            if role != Role::Operator {
+                check_not_last_operator(cx, name, &before)?;
             }
             let key = command.key.clone().unwrap_or_else(|| before.key_hash.clone());
             if (role, &key) == (before.role, &before.key_hash) {
@@ -54,14 +57,14 @@ pub(crate) fn put(cx: &mut ApplyContext, command: &PutUser) -> Result<CommandRes
     Ok(CommandResponse::Done)
 }
 
-/// Removes a user with its access keys and its identity.
+/// Removes a user with its access keys, its identity and its suspension.
 pub(crate) fn delete(
     cx: &mut ApplyContext,
     name: &UserName,
 ) -> Result<CommandResponse, ApplyError> {
-    let record = find(cx, name)?.ok_or_else(|| missing(name))?;
-    if record.role == Role::Operator {
-        check_not_last(cx, name)?;
+    check_not_last_operator(cx, name, &existing(cx, name)?)?;
+    if cx.partition.feature_level >= level::SUSPENSIONS {
+        cx.txn.delete(suspension::user_key(name).into_bytes());
     }
     cx.txn.delete(user::key(name).into_bytes());
     if has_index(cx) {
@@ -104,18 +107,35 @@ pub(super) fn exists_in_any_case(cx: &ApplyContext, name: &UserName) -> Result<b
     Ok(false)
 }
 
-/// Rejects deleting or demoting the last operator: a new one could then be created only on a machine that runs a
-/// daemon.
-fn check_not_last(cx: &ApplyContext, name: &UserName) -> Result<(), ApplyError> {
+/// Rejects deleting, demoting or suspending the last operator who can log in: a new one could then be created only on a
+/// machine that runs a daemon.
+pub(super) fn check_not_last_operator(
+    cx: &ApplyContext,
+    name: &UserName,
+    record: &UserRecord,
+) -> Result<(), ApplyError> {
+    if record.role != Role::Operator {
+        return Ok(());
+    }
     let key = user::key(name).into_bytes();
     for pair in kv::scan(&cx.txn, &user::account_prefix(None)) {
         let (other, value) = pair.map_err(crate::Fatal::from)?;
         let record: UserRecord = kv::decode(&other, &value)?;
-        if other != key && record.role == Role::Operator {
+        if other != key && record.role == Role::Operator && !is_suspended(cx, &user::name(&other)?)?
+        {
             return Ok(());
         }
     }
     Err(Reason::LastOperator { user: name.clone() }.into())
+}
+
+/// Whether the user itself is suspended, whatever its account is.
+pub(super) fn is_suspended(cx: &ApplyContext, name: &UserName) -> Result<bool, ApplyError> {
+    Ok(suspension::read(&cx.txn, &suspension::user_key(name))?.is_suspended)
+}
+
+pub(super) fn existing(cx: &ApplyContext, name: &UserName) -> Result<UserRecord, ApplyError> {
+    Ok(find(cx, name)?.ok_or_else(|| missing(name))?)
 }
 
 fn find(cx: &ApplyContext, name: &UserName) -> Result<Option<UserRecord>, ApplyError> {

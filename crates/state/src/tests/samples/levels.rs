@@ -47,6 +47,9 @@ pub(in crate::tests) fn partition_at(level: u32) -> TestPartition {
     if level == level::UNUSED_KMS_KEYS {
         super::kms::prepare(&mut partition);
     }
+    if level == level::SUSPENSIONS {
+        super::tenants::prepare(&mut partition);
+    }
     partition
 }
 
@@ -70,7 +73,8 @@ pub(in crate::tests) fn commands_of_level(level: u32) -> Vec<Command> {
             super::iam::commands(),
         ]
         .concat(),
-        13 => [super::kms::commands(), super::redundancy::commands()].concat(),
+        13 => [super::kms::commands(), super::redundancy::commands(), super::tenants::commands()]
+            .concat(),
         _ => panic!("level {level} needs samples"),
     }
 }

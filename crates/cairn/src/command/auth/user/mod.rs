@@ -10,7 +10,7 @@ use crate::{
     output::{Output, Table, printable, time},
 };
 use anyhow::Context;
-use client::{Client, Credentials, Role, User, UserKey, UserName};
+use client::{Client, Credentials, Role, Suspension, UserDetails, UserKey, UserName};
 use serde::Serialize;
 use std::path::{Path, PathBuf};
 
@@ -22,16 +22,29 @@ struct UserView<'a> {
     role: Role,
     created: u64,
     changed: u64,
+    suspended: bool,
+    /// Whether the suspension is the user's own, or the account's.
+    suspension: Option<Suspension>,
 }
 
 impl<'a> UserView<'a> {
-    fn of(user: &'a User) -> Self {
+    fn of(UserDetails { user, suspension, .. }: &'a UserDetails) -> Self {
         Self {
             user: &user.name,
             account: user.name.account().map(|account| account.as_str()),
             role: user.role,
             created: user.created,
             changed: user.changed,
+            suspended: suspension.is_some(),
+            suspension: *suspension,
+        }
+    }
+
+    fn state(&self) -> &'static str {
+        match self.suspension {
+            None => "enabled",
+            Some(Suspension::Account) => "account suspended",
+            Some(_) => "suspended",
         }
     }
 }
@@ -93,24 +106,42 @@ pub async fn run(command: UserCommand, output: Output) -> anyhow::Result<()> {
         }
         UserAction::List { account } => {
             let account = account.as_deref().map(input::account).transpose()?;
-            let users = users.list(account.as_ref()).await?;
+            let users = users.list_details(account.as_ref()).await?;
             let views: Vec<_> = users.iter().map(UserView::of).collect();
             output.list(&views, table)?;
         }
         UserAction::Show { selector } => {
-            let user = users.show(&parse_user_name(&selector)?).await?;
+            let user = users.show_details(&parse_user_name(&selector)?).await?;
             output.show(&UserView::of(&user), text)?;
         }
-        UserAction::Set { selector, role, key, new_key } => {
+        UserAction::Set { selector, role, key, new_key, suspension } => {
             let name = parse_user_name(&selector)?;
             let generated = new_key.then(|| UserKey::generate(rand::random()));
             let supplied = key::read(key, &name, output).await?;
             let key = supplied.as_ref().or(generated.as_ref());
-            if role.is_none() && key.is_none() {
-                return Err(usage!("nothing to set: pass --role, --new-key or --ask-key"));
+            let has_change = role.is_some() || key.is_some();
+            let suspended = suspension.suspended();
+            if !has_change && suspended.is_none() {
+                return Err(usage!(
+                    "nothing to set: pass --role, --new-key, --ask-key, --disable or --enable"
+                ));
             }
-            users.change(&name, role, key).await?;
-            report("changed", &name, role, generated.as_ref(), None, output)?;
+            // In this order, a user is never enabled with a key or a role that is being replaced.
+            if suspended == Some(true) {
+                users.set_suspended(&name, true).await?;
+            }
+            if has_change {
+                users.change(&name, role, key).await?;
+            }
+            let verb = match suspended {
+                None => "changed",
+                Some(true) => "suspended",
+                Some(false) => {
+                    enable(&client, &name, output).await?;
+                    "enabled"
+                }
+            };
+            report(verb, &name, role, generated.as_ref(), None, output)?;
         }
         UserAction::Delete { selector } => {
             let name = parse_user_name(&selector)?;
@@ -118,6 +149,14 @@ pub async fn run(command: UserCommand, output: Output) -> anyhow::Result<()> {
             let view = DeletedUserView { user: &name, deleted: true };
             output.show(&view, |d| format!("deleted user {}", printable(&d.user.to_string())))?;
         }
+    }
+    Ok(())
+}
+
+async fn enable(client: &Client, name: &UserName, output: Output) -> anyhow::Result<()> {
+    client.users().set_suspended(name, false).await?;
+    if client.users().show_details(name).await?.suspension == Some(Suspension::Account) {
+        output.note("warning: the user stays locked out, because its account is suspended");
     }
     Ok(())
 }
@@ -207,13 +246,14 @@ fn report(
 }
 
 fn table(views: &[UserView<'_>]) -> String {
-    let mut table = Table::new(&["USER", "ROLE", "CREATED", "CHANGED"]);
+    let mut table = Table::new(&["USER", "ROLE", "CREATED", "CHANGED", "STATE"]);
     for view in views {
         table.row([
             printable(&view.user.to_string()),
             view.role.to_string(),
             time::rfc3339(view.created),
             time::rfc3339(view.changed),
+            view.state().to_owned(),
         ]);
     }
     table.render()
@@ -221,10 +261,11 @@ fn table(views: &[UserView<'_>]) -> String {
 
 fn text(view: &UserView<'_>) -> String {
     format!(
-        "user     {}\naccount  {}\nrole     {}\ncreated  {}\nchanged  {}\n",
+        "user     {}\naccount  {}\nrole     {}\nstate    {}\ncreated  {}\nchanged  {}\n",
         printable(&view.user.to_string()),
         printable(view.account.unwrap_or("-")),
         view.role,
+        view.state(),
         time::rfc3339(view.created),
         time::rfc3339(view.changed),
     )

@@ -1,0 +1,82 @@
+//! The suspension of accounts. [`Users::set_suspended`](crate::Users::set_suspended) suspends a single user.
+
+use crate::{
+    Client, Error,
+    rpc::metadata::{DIRECTORY, call},
+};
+use boxed::boxed;
+use model::{AccountName, level};
+use proto::v1::{self, users_client::UsersClient};
+
+impl Client {
+    /// Suspends an account, or lifts its suspension. For operators; needs feature level 13.
+    ///
+    /// Within five seconds, only operators and resellers reach the account, and the tokens and sessions of its users
+    /// and IAM roles have ended. No data is deleted, and background jobs continue.
+    ///
+    /// # Errors
+    /// [`Error::NoSuchAccount`] if the account does not exist, and never had a user.
+    #[boxed]
+    pub async fn set_account_suspended(
+        &self,
+        account: &AccountName,
+        suspended: bool,
+    ) -> Result<(), Error> {
+        let metadata = &self.inner.metadata;
+        let request = v1::SetSuspendedRequest {
+            request_id: metadata.request_id(),
+            name: account.to_string(),
+            is_account: true,
+            suspended,
+        };
+        call!(metadata, DIRECTORY, Write, UsersClient::set_suspended, request, level::SUSPENSIONS)
+            .await?;
+        Ok(())
+    }
+
+    /// Lists the suspended accounts, in byte order of their names. For operators and resellers.
+    #[boxed]
+    pub async fn suspended_accounts(&self) -> Result<Vec<AccountName>, Error> {
+        let mut accounts: Vec<AccountName> = Vec::new();
+        if self.cluster().features().await?.level < level::SUSPENSIONS {
+            return Ok(accounts);
+        }
+        let metadata = &self.inner.metadata;
+        loop {
+            let after = accounts.last().map(ToString::to_string);
+            let request = v1::ListSuspendedAccountsRequest { after };
+            let page =
+                call!(metadata, DIRECTORY, Read, UsersClient::list_suspended_accounts, request)
+                    .await?;
+            for account in &page.accounts {
+                accounts.push(account.parse()?);
+            }
+            if !page.truncated {
+                return Ok(accounts);
+            }
+        }
+    }
+
+    /// Whether an account is suspended. For daemons. Works with metadata nodes of older releases too.
+    #[boxed]
+    pub async fn is_account_suspended(&self, account: &AccountName) -> Result<bool, Error> {
+        let request = v1::IsAccountSuspendedRequest { name: account.to_string() };
+        let response = call!(
+            self.inner.metadata,
+            DIRECTORY,
+            Read,
+            UsersClient::is_account_suspended,
+            request,
+            level::SUSPENSIONS
+        );
+        match response.await {
+            Ok(response) => Ok(response.suspended),
+            Err(Error::Unavailable(error)) if error.message.starts_with(proto::NEEDS_LEVEL) => {
+                // The older node may have been left out of an upgrade. Only the leader knows the feature level.
+                let has_suspensions = self.cluster().features().await?.level >= level::SUSPENSIONS;
+                if has_suspensions { Err(error.into()) } else { Ok(false) }
+            }
+            Err(error) => Err(error),
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! The suspensions of users and accounts.
+
+use super::rights::is_daemon;
+use crate::{
+    consensus::partition::RequestError,
+    service::{Services, compat::predates, read_failed},
+};
+use model::{AccountName, AccountNumber, Error, ErrorKind, Subject, level};
+use proto::v1;
+use state::{Command, SetSuspended, SuspensionTarget, read};
+use tonic::Request;
+
+/// Whether the caller is a gateway of a release without suspensions.
+pub(crate) fn ignores_suspensions<T>(request: &Request<T>) -> bool {
+    is_daemon(request) && predates(request.metadata(), level::SUSPENSIONS)
+}
+
+impl Services {
+    pub(crate) async fn set_suspended(
+        &self,
+        message: v1::SetSuspendedRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        let target = if message.is_account {
+            let account = message.name.parse()?;
+            self.check_account_is_known(&account).await?;
+            SuspensionTarget::Account(account)
+        } else {
+            SuspensionTarget::User(message.name.parse()?)
+        };
+        let command = Command::SetSuspended(SetSuspended { target, suspended: message.suspended });
+        self.propose(self.node.directory(), &message.request_id, command).await?;
+        Ok(v1::Empty {})
+    }
+
+    /// Rejects a misspelt name. Before its first container, an account may only have users.
+    async fn check_account_is_known(&self, account: &AccountName) -> Result<(), RequestError> {
+        let number = AccountNumber::of(account);
+        let numbered = read::account_of(&*self.node.directory().linearizable_view().await?, number);
+        if numbered.map_err(read_failed)?.as_ref() == Some(account) || self.is_suspended(account)? {
+            return Ok(());
+        }
+        let partition = self.node.partition_for_account(account)?;
+        self.catch_up(partition).await?;
+        read::show_account(&*partition.local_view(), account).map_err(read_failed)?;
+        Ok(())
+    }
+
+    pub(crate) async fn list_suspended_accounts(
+        &self,
+        message: v1::ListSuspendedAccountsRequest,
+    ) -> Result<v1::ListAccountsResponse, RequestError> {
+        let after = message.after.map(|name| name.parse::<AccountName>()).transpose()?;
+        let view = self.node.directory().linearizable_view().await?;
+        let (accounts, truncated) =
+            read::suspended_accounts(&*view, after.as_ref()).map_err(read_failed)?;
+        let accounts = accounts.iter().map(ToString::to_string).collect();
+        Ok(v1::ListAccountsResponse { accounts, truncated })
+    }
+
+    pub(crate) async fn is_account_suspended(
+        &self,
+        message: v1::IsAccountSuspendedRequest,
+    ) -> Result<v1::IsAccountSuspendedResponse, RequestError> {
+        let account = message.name.parse()?;
+        let view = self.node.directory().linearizable_view().await?;
+        let suspended = read::is_account_suspended(&*view, &account).map_err(read_failed)?;
+        Ok(v1::IsAccountSuspendedResponse { suspended })
+    }
+
+    /// Whether the local replica of the directory shows an account as suspended.
+    pub(crate) fn is_suspended(&self, account: &AccountName) -> Result<bool, RequestError> {
+        let view = self.node.directory().local_view();
+        read::is_account_suspended(&*view, account).map_err(read_failed)
+    }
+
+    /// Hides a suspended account from a gateway of an earlier release, which would serve it to strangers.
+    pub(crate) fn reject_suspended(&self, account: &AccountName) -> Result<(), RequestError> {
+        if !self.is_suspended(account)? {
+            return Ok(());
+        }
+        let message =
+            format!("account {account} is suspended, and this program is too old for that");
+        Err(Error::new(ErrorKind::Denied, Subject::Account, message).into())
+    }
+}

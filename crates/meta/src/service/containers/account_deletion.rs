@@ -1,0 +1,120 @@
+//! The conditions of an account's deletion that its own partition cannot check.
+//!
+//! Any new container creates its account again, without a quota. And identities belong to the account's name, so the next
+//! owner of the name would get them.
+
+use super::bucket_names::leader_of;
+use crate::{
+    consensus::partition::{Partition, RequestError},
+    service::{Services, read_failed},
+};
+use model::{AccountName, Error, ErrorKind, IdentityKind, IdentityName, Subject, level};
+use proto::v1;
+use state::{Command, read};
+
+/// The kinds of identities that keep an account from being deleted. Holders come before the groups and policies that they hold.
+const BLOCKING_KINDS: [IdentityKind; 4] =
+    [IdentityKind::User, IdentityKind::Role, IdentityKind::Group, IdentityKind::Policy];
+
+impl Services {
+    /// Rejects the deletion of an account that is suspended, has identities, or has a quota for unlisted containers.
+    /// Otherwise deletes its OIDC providers, which roles have added without a command of their own.
+    pub(super) async fn prepare_account_deletion(
+        &self,
+        partition: &Partition,
+        account: &AccountName,
+    ) -> Result<(), RequestError> {
+        let record = read::show_account(&*partition.linearizable_view().await?, account);
+        // The command reports a missing account, and one that lists containers.
+        if !record.is_ok_and(|record| record.containers == 0) {
+            return Ok(());
+        }
+        // A leader of an earlier release may not serve the catch-up.
+        let can_catch_up = partition.feature_level() >= level::IAM;
+        if can_catch_up {
+            self.catch_up(self.node.directory()).await?;
+        }
+        for kind in BLOCKING_KINDS {
+            if let Some(name) = self.first_identity(account, kind)? {
+                return Err(conflict(account, &still_has(&name)));
+            }
+        }
+        if self.is_suspended(account)? {
+            let obstacle = "is suspended: first lift that with `cairn account set --enable`";
+            return Err(conflict(account, obstacle));
+        }
+        if self.node.account_quota(account)?.is_some() {
+            for data in self.node.data_partitions() {
+                if can_catch_up {
+                    self.catch_up(data).await?;
+                }
+                if has_containers(data, account).await? {
+                    let obstacle = "has a quota, and buckets that it does not list: run \
+                        `cairn account refresh --all`, and delete them";
+                    return Err(conflict(account, obstacle));
+                }
+            }
+        }
+        while let Some(provider) = self.first_identity(account, IdentityKind::Provider)? {
+            // The account still exists, so the caller can try again.
+            let deleted = self.delete_provider(provider).await;
+            deleted.map_err(|error| Error::unavailable(error.message))?;
+            self.catch_up(self.node.directory()).await?;
+        }
+        Ok(())
+    }
+
+    fn first_identity(
+        &self,
+        account: &AccountName,
+        kind: IdentityKind,
+    ) -> Result<Option<IdentityName>, RequestError> {
+        let start = IdentityName::new(Some(account.clone()), kind, "");
+        let page = read::list_identities(&*self.node.directory().local_view(), &start);
+        Ok(page.map_err(read_failed)?.0.into_iter().next().map(|identity| identity.name))
+    }
+
+    async fn delete_provider(&self, name: IdentityName) -> Result<(), Error> {
+        let directory = self.node.directory();
+        let request_id = self.new_request_id();
+        if directory.is_leader() {
+            let command = Command::DeleteIdentity { name, revision: None };
+            self.propose(directory, &request_id, command).await?;
+        } else {
+            let request =
+                v1::DeleteIdentityRequest { request_id, name: Some(name.into()), revision: None };
+            let mut leader = self.node.peers.iam(&leader_of(directory)?)?;
+            leader.delete_identity(request).await.map_err(|status| proto::from_status(&status))?;
+        }
+        Ok(())
+    }
+}
+
+async fn has_containers(
+    partition: &Partition,
+    account: &AccountName,
+) -> Result<bool, RequestError> {
+    let mut after = None;
+    loop {
+        let page = read::find_containers(&*partition.local_view(), Some(account), after.as_ref());
+        let (found, next) = page.map_err(read_failed)?;
+        if !found.is_empty() || next.is_none() {
+            return Ok(!found.is_empty());
+        }
+        after = next;
+        tokio::task::yield_now().await;
+    }
+}
+
+fn still_has(name: &IdentityName) -> String {
+    let command = match name.kind {
+        IdentityKind::User => "cairn user delete".to_owned(),
+        kind => format!("cairn iam {kind} delete"),
+    };
+    format!("still has the {} {name}: first delete it with `{command}`", name.kind)
+}
+
+fn conflict(account: &AccountName, obstacle: &str) -> RequestError {
+    Error::new(ErrorKind::Conflict, Subject::Account, format!("account {account} {obstacle}"))
+        .into()
+}

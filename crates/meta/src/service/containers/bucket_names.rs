@@ -1,0 +1,207 @@
+//! The reservations of bucket names (`Claim`).
+//!
+//! A name belongs to the account that has reserved it. From feature level 13 on, a name without a reservation belongs to
+//! its oldest container, so neither an earlier release nor a failed reservation leaves the name of a bucket free.
+
+use crate::{
+    consensus::partition::{Partition, RequestError},
+    service::{Services, parse_container, read_failed, unexpected_result},
+};
+use model::{
+    AccountName, Claim, ContainerId, ContainerName, Error, RequestId, SYSTEM_ACCOUNT, level,
+};
+use proto::v1;
+use state::{ClaimBucket, Command, CommandResponse, read};
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// How long the creation or deletion of a container waits for a step in the partition of its name.
+const STEP_TIMEOUT: Duration = Duration::from_secs(1);
+
+impl Services {
+    pub(crate) async fn claim_bucket(
+        &self,
+        message: v1::ClaimBucketRequest,
+    ) -> Result<v1::Claim, RequestError> {
+        let (account, bucket, _) = parse_container(&message.account, &message.bucket)?;
+        let replacing = message.replacing.map(Claim::try_from).transpose()?;
+        let partition = self.node.partition_for_slot(Claim::slot(&bucket))?;
+        let claim = match self.claim_of_existing_container(partition, &bucket).await? {
+            Some(claim) => claim,
+            None => ClaimBucket { bucket, account, replacing },
+        };
+        match self.propose(partition, &message.request_id, Command::ClaimBucket(claim)).await? {
+            CommandResponse::Claim(claim) => Ok(claim.into()),
+            other => Err(unexpected_result(other)),
+        }
+    }
+
+    /// The command that gives a name to its oldest container, unless the name is reserved for an existing container.
+    async fn claim_of_existing_container(
+        &self,
+        partition: &Partition,
+        bucket: &ContainerName,
+    ) -> Result<Option<ClaimBucket>, RequestError> {
+        if partition.feature_level() < level::BUCKET_NAMES {
+            return Ok(None);
+        }
+        let stored = read::claim(&*partition.linearizable_view().await?, bucket);
+        let stored = stored.map_err(read_failed)?;
+        if let Some(stored) = &stored
+            && self.has_container(&stored.account, bucket).await?
+        {
+            return Ok(None);
+        }
+        // A replica that lags may still have a deleted container.
+        for Claim { account, .. } in self.oldest_containers(bucket)? {
+            if self.has_container(&account, bucket).await? {
+                return Ok(Some(ClaimBucket {
+                    bucket: bucket.clone(),
+                    account,
+                    replacing: stored,
+                }));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The oldest container with a valid S3 name in each local replica, by age.
+    fn oldest_containers(&self, bucket: &ContainerName) -> Result<Vec<Claim>, RequestError> {
+        let mut containers = Vec::new();
+        if !is_s3_name(bucket) {
+            return Ok(containers);
+        }
+        for partition in self.node.data_partitions() {
+            let oldest = read::oldest_container(&*partition.local_view(), bucket);
+            containers.extend(oldest.map_err(read_failed)?);
+        }
+        containers.sort_by_key(|container| container.time);
+        Ok(containers)
+    }
+
+    async fn has_container(
+        &self,
+        account: &AccountName,
+        name: &ContainerName,
+    ) -> Result<bool, RequestError> {
+        let id = ContainerId::of(account, name);
+        let partition = self.node.partition_for_container(&id)?;
+        self.catch_up(partition).await?;
+        Ok(read::find_container(&*partition.local_view(), &id).map_err(read_failed)?.is_some())
+    }
+
+    pub(crate) async fn show_claim(
+        &self,
+        message: v1::ShowClaimRequest,
+    ) -> Result<v1::ShowClaimResponse, RequestError> {
+        let bucket = message.bucket.parse()?;
+        let view = self.node.partition_for_slot(Claim::slot(&bucket))?.linearizable_view().await?;
+        let claim = match read::claim(&*view, &bucket).map_err(read_failed)? {
+            Some(stored) => Some(stored),
+            None => self.oldest_containers(&bucket)?.into_iter().next(),
+        };
+        Ok(v1::ShowClaimResponse { claim: claim.map(Into::into) })
+    }
+
+    pub(crate) async fn release_bucket(
+        &self,
+        message: v1::ReleaseBucketRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        let bucket = message.bucket.parse()?;
+        let claim = message
+            .claim
+            .ok_or_else(|| Error::invalid("the bucket name reservation is missing"))?;
+        let partition = self.node.partition_for_slot(Claim::slot(&bucket))?;
+        let command = Command::ReleaseBucket { bucket, claim: claim.try_into()? };
+        self.propose(partition, &message.request_id, command).await?;
+        Ok(v1::Empty {})
+    }
+
+    /// Reserves the name of a new container, if it is free and valid in S3. A failure is only logged.
+    pub(super) async fn reserve_name(&self, account: &AccountName, bucket: &ContainerName) {
+        if account.as_str() == SYSTEM_ACCOUNT || !is_s3_name(bucket) {
+            return;
+        }
+        let Some(partition) = self.partition_of_name(bucket) else { return };
+        let stored = read::claim(&*partition.local_view(), bucket);
+        // S3's CreateBucket has made the reservation itself.
+        if stored.is_ok_and(|stored| stored.is_some_and(|stored| stored.account == *account)) {
+            return;
+        }
+        let request = v1::ClaimBucketRequest {
+            request_id: self.new_request_id(),
+            bucket: bucket.to_string(),
+            account: account.to_string(),
+            replacing: None,
+        };
+        let reserve = async {
+            if partition.is_leader() {
+                return Box::pin(Services::claim_bucket(self, request)).await.map(drop);
+            }
+            let mut leader = self.node.peers.buckets(&leader_of(partition)?)?;
+            leader.claim_bucket(request).await.map_err(|status| proto::from_status(&status))?;
+            Ok(())
+        };
+        if let Err(error) = within_timeout(reserve).await {
+            tracing::info!(%account, %bucket, %error, "cannot reserve the name of a new bucket");
+        }
+    }
+
+    /// An account's reservation of a name. Read it before the container is deleted: a concurrent creation renews the
+    /// reservation, and so keeps it.
+    pub(super) async fn own_reservation(
+        &self,
+        account: &AccountName,
+        bucket: &ContainerName,
+    ) -> Option<Claim> {
+        let partition = self.partition_of_name(bucket)?;
+        within_timeout(self.catch_up(partition)).await.ok()?;
+        let stored = read::claim(&*partition.local_view(), bucket).ok()?;
+        stored.filter(|stored| stored.account == *account)
+    }
+
+    /// Releases the name of a deleted container. A failure is only logged: the reservation can be replaced after a minute.
+    pub(super) async fn release_name(&self, bucket: &ContainerName, claim: Claim) {
+        let Some(partition) = self.partition_of_name(bucket) else { return };
+        let request = v1::ReleaseBucketRequest {
+            request_id: self.new_request_id(),
+            bucket: bucket.to_string(),
+            claim: Some(claim.into()),
+        };
+        let release = async {
+            if partition.is_leader() {
+                return Box::pin(Services::release_bucket(self, request)).await.map(drop);
+            }
+            let mut leader = self.node.peers.buckets(&leader_of(partition)?)?;
+            leader.release_bucket(request).await.map_err(|status| proto::from_status(&status))?;
+            Ok(())
+        };
+        if let Err(error) = within_timeout(release).await {
+            tracing::info!(%bucket, %error, "cannot release the name of a deleted bucket");
+        }
+    }
+
+    /// The partition of a name's reservation; `None` below feature level 13, where only S3 reserves names.
+    fn partition_of_name(&self, bucket: &ContainerName) -> Option<&Partition> {
+        let partition = self.node.partition_for_slot(Claim::slot(bucket)).ok()?;
+        (partition.feature_level() >= level::BUCKET_NAMES).then_some(partition)
+    }
+
+    pub(super) fn new_request_id(&self) -> Vec<u8> {
+        self.node.seams.random_bytes::<{ RequestId::LEN }>().to_vec()
+    }
+}
+
+fn is_s3_name(bucket: &ContainerName) -> bool {
+    s3::route::check_bucket_name(bucket.as_str()).is_ok()
+}
+
+pub(super) fn leader_of(partition: &Partition) -> Result<String, Error> {
+    let no_leader = || Error::unavailable(format!("partition {} has no leader", partition.id()));
+    partition.leader_address().ok_or_else(no_leader)
+}
+
+async fn within_timeout(step: impl Future<Output = Result<(), RequestError>>) -> Result<(), Error> {
+    let result = timeout(STEP_TIMEOUT, Box::pin(step)).await;
+    Ok(result.map_err(|_| Error::unavailable("the name's partition did not respond in time"))??)
+}

@@ -1,0 +1,78 @@
+//! Suspensions, with which an operator locks out a user or a whole account.
+
+use crate::{Account, Error, ErrorKind, Subject, User};
+use serde::{Deserialize, Serialize};
+
+/// The end of the message of a rejected login, by which clients recognize it.
+const LOGIN_ADVICE: &str = "suspended: ask an operator to lift the suspension";
+
+/// Why a user or IAM role is locked out.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum Suspension {
+    /// The user is suspended, and possibly its account too.
+    User,
+    /// The account is suspended.
+    Account,
+}
+
+/// A user with its suspension.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct UserDetails {
+    /// The user.
+    pub user: User,
+    /// Why the user is locked out, if it is.
+    pub suspension: Option<Suspension>,
+}
+
+/// An account with its suspension.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct AccountDetails {
+    /// The account.
+    #[serde(flatten)]
+    pub account: Account,
+    /// Whether the account is suspended.
+    pub suspended: bool,
+}
+
+impl Suspension {
+    /// The reason of a denial, as in the audit log.
+    pub fn reason(self) -> &'static str {
+        match self {
+            Self::User => "the user is suspended",
+            Self::Account => "the account is suspended",
+        }
+    }
+
+    /// The error for a login with the right key.
+    pub fn login_error(self) -> Error {
+        let subject = match self {
+            Self::User => "user",
+            Self::Account => "user's account",
+        };
+        let message = format!("the {subject} is {LOGIN_ADVICE}");
+        Error::new(ErrorKind::Unauthenticated, Subject::User, message)
+    }
+
+    /// Whether an error is a [`Self::login_error`].
+    pub fn is_login_error(error: &Error) -> bool {
+        error.subject == Subject::User && error.message.contains(LOGIN_ADVICE)
+    }
+}
+
+impl UserDetails {
+    /// Combines a user and its suspension.
+    pub fn new(user: User, suspension: Option<Suspension>) -> Self {
+        Self { user, suspension }
+    }
+}
+
+impl AccountDetails {
+    /// Combines an account and its suspension.
+    pub fn new(account: Account, suspended: bool) -> Self {
+        Self { account, suspended }
+    }
+}
