@@ -34,7 +34,7 @@ impl Kind {
         match (service, name) {
             (_, "GetObject" | "GetCallerIdentity" | "Decrypt" | "GenerateDataKey") => Self::Read,
             (_, "PutObject") => Self::Change,
-            ("sts", _) | (_, "Login") => Self::Login,
+            ("sts", _) | (_, "Login" | "Logout") => Self::Login,
             _ if begins(READS) => Self::Read,
             ("iam" | "kms", _) => Self::Rights,
             _ if RIGHTS.iter().any(|noun| name.contains(noun)) => Self::Rights,
@@ -98,7 +98,7 @@ pub struct Event<'a> {
     pub object: Option<&'a str>,
     /// The version that was written or deleted.
     pub version: Option<&'a str>,
-    /// What else was acted on, such as a user, a policy or a volume.
+    /// What else was acted on, such as a user, a policy or a volume, and the values that were set.
     pub target: Option<&'a str>,
     /// The cause of a rejection or failure.
     pub reason: Option<&'a str>,

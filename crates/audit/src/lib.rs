@@ -64,7 +64,7 @@ impl AuditLog {
             return;
         }
         let admission = match event.outcome {
-            Outcome::Denied => self.0.rejections.lock().admit(event.source),
+            Outcome::Denied => self.0.rejections.lock().admit(event),
             _ => Admission::Logged,
         };
         match admission {

@@ -69,6 +69,21 @@ async fn a_flood_of_rejections_is_counted_by_source() {
     assert_eq!((counts.len(), counts.last()), (100 + 101 + 1, Some(&json!(null))));
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_flood_leaves_other_accounts_their_lines() {
+    let (_directory, path, log) = open(false);
+    let [noisy, quiet] = ["a:noisy", "b:quiet"].map(|name| name.parse().unwrap());
+    for _ in 0..1000 {
+        log.record(&Event { user: Some(&noisy), ..event("s3:DeleteObject", Outcome::Denied) });
+        log.record(&Event { user: Some(&quiet), ..event("cairn:Login", Outcome::Denied) });
+    }
+    log.record(&Event { user: Some(&quiet), ..event("s3:GetObject", Outcome::Denied) });
+    log.flush();
+    let actions = field(&path, "action");
+    assert_eq!(actions.len(), 100 + 100 + 1 + 1);
+    assert!(actions.contains(&json!("s3:GetObject")));
+}
+
 #[test]
 fn a_failed_file_is_reported_and_leaves_a_gap() {
     let (directory, path, log) = open(false);
