@@ -97,3 +97,6 @@ pub const KEY_EXPIRY: u32 = 13;
 
 /// The feature level from which a container that any API creates holds its S3 bucket name.
 pub const BUCKET_NAMES: u32 = 13;
+
+/// The feature level from which bucket policies may name `cairn:` actions, and `cairn iam check` runs on the server.
+pub const CAIRN_ACTIONS: u32 = 13;

@@ -6,6 +6,7 @@ pub mod body;
 pub mod checksum;
 mod confusables;
 pub mod cors;
+pub mod describe;
 mod error;
 pub mod form;
 pub mod iam;

@@ -42,6 +42,8 @@ pub enum Scope<'a> {
     Object(&'a ObjectName, Which),
     /// A write on the condition that the name does not exist.
     NewObject(&'a ObjectName),
+    /// Every object.
+    All,
     /// Some object. The action is decided again once the name is known.
     Any,
 }
@@ -166,6 +168,7 @@ impl<'a> UserBucket<'a> {
             Scope::Listing(prefix) => request.prefix = Some(prefix),
             Scope::Object(name, which) => (request.key, request.which) = (Some(name), which),
             Scope::NewObject(name) => request.key = Some(name),
+            Scope::All => request.keys = Keys::All(""),
             Scope::Any => request.keys = Keys::Any,
         }
         decide(&request)
@@ -191,6 +194,11 @@ impl<'a> UserBucket<'a> {
     pub fn needs_gateway(&self) -> bool {
         VersionArchive::of(self).is_some()
             || (self.settings.encrypts_by_default() && !self.request.has_iam_level())
+    }
+
+    /// Whether the present upload has failed because Vault did not provide its key.
+    pub fn lacks_key(&self) -> bool {
+        self.request.gateway.lacks_key()
     }
 
     /// Authorizes an upload, and returns the access with which to write.

@@ -19,7 +19,7 @@ use http::{HeaderMap, Uri};
 use model::{ClusterFeatures, PoliciesBind, Right};
 use quick_cache::sync::Cache;
 use s3::{
-    access::{AccessRequest, ConditionContext},
+    access::{AccessRequest, ConditionContext, ServiceRequest, decide_not_denied},
     settings::BucketSettings,
 };
 use std::{fmt::Display, ops::Deref, str::FromStr, sync::Arc};
@@ -31,6 +31,9 @@ const TOKEN_SECONDS: u64 = 2 * 24 * 3600;
 
 /// The account of users who have no account of their own, as on the command line.
 const DEFAULT_ACCOUNT: &str = "default";
+
+/// The calls behind the cluster's report.
+const REPORT_ACTIONS: [&str; 2] = ["cairn:GetStatus", "cairn:GetUpkeep"];
 
 /// The console's state between requests. Cheap to clone.
 #[derive(Clone)]
@@ -212,6 +215,22 @@ impl UserRequest {
         self.may(right).then_some(()).ok_or_else(|| self.deny(Event::default(), &message()))
     }
 
+    /// Rejects an action that the console does with the gateway's rights, if a policy of the user denies it.
+    pub fn require_not_denied(&self, action: &str) -> Result<()> {
+        Ok(self.gateway.require_not_denied(&self.service_request(action))?)
+    }
+
+    /// Whether the user may see the cluster's report.
+    pub fn may_see_cluster(&self) -> bool {
+        let is_allowed = |action| decide_not_denied(&self.service_request(action)).is_ok();
+        self.may(Right::Cluster) && REPORT_ACTIONS.into_iter().all(is_allowed)
+    }
+
+    fn service_request<'a>(&'a self, action: &'a str) -> ServiceRequest<'a> {
+        let account = self.user.name.account();
+        ServiceRequest { context: self.context(), action, account, resource: "*", granted: true }
+    }
+
     /// Applies the rate limit for object writes or, without a container, for container creation and deletion.
     /// Call this only for an allowed write, so that strangers cannot use up the limit.
     pub async fn wait_for_rate_limit(
@@ -251,6 +270,9 @@ impl UserRequest {
     /// The shared cluster report. Only for operators.
     pub async fn cluster_snapshot(&self) -> Result<Arc<ClusterSnapshot>> {
         self.require(Right::Cluster)?;
+        for action in REPORT_ACTIONS {
+            self.require_not_denied(action)?;
+        }
         let now = self.gateway.env.now_micros();
         Box::pin(self.state.health_cache.snapshot(&self.gateway_client(), now)).await
     }

@@ -17,7 +17,7 @@ use crate::{
     objects::gateway::Gateway,
 };
 use audit::Event;
-use client::{ErrorKind, Role};
+use client::ErrorKind;
 use http::{Method, Request, Response, StatusCode, Uri, header};
 use model::PoliciesBind;
 use serde_json::json;
@@ -65,6 +65,7 @@ async fn respond(
     uri: &Uri,
     mut body: RequestPayload,
 ) -> Response<Body> {
+    let mut shows_verdict = false;
     let (outcome, user) = match admit(&mut request, method, uri, &mut body).await {
         Ok(AdmissionResult::Handled(reply)) => (Ok(reply), None),
         Ok(AdmissionResult::User(route, user, bind)) => {
@@ -74,12 +75,13 @@ async fn respond(
                 Route::User(handler) => handler(&user_request).await,
                 Route::Stream(handler) => handler(&mut user_request).await,
             };
+            shows_verdict = user_request.may_see_cluster();
             request = user_request.request;
             (outcome, Some(user_request.user))
         }
         Err(failure) => (Err(failure), None),
     };
-    finish(&request, method, outcome, user.as_ref()).await
+    finish(&request, method, outcome, user.as_ref(), shows_verdict).await
 }
 
 enum AdmissionResult {
@@ -149,6 +151,7 @@ async fn finish(
     method: &Method,
     outcome: HandlerResult,
     user: Option<&ConsoleUser>,
+    shows_verdict: bool,
 ) -> Response<Body> {
     let page = match outcome {
         Ok(Reply::Other(response)) => return *response,
@@ -168,7 +171,7 @@ async fn finish(
         }
     };
     let mut state = None;
-    if user.is_some_and(|user| user.role == Role::Operator) && page.section != Section::Health {
+    if shows_verdict && page.section != Section::Health {
         let now = request.gateway.env.now_micros();
         state = Box::pin(request.state.health_cache.verdict(request.gateway_client(), now)).await;
     }

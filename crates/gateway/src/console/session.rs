@@ -137,6 +137,13 @@ pub async fn begin_with_role(
 
 /// Clears the session cookie.
 pub async fn end(request: &ConsoleRequest) -> HandlerResult {
+    if let Ok(Some((claims, _))) = claims(request) {
+        request.gateway.audit(Event {
+            action: "cairn:Logout",
+            user: Some(&claims.user),
+            ..Event::default()
+        });
+    }
     set_cookie(request, "", 0, "login").await.map(Into::into)
 }
 

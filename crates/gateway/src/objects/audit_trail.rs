@@ -60,6 +60,22 @@ pub fn removed_version(removal: &Removal) -> Option<String> {
     removal.removed.or(removal.marker)?.id.map(s3::version::text)
 }
 
+/// The part of an unknown key ID that may be logged: it could be a secret key in the wrong field.
+fn without_secret(id: &str) -> Option<String> {
+    const MIN_SECRET_BYTES: usize = 8;
+    const GENERATED_ID_BYTES: usize = 20;
+    const GENERATED_SECRET_BYTES: usize = 40;
+    const SHOWN_BYTES: usize = 4;
+    let is_in_capitals = id.starts_with(|first: char| first.is_ascii_uppercase())
+        && !id.contains(|letter: char| letter.is_ascii_lowercase());
+    match id.len() {
+        ..MIN_SECRET_BYTES => Some(id.to_owned()),
+        ..=GENERATED_ID_BYTES if is_in_capitals => Some(id.to_owned()),
+        ..GENERATED_SECRET_BYTES => Some(format!("{id:.SHOWN_BYTES$}...")),
+        _ => None,
+    }
+}
+
 impl Gateway {
     fn trail(&self) -> Option<(&RequestScope, MutexGuard<'_, AuditTrail>)> {
         self.scope.as_deref().map(|scope| (scope, scope.trail.lock()))
@@ -103,6 +119,14 @@ impl Gateway {
         })
     }
 
+    /// Rejects an action that concerns no bucket if a policy of the caller denies it, and writes the denial's line.
+    pub(crate) fn require_not_denied(&self, request: &ServiceRequest<'_>) -> s3::Result<()> {
+        access::decide_not_denied(request).inspect_err(|error| {
+            let event = event_on(request.action, request.account, None, None);
+            self.audit(Event { outcome: Outcome::Denied, reason: Some(&error.message), ..event });
+        })
+    }
+
     fn note_denial(&self, event: &Event<'_>) {
         if let Some((_, mut trail)) = self.trail() {
             trail.key_refusal = None;
@@ -131,8 +155,30 @@ impl Gateway {
     /// Names a temporary key, or the key of a rejected signature, in the request's audit line.
     pub(crate) fn note_claimed_key(&self, key: &AccessKeyId) {
         if let Some(scope) = &self.scope {
-            scope.claimed_key.get_or_init(|| key.clone());
+            scope.claimed_key.get_or_init(|| key.to_string());
         }
+    }
+
+    /// Names a key that does not exist, perhaps because it was deleted.
+    pub(crate) fn note_unknown_key(&self, key: &AccessKeyId) {
+        if let (Some(scope), Some(id)) = (&self.scope, without_secret(key.as_str())) {
+            scope.claimed_key.get_or_init(|| id);
+        }
+    }
+
+    /// Adds a value that the request sets to its lines.
+    pub(crate) fn note_change(&self, change: &str) {
+        let Some((_, mut trail)) = self.trail() else { return };
+        match &mut trail.changes {
+            Some(changes) => changes.extend([", ", change]),
+            None => trail.changes = Some(change.to_owned()),
+        }
+    }
+
+    /// Whether the present action has failed because Vault did not provide its key.
+    pub(crate) fn lacks_key(&self) -> bool {
+        self.trail()
+            .is_some_and(|(_, trail)| matches!(trail.key_refusal, Some(KeyRefusal::Unavailable(_))))
     }
 
     /// Makes an invalid credential the reason of this request's rejections.

@@ -102,6 +102,7 @@ impl ClusterAccess {
         use DocumentKind::{Acl, Cors, Policy, Website};
         let (owner, kind) = (&container.account, config.kind());
         let encoded = config.to_stored_form(owner)?;
+        self.gateway.note_change(&s3::describe::configuration(kind, encoded.as_deref()));
         match config {
             S3BucketConfig::Policy(policy) => {
                 policy.check_for_bucket(&container.name)?;
@@ -117,6 +118,14 @@ impl ClusterAccess {
                     && query_level(self.client()).await.map_err(Error::from)? < model::level::IAM
                 {
                     let message = "The policy uses principals, actions or condition keys that need feature level 12. \
+                     Run `cairn cluster upgrade` first.";
+                    return Err(Code::MalformedPolicy.because(message).into());
+                }
+                if policy.names_cairn_actions()
+                    && query_level(self.client()).await.map_err(Error::from)?
+                        < model::level::CAIRN_ACTIONS
+                {
+                    let message = "The policy uses cairn: actions, which need feature level 13. \
                      Run `cairn cluster upgrade` first.";
                     return Err(Code::MalformedPolicy.because(message).into());
                 }

@@ -34,13 +34,16 @@ pub async fn verify(
 ) -> Result<(S3Caller, Option<SignatureChain>)> {
     let Some(signature) = signature else { return Ok((S3Caller::Anonymous, None)) };
     let id = signature.key().clone();
-    // Only for an ID that exists: any other may be a secret in the wrong field.
     let reject = |error| {
         gateway.note_claimed_key(&id);
         count_rejection(error)
     };
+    let reject_unknown = |error| {
+        gateway.note_unknown_key(&id);
+        count_rejection(error)
+    };
     let Some(token) = signature.session_token() else {
-        let key = gateway.access_key(&id).await?.ok_or_else(|| count_rejection(unknown_key()))?;
+        let key = gateway.access_key(&id).await?.ok_or_else(|| reject_unknown(unknown_key()))?;
         let unknown = || reject(unknown_key());
         if let Some(reason) = key.details.denial(gateway.env.now_seconds()) {
             gateway.note_invalid_credential(reason, Some(key.details.key.user.clone()));
@@ -53,7 +56,7 @@ pub async fn verify(
     let Some(opened) = opened else {
         let exists = matches!(gateway.access_key(&id).await, Ok(Some(_)));
         let error = Code::InvalidToken.because(FOREIGN_TOKEN);
-        return Err(if exists { reject(error) } else { count_rejection(error) }.into());
+        return Err(if exists { reject(error) } else { reject_unknown(error) }.into());
     };
     let chain = signature.verify_with(&opened.verifier).map_err(reject)?;
     gateway.note_claimed_key(&id);

@@ -22,6 +22,7 @@ pub async fn put(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     let (entry, no_changes) = (object.entry, DescriptionChanges::default());
     let owner = bucket.settings.owner(bucket.account(), entry.owner.as_ref());
     let grants = acl::to_stored_form(call.new_acl(bucket, owner).await?, owner);
+    call.gateway.note_change(&s3::describe::acl(grants.as_deref()));
     let describe =
         access.client().describe_object(bucket.account(), bucket.name(), &entry.name, no_changes);
     match describe.version(entry.version).grants(grants).await {

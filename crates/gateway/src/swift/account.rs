@@ -15,7 +15,7 @@ use crate::{
 };
 use client::{Account, Error, ListedName};
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
-use model::TEMP_URL_KEYS;
+use model::{Quota, TEMP_URL_KEYS};
 use transport::full_body;
 
 /// Handles a request to an account.
@@ -116,6 +116,7 @@ async fn list(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {
 async fn post(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {
     let mut changes = metadata::changes(&call.headers, ResourceKind::Account)?;
     quota::change_account(call, &mut changes)?;
+    let acl_key = properties::internal_key(ACCOUNT_ACL);
     let acl = match headers::text(&call.headers, ACCOUNT_ACL)? {
         None => None,
         Some(_) if !access.is_owner() => return Err(call.denied(&call.target.account)),
@@ -127,6 +128,11 @@ async fn post(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {
             Some((!acl.is_empty()).then(|| acl.to_json()))
         }
     };
+    call.note_properties(&changes);
+    call.note_properties(acl.as_ref().map(|acl| (&acl_key, acl)));
+    if Quota::ACCOUNT_PROPERTIES.iter().any(|key| changes.contains_key(*key)) {
+        call.require(call.action().named("cairn:SetAccountQuota")).await?;
+    }
     if acl.is_some() || TEMP_URL_KEYS.iter().any(|key| changes.contains_key(*key)) {
         call.authorize(call.action().named(PUT_ACL)).await?;
     }
@@ -141,9 +147,7 @@ async fn post(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {
     after.extend(changes.clone().into_iter().filter(|(key, _)| is_user_key(key)));
     metadata::check_limits(after.iter().filter_map(|(k, v)| Some((k.as_str(), v.as_deref()?))))?;
     let mut update = client.update_account(account);
-    for (key, value) in
-        changes.into_iter().chain(acl.map(|acl| (properties::internal_key(ACCOUNT_ACL), acl)))
-    {
+    for (key, value) in changes.into_iter().chain(acl.map(|acl| (acl_key, acl))) {
         update = match value {
             Some(value) => update.set(key, value),
             None => update.remove(key),

@@ -13,11 +13,12 @@ use crate::{
     swift::{
         access::{
             acl::{AccountAcl, ContainerAcl},
-            action::{GET_ACL, PUT_ACL, SwiftAction},
-            caller::{AccessDecision, SwiftAccessRequest, SwiftCaller},
+            action::{FIND_PAGE, GET_ACL, PUT_ACL, SwiftAction},
+            caller::SwiftCaller,
         },
         call::SwiftCall,
         error::SwiftError,
+        expiry,
         path::{AccountPrefix, SwiftAccount},
     },
 };
@@ -26,18 +27,18 @@ use client::{AccountName, Container, ContainerName, Object, SYSTEM_ACCOUNT, Whic
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use model::PoliciesBind;
 use s3::{
-    access::{AccessRequest, ApiGrant, Keys, ObjectFacts, decide, has_policies, needs_object_tags},
+    access::{
+        AccessRequest, ApiGrant, Keys, ObjectFacts, decide, has_policies, is_cairn_action,
+        needs_object_tags,
+        swift::{self, SwiftAccessRequest, acl_property},
+    },
+    describe,
     object::encryption::{ALGORITHM, KMS_ALGORITHM, KMS_KEY_HEADER, SSE_S3_HEADER},
     settings::BucketSettings,
 };
 use std::sync::Arc;
 
-/// The internal property with a container's read ACL.
-pub const READ_ACL: &str = "x-container-read";
-/// The property with a container's write ACL.
-pub const WRITE_ACL: &str = "x-container-write";
-/// The property with an account's ACL.
-pub const ACCOUNT_ACL: &str = "x-account-access-control";
+pub use s3::access::swift::{ACCOUNT_ACL, READ_ACL, WRITE_ACL};
 
 /// The caller and what it says of itself. A streaming response needs them after the handler returns.
 struct SwiftRights {
@@ -92,10 +93,26 @@ impl SwiftCall {
 
     /// Authorizes the expiry that a write sets: the object is deleted then, whatever policies say.
     pub(crate) async fn require_expiry(&self, write: SwiftAction<'_>) -> Result<(), SwiftError> {
+        if let Ok(at @ Some(_)) = expiry::from_headers(&self.headers, self.now()) {
+            self.gateway.note_change(&describe::expiry(at));
+        }
         for name in ["s3:DeleteObject", "s3:DeleteObjectVersion"] {
             self.require(write.named(name)).await?;
         }
         Ok(())
+    }
+
+    /// Adds changes of properties to the request's audit lines.
+    pub(crate) fn note_properties<'a>(
+        &self,
+        changes: impl IntoIterator<Item = (&'a String, &'a Option<String>)>,
+    ) {
+        let changes =
+            changes.into_iter().map(|(key, value)| describe::property(key, value.as_deref()));
+        let text = changes.collect::<Vec<_>>().join(", ");
+        if !text.is_empty() {
+            self.gateway.note_change(&describe::bounded(text));
+        }
     }
 
     /// Whether the caller may do an action.
@@ -194,17 +211,16 @@ impl SwiftRights {
         if action.needs_owner && !is_owner {
             grant = ApiGrant::Withheld;
         }
-        let ignores_policies = action.name.starts_with("cairn:");
         let is_reserved =
             account.owner == SYSTEM_ACCOUNT || account.prefix == AccountPrefix::Service;
-        if matches!(grant, ApiGrant::Withheld) && (ignores_policies || is_reserved) {
+        if matches!(grant, ApiGrant::Withheld) && (is_cairn_action(action.name) || is_reserved) {
             if !self.is_probe {
                 let reason = Some("no base role or ACL allows it");
                 gateway.audit(Event { outcome: Outcome::Denied, reason, ..action.event() });
             }
             return Err(denied(&self.caller, &account));
         }
-        if ignores_policies {
+        if action.name == FIND_PAGE {
             return Ok(SwiftPermit { is_owner, used_tags: false });
         }
         let settings = gateway.settings_by_name(action.account, action.container).await?;
@@ -291,41 +307,37 @@ impl SwiftRights {
             };
             return Ok((grant, false));
         }
-        let decide = |container_acl: Option<&ContainerAcl>, account_acl: Option<&AccountAcl>| {
-            caller.decide(&SwiftAccessRequest {
-                method,
-                account,
-                within_container: container.is_some(),
-                targets_object,
-                container_acl,
-                account_acl,
-                referrer: referrer.as_deref(),
-            })
+        let request = SwiftAccessRequest {
+            method,
+            account: &account.name,
+            within_container: container.is_some(),
+            targets_object,
+            container_acl: None,
+            account_acl: None,
+            referrer: referrer.as_deref(),
         };
         // Most callers own the target, so no ACL is looked up for them.
-        let mut decision = decide(None, None);
-        if decision == AccessDecision::Denied {
-            let acl = match container.zip(acl_property(method, targets_object)) {
-                Some((container, acl)) => {
-                    let record = gateway.container(&account.name, container).await?;
-                    record.and_then(|container| acl_of(&container, acl))
-                }
-                None => None,
-            };
-            let account_acl = match caller {
-                SwiftCaller::User(_) => account_acl(gateway, account).await?,
-                _ => None,
-            };
-            decision = decide(acl.as_ref(), account_acl.as_ref());
-            if let Some(acl) =
-                acl.filter(|acl| decision == AccessDecision::Granted && acl.is_public())
-                && decide(Some(&acl.without_public()), account_acl.as_ref())
-                    == AccessDecision::Denied
-            {
-                return Ok((ApiGrant::Public, false));
-            }
+        let by_role = swift::grant(caller.user(), &request);
+        if by_role.0 != ApiGrant::Withheld {
+            return Ok(by_role);
         }
-        Ok(((decision != AccessDecision::Denied).into(), decision == AccessDecision::Owner))
+        let acl = match container.zip(acl_property(method, targets_object)) {
+            Some((container, acl)) => {
+                let record = gateway.container(&account.name, container).await?;
+                record.and_then(|container| acl_of(&container, acl))
+            }
+            None => None,
+        };
+        let account_acl = match caller {
+            SwiftCaller::User(_) => account_acl(gateway, account).await?,
+            _ => None,
+        };
+        let request = SwiftAccessRequest {
+            container_acl: acl.as_ref(),
+            account_acl: account_acl.as_ref(),
+            ..request
+        };
+        Ok(swift::grant(caller.user(), &request))
     }
 }
 
@@ -345,16 +357,6 @@ fn denied(caller: &SwiftCaller, account: &SwiftAccount) -> Error {
     match caller {
         SwiftCaller::User(_) => Error::Denied,
         _ => Error::Unauthenticated(account.name.clone()),
-    }
-}
-
-/// The container ACL that applies to a request.
-fn acl_property(method: &Method, targets_object: bool) -> Option<&'static str> {
-    let reads = matches!(*method, Method::GET | Method::HEAD);
-    match (reads, targets_object) {
-        (true, _) => Some(READ_ACL),
-        (false, true) => Some(WRITE_ACL),
-        (false, false) => None,
     }
 }
 

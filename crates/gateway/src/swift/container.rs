@@ -109,7 +109,9 @@ async fn list(call: &SwiftCall) -> SwiftResult {
     let prefix = params.as_ref().map_or("", |params| params.prefix.as_str());
     let mut action = SwiftAction::listing(call.account(), call.container()?, prefix);
     if versions {
-        action = SwiftAction { needs_owner: true, ..action.named("s3:ListBucketVersions") };
+        let name = "s3:ListBucketVersions";
+        action =
+            SwiftAction { needs_owner: s3::access::swift::needs_owner(name), ..action.named(name) };
     }
     let access = &call.authorize(action).await?;
     let format = match versions {
@@ -196,6 +198,10 @@ async fn put(call: &SwiftCall) -> SwiftResult {
     let (access, changes) = authorized_changes(call).await?;
     check_versions(None, &changes)?;
     let policy = policy(call).await?;
+    if let Some(policy) = &policy {
+        call.gateway.note_change(&format!("storage policy {policy}"));
+        call.require(call.action().named("cairn:SetStoragePolicy")).await?;
+    }
     let container = call.container()?;
     let client = access.client();
     let versioning = versions::versioning(&call.headers, Versioning::Suspended)?

@@ -35,7 +35,7 @@ use bytes::Bytes;
 use client::{Container, Description, Notes, Source};
 use http::{Method, StatusCode};
 use http_body_util::BodyExt;
-use s3::operation::Operation;
+use s3::{describe, operation::Operation};
 
 /// `PUT` with `X-Copy-From`: the target is the copy.
 pub async fn put_with_copy_from(call: SwiftCall) -> SwiftResult {
@@ -116,6 +116,12 @@ async fn copy(call: SwiftCall, from: FullObjectName) -> SwiftResult {
 async fn run_copy(call: &SwiftCall, from: FullObjectName) -> SwiftResult {
     let account = SwiftAccount::from_stored_name(&from.account);
     let source = VersionAddress { which: versions::version_to_authorize(call), ..from.address() };
+    call.gateway.note_change(&describe::copy_of(
+        source.account,
+        source.container,
+        source.object,
+        source.which,
+    ));
     let source_access = call.authorize(SwiftAction::on_object(&Method::GET, source)).await?;
     versions::requested_version(call, &from).await?;
     let options = ResolveOptions {

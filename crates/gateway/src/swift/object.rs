@@ -140,6 +140,7 @@ async fn get(call: &SwiftCall, access: &ClusterAccess, which: Which) -> SwiftRes
 
 /// `PUT ?version-id`: makes that version current again, without storing data.
 async fn put_version(call: &mut SwiftCall, access: &ClusterAccess, which: Which) -> SwiftResult {
+    call.gateway.note_change("make current");
     let Some(version) = which.number() else {
         return Err(SwiftError::bad_request("Invalid version parameter"));
     };
@@ -189,6 +190,7 @@ async fn put(call: &mut SwiftCall, access: &ClusterAccess) -> SwiftResult {
 }
 
 async fn post(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {
+    call.gateway.note_change("metadata");
     symlink::check_post(call)?;
     let address = call.address()?;
     let delete_at = expiry::from_headers(&call.headers, call.now())?;

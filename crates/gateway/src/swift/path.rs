@@ -39,7 +39,7 @@ impl AccountPrefix {
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Auth => "AUTH_",
-            Self::Service => "SERVICE_",
+            Self::Service => s3::access::swift::SERVICE_PREFIX,
         }
     }
 }

@@ -58,8 +58,43 @@ pub fn requirements(request: &AccessRequest<'_>) -> ActionRequirements {
     ActionRequirements { right, scope, permission }
 }
 
-/// Whether the resource of a known action of S3 is an object, not a bucket.
+/// Cairn's own actions on an object.
+const CAIRN_OBJECT_ACTIONS: &str = "ChangePolicies CheckChunks CreateShareLink ShowPolicyChange";
+
+/// Cairn's own actions on a bucket.
+const CAIRN_BUCKET_ACTIONS: &str = "EventsDone GetDocument ListEvents RefreshContainer SetFrozen \
+    SetQuota SetStoragePolicy ShowJobs";
+
+/// Cairn's own actions on accounts and on the cluster. Their resource is `*`.
+const CAIRN_OTHER_ACTIONS: &str = "Backup ChangeMembers CheckAccess CheckSecretKey ClaimBucket \
+    CreateAccount CreateToken DeleteAccount DeleteIdentity DeleteUser DueJobs FindContainers \
+    FinishRecovery FlushAccount GetIdentity GetKmsKey GetMasterKey GetMembers GetRecovery \
+    GetStatus GetUpkeep ListAccounts ListGarbage ListHolders ListIdentities ListIdentityNames \
+    ListJobs ListKmsKeys ListLostObjects ListNumberedAccounts ListReplications ListUsers \
+    MarkVolume PutIdentity PutKmsKey PutMasterKey PutUser RaiseLevel RecordJob RefreshAccount \
+    ReleaseBucket ResolvePrincipal SetAccountQuota SetGoal SetMinParity SetPoliciesBind \
+    SetPolicy SetPolicyClass SetSecretKey SetVolume SetWorker ShowClaim ShowUser UpdateAccount";
+
+/// Whether an action is one of Cairn's own. Only a base role grants such an action, and a policy can only deny it.
+pub fn is_cairn_action(action: &str) -> bool {
+    action.starts_with("cairn:")
+}
+
+/// Whether an action is one of Cairn's own on a bucket or an object.
+pub fn is_cairn_action_in_bucket(action: &str) -> bool {
+    is_listed(CAIRN_OBJECT_ACTIONS, action) || is_listed(CAIRN_BUCKET_ACTIONS, action)
+}
+
+fn is_listed(names: &str, action: &str) -> bool {
+    let Some(name) = action.strip_prefix("cairn:") else { return false };
+    names.split_whitespace().any(|listed| listed == name)
+}
+
+/// Whether the resource of a known action is an object, not a bucket.
 pub fn is_on_object(action: &str) -> bool {
+    if is_cairn_action(action) {
+        return is_listed(CAIRN_OBJECT_ACTIONS, action);
+    }
     (action.contains("Object") && !action.contains("Bucket"))
         || action.starts_with("s3:Replicate")
         || matches!(
@@ -102,7 +137,10 @@ const MINIO_ACTIONS: [&str; 7] = [
 ];
 
 /// The actions of other services, as each of the verbs with each of the nouns. A new Deny may name only these.
-const SERVICE_ACTIONS: [(&str, &str); 19] = [
+const SERVICE_ACTIONS: &[(&str, &str)] = &[
+    ("cairn:", CAIRN_OBJECT_ACTIONS),
+    ("cairn:", CAIRN_BUCKET_ACTIONS),
+    ("cairn:", CAIRN_OTHER_ACTIONS),
     ("iam:Create iam:Get iam:Delete iam:Tag iam:Untag", "User Role Policy OpenIDConnectProvider"),
     ("iam:Create iam:Get iam:Delete", "Group LoginProfile PolicyVersion"),
     ("iam:Create iam:Delete", "AccessKey"),
@@ -117,7 +155,7 @@ const SERVICE_ACTIONS: [(&str, &str); 19] = [
     ("iam:Get", "AccountSummary AccessKeyLastUsed"),
     ("iam:AddClientIDTo iam:RemoveClientIDFrom", "OpenIDConnectProvider"),
     ("iam:", "AddUserToGroup RemoveUserFromGroup SetDefaultPolicyVersion ChangePassword PassRole"),
-    ("iam:", "UpdateOpenIDConnectProviderThumbprint"),
+    ("iam:", "UpdateOpenIDConnectProviderThumbprint SimulatePrincipalPolicy"),
     ("sts:", "AssumeRole AssumeRoleWithWebIdentity GetSessionToken GetCallerIdentity TagSession"),
     ("kms:", "Decrypt Encrypt GenerateDataKey ReEncryptFrom ReEncryptTo ScheduleKeyDeletion"),
     ("kms:Create kms:Delete kms:Describe kms:Disable kms:Enable kms:Import", "Key"),
@@ -138,13 +176,20 @@ pub struct KnownAction {
     pub bit: ActionBits,
 }
 
+impl KnownAction {
+    /// Whether a bucket policy can name the action.
+    pub fn is_in_bucket(&self) -> bool {
+        self.bit != 0 || is_cairn_action_in_bucket(&self.name)
+    }
+}
+
 /// Sorted by the lowercase name. Actions of unsupported features are included, so that policies from AWS work
 /// unchanged. Never remove an action: stored policies may use it.
 static ACTIONS: LazyLock<Vec<KnownAction>> = LazyLock::new(|| {
     let minio = MINIO_ACTIONS.join(" ");
     let s3 = [("s3:", &*minio), ("s3:Get s3:Put", GET_AND_PUT_ACTIONS), ("s3:", OTHER_ACTIONS)];
     let mut actions = Vec::new();
-    for (verbs, nouns) in s3.into_iter().chain(SERVICE_ACTIONS) {
+    for (verbs, nouns) in s3.into_iter().chain(SERVICE_ACTIONS.iter().copied()) {
         for verb in verbs.split_whitespace() {
             for name in nouns.split_whitespace().map(|noun| format!("{verb}{noun}")) {
                 let bit = if verb.starts_with("s3:") { 1 << actions.len() } else { 0 };
@@ -169,7 +214,7 @@ pub fn find(lowercase: &str) -> Option<&'static KnownAction> {
     with_prefix(lowercase.as_bytes()).next().filter(|action| action.lowercase == lowercase)
 }
 
-/// The usual spelling of an action of S3, IAM, STS or KMS, if it is known.
+/// The usual spelling of an action of S3, IAM, STS, KMS or Cairn, if it is known.
 pub fn known_action(text: &str) -> Option<&'static str> {
     find(&text.to_ascii_lowercase()).map(|action| action.name.as_str())
 }

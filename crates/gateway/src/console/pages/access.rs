@@ -177,6 +177,7 @@ fn s3_url(request: &UserRequest) -> String {
 pub async fn temporary_key(request: &UserRequest) -> HandlerResult {
     let session = request.user.caller.session();
     let session = session.ok_or_else(|| ConsoleError::invalid("this needs a single sign-on"))?;
+    request.require_not_denied("sts:GetSessionToken")?;
     let key = assume::temporary_key(&request.gateway, session).await?;
     let reason = format!("issued the temporary key {}", key.id);
     request.gateway.audit(Event {

@@ -144,7 +144,7 @@ async fn welcome_section(request: &UserRequest, folder: &Folder) -> WelcomeSecti
     endpoints
         .add_name("Swift", &request.swift_url().map(|url| url + "/auth/v1.0").unwrap_or_default());
     let snapshot =
-        if request.may(Right::Cluster) { request.cluster_snapshot().await.ok() } else { None };
+        if request.may_see_cluster() { request.cluster_snapshot().await.ok() } else { None };
     let safety = snapshot.map(|snapshot| {
         let volumes = snapshot.survey.map.volumes.iter().filter(|volume| volume.exists());
         SafetyPanel {

@@ -307,6 +307,9 @@ async fn put_config(
         "" => None,
         text => Some(S3BucketConfig::parse(kind, text.as_bytes(), &bucket.account)?),
     };
+    if matches!(&config, Some(S3BucketConfig::Lifecycle(rules)) if rules.has_transitions()) {
+        bucket.require("cairn:ChangePolicies", Scope::All)?;
+    }
     if !confirm::is_confirmed(request) {
         let question = match (&config, kind) {
             (Some(S3BucketConfig::Policy(policy)), _) => {
@@ -329,7 +332,10 @@ async fn put_config(
     }
     let access = ClusterAccess::of_gateway(&request.gateway);
     let result: Result<()> = match &config {
-        None => access.client().put_document(bucket, kind, None).await.map_err(Into::into),
+        None => {
+            request.gateway.note_change(&s3::describe::configuration(kind, None));
+            access.client().put_document(bucket, kind, None).await.map_err(Into::into)
+        }
         Some(config) => access.put_bucket_config(bucket, &bucket.settings, config).await,
     };
     bucket.audit(action, (None, None), result.as_ref().err());

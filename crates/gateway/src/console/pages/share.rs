@@ -2,7 +2,7 @@
 
 use crate::{
     console::{
-        bucket::UserBucket,
+        bucket::{Scope, UserBucket},
         failure::{ConsoleError, Result},
         format::timestamp_seconds,
         links::Folder,
@@ -22,6 +22,8 @@ use s3::{
     query::{escape, escape_path},
     signature::presign_session,
 };
+
+const SHARE: &str = "cairn:CreateShareLink";
 
 /// The maximum lifetime of a presigned URL.
 const MAX_LIFETIME_SECONDS: u64 = 7 * 24 * 3600;
@@ -96,6 +98,7 @@ pub async fn sign(request: &UserRequest) -> HandlerResult {
     let lifetime =
         lifetime.ok_or_else(|| ConsoleError::invalid("a link can be valid for at most 7 days"))?;
     let bucket = UserBucket::open(request, &folder).await?;
+    bucket.require(SHARE, Scope::Object(&object, Which::Current))?;
     Box::pin(check_reachable(request, &bucket)).await?;
     let now = request.gateway.env.now_seconds();
     let (key, secret, token, lifetime) = match request.user.caller.session() {
@@ -112,8 +115,9 @@ pub async fn sign(request: &UserRequest) -> HandlerResult {
         }
     };
     let link = presign_session((&origin, &path), (&key, &secret), token.as_deref(), now, lifetime)?;
-    let event = event_on("cairn:CreateShareLink", Some(account), Some(container), Some(&object));
-    request.gateway.audit(Event { key: Some(key.as_str()), ..event });
+    let event = event_on(SHARE, Some(account), Some(container), Some(&object));
+    let valid = format!("valid for {lifetime} s");
+    request.gateway.audit(Event { key: Some(key.as_str()), target: Some(&valid), ..event });
     let (until, key) = (timestamp_seconds(now + lifetime), token.is_none().then_some(key));
     page(request, origin, true, Some(PresignedLink { link, until, key }))
 }

@@ -32,8 +32,8 @@ pub struct RequestScope {
     pub sender: OnceLock<(S3Caller, Arc<ParsedPrincipal>)>,
     /// The user who assumed the sender's IAM role.
     pub requester: OnceLock<Arc<ParsedPrincipal>>,
-    /// A temporary key, or the access key of a rejected signature.
-    pub claimed_key: OnceLock<AccessKeyId>,
+    /// The ID of a temporary key, or of the access key of a rejected signature.
+    pub claimed_key: OnceLock<String>,
     /// Why the request's credential is invalid, and its user if that is known.
     pub invalid_credential: OnceLock<(&'static str, Option<UserName>)>,
     /// The meters of the sender's key, user and IAM role, once the request is admitted.
@@ -52,6 +52,8 @@ pub struct AuditTrail {
     pub denial: Option<Box<PendingLine>>,
     /// Why the present action did not get its KMS key.
     pub key_refusal: Option<KeyRefusal>,
+    /// The values that the request sets: the target of its lines that have no other.
+    pub changes: Option<String>,
     /// Whether the handler reports its actions itself.
     pub has_actions: bool,
     /// Whether any action was allowed.
@@ -154,7 +156,8 @@ impl RequestScope {
         }
         trail.has_queued = true;
         let caller = self.caller();
-        let key = self.claimed_key.get().or(caller.and_then(S3Caller::key));
+        let verified_key = caller.and_then(S3Caller::key).map(AccessKeyId::as_str);
+        let key = self.claimed_key.get().map(String::as_str).or(verified_key);
         let session = caller.and_then(S3Caller::session);
         let invalid = self.invalid_credential.get().filter(|_| event.outcome == Outcome::Denied);
         let claimed_user = invalid.and_then(|(_, user)| user.as_ref());
@@ -163,7 +166,8 @@ impl RequestScope {
             request: Some(&self.id),
             source: Some(self.source),
             user: event.user.or(caller.and_then(S3Caller::user)).or(claimed_user),
-            key: event.key.or(key.map(AccessKeyId::as_str)),
+            key: event.key.or(key),
+            target: event.target.or(trail.changes.as_deref()),
             subject: event.subject.or(session.map(|session| session.subject.as_str())),
             reason: invalid.map(|(reason, _)| *reason).or(event.reason),
             ..event

@@ -67,6 +67,13 @@ impl NewBucket<'_> {
     async fn create(&self, params: &CreateBucketParams) -> Result<()> {
         let Self { gateway, account, name, .. } = *self;
         let configs = params.configs(account, gateway.config.s3.private_buckets)?;
+        for config in &configs {
+            let stored = config.to_stored_form(account)?;
+            gateway.note_change(&s3::describe::configuration(config.kind(), stored.as_deref()));
+        }
+        if params.lock {
+            gateway.note_change(&s3::describe::object_lock(ContainerLock::default()));
+        }
         self.reserve_name().await?;
         let create = self.access.client().create_container(account, name);
         let create = match params.lock {

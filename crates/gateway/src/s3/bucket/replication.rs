@@ -33,6 +33,7 @@ pub async fn get(access: &ClusterAccess, bucket: &S3Bucket) -> Result<String> {
 pub async fn put(call: &mut S3Call, access: &ClusterAccess, bucket: &S3Bucket) -> Result<()> {
     let config = ReplicationConfig::from_xml(&call.read_xml().await?)?;
     let rule = config.to_rule()?;
+    call.gateway.note_change(&format!("start {}/{}", config.remote, config.bucket));
     let unusable = |why: String| {
         let ReplicationConfig { remote, bucket, .. } = &config;
         Code::InvalidRequest.because(format!("Cannot replicate to {remote}/{bucket}: {why}."))

@@ -17,6 +17,8 @@ use client::DocumentKind;
 use http::{HeaderMap, StatusCode};
 use s3::{
     Code,
+    access::{AccessRequest, Keys},
+    describe,
     lifecycle::LifecycleConfig,
     operation::BucketSetting,
     settings::{S3BucketConfig, kind_of, lock, unsupported, versioning},
@@ -92,9 +94,11 @@ pub async fn delete(call: &mut S3Call, bucket: &S3Bucket, setting: BucketSetting
     let (access, bucket) = authorize(call, bucket).await?;
     let outcome = match kind_of(setting) {
         Some(kind) => {
+            call.gateway.note_change(&describe::configuration(kind, None));
             access.client().put_document(&bucket.container, kind, None).await.map_err(Into::into)
         }
         None if setting == BucketSetting::Replication => {
+            call.gateway.note_change("stop");
             replication::delete(&access, &bucket).await
         }
         None => Err(unsupported::no_such_configuration().into()),
@@ -139,6 +143,10 @@ async fn check_config(call: &S3Call, bucket: &S3Bucket, config: &S3BucketConfig)
                 return Err(s3::Error::not_implemented("ConfirmRemoveSelfBucketAccess").into());
             }
         }
+        S3BucketConfig::Lifecycle(rules) if rules.has_transitions() => {
+            let request = call.access_request(bucket, "cairn:ChangePolicies", None, None);
+            call.authorize_request(bucket, &AccessRequest { keys: Keys::All(""), ..request })?;
+        }
         S3BucketConfig::Notifications(config) => {
             webhook::verify(&call.gateway, &bucket.container, config, &call.headers).await?
         }
@@ -153,6 +161,7 @@ async fn put_versioning(
     bucket: &S3Bucket,
 ) -> Result<()> {
     let versioning = versioning::from_xml(&call.read_xml().await?, &bucket.container)?;
+    call.gateway.note_change(&describe::versioning(versioning));
     check_no_archive(&bucket.container)?;
     let update = access.client().update_container(bucket.account(), bucket.name());
     Ok(update.versioning(versioning).await?)
@@ -160,6 +169,7 @@ async fn put_versioning(
 
 async fn put_lock(call: &mut S3Call, access: &ClusterAccess, bucket: &S3Bucket) -> Result<()> {
     let lock = lock::from_xml(&call.read_xml().await?)?;
+    call.gateway.note_change(&describe::object_lock(lock));
     if !bucket.container.versioning.keeps_versions() {
         let message = "Object lock requires versioning. Enable versioning on the bucket first.";
         return Err(Code::InvalidBucketState.because(message).into());

@@ -16,6 +16,7 @@ use http::HeaderMap;
 use s3::{
     Code,
     access::AccessRequest,
+    describe,
     object::{copy, encryption},
     operation::Operation,
 };
@@ -40,6 +41,7 @@ impl CopySource {
         call.expect_owner(&bucket, "x-amz-source-expected-bucket-owner")?;
         let version_id = id.as_deref();
         let which = aliases::select(&call.gateway, &bucket, &key, version_id).await?;
+        call.gateway.note_change(&describe::copy_of(bucket.account(), bucket.name(), &key, which));
         let by_version = which != Which::Current;
         let action = Operation::GetObject.action(by_version);
         let request = call.access_request(&bucket, action, Some(&key), None);

@@ -26,6 +26,9 @@ pub async fn delete(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     let access = call.authorize_delete(bucket, request, &conditions)?;
     exclude_marker(&access, bucket, address, &mut conditions).await?;
     let bypass = lock::bypasses_governance(call, bucket, request);
+    if bypass {
+        call.gateway.note_change(s3::describe::BYPASS);
+    }
     let removal = remove(call, &access, bucket, address, conditions, bypass).await?;
     let mut response = response::empty(StatusCode::NO_CONTENT);
     let headers = response.headers_mut();

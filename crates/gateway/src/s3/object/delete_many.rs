@@ -15,7 +15,7 @@ use crate::{
         rate_limit, response,
     },
 };
-use audit::Outcome;
+use audit::{Event, Outcome};
 use client::{Condition, ObjectName, Removal, Which};
 use s3::{
     access::AccessRequest,
@@ -62,11 +62,12 @@ pub async fn delete_many(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
         let (bypassing, others): (Vec<_>, _) =
             targets.into_iter().partition(|target| target.bypasses_governance);
         for batch in [bypassing, others] {
-            for DeleteTarget { key, which, .. } in &batch {
+            for DeleteTarget { key, which, bypasses_governance, .. } in &batch {
                 let action = Operation::DeleteObject.action(*which != Which::Current);
                 let event =
                     event_on(action, Some(bucket.account()), Some(bucket.name()), Some(key));
-                call.gateway.open_audit(event, *which);
+                let target = bypasses_governance.then_some(s3::describe::BYPASS);
+                call.gateway.open_audit(Event { target, ..event }, *which);
             }
             let removals = remove(call, &access, bucket, &batch).await?;
             for (target, removal) in batch.iter().zip(removals) {

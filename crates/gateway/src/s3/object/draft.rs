@@ -10,12 +10,15 @@ use crate::{
     },
 };
 use client::{ChecksumAlgorithm, PolicyName};
-use s3::object::{condition, lock};
+use s3::{
+    describe,
+    object::{condition, lock},
+};
 
 /// Parses a request's headers into a new version's attributes.
 pub async fn from_request(call: &S3Call, bucket: &S3Bucket) -> Result<VersionDraft> {
     let key = data_keys::choose(call, bucket).await?;
-    Ok(VersionDraft {
+    let draft = VersionDraft {
         description: metadata::read(&call.headers)?,
         delete_at: None,
         lock: lock::from_headers(&call.headers, &bucket.container, call.now())?,
@@ -23,7 +26,15 @@ pub async fn from_request(call: &S3Call, bucket: &S3Bucket) -> Result<VersionDra
         protection: call.owner_and_acl(bucket).await?,
         policy: policy(call).await?,
         context: write_context::from_request(call, bucket, condition::for_write(&call.headers)?),
-    })
+    };
+    let grants = draft.protection.grants.as_deref();
+    for change in describe::new_version(draft.lock, grants, &draft.description.tags) {
+        call.gateway.note_change(&change);
+    }
+    if let Some(policy) = &draft.policy {
+        call.gateway.note_change(&format!("storage policy {policy}"));
+    }
+    Ok(draft)
 }
 
 /// The checksum algorithm requested for a copy or a multipart upload.

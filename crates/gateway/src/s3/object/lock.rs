@@ -12,7 +12,7 @@ use crate::{
 };
 use client::{Lock, LockObject, ObjectEntry};
 use http::StatusCode;
-use s3::{Code, access::AccessRequest, object::lock};
+use s3::{Code, access::AccessRequest, describe, object::lock};
 
 /// Whether the request asks to bypass governance retention, and is allowed to. Without the permission the request
 /// continues, and the metadata nodes reject it if a retention applies.
@@ -42,6 +42,10 @@ pub async fn put_retention(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     let retention = lock::retention_from_xml(&call.read_xml().await?, call.now())?;
     let request = call.access_request(bucket, call.action(), Some(call.key()?), None);
     let bypass = bypasses_governance(call, bucket, request);
+    call.gateway.note_change(&describe::retention(retention));
+    if bypass {
+        call.gateway.note_change(describe::BYPASS);
+    }
     change(call, bucket, Lock { retention, hold: false }, |lock| match bypass {
         true => lock.retention(retention).bypass_governance(),
         false => lock.retention(retention),
@@ -52,6 +56,7 @@ pub async fn put_retention(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
 /// PutObjectLegalHold.
 pub async fn put_hold(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     let hold = lock::hold_from_xml(&call.read_xml().await?)?;
+    call.gateway.note_change(&describe::legal_hold(hold));
     change(call, bucket, Lock { retention: None, hold }, |lock| lock.hold(hold)).await
 }
 

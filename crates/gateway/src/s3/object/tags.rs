@@ -29,6 +29,7 @@ async fn replace(call: &S3Call, bucket: &S3Bucket, tags: Tags, status: StatusCod
     let request = call.access_request(bucket, call.action(), Some(key), None);
     let request = AccessRequest { tags: Some(&tags), which: call.which()?, ..request };
     let (access, object) = call.find_version_for(bucket, key, request).await?;
+    call.gateway.note_change(&s3::describe::tags(&tags));
     let changes = DescriptionChanges { tags: Some(tags), ..DescriptionChanges::default() };
     let describe = access.client().describe_object(bucket.account(), bucket.name(), key, changes);
     // Only this version was authorized. If it has been deleted since, succeed as if it had been tagged before the

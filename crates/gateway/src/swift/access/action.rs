@@ -7,19 +7,22 @@ use crate::{
 use audit::Event;
 use client::{AccountName, ContainerName, ObjectName, Tags, Which};
 use http::Method;
-use s3::access::Keys;
+use s3::access::{Keys, swift};
 
 /// Reading ACLs, temporary URL keys or CDN settings.
 pub const GET_ACL: &str = "s3:GetBucketAcl";
 /// Changing them.
 pub const PUT_ACL: &str = "s3:PutBucketAcl";
 
+/// The step of a static website that precedes the decision about its page. No policy applies.
+pub const FIND_PAGE: &str = "cairn:ShowContainer";
+
 /// One action that a request needs.
 #[derive(Clone, Copy)]
 pub struct SwiftAction<'a> {
     /// The method, by which roles, ACLs and signatures decide.
     pub method: &'a Method,
-    /// The name, by which policies decide. They do not apply to a name with the prefix `cairn:`.
+    /// The name, by which policies decide.
     pub name: &'static str,
     /// The account.
     pub account: &'a AccountName,
@@ -91,7 +94,9 @@ impl<'a> SwiftAction<'a> {
             "s3:DeleteObject" => "s3:DeleteObjectVersion",
             name => name,
         };
-        Self { name, which, needs_owner: true, ..action }
+        // A PUT makes the version current, and so uncovers it.
+        let needs_owner = swift::needs_owner(name) || name == "s3:PutObject";
+        Self { name, which, needs_owner, ..action }
     }
 
     /// Listing the names with a prefix.

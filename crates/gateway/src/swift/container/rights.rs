@@ -55,6 +55,7 @@ pub async fn authorize(
     call: &SwiftCall,
     changes: &SwiftMetadataChanges,
 ) -> Result<ClusterAccess, SwiftError> {
+    call.note_properties(changes);
     let action = call.action();
     let mut names = BTreeSet::from_iter(changes.keys().map(String::as_str).map(action_of));
     names.retain(|name| *name != PUT_METADATA || call.method != Method::PUT);

@@ -294,6 +294,8 @@ async fn save(
     settings: &CdnSettings,
 ) -> Result<(), SwiftError> {
     let client = access.client();
+    let state = if settings.enabled { "on" } else { "off" };
+    call.gateway.note_change(&format!("CDN {state}, TTL {} s", settings.ttl));
     if settings.enabled {
         call.require_publishable().await?;
         let key = properties::internal_key(&format!("{INDEX_PREFIX}{}", container.name));

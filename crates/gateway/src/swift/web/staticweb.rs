@@ -9,7 +9,11 @@ use crate::{
     },
     objects::cluster_access::ClusterAccess,
     swift::{
-        access::{action::SwiftAction, caller::SwiftCaller, tempurl::PrefixScope},
+        access::{
+            action::{FIND_PAGE, SwiftAction},
+            caller::SwiftCaller,
+            tempurl::PrefixScope,
+        },
         call::SwiftCall,
         dispatch::handle_call,
         error::{SwiftError, SwiftResult},
@@ -96,7 +100,7 @@ pub async fn handle(call: SwiftCall) -> SwiftResult {
 
 async fn serve_container(call: SwiftCall, site: &StaticWebSettings) -> SwiftResult {
     // Policies apply to the page or listing that is served, so a Deny of listings leaves the index page readable.
-    if let Err(error) = call.require(call.action().named("cairn:ShowContainer")).await {
+    if let Err(error) = call.require(call.action().named(FIND_PAGE)).await {
         return error_page(&call, site, error).await;
     }
     if !site.is_enabled() {

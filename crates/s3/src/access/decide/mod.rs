@@ -22,7 +22,9 @@ use decision::{Allowance, Denial, Evaluator, Outcome, PolicySource};
 use model::{Grant, Grantee, Permission, Protocol, Right};
 
 pub use decision::Decision;
-pub use service::{decide_assume, decide_service, explain_assume, explain_service};
+pub use service::{
+    decide_assume, decide_not_denied, decide_service, explain_assume, explain_service,
+};
 
 const BASE_ROLE: Allowance<'_> = Allowance::Rule("the base role");
 const NO_RIGHT: Denial<'_> = Denial::Rule("neither the base role nor a policy allows it");
@@ -38,6 +40,8 @@ const NO_RIGHT: Denial<'_> = Denial::Rule("neither the base role nor a policy al
 /// 4. The resource's owner must permit it: the caller is in that account, or the bucket policy or an ACL grants it.
 ///
 /// Outside S3, the [`ApiGrant`] replaces the base role and step 4, and an Allow counts only in the caller's account.
+///
+/// A `cairn:` action is allowed unless a policy denies it, or the [`ApiGrant`] is withheld.
 ///
 /// # Errors
 /// `AccessDenied`; `MethodNotAllowed` if the policy grants another account access to the policy itself.
@@ -68,7 +72,39 @@ fn bucket_policy<'a>(
     settings.policy.as_ref().filter(|_| context.is_bound_by_bucket())
 }
 
+/// Whether the request administers a bucket from above its account. A tenant's bucket policy cannot prevent that: it
+/// would lift its own quota and freeze, and an operator must look the bucket up to replace the policy.
+fn is_administration(request: &AccessRequest<'_>) -> bool {
+    let Some(signer) = request.context.caller.signer() else { return false };
+    match request.context.protocol {
+        _ if action::is_cairn_action(request.action) => signer.role.reach() >= Right::Accounts,
+        Protocol::Native | Protocol::Console => {
+            request.action == "s3:GetBucketLocation" && signer.role.reach() >= Right::Cluster
+        }
+        Protocol::S3 | Protocol::Swift => false,
+    }
+}
+
+fn cairn_outcome<'a>(request: &AccessRequest<'a>, settings: &BucketSettings) -> Outcome<'a> {
+    let evaluator = Evaluator::new(AnyRequest::S3(request));
+    evaluator.caller(request.context.caller, false)?;
+    if let Some(policy) = bucket_policy(&request.context, settings)
+        && !is_administration(request)
+    {
+        evaluator.policy(policy, PolicySource::Bucket)?;
+    }
+    match request.grant {
+        ApiGrant::Withheld => {
+            Err(Denial::Rule("the base role does not allow it, and no policy can"))
+        }
+        _ => Ok(BASE_ROLE),
+    }
+}
+
 fn outcome<'a>(request: &AccessRequest<'a>, settings: &BucketSettings) -> Outcome<'a> {
+    if action::is_cairn_action(request.action) {
+        return cairn_outcome(request, settings);
+    }
     let (context, evaluator) = (&request.context, Evaluator::new(AnyRequest::S3(request)));
     // The ARN of a container named `logs/x` is that of an object in `logs`, so an Allow may not have meant it.
     let is_ambiguous = || request.bucket.is_some_and(|name| name.as_str().contains('/'));
@@ -77,7 +113,8 @@ fn outcome<'a>(request: &AccessRequest<'a>, settings: &BucketSettings) -> Outcom
     let role_includes =
         |right| context.caller.signer().is_none_or(|signer| signer.role.reach() >= right);
     let is_about_policy = request.action.ends_with("BucketPolicy");
-    if is_about_policy && is_same_account && role_includes(Right::Manage) {
+    let replaces_policy = is_about_policy && is_same_account && role_includes(Right::Manage);
+    if replaces_policy || is_administration(request) {
         return Ok(BASE_ROLE);
     }
     let by_bucket = match bucket_policy(context, settings) {
@@ -120,7 +157,10 @@ fn api_grant<'a>(
         ApiGrant::BaseRole => by_role.ok_or(NO_RIGHT),
         ApiGrant::Public if is_blocked => Err(Denial::Rule("the bucket blocks public access")),
         ApiGrant::Public => Ok(Allowance::Rule("public access")),
-        ApiGrant::Granted => Ok(Allowance::Rule("the base role, an ACL or a signed URL")),
+        ApiGrant::Granted if request.context.protocol == Protocol::Swift => {
+            Ok(Allowance::Rule("the base role, an ACL or a signed URL"))
+        }
+        ApiGrant::Granted => Ok(BASE_ROLE),
         ApiGrant::Withheld => Err(NO_RIGHT),
     }
 }

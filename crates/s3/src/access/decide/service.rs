@@ -26,10 +26,24 @@ pub fn explain_service<'a>(request: &ServiceRequest<'a>) -> Decision<'a> {
     Decision(service_outcome(request))
 }
 
+/// Rejects an action only if one of the caller's policies denies it.
+///
+/// # Errors
+/// `AccessDenied`.
+pub fn decide_not_denied(request: &ServiceRequest<'_>) -> Result<()> {
+    let caller = request.context.caller;
+    let request = AnyRequest::Service(request);
+    match Evaluator::new(request).caller(caller, false) {
+        Ok(_) => Ok(()),
+        Err(denial) => Decision(Err(denial)).into_result(request),
+    }
+}
+
 fn service_outcome<'a>(request: &ServiceRequest<'a>) -> Outcome<'a> {
     let ServiceRequest { action, granted, context, .. } = *request;
     let is_iam = action.starts_with("iam:");
-    let changes_iam = is_iam && !action.starts_with("iam:Get") && !action.starts_with("iam:List");
+    let reads = ["iam:Get", "iam:List", "iam:Simulate"].iter().any(|verb| action.starts_with(verb));
+    let changes_iam = is_iam && !reads;
     match context.caller.signer() {
         None if !action.starts_with("kms:") => return Err(UNSIGNED),
         Some(signer) if signer.session.is_some() && action.starts_with("sts:") => {

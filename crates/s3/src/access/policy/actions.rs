@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// The services whose actions are evaluated.
-const SERVICES: [&str; 4] = ["s3", "iam", "sts", "kms"];
+const SERVICES: [&str; 5] = ["s3", "iam", "sts", "kms", "cairn"];
 
 /// An action's name, possibly with wildcards.
 #[derive(Debug, Clone)]
@@ -29,7 +29,7 @@ impl ActionPattern {
         let mut parsed = Self { text: text.to_owned(), encoded, bits: 0 };
         parsed.bits = parsed.known().fold(0, |bits, action| bits | action.bit);
         let is_valid = match dialect.kind {
-            PolicyKind::Bucket => parsed.bits != 0,
+            PolicyKind::Bucket => parsed.known().any(KnownAction::is_in_bucket),
             PolicyKind::Identity => {
                 parsed.bits != 0 || parsed.service().is_some_and(|service| service != "s3")
             }
@@ -45,6 +45,9 @@ impl ActionPattern {
         }
         if parsed.bits & !action::MINIO_BITS == 0 {
             dialect.require_iam_level();
+        }
+        if parsed.bits == 0 && parsed.known().any(KnownAction::is_in_bucket) {
+            dialect.needs.borrow_mut().cairn_actions = true;
         }
         Ok(parsed)
     }
@@ -63,6 +66,11 @@ impl ActionPattern {
     /// Whether the action belongs to a service that does not exist here, like MinIO's `admin:`.
     pub fn is_foreign(&self) -> bool {
         self.service().is_some_and(|service| !SERVICES.contains(&service))
+    }
+
+    /// Whether the pattern is `s3:*`.
+    pub fn is_all_of_s3(&self) -> bool {
+        self.text.eq_ignore_ascii_case("s3:*")
     }
 
     pub fn matches(&self, lowercase: &str, steps: &StepBudget) -> bool {

@@ -25,6 +25,8 @@ pub struct PolicyNeeds {
     pub condition_keys_level: bool,
     /// Whether the policy uses `s3:TlsVersion`.
     pub tls_version: bool,
+    /// Whether the policy names a `cairn:` action.
+    pub cairn_actions: bool,
     /// Whether an identity policy has the principal `*`, which Ceph accepts there and which changes nothing.
     pub lenient_principal: bool,
 }

@@ -201,7 +201,14 @@ impl ConditionKey {
                 has_many_keys || request.context.protocol != Protocol::S3 && !is_known
             }
             Self::TlsVersion => request.context.hides_tls_version(),
-            Self::VersionId | Self::Precondition(_) => has_many_keys,
+            Self::VersionId => {
+                // A download continues with the parts of a version that is deleted, and has lost its number.
+                let is_gone = request.context.protocol != Protocol::S3
+                    && request.action == "s3:GetObjectVersion"
+                    && request.which == Which::Current;
+                has_many_keys || is_gone
+            }
+            Self::Precondition(_) => has_many_keys,
             other => has_many_keys && other.describes_new_object(),
         };
         is_unknown && self.exists_for(request.action)

@@ -138,6 +138,12 @@ impl Policy {
         self.needs.tls_version
     }
 
+    /// Whether the policy names a `cairn:` action. Older releases cannot read such a bucket policy, and would deny
+    /// everything.
+    pub fn names_cairn_actions(&self) -> bool {
+        self.needs.cairn_actions
+    }
+
     /// The policy as it was sent, without a byte order mark.
     pub fn text(&self) -> &str {
         &self.text

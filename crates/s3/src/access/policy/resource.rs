@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     Result,
-    access::{arn, request::Keys},
+    access::{action::is_cairn_action, arn, request::Keys},
 };
 
 /// An ARN, possibly with wildcards and variables.
@@ -89,6 +89,7 @@ impl ResourcePattern {
         match &self.scope {
             ArnScope::Everything => true,
             ArnScope::S3 => false,
+            ArnScope::Service { .. } if is_cairn_action(action) => false,
             ArnScope::Service { service, .. } => {
                 service == if action.starts_with("kms:") { "kms" } else { "iam" }
             }

@@ -20,6 +20,8 @@ use crate::{
 };
 use model::AccountName;
 
+const ONLY_DENIED: &str = "a policy can deny a cairn: action, but only a base role grants it";
+
 const ELEMENTS: [&str; 9] = [
     "Sid",
     "Effect",
@@ -71,6 +73,8 @@ pub struct PolicyStatement {
     action_bits: ActionBits,
     resources: ElementValues<ResourcePattern>,
     conditions: Vec<PolicyCondition>,
+    /// Why the resources or conditions of a statement about `cairn:` actions could not be read.
+    defect: Option<Box<crate::Error>>,
 }
 
 impl PolicyStatement {
@@ -97,15 +101,15 @@ impl PolicyStatement {
             actions,
             resources: ElementValues::all_or_none(false),
             conditions: Vec::new(),
+            defect: None,
         };
-        // The resources and condition keys of other services are unknown, and KMS keys need no Allow.
-        if !statement
-            .has_only(|action| action.is_foreign() || allows && action.service() == Some("kms"))
-        {
-            statement.resources = statement.parse_resources(members, dialect)?;
-        }
-        if let Some(json) = members.get("Condition").filter(|_| !statement.is_skipped()) {
-            statement.conditions = PolicyCondition::parse_all(json, dialect)?;
+        match statement.parse_scope(members, dialect) {
+            // Earlier releases skipped such a statement unread, so it may be stored. A Deny then applies everywhere.
+            Err(error) if dialect.kind == PolicyKind::Identity && statement.was_skipped() => {
+                statement.resources = ElementValues::all_or_none(statement.denies());
+                statement.defect = Some(Box::new(error));
+            }
+            parsed => parsed?,
         }
         Ok(statement)
     }
@@ -123,6 +127,29 @@ impl PolicyStatement {
             + resources
             + conditions
             + (texts + 4) * ALLOCATION_BYTES
+    }
+
+    /// Whether releases without `cairn:` actions ignored the statement.
+    fn was_skipped(&self) -> bool {
+        self.has_only(|action| self.ignores(action) || action.service() == Some("cairn"))
+    }
+
+    /// The resources and condition keys of other services are unknown, and KMS keys need no Allow.
+    fn ignores(&self, action: &ActionPattern) -> bool {
+        action.is_foreign() || self.allows && action.service() == Some("kms")
+    }
+
+    /// Reads the resources and the conditions.
+    fn parse_scope(&mut self, members: &JsonMembers, dialect: &PolicyDialect) -> Result<()> {
+        if !self.has_only(|action| self.ignores(action)) {
+            self.resources = self.parse_resources(members, dialect)?;
+        }
+        if let Some(json) = members.get("Condition")
+            && !self.is_skipped()
+        {
+            self.conditions = PolicyCondition::parse_all(json, dialect)?;
+        }
+        Ok(())
     }
 
     fn is_skipped(&self) -> bool {
@@ -187,6 +214,9 @@ impl PolicyStatement {
     /// Rejects an `Action` that the statement can never apply to, and a Deny's condition value or KMS key that never
     /// matches.
     pub fn check(&self, kind: PolicyKind) -> Result<()> {
+        if let Some(defect) = &self.defect {
+            return Err(crate::Error::clone(defect));
+        }
         if self.denies() {
             self.conditions.iter().try_for_each(PolicyCondition::check_values)?;
             let uses_keys =
@@ -207,13 +237,16 @@ impl PolicyStatement {
         if self.actions.inverted {
             return self.actions.listed.iter().try_for_each(ActionPattern::check_spelling);
         }
+        if self.has_only(|action| action.service() == Some("cairn")) {
+            return Err(malformed(format!("an Allow has no effect: {ONLY_DENIED}")));
+        }
         let actions = self.actions.listed.iter().filter(|_| !self.is_skipped());
         actions.map(|action| self.check_action(action, kind)).reduce(Result::or).unwrap_or(Ok(()))
     }
 
     fn check_action(&self, pattern: &ActionPattern, kind: PolicyKind) -> Result<()> {
         let mut actions = pattern.known().filter(|action| match kind {
-            PolicyKind::Bucket => action.bit != 0,
+            PolicyKind::Bucket => action.is_in_bucket(),
             PolicyKind::Identity => true,
             PolicyKind::Trust => action.name.starts_with("sts:"),
         });
@@ -231,7 +264,8 @@ impl PolicyStatement {
     fn obstacle(&self, action: &str, kind: PolicyKind) -> Option<&'static str> {
         let ElementValues { listed, inverted } = &self.resources;
         let lacks = |test: fn(&PolicyPattern) -> bool| !inverted && !self.s3_resources().any(test);
-        let (is_s3, is_on_object) = (action.starts_with("s3:"), action::is_on_object(action));
+        let is_s3 = action.starts_with("s3:") || action::is_cairn_action_in_bucket(action);
+        let is_on_object = action::is_on_object(action);
         let can_call = |principal: &Principal| match principal {
             Principal::Provider { .. } => action == "sts:AssumeRoleWithWebIdentity",
             Principal::Everybody if self.denies() => true,
@@ -242,6 +276,8 @@ impl PolicyStatement {
                 return None;
             }
             "an AWS principal needs sts:AssumeRole, and a Federated one sts:AssumeRoleWithWebIdentity"
+        } else if self.allows && action::is_cairn_action(action) {
+            ONLY_DENIED
         } else if !is_s3 && !inverted && !listed.iter().any(|arn| arn.fits_service_of(action)) {
             "it needs a Resource like *, arn:aws:iam::ACCOUNT:role/NAME or arn:aws:kms::ACCOUNT:key/NAME"
         } else if is_s3 && is_on_object && lacks(PolicyPattern::can_be_object) {
@@ -296,7 +332,14 @@ impl PolicyStatement {
 
     pub fn evaluate(&self, evaluation: &PolicyEvaluation<'_>) -> PolicyVerdict {
         let has_action = match evaluation.action_bit {
-            0 => self.actions.has(|action| action.matches(&evaluation.action, &evaluation.steps)),
+            0 => {
+                // A Deny of `s3:*` is meant to close a bucket.
+                let is_in_bucket = evaluation.request.s3().is_some_and(|s3| s3.bucket.is_some());
+                self.actions.has(|action| {
+                    action.matches(&evaluation.action, &evaluation.steps)
+                        || is_in_bucket && action.is_all_of_s3()
+                })
+            }
             bit => self.action_bits & bit != 0,
         };
         // Earlier releases stored such statements.
