@@ -180,6 +180,7 @@ mod timings;
 mod write;
 
 pub use admin::{
+    access_check::{AccessAnswer, AccessQuestion},
     access_key::AccessKeys,
     cluster::{Cluster, LostObject, NodeReport, problems},
     iam::{Iam, NamePage},

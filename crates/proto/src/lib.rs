@@ -32,6 +32,9 @@ pub const LEVEL_HEADER: &str = "x-cairn-level";
 /// The header that marks a daemon's metadata call as made for a user to whom account quotas apply.
 pub const QUOTA_HEADER: &str = "x-cairn-quota";
 
+/// The binary header in which a link or a snapshot names its source, for the audit log.
+pub const COPY_OF_HEADER: &str = "x-cairn-copy-of-bin";
+
 /// The message prefix of the *unavailable* error for a request that needs a higher feature level than the partition
 /// has. Callers do not retry it, because only an operator can upgrade the feature level.
 pub const NEEDS_LEVEL: &str = "the request needs feature level";

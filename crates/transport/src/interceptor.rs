@@ -5,7 +5,7 @@ use http::Uri;
 use model::TraceId;
 use std::{sync::Arc, time::Duration};
 use tonic::{
-    metadata::{Ascii, MetadataValue},
+    metadata::{Ascii, Binary, MetadataValue},
     service::{Interceptor, interceptor::InterceptedService},
 };
 
@@ -15,12 +15,19 @@ pub struct AuthInterceptor {
     bearer: Bearer,
     trace: Option<MetadataValue<Ascii>>,
     within_quotas: bool,
+    copy_of: Option<MetadataValue<Binary>>,
 }
 
 impl AuthInterceptor {
     /// Sends `bearer` and `trace`. With `within_quotas`, account quotas apply to the calls.
     pub fn new(bearer: Bearer, trace: Option<&TraceId>, within_quotas: bool) -> Self {
-        Self { bearer, trace: trace.and_then(|trace| trace.as_str().parse().ok()), within_quotas }
+        let trace = trace.and_then(|trace| trace.as_str().parse().ok());
+        Self { bearer, trace, within_quotas, copy_of: None }
+    }
+
+    /// Names the source of the copy that the calls make.
+    pub fn copy_of(self, source: Option<&str>) -> Self {
+        Self { copy_of: source.map(|source| MetadataValue::from_bytes(source.as_bytes())), ..self }
     }
 }
 
@@ -37,6 +44,9 @@ impl Interceptor for AuthInterceptor {
         }
         if self.within_quotas {
             request.metadata_mut().insert(proto::QUOTA_HEADER, MetadataValue::from_static("1"));
+        }
+        if let Some(source) = &self.copy_of {
+            request.metadata_mut().insert_bin(proto::COPY_OF_HEADER, source.clone());
         }
         Ok(request)
     }

@@ -41,7 +41,7 @@ Examples:
     /// Show whether a user or IAM role may do an action, and why
     #[command(after_help = "\
 The exit code is 0 if the action is allowed, and 1 if it is denied. Conditions see a request without
-headers. Swift's ACLs are not considered.
+headers. Users may ask about themselves, and admins about the users of their account.
 
 Examples:
   cairn iam check acme:loki s3:DeleteObject logs/a

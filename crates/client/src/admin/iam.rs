@@ -25,10 +25,11 @@ macro_rules! send {
 }
 
 /// The API for users' rights, groups, IAM roles, named policies, OIDC providers and KMS keys, from [`Client::iam`].
-/// Only operators and holders of the cluster secret may use it. Changes need feature level 12.
+/// Other users than operators can only [check](Self::check) requests, and read the identities of their account as far as
+/// their policies allow. Changes need feature level 12.
 #[derive(Clone)]
 pub struct Iam {
-    client: Client,
+    pub(super) client: Client,
 }
 
 /// One page of names, from [`Iam::names_from`] or [`Iam::holders_from`].

@@ -1,5 +1,6 @@
 //! The public calls for operators and gateways: the cluster, its background work, users, access keys and jobs.
 
+pub(crate) mod access_check;
 pub(crate) mod access_key;
 pub(crate) mod cluster;
 pub(crate) mod goal;

@@ -218,6 +218,21 @@ impl LinkObject {
         if object.entry.marker {
             return Err(delete_marker_error(object));
         }
+        if located.hides_tags && self.options.description.is_none() {
+            let message = format!(
+                "the user may not do this: a link keeps the tags of {}, and a policy denies reading them",
+                self.source_object
+            );
+            return Err(
+                model::Error::new(model::ErrorKind::Denied, Subject::Request, message).into()
+            );
+        }
+        let ContainerHandle { account, container, .. } = &self.source;
+        let source = format!("{account}/{container}/{}", self.source_object);
+        self.handle.metadata = self.handle.metadata.copy_of(match self.source_which.number() {
+            Some(version) => format!("{source}, version {version}"),
+            None => source,
+        });
         let description = self.build_description(&object.description);
         description.check()?;
         self.resolve_protection(object)?;

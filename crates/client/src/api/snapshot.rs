@@ -57,7 +57,10 @@ impl Client {
             // Read the source without protocol rules: versions and delete markers that S3 or Swift hides belong to the
             // snapshot too.
             source: ContainerHandle { rules: None, ..self.handle(account, container) },
-            target: self.handle(target_account, target_container),
+            target: ContainerHandle {
+                metadata: self.inner.metadata.copy_of(format!("{account}/{container}")),
+                ..self.handle(target_account, target_container)
+            },
             lease: DEFAULT_LEASE,
         }
     }

@@ -37,6 +37,8 @@ pub(crate) struct LocatedRevision {
     pub(crate) small: Option<SmallLocation>,
     /// The stored bytes that encryption has added.
     pub(crate) overhead: u64,
+    /// Whether the object has tags that a policy hides.
+    pub(crate) hides_tags: bool,
 }
 
 impl LocatedRevision {
@@ -48,6 +50,7 @@ impl LocatedRevision {
         let (issued, seconds) = (response.capabilities, response.capability_seconds);
         Ok(Self {
             overhead: response.overhead,
+            hides_tags: response.hides_tags,
             object: response.object.ok_or_else(missing_object_error)?.try_into()?,
             volumes: volumes_with_capabilities(response.volumes, issued, seconds, sent_at),
             small: response.small.map(SmallLocation::from_message).transpose()?,

@@ -110,6 +110,8 @@ pub(crate) struct MetadataRpc {
     absolute_deadline: Option<Instant>,
     /// Whether account quotas apply to the calls, regardless of the caller's role.
     within_quotas: bool,
+    /// The source of the copy that the calls make.
+    copy_of: Option<Arc<str>>,
 }
 
 impl std::ops::Deref for MetadataRpc {
@@ -159,6 +161,7 @@ impl MetadataRpc {
             trace: None,
             absolute_deadline: None,
             within_quotas: false,
+            copy_of: None,
         }
     }
 
@@ -204,6 +207,19 @@ impl MetadataRpc {
         Self { within_quotas: true, ..self.with_deadline(self.absolute_deadline) }
     }
 
+    /// Returns a handle whose calls name the source of a copy, for the audit log.
+    pub(crate) fn copy_of(&self, source: String) -> Arc<Self> {
+        Arc::new(Self {
+            copy_of: Some(source.into()),
+            ..self.with_deadline(self.absolute_deadline)
+        })
+    }
+
+    /// The user as of the last login.
+    pub(crate) fn user(&self) -> Option<model::User> {
+        self.session.user()
+    }
+
     fn with_deadline(&self, deadline: Option<Instant>) -> Self {
         let (shared, session) = (self.shared.clone(), self.session.clone());
         Self {
@@ -212,6 +228,7 @@ impl MetadataRpc {
             trace: self.trace.clone(),
             absolute_deadline: deadline,
             within_quotas: self.within_quotas,
+            copy_of: self.copy_of.clone(),
         }
     }
 
@@ -470,6 +487,6 @@ impl MetadataRpc {
         };
         let bearer = self.session.bearer().clone();
         let credentials = AuthInterceptor::new(bearer, self.trace.as_ref(), self.within_quotas);
-        Ok(InterceptedService::new(channel, credentials))
+        Ok(InterceptedService::new(channel, credentials.copy_of(self.copy_of.as_deref())))
     }
 }

@@ -4,7 +4,7 @@
 //! renewed before it expires, and when a server rejects it.
 
 use crate::{Error, rpc::metadata::MetadataRpc};
-use model::{PartitionId, UserKey, UserName, iam::Protocol};
+use model::{PartitionId, User, UserKey, UserName, iam::Protocol};
 use parking_lot::Mutex;
 use proto::v1::{self, users_client::UsersClient};
 use std::{net::IpAddr, time::Duration};
@@ -25,6 +25,8 @@ pub(crate) struct AuthSession {
     user: Option<(UserName, UserKey)>,
     bearer: Bearer,
     token: Mutex<Option<TokenLifetime>>,
+    /// The user's record, from the last login.
+    record: Mutex<Option<User>>,
     /// Held during a login, so that concurrent callers wait for its outcome.
     login_lock: tokio::sync::Mutex<()>,
 }
@@ -46,7 +48,13 @@ impl AuthSession {
             ClientIdentity::User(user, key) => (Some((user, key)), Bearer::default()),
             ClientIdentity::Daemon(key) => (None, Bearer::from(&key)),
         };
-        Self { user, bearer, token: Mutex::default(), login_lock: tokio::sync::Mutex::default() }
+        Self {
+            user,
+            bearer,
+            token: Mutex::default(),
+            record: Mutex::default(),
+            login_lock: tokio::sync::Mutex::default(),
+        }
     }
 
     /// Creates a session with a fixed token, which cannot be renewed.
@@ -57,8 +65,13 @@ impl AuthSession {
             user: None,
             bearer,
             token: Mutex::default(),
+            record: Mutex::default(),
             login_lock: tokio::sync::Mutex::default(),
         }
+    }
+
+    pub(crate) fn user(&self) -> Option<User> {
+        self.record.lock().clone()
     }
 
     /// The token or key to present.
@@ -125,6 +138,7 @@ impl AuthSession {
     fn store_token(&self, response: v1::LoginResponse, number: u64, sent_at: Instant) {
         let lifetime = Duration::from_secs(response.seconds.into());
         self.bearer.set(&response.token);
+        *self.record.lock() = response.user.and_then(|user| user.try_into().ok());
         let (renew_at, expires) = (sent_at + lifetime * 2 / 3, sent_at + lifetime);
         *self.token.lock() = Some(TokenLifetime { number, renew_at, expires });
     }

@@ -6,6 +6,7 @@ use super::{
     auth::{
         access_keys::restricted_to,
         caller::{denied_items, extensions},
+        check::asker,
         rights::{admit, highest_right, is_daemon, right_to_see},
         suspensions::ignores_suspensions,
         tokens::is_plaintext,
@@ -116,7 +117,7 @@ calls! {
     make_current: MakeCurrentRequest => CommitResponse with quota_account;
     describe_object: DescribeObjectRequest => CommitResponse;
     lock_object: LockObjectRequest => CommitResponse;
-    change_policies: ChangePoliciesRequest => ChangePoliciesResponse;
+    change_policies: ChangePoliciesRequest => ChangePoliciesResponse with denied_items;
     show_policy_change: ShowPolicyChangeRequest => PolicyChange;
     show_revision: LocateRequest => Object;
     locate_revision: LocateRequest => LocateResponse with is_daemon;
@@ -212,6 +213,7 @@ calls! {
 
 calls! {
     iam_server::Iam:
+    check_access: CheckAccessRequest => CheckAccessResponse with asker;
     get_identity: IdentityName => IdentityPage;
     list_identities: IdentityName => IdentityPage;
     list_identity_names: IdentityName => IdentityPage;

@@ -1,5 +1,6 @@
 //! Looks up how data is encrypted. Only operators may read these records.
 
+use super::session::is_operator;
 use crate::output::printable;
 use cipher::KeyId;
 use client::{Client, Error};
@@ -12,6 +13,9 @@ pub async fn kms_key_of(client: &Client, object: &Object) -> Result<Option<KmsKe
     let Some(KeyId::Kms { account, number, .. }) = object.encryption.as_ref().map(KeyId::of) else {
         return Ok(None);
     };
+    if !is_operator(client) {
+        return Ok(None);
+    }
     let Some(account) = AccountNumber::new(account) else { return Ok(None) };
     let Some(account) = client.iam().account_of(account).await? else { return Ok(None) };
     client.iam().kms_key(&account, &KmsKeyRef::Number(number)).await
@@ -30,7 +34,9 @@ impl DefaultEncryption {
     /// Returns `None` if the bucket has no default, or the caller cannot read it.
     pub async fn fetch(client: &Client, bucket: &Container) -> Option<Self> {
         let (kind, mut settings) = (DocumentKind::Encryption, BucketSettings::default());
-        bucket.documents.get(&kind)?;
+        if !bucket.documents.contains_key(&kind) || !is_operator(client) {
+            return None;
+        }
         let (_, stored) = client.document(&bucket.account, &bucket.name, kind).await.ok()??;
         settings.load(kind, Some(&stored[..]));
         let kms_key = settings.default_kms_key().map(|name| format!("{}:{name}", bucket.account));

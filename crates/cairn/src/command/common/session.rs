@@ -90,6 +90,12 @@ pub async fn open_with_account(
     Ok((client, account))
 }
 
+/// Whether a client that has made a call has an operator's rights. Others skip optional look-ups that need those, because
+/// each denial gets a line in the audit log.
+pub fn is_operator(client: &Client) -> bool {
+    client.logged_in_user().is_none_or(|user| user.role == model::Role::Operator)
+}
+
 /// The cluster's time, in seconds since 1970. Objects and locks expire by the cluster's clock, and this machine's clock
 /// may be wrong.
 pub async fn now(client: &Client) -> Result<u64, client::Error> {

@@ -6,6 +6,7 @@ use super::{
 };
 use crate::{
     apply::replication::user_name,
+    command::common::session,
     output::{printable, time, words::format_count},
 };
 use anyhow::Result;
@@ -41,6 +42,9 @@ pub async fn accept(bucket: &Bucket, user: &str, discard: bool) -> Result<()> {
 
 /// Catches a misspelt name, if the caller may list users.
 async fn check_user(bucket: &Bucket, name: &UserName) -> Result<()> {
+    if !session::is_operator(&bucket.client) {
+        return Ok(());
+    }
     match bucket.client.users().list(name.account()).await {
         Ok(users) if users.iter().all(|user| user.name != *name) => {
             let message = format!(

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{arguments::AccountArgs, command::common::session, output::Output};
 use anyhow::{Result, ensure};
-use client::{Client, Error};
+use client::Client;
 use model::{AccountName, ChangesQuery, ReplicationStatus};
 use std::time::Duration;
 
@@ -16,13 +16,8 @@ pub async fn list(
     account: &AccountName,
     output: Output,
 ) -> Result<()> {
-    let has_account =
-        scope.account.is_some() || session::credentials(&scope.access)?.account().is_some();
-    let all = match client.list_replications(has_account.then_some(account)).await {
-        // A reseller has no account, but may not list the whole cluster.
-        Err(Error::Denied(_)) if !has_account => client.list_replications(Some(account)).await?,
-        listed => listed?,
-    };
+    let lists_cluster = scope.account.is_none() && session::is_operator(client);
+    let all = client.list_replications((!lists_cluster).then_some(account)).await?;
     let sources = all.sources.iter().map(StatusView::of_source);
     let views: Vec<_> = sources.chain(all.replicas.iter().map(StatusView::of_replica)).collect();
     Ok(output.list(&views, StatusView::table)?)

@@ -34,7 +34,13 @@ impl SnapshotJob {
         let (name, version) = (&entry.name, Which::Number(entry.version));
         let mut located = if entry.drained {
             let object = fetch_metadata(&self.source, name, version, false).await?;
-            LocatedRevision { object, volumes: Vec::new(), small: None, overhead: 0 }
+            LocatedRevision {
+                object,
+                volumes: Vec::new(),
+                small: None,
+                overhead: 0,
+                hides_tags: false,
+            }
         } else {
             locate_revision(&self.source, name, version, LocateMode::Data).await?
         };

@@ -1,16 +1,21 @@
-//! Says what a request changes in a user, an identity or a KMS key. Secrets and the texts of policies are left out.
+//! Says which values a request sets. Secrets and the conditions of policies are left out.
+
+mod cluster;
+mod data;
 
 use super::match_message;
 use crate::node::Node;
 use model::{Identity, KmsKey, KmsKeyRef, Limits};
 use proto::convert::role_from;
+use s3::describe;
 use state::read;
 use std::{any::Any, collections::BTreeSet, fmt::Display};
+use tonic::metadata::MetadataMap;
 
 /// Compares a request with the local replica's record, and so must run before the handler.
 ///
 /// Returns `None` unless that record has the request's revision, which a write needs to succeed.
-pub(super) fn describe(node: &Node, request: &dyn Any) -> Option<String> {
+pub(super) fn describe(node: &Node, request: &dyn Any, headers: &MetadataMap) -> Option<String> {
     let mut changes = Changes::default();
     match_message!(request as m {
         PutUserRequest => {
@@ -41,11 +46,26 @@ pub(super) fn describe(node: &Node, request: &dyn Any) -> Option<String> {
                 changes.add_if(old.versions.len() < new.versions.len(), "rotate");
                 changes.add_if(old.enabled && !new.enabled, "disable");
                 changes.add_if(!old.enabled && new.enabled, "enable");
-                changes.add_if(old.vault != new.vault, "set Vault key");
+                changes.compare("set Vault key", old.vault.as_ref(), new.vault.as_ref());
             }
         },
-        _ => return None,
+        CreateAccessKeyRequest => changes.add_each("policy", m.policy.as_deref().map(describe::policy)),
+        UpdateAccessKeyRequest => {
+            changes.add_if(m.enabled == Some(true), "enable");
+            changes.add_if(m.enabled == Some(false), "disable");
+            if let Some(policy) = &m.policy {
+                changes.set("policy", policy.text.as_deref().map(describe::policy));
+            }
+        },
+        _ => {
+            changes.add_for_cluster(request);
+            changes.add_for_data(request);
+        },
     });
+    // The client's words come last, so that they push nothing else out of the line.
+    if let Some(Ok(source)) = headers.get_bin(proto::COPY_OF_HEADER).map(|value| value.to_bytes()) {
+        changes.add(format!("copy of {}", String::from_utf8_lossy(&source)));
+    }
     (!changes.0.is_empty()).then(|| changes.0.join(", "))
 }
 
@@ -53,6 +73,15 @@ pub(super) fn describe(node: &Node, request: &dyn Any) -> Option<String> {
 struct Changes(Vec<String>);
 
 impl Changes {
+    fn add(&mut self, change: String) {
+        self.0.push(change);
+    }
+
+    fn set(&mut self, setting: &str, value: Option<impl Display>) {
+        let value = value.map_or_else(|| "none".to_owned(), |value| value.to_string());
+        self.add(format!("{setting} {value}"));
+    }
+
     fn add_if(&mut self, applies: bool, change: &str) {
         self.0.extend(applies.then(|| change.to_owned()));
     }
@@ -63,8 +92,7 @@ impl Changes {
 
     fn compare<T: PartialEq + Display>(&mut self, setting: &str, old: Option<T>, new: Option<T>) {
         if old != new {
-            let value = new.map_or_else(|| "none".to_owned(), |value| value.to_string());
-            self.0.push(format!("{setting} {value}"));
+            self.set(setting, new);
         }
     }
 
@@ -82,13 +110,18 @@ impl Changes {
         self.add_each("leave", old.groups.difference(&new.groups));
 
         let (before, after) = (&old.inline_policies, &new.inline_policies);
-        let written = after.keys().filter(|name| before.get(*name) != after.get(*name));
-        self.add_each("put inline policy", written);
+        for (name, text) in after.iter().filter(|(name, text)| before.get(*name) != Some(*text)) {
+            self.add(format!("put inline policy {name} {}", describe::policy(text)));
+        }
         let deleted = before.keys().filter(|name| !after.contains_key(*name));
         self.add_each("delete inline policy", deleted);
 
         let (before, after) = (&old.versions, &new.versions);
-        self.add_each("put version", after.keys().filter(|n| before.get(*n) != after.get(*n)));
+        for (number, version) in
+            after.iter().filter(|(n, version)| before.get(*n) != Some(*version))
+        {
+            self.add(format!("put version {number} {}", describe::policy(&version.document)));
+        }
         self.add_each("delete version", before.keys().filter(|n| !after.contains_key(*n)));
         self.compare("default version", Some(old.default_version), Some(new.default_version));
 
@@ -99,12 +132,20 @@ impl Changes {
         }
         self.compare("max session seconds", old.max_session_seconds, new.max_session_seconds);
         self.add_if(old.session_generation != new.session_generation, "revoke sessions");
-        self.add_if(old.trust_policy != new.trust_policy, "set trust policy");
-        self.add_if(old.login_profile != new.login_profile, "set login profile");
-        self.add_if(old.audiences != new.audiences, "set audiences");
-        self.add_if(old.thumbprints != new.thumbprints, "set thumbprints");
-        self.add_if(old.tags != new.tags, "set tags");
-        self.add_if(old.path != new.path, "set path");
+        if old.trust_policy != new.trust_policy {
+            self.set("set trust policy", new.trust_policy.as_deref().map(describe::policy));
+        }
+        if old.login_profile != new.login_profile {
+            self.add_if(new.login_profile.is_some(), "set login profile");
+            self.add_if(new.login_profile.is_none(), "delete login profile");
+        }
+        let words = |list: &[String]| Some(list.join(" ")).filter(|text| !text.is_empty());
+        self.compare("set audiences", words(&old.audiences), words(&new.audiences));
+        self.compare("set thumbprints", words(&old.thumbprints), words(&new.thumbprints));
+        if old.tags != new.tags {
+            self.add(format!("set {}", describe::tags(&new.tags)));
+        }
+        self.compare("set path", Some(&old.path), Some(&new.path));
         self.add_if(old.description != new.description, "set description");
     }
 }

@@ -11,7 +11,8 @@ use model::{Error, ErrorKind, IdentityName, Protocol, Right, UserName, Version, 
 use proto::{
     Effect, ResourceNames,
     v1::{
-        self, delete_objects_response::outcome::Outcome as Deletion,
+        self, change_policies_response::outcome::Outcome as PolicyChange,
+        delete_objects_response::outcome::Outcome as Deletion,
         remove_objects_response::outcome::Outcome as Removal, set_replication_request::Action,
         small_response::Outcome as Small,
     },
@@ -101,6 +102,11 @@ impl<'a> AuditedCall<'a> {
                 Some(Removal::Failed(failure)) => Err(failure),
                 None => Ok(None),
             })),
+            ChangePoliciesResponse => Vec::from_iter(m.outcomes.iter().map(|m| match &m.outcome {
+                Some(PolicyChange::Change(change)) => Ok(Some(change.version)),
+                Some(PolicyChange::Failed(failure)) => Err(failure),
+                None => Ok(None),
+            })),
             RedeemTokenResponse => {
                 self.redeemed_by = m.user.parse().ok();
                 vec![Ok(None)]
@@ -171,10 +177,10 @@ impl<'a> AuditedCall<'a> {
             _ => version.map(Version).or(which.number()).map(VersionId::Number),
         };
         let version = version.map(s3::version::text);
-        let target = target(self.request).map(|target| match &self.changes {
-            Some(changes) => format!("{target}: {changes}"),
-            None => target,
-        });
+        let target = match (target(self.request), &self.changes) {
+            (Some(target), Some(changes)) => Some(format!("{target}: {changes}")),
+            (target, changes) => target.or_else(|| changes.clone()),
+        };
         let (login_user, by_role): (Option<UserName>, String);
         let mut event = Event {
             kind,
@@ -233,7 +239,8 @@ impl Drop for AuditedCall<'_> {
 }
 
 /// The RPCs that the log calls by their names, because no action of S3 says what they did.
-const OWN_NAMES: [&str; 7] = [
+const OWN_NAMES: [&str; 8] = [
+    "CheckChunks",
     "PurgeContainer",
     "FlushContainer",
     "TruncateObject",
@@ -243,7 +250,7 @@ const OWN_NAMES: [&str; 7] = [
     "PromoteReplica",
 ];
 
-/// The action of each line: of each item in a bulk deletion, or else of the whole call.
+/// The action of each line: of each item in a request for many objects, or else of the whole call.
 fn main_needs<'a>(needs: &'a [Need<'a>]) -> impl Iterator<Item = Option<&'a Need<'a>>> {
     let items = needs.chunk_by(|a, b| a.item == b.item).map(<[_]>::first);
     items.chain(needs.is_empty().then_some(None))
@@ -266,6 +273,7 @@ fn target(request: &dyn Any) -> Option<String> {
         DeleteAccessKeyRequest => m.id.clone(),
         CreateTokenRequest => m.user.clone()?,
         PutIdentityRequest => identity(&m.identity.as_ref()?.name)?,
+        CheckAccessRequest => identity(&m.principal)?,
         DeleteIdentityRequest => identity(&m.name)?,
         SetPoliciesBindRequest => String::from(if m.all { "all" } else { "s3" }),
         DeleteKmsKeyRequest => format!("{}:{}", m.account, m.name),

@@ -2,6 +2,7 @@
 //! a parser.
 
 mod bucket;
+mod response;
 
 use super::{
     caller::{AuthorizedUser, DeniedItems, denial},
@@ -9,6 +10,7 @@ use super::{
     needs::{Need, Needs, PUT_ACL, Scope},
     rights::check_account,
     rights_cache::RightsCache,
+    service_needs,
 };
 use crate::{consensus::partition::RequestError, node::Node, service::read_failed};
 use bucket::{BucketDecider, BucketView};
@@ -184,6 +186,7 @@ impl UserCall<'_> {
             }
             user.check_not_denied(rpc.action, self.claims.user.account(), &user.resolved.resource)?;
         }
+        service_needs::check_request(self.node, &user, self.request, self.needs)?;
         Ok(user)
     }
 

@@ -1,7 +1,7 @@
 //! Authentication and authorization: users, access keys, tokens, capabilities, and the rights that each call needs.
 //!
-//! The `supervisor` runs around every call of a user. It finds the request's actions (`needs`), decides them
-//! (`authorize`) from the local replicas (`rights_cache`), and writes the `audit_lines`.
+//! The `supervisor` runs around every call of a user. It finds the request's actions (`needs`, `service_needs`),
+//! decides them (`authorize`) from the local replicas (`rights_cache`), and writes the `audit_lines`.
 
 pub(crate) mod access_keys;
 mod audit_changes;
@@ -9,6 +9,7 @@ mod audit_lines;
 mod authorize;
 pub(crate) mod caller;
 pub(crate) mod capabilities;
+pub(crate) mod check;
 mod encryption;
 mod limits;
 pub(crate) mod master_key;
@@ -17,6 +18,7 @@ pub(crate) mod policy_checks;
 pub(crate) mod properties;
 pub(crate) mod rights;
 mod rights_cache;
+mod service_needs;
 mod supervisor;
 pub(super) mod suspensions;
 pub(crate) mod tokens;

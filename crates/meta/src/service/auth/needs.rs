@@ -8,6 +8,7 @@ mod tests;
 
 use model::{Encryption, Lock, Right, Rules, Tags, Which};
 use proto::{ResourceNames, Rpc, v1};
+use s3::access::{is_cairn_action, is_on_object};
 
 pub(super) const GET: &str = "s3:GetObject";
 pub(super) const GET_VERSION: &str = "s3:GetObjectVersion";
@@ -42,8 +43,10 @@ pub(super) struct Need<'a> {
     pub(super) right: Right,
     /// Another bucket of the account, in place of the request's.
     pub(super) bucket: Option<&'a str>,
-    /// The position in a bulk deletion.
+    /// The position in a request for many objects.
     pub(super) item: Option<usize>,
+    /// Whether the object is stored again with its present encryption, tags and lock.
+    pub(super) rewrites: bool,
     /// Whether only a bucket whose versioning is on or suspended needs the action.
     pub(super) if_versioned: bool,
 }
@@ -51,6 +54,8 @@ pub(super) struct Need<'a> {
 impl<'a> Need<'a> {
     pub(super) fn new(action: &'static str, scope: Scope<'a>) -> Self {
         let right = match action {
+            // The RPC's right and `rights.rs` demand the base role.
+            _ if is_cairn_action(action) => Right::Known,
             PUT_ACL
             | "s3:GetBucketAcl"
             | "s3:PutBucketObjectLockConfiguration"
@@ -59,7 +64,20 @@ impl<'a> Need<'a> {
             _ if action.starts_with("s3:Get") || action.starts_with("s3:List") => Right::Read,
             _ => Right::Write,
         };
-        Self { action, scope, right, bucket: None, item: None, if_versioned: false }
+        Self {
+            action,
+            scope,
+            right,
+            bucket: None,
+            item: None,
+            if_versioned: false,
+            rewrites: false,
+        }
+    }
+
+    /// An action that needs no Allow, and no base role beyond the call's.
+    pub(super) fn not_denied(action: &'static str, scope: Scope<'a>) -> Self {
+        Self { right: Right::Known, ..Self::new(action, scope) }
     }
 }
 
@@ -79,6 +97,8 @@ pub(super) struct Needs<'a> {
     /// Whether the base role must include the RPC's right, whatever policies allow.
     pub(super) base_role: bool,
     pub(super) data: NewData,
+    /// The storage policy of the new data.
+    pub(super) policy: Option<&'a str>,
     /// The rules by which a read finds its version.
     pub(super) rules: Option<Rules>,
     /// The multipart upload that the request continues. Its record stands for `data`.
@@ -112,9 +132,22 @@ impl<'a> Needs<'a> {
             };
             needs.add(rpc.action, scope);
         }
+        let is_in_account = rpc.right.is_of_account() || request.container().is_some();
+        if is_in_account && is_cairn_action(rpc.action) && !needs.has(rpc.action) {
+            let scope = match request.object() {
+                Some(object) => Scope::Object(object, Which::Current),
+                None if is_on_object(rpc.action) => Scope::Any,
+                None => Scope::Bucket,
+            };
+            needs.add(rpc.action, scope);
+        }
         // The gate lets every role pass, so an action or the role must stand for the RPC's right.
         needs.base_role |= needs.actions.iter().all(|need| need.right < rpc.right);
         needs
+    }
+
+    pub(super) fn has(&self, action: &str) -> bool {
+        self.actions.iter().any(|need| need.action == action)
     }
 
     fn add(&mut self, action: &'static str, scope: Scope<'a>) {

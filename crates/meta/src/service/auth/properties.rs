@@ -34,9 +34,17 @@ impl PropertyOwner {
         if self == Self::Account { Quota::ACCOUNT_PROPERTIES } else { Quota::CONTAINER_PROPERTIES }
     }
 
+    pub(super) fn right_to_set_quota(self) -> Right {
+        self.required_right(self.quota_keys()[0])
+    }
+
+    pub(super) fn is_quota(self, key: &str) -> bool {
+        self.quota_keys().iter().any(|quota| quota.eq_ignore_ascii_case(key))
+    }
+
     /// The right that setting or removing a property needs, besides the right to make the call.
     pub(super) fn required_right(self, key: &str) -> Right {
-        let is_quota = self.quota_keys().iter().any(|quota| quota.eq_ignore_ascii_case(key));
+        let is_quota = self.is_quota(key);
         match self {
             Self::Account if is_quota => Right::Accounts,
             Self::Container if is_quota => Right::Manage,
@@ -78,7 +86,7 @@ impl PropertyOwner {
 
     /// Whether a request to clear all properties could remove one that the caller may not change.
     pub(crate) fn needs_narrowing(self, changes: &PropertyChanges, highest_right: Right) -> bool {
-        changes.clear && highest_right < self.required_right(self.quota_keys()[0])
+        changes.clear && highest_right < self.right_to_set_quota()
     }
 
     /// Turns a request to clear all properties into the removal of those `present` properties that the caller may

@@ -53,6 +53,7 @@ extra_checks! {
     UpdateContainerRequest by update_container,
     CreateSnapshotRequest by create_snapshot,
     LockContainerRequest by lock_container,
+    CheckChunksRequest needs Write if |m| m.from.is_some(),
     CompleteUploadRequest needs Cluster if |m| m.cause.is_some(),
     CreateUploadRequest needs Cluster if |m| m.initiator.is_some() || m.protection.iter().any(grants_rights),
     StoreObjectRequest needs Cluster if |m| m.cause.is_some() || m.protection.iter().any(grants_rights),

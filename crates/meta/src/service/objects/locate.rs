@@ -154,6 +154,7 @@ impl Services {
             volumes,
             small: None,
             overhead,
+            hides_tags: false,
             capabilities,
             capability_seconds: self.capability_seconds(),
         })
@@ -190,6 +191,7 @@ impl Services {
             volumes,
             small: Some(small),
             overhead,
+            hides_tags: false,
             capabilities: Vec::new(),
             capability_seconds: self.capability_seconds(),
         })

@@ -3,7 +3,10 @@
 use super::delete::{concerns_one_object, derived_id, object_error};
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, feature_level_error, parse_container, read_failed, unexpected_result},
+    service::{
+        Services, auth::caller::DeniedItems, feature_level_error, parse_container, read_failed,
+        unexpected_result,
+    },
 };
 use futures::future::join_all;
 use kvstore::Read;
@@ -25,12 +28,13 @@ use state::{
 };
 
 /// Maximum versions per call.
-const MAX_VERSIONS: usize = 1000;
+pub(crate) const MAX_VERSIONS: usize = 1000;
 
 impl Services {
     pub(crate) async fn change_policies(
         &self,
         message: v1::ChangePoliciesRequest,
+        mut denied: DeniedItems,
     ) -> Result<v1::ChangePoliciesResponse, RequestError> {
         let (_, _, container) = parse_container(&message.account, &message.container)?;
         if message.items.len() > MAX_VERSIONS {
@@ -51,7 +55,11 @@ impl Services {
         drop(view);
         let changes = plans.into_iter().enumerate().map(|(index, plan)| {
             let request_id = derived_id(&message.request_id, index);
+            let denial = denied.remove(&index).map(object_error);
             async move {
+                if let Some(denial) = denial {
+                    return Err(denial.into());
+                }
                 let (change, command) = plan.map_err(read_failed)?;
                 let Some(command) = command else { return Ok(change) };
                 match self.propose(partition, &request_id, command).await? {

@@ -23,7 +23,12 @@ pub async fn list(
 ) -> Result<()> {
     let (iam, mut accounts) = (client.iam(), vec![filter.account]);
     if accounts == [None] {
-        accounts.extend(iam.accounts().await?.into_iter().map(Some));
+        // The first call logs in.
+        client.cluster().cached_map().await?;
+        match client.logged_in_user().and_then(|user| user.name.account().cloned()) {
+            Some(own) => accounts = vec![Some(own)],
+            None => accounts.extend(iam.accounts().await?.into_iter().map(Some)),
+        }
     }
     let (mut views, mut table) = (Vec::new(), Table::new(&["NAME", "ARN"]));
     for account in accounts {

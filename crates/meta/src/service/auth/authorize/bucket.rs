@@ -15,8 +15,8 @@ use crate::{
 use http::{HeaderMap, HeaderValue};
 use kvstore::Read;
 use model::{
-    AccountName, ContainerId, ContainerName, Error, Lookup, Object, ObjectName, Right, UploadId,
-    Which,
+    AccountName, ContainerId, ContainerName, Error, Lookup, Object, ObjectName, PolicyName, Right,
+    UploadId, Which,
 };
 use s3::{
     access::{
@@ -24,6 +24,7 @@ use s3::{
     },
     operation::Operation,
     settings::BucketSettings,
+    storage_class::{STANDARD, StorageClasses},
 };
 use state::{Failure, read};
 use std::sync::Arc;
@@ -63,8 +64,9 @@ impl BucketDecider<'_> {
             return Ok(());
         }
         let settings = &*self.bucket.settings;
-        let of_upload = self.upload_data()?;
-        let data = of_upload.as_ref().unwrap_or(&self.needs.data);
+        let stored =
+            if need.rewrites { self.object_data(need.scope)? } else { self.upload_data()? };
+        let data = stored.as_ref().unwrap_or(&self.needs.data);
         let headers = self.headers(data)?;
         let (key, object): (ObjectName, Option<Object>);
 
@@ -145,6 +147,31 @@ impl BucketDecider<'_> {
         if_found(read::show_object(&*self.bucket.view, id, key, lookup))
     }
 
+    fn object_data(&self, scope: Scope<'_>) -> Result<Option<NewData>, Failure> {
+        let Scope::Object(name, which) = scope else { return Ok(None) };
+        Ok(self.object(&name.parse()?, which)?.map(|object| NewData {
+            tags: Some(object.description.tags),
+            lock: Some(object.entry.lock).filter(|lock| !lock.is_empty()),
+            encryption: object.encryption,
+        }))
+    }
+
+    /// The storage class of the new data, unless that is the bucket's.
+    fn storage_class(&self) -> Result<Option<HeaderValue>, Failure> {
+        let Some((id, _)) = &self.bucket.name else { return Ok(None) };
+        let Some(Ok(policy)) = self.needs.policy.map(str::parse::<PolicyName>) else {
+            return Ok(None);
+        };
+        let standard =
+            read::find_container(&*self.bucket.view, id)?.and_then(|bucket| bucket.policy);
+        let (map, goals) = self.node.registry.map_and_goals()?;
+        let classes = StorageClasses { map, goals };
+        Ok(match classes.class_of(&policy, u64::MAX, standard.as_ref()) {
+            STANDARD => None,
+            class => HeaderValue::from_str(class).ok(),
+        })
+    }
+
     fn upload_data(&self) -> Result<Option<NewData>, Failure> {
         let (Some(upload), Some((id, _))) = (self.needs.continued_upload, &self.bucket.name) else {
             return Ok(None);
@@ -165,6 +192,9 @@ impl BucketDecider<'_> {
             if let Ok(value) = HeaderValue::from_str(value) {
                 headers.insert(name, value);
             }
+        }
+        if let Some(class) = self.storage_class()? {
+            headers.insert("x-amz-storage-class", class);
         }
         if let Some(encryption) = &data.encryption {
             let directory = self.node.directory().local_view();

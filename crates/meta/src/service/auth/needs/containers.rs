@@ -19,6 +19,9 @@ const PUT_TAGS: &str = "s3:PutBucketTagging";
 const PUT_VERSIONING: &str = "s3:PutBucketVersioning";
 const PUT_WEBSITE: &str = "s3:PutBucketWebsite";
 const PUT_CORS: &str = "s3:PutBucketCORS";
+const SET_QUOTA: &str = "cairn:SetQuota";
+const SET_ACCOUNT_QUOTA: &str = "cairn:SetAccountQuota";
+const SET_STORAGE_POLICY: &str = "cairn:SetStoragePolicy";
 const PROPERTY_ACTIONS: [&str; 4] = [PUT_TAGS, PUT_VERSIONING, PUT_WEBSITE, PUT_CORS];
 const DELETIONS: &[&str] = &[DELETE_VERSION, DELETE];
 
@@ -36,10 +39,10 @@ impl<'a> Needs<'a> {
         let changes_grants = |changes: &v1::PropertyChanges| {
             (changes.clear && highest_right >= Right::Manage) || keys(changes).any(is_private)
         };
-        // An operator looks a bucket up to replace its policy.
-        if message.is::<v1::ContainerRequest>() && highest_right >= Right::Cluster {
-            return true;
-        }
+        let changes_quota = |changes: &v1::PropertyChanges, owner: PropertyOwner| {
+            (changes.clear && highest_right >= owner.right_to_set_quota())
+                || keys(changes).any(|key| owner.is_quota(key))
+        };
         if message.is::<v1::FlushContainerRequest>() {
             self.add_all(DELETIONS, Scope::All(""));
             return true;
@@ -67,27 +70,47 @@ impl<'a> Needs<'a> {
                 let is_snapshot = matches!(m.frozen, Some(Frozen::Lease(_)));
                 self.add_if(is_snapshot, &[GET_VERSION, GET], Scope::All(""));
             },
-            CreateAccountRequest => self.initial_grants(&m.properties),
+            CreateAccountRequest => {
+                self.initial_grants(&m.properties);
+                let has_quota = m.properties.iter().any(|p| PropertyOwner::Account.is_quota(&p.key));
+                self.add_if(has_quota, &[SET_ACCOUNT_QUOTA], Scope::Bucket);
+            },
             UpdateAccountRequest => {
                 self.add_if(m.properties.iter().any(changes_grants), &[PUT_ACL], Scope::Bucket);
+                let sets_quota = m.properties.iter().any(|c| changes_quota(c, PropertyOwner::Account));
+                self.add_if(sets_quota, &[SET_ACCOUNT_QUOTA], Scope::Bucket);
             },
-            CreateContainerRequest => self.create(m.versioning, &m.properties),
+            CreateContainerRequest => {
+                self.create(m.versioning, &m.properties);
+                self.storage(m.policy.is_some(), m.quota.is_some());
+            },
             CreateSnapshotRequest => match &m.source {
                 Some(source) => {
                     let versioning = source.exact_versioning.unwrap_or(source.versioning);
                     self.create(Some(versioning), &source.properties);
+                    self.storage(source.policy.is_some(), source.quota.is_some());
                 }
                 None => return false,
             },
             LockContainerRequest => {
-                m.create.iter().for_each(|new| self.create(new.versioning, &new.properties));
+                if let Some(new) = &m.create {
+                    self.create(new.versioning, &new.properties);
+                    self.storage(new.policy.is_some(), new.quota.is_some());
+                }
                 self.add("s3:PutBucketObjectLockConfiguration", Scope::Bucket);
             },
             UpdateContainerRequest => {
                 self.add_if(m.properties.iter().any(changes_grants), &[PUT_ACL], Scope::Bucket);
                 self.versioning(m.versioning);
                 m.properties.iter().for_each(|changes| self.change_properties(changes));
+                let sets_quota = m.quota.is_some()
+                    || m.properties.iter().any(|c| changes_quota(c, PropertyOwner::Container));
+                self.storage(m.policy.is_some(), sets_quota);
                 self.base_role = m.policy.is_some();
+                if self.actions.is_empty() {
+                    // Even a request without changes touches the bucket, and shows that it exists.
+                    self.actions.push(Need::not_denied(PUT_TAGS, Scope::Bucket));
+                }
             },
             PutDocumentRequest => self.add(document_action(m), Scope::Bucket),
             SetReplicationRequest => {
@@ -108,6 +131,17 @@ impl<'a> Needs<'a> {
         self.add(action, Scope::Listing(&query.prefix));
         let reads: &[_] = if versions { &[GET, GET_VERSION] } else { &[GET] };
         self.add_if(query.properties || query.tags, reads, Scope::All(&query.prefix));
+        if query.tags {
+            let scope = Scope::All(&query.prefix);
+            self.actions.push(Need::not_denied("s3:GetObjectTagging", scope));
+            self.actions
+                .extend(versions.then(|| Need::not_denied("s3:GetObjectVersionTagging", scope)));
+        }
+    }
+
+    fn storage(&mut self, sets_policy: bool, sets_quota: bool) {
+        self.add_if(sets_policy, &[SET_STORAGE_POLICY], Scope::Bucket);
+        self.add_if(sets_quota, &[SET_QUOTA], Scope::Bucket);
     }
 
     fn create(&mut self, versioning: Option<i64>, properties: &'a [v1::Property]) {
@@ -120,6 +154,7 @@ impl<'a> Needs<'a> {
                 properties.iter().any(|property| action_of(&property.key) == Some(action));
             self.add_if(applies, &[action], Scope::Bucket);
         }
+        self.storage(false, properties.iter().any(|p| PropertyOwner::Container.is_quota(&p.key)));
         self.set_properties(properties);
     }
 

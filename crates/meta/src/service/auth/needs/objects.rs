@@ -1,7 +1,10 @@
 //! The needs of requests about objects.
 
 use super::{BYPASS, DELETE, DELETE_VERSION, GET, GET_VERSION, Need, Needs, PUT, PUT_HOLD, Scope};
-use crate::service::{auth::match_message, objects::delete::MAX_OBJECTS};
+use crate::service::{
+    auth::match_message,
+    objects::{delete::MAX_OBJECTS, transitions::MAX_VERSIONS},
+};
 use model::{Right, Version, Which};
 use proto::{
     ResourceNames,
@@ -50,6 +53,7 @@ impl<'a> Needs<'a> {
                 self.append(current, m.mode());
                 self.precondition(m.precondition.as_ref());
                 self.stores_data = true;
+                self.policy = Some(&m.policy);
             },
             StoreObjectRequest => self.store(m),
             StoreSmallRequest => m.object.iter().for_each(|object| self.store(object)),
@@ -57,6 +61,7 @@ impl<'a> Needs<'a> {
                 self.add(PUT, current);
                 self.new_object(current, m.description.as_ref(), m.lock, m.protection.as_ref());
                 self.stores_data = m.job.is_none();
+                self.policy = m.policy.as_deref();
             },
             StorePartRequest => {
                 self.add(PUT, current);
@@ -100,6 +105,16 @@ impl<'a> Needs<'a> {
             RemoveObjectsRequest => for (item, named) in (0..MAX_OBJECTS).zip(&m.items) {
                 self.remove(selected(&named.object, named.which), m.bypass, Some(item));
             },
+            ChangePoliciesRequest => self.change_policies(m),
+            ShowPolicyChangeRequest => {
+                self.add("cairn:ShowPolicyChange", numbered(name, Some(m.version)));
+                self.actions.push(Need::not_denied(GET, current));
+            },
+            CheckChunksRequest => {
+                let scope = numbered(name, m.version);
+                self.add_if(m.from.is_some(), &["cairn:CheckChunks"], scope);
+                self.add(by_version(scope, GET, GET_VERSION), scope);
+            },
             _ => return false,
         });
         true
@@ -114,6 +129,20 @@ impl<'a> Needs<'a> {
     fn append(&mut self, scope: Scope<'a>, mode: v1::CommitMode) {
         if mode == v1::CommitMode::Append {
             self.actions.push(Need { if_versioned: true, ..Need::new(DELETE_VERSION, scope) });
+        }
+    }
+
+    /// The response shows which objects exist, and the change stores them again, as a copy onto itself does in S3.
+    fn change_policies(&mut self, m: &'a v1::ChangePoliciesRequest) {
+        self.policy = Some(&m.policy);
+        for (item, named) in (0..MAX_VERSIONS).zip(&m.items) {
+            let scope = selected(&named.object, named.which);
+            let needs = [
+                Need::new("cairn:ChangePolicies", scope),
+                Need::not_denied(GET, Scope::Object(&named.object, Which::Current)),
+                Need { rewrites: true, ..Need::not_denied(PUT, scope) },
+            ];
+            self.actions.extend(needs.map(|need| Need { item: Some(item), ..need }));
         }
     }
 
@@ -133,6 +162,7 @@ impl<'a> Needs<'a> {
         self.new_object(scope, m.description.as_ref(), m.lock, m.protection.as_ref());
         self.conditions(&m.conditions);
         self.stores_data = true;
+        self.policy = Some(&m.policy);
     }
 
     fn new_object(
@@ -157,6 +187,7 @@ impl<'a> Needs<'a> {
         let Some(entry) = &m.entry else { return };
         let scope = numbered(&entry.name, None);
         self.put(scope, entry.delete_at.is_some());
+        self.policy = Some(&entry.policy);
         entry.tags.iter().for_each(|tags| self.tags(scope, &tags.list));
         self.data.encryption = m.encryption.clone().map(Into::into);
     }

@@ -1,18 +1,28 @@
 use super::*;
 use s3::access::known_action;
 
-/// The calls within an account that no policy allows, because S3 has no action for them.
-const BY_BASE_ROLE: &str = "ChangePolicies CheckChunks RefreshContainer SetFrozen ShowJobs \
-                            ShowPolicyChange UpdateAccount";
+/// A client needs these to log in, and to find the nodes.
+const WITHOUT_ACTION: [&str; 3] = ["Login", "RedeemToken", "GetMap"];
 
 #[test]
-fn every_rpc_within_an_account_declares_a_known_action() {
-    for rpc in Rpc::all().filter(|rpc| rpc.right.is_of_account()) {
-        let is_listed = BY_BASE_ROLE.split(' ').any(|name| name == rpc.name);
-        assert_eq!(known_action(rpc.action), (!is_listed).then_some(rpc.action), "{}", rpc.name);
+fn every_rpc_of_users_has_an_action_that_a_policy_can_deny() {
+    for rpc in Rpc::all().filter(|rpc| rpc.right < Right::Daemon) {
+        let is_exempt = WITHOUT_ACTION.contains(&rpc.name);
+        assert_eq!(
+            known_action(rpc.action),
+            (!is_exempt).then_some(rpc.action),
+            "list the action of {} in s3/src/access/action.rs",
+            rpc.name
+        );
         let request = (rpc.decode)(Default::default()).unwrap();
         let needs = Needs::of(rpc, &*request, Right::Write);
         assert!(needs.base_role || !needs.actions.is_empty(), "{}", rpc.name);
+        // These are rejected, or do nothing, without the nested message that names an object.
+        let is_empty_request =
+            ["StoreSmall", "ImportVersion", "ImportSmall", "DeleteObjects", "RemoveObjects"]
+                .contains(&rpc.name);
+        let is_decided = !needs.actions.is_empty() || !rpc.action.starts_with("s3:");
+        assert!(is_decided || is_empty_request, "{} has no action", rpc.name);
         for need in needs.actions {
             let is_on_objects =
                 [GET, GET_VERSION, PUT, DELETE, DELETE_VERSION].contains(&need.action);
@@ -36,7 +46,7 @@ fn actions(rpc: &str, request: &dyn ResourceNames) -> String {
         let all = if matches!(need.scope, Scope::All(_)) { "*" } else { "" };
         format!(
             "{}{all}{}",
-            &known_action(need.action).unwrap()[3..],
+            known_action(need.action).unwrap().split_once(':').unwrap().1,
             need.bucket.map_or("", |_| "@")
         )
     });
@@ -95,28 +105,35 @@ fn settings_of_containers_add_actions() {
         (set("colour"), "PutBucketTagging"),
         (set("Temp-URL-Key"), "PutBucketAcl"),
         (set("web-index"), "PutBucketWebsite"),
-        (set("quota-count"), "role"),
+        (set("quota-count"), "SetQuota role"),
         (set("swift:x-history-location"), archive),
-        (clear, "PutBucketAcl PutBucketTagging PutBucketVersioning PutBucketWebsite PutBucketCORS"),
+        (
+            clear,
+            "PutBucketAcl PutBucketTagging PutBucketVersioning PutBucketWebsite PutBucketCORS SetQuota",
+        ),
     ] {
         assert_needs!("UpdateContainer", UpdateContainerRequest { properties: changes }, expected);
     }
     assert_needs!(
         "UpdateAccount",
         UpdateAccountRequest { properties: set("temp-url-key") },
-        "PutBucketAcl"
+        "PutBucketAcl UpdateAccount"
     );
     assert_needs!(
         "UpdateContainer",
         UpdateContainerRequest { versioning: Some(2), policy: Some("EC".into()) },
-        "PutBucketVersioning DeleteObjectVersion* DeleteObject* role"
+        "PutBucketVersioning DeleteObjectVersion* DeleteObject* SetStoragePolicy role"
     );
     let lease = Some(v1::set_frozen_request::Frozen::Lease(Default::default()));
     assert_needs!(
         "SetFrozen",
         SetFrozenRequest { frozen: lease },
-        "GetObjectVersion* GetObject* role"
+        "GetObjectVersion* GetObject* SetFrozen role"
     );
     let with_tags = Some(v1::ListQuery { tags: true, ..Default::default() });
-    assert_needs!("ListObjects", ListObjectsRequest { query: with_tags }, "ListBucket GetObject*");
+    assert_needs!(
+        "ListObjects",
+        ListObjectsRequest { query: with_tags },
+        "ListBucket GetObject* GetObjectTagging*"
+    );
 }

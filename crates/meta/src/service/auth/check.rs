@@ -1,0 +1,218 @@
+//! `CheckAccess`: decides a request without making it, with the code and the records that the APIs use.
+
+mod api_rules;
+mod bucket;
+
+use super::caller::AuthorizedUser;
+use crate::{
+    consensus::partition::RequestError,
+    service::{Services, read_failed},
+};
+use api_rules::cluster_right;
+use kvstore::Read;
+use model::{
+    AccessKey, AccountName, Error, Identity, IdentityKind, IdentityName, Principal, Protocol,
+    Right, Session, Subject,
+};
+use proto::v1;
+use s3::access::{
+    self, AssumeRequest, ConditionContext, Decision, S3Caller, ServiceRequest, arn,
+    is_cairn_action, is_cairn_action_in_bucket,
+};
+use state::read;
+use tonic::Request;
+
+/// The `RoleSessionName` that conditions see.
+const SESSION_NAME: &str = "check";
+
+/// The user who asks; `None` for a holder of the cluster secret.
+pub(crate) struct Asker(Option<AuthorizedUser>);
+
+pub(crate) fn asker<T>(request: &Request<T>) -> Asker {
+    Asker(request.extensions().get().cloned())
+}
+
+impl Asker {
+    fn reach(&self) -> Right {
+        let Some(user) = &self.0 else { return Right::Daemon };
+        user.resolved.caller.signer().map_or(Right::Anyone, |signer| signer.role.reach())
+    }
+}
+
+fn denied_because(cause: &str) -> v1::CheckAccessResponse {
+    v1::CheckAccessResponse { reason: format!("denied because {cause}"), ..Default::default() }
+}
+
+fn response(decision: Decision<'_>) -> v1::CheckAccessResponse {
+    v1::CheckAccessResponse {
+        allowed: decision.is_allowed(),
+        reason: decision.to_string(),
+        ..Default::default()
+    }
+}
+
+impl Services {
+    pub(crate) async fn check_access(
+        &self,
+        message: v1::CheckAccessRequest,
+        asker: Asker,
+    ) -> Result<v1::CheckAccessResponse, RequestError> {
+        let action = access::known_action(&message.action).ok_or_else(|| {
+            Error::invalid(format!(
+                "unknown action \"{:.100}\"; write one like s3:GetObject",
+                message.action
+            ))
+        })?;
+        let protocols = [Protocol::S3, Protocol::Swift, Protocol::Console, Protocol::Native];
+        let protocol = protocols.into_iter().find(|protocol| protocol.as_str() == message.protocol);
+        let protocol = protocol
+            .ok_or_else(|| Error::invalid("the protocol must be s3, swift, console or native"))?;
+        let source = message.source.as_deref().map(str::parse).transpose();
+        let source = source.map_err(|_| Error::invalid("the source is not an IP address"))?;
+        let account = message.account.as_deref().map(str::parse::<AccountName>).transpose()?;
+        let name = IdentityName::try_from(message.principal.clone().unwrap_or_default())?;
+
+        let view = self.node.directory().linearizable_view().await?;
+        let principal = find_principal(&*view, &name)?;
+        let key = message.key.as_deref().map(|id| find_key(&*view, &name, id)).transpose()?;
+        if key.as_ref().is_some_and(|key| !key.enabled) {
+            return Ok(denied_because("the access key is disabled"));
+        }
+        if key.is_some() && protocol != Protocol::S3 {
+            return Ok(denied_because("access keys work only with S3"));
+        }
+        let session = (name.kind == IdentityKind::Role).then(|| session(&principal, &message));
+        if session.is_some() && matches!(protocol, Protocol::Swift | Protocol::Native) {
+            return Ok(denied_because("IAM roles work only with S3 and the console"));
+        }
+        let caller = S3Caller::new(&principal, key.as_ref(), session.as_ref());
+        let bind = read::policies_bind(&*view).map_err(read_failed)?;
+        let now = self.node.time() / 1_000_000;
+        let context =
+            ConditionContext::new(&caller, protocol, bind, source, !message.plain_http, now);
+        let resource = message.resource.as_deref();
+        let is_in_account = action.starts_with("s3:")
+            || is_cairn_action_in_bucket(action)
+            || api_rules::ACCOUNT_ACTIONS.contains(&action);
+        if is_in_account {
+            drop(view);
+            return self.check_in_account(context, action, account, resource, &asker).await;
+        }
+        check_service(&*view, context, action, account.as_ref().or(name.account.as_ref()), resource)
+    }
+}
+
+fn find_principal(view: &dyn Read, name: &IdentityName) -> Result<Principal, RequestError> {
+    if let Some(principal) = read::resolve_principal(view, name).map_err(read_failed)? {
+        return Ok(principal);
+    }
+    let role = name.sibling(IdentityKind::Role, &name.name);
+    let hint = if read::find_identity(view, &role).map_err(read_failed)?.is_some() {
+        "; for the IAM role of that name, add --role"
+    } else if name.account.is_none() {
+        "; write a name in an account as account:name"
+    } else {
+        ""
+    };
+    Err(Error::not_found(Subject::User, format!("there is no {} {name}{hint}", name.kind)).into())
+}
+
+fn find_key(view: &dyn Read, user: &IdentityName, id: &str) -> Result<AccessKey, RequestError> {
+    match read::find_access_key(view, &id.parse()?).map_err(read_failed)? {
+        Some((key, _)) if IdentityName::of_user(&key.user) == *user => Ok(key),
+        _ => Err(Error::not_found(Subject::User, format!("{user} has no access key {id}")).into()),
+    }
+}
+
+fn session(role: &Principal, message: &v1::CheckAccessRequest) -> Session {
+    Session {
+        principal: role.identity.name.clone(),
+        identity_id: role.identity.id,
+        session_generation: role.identity.session_generation,
+        cluster_generation: role.cluster_generation,
+        parent_key: None,
+        parent_generation: 0,
+        name: SESSION_NAME.to_owned(),
+        subject: SESSION_NAME.to_owned(),
+        issuer: None,
+        claims: message
+            .claims
+            .iter()
+            .map(|claim| (claim.name.clone(), claim.values.clone()))
+            .collect(),
+        policy: None,
+        issued: 0,
+        expires: u64::MAX,
+    }
+}
+
+/// Decides an action of IAM, STS or KMS, or one that administers the cluster.
+fn check_service(
+    view: &dyn Read,
+    context: ConditionContext<'_>,
+    action: &str,
+    account: Option<&AccountName>,
+    resource: Option<&str>,
+) -> Result<v1::CheckAccessResponse, RequestError> {
+    let reach = context.caller.signer().map_or(Right::Anyone, |signer| signer.role.reach());
+    let is_native = matches!(context.protocol, Protocol::Native | Protocol::Console);
+    if is_cairn_action(action) {
+        let request =
+            ServiceRequest { context, action, account: None, resource: "*", granted: true };
+        return Ok(match cluster_right(action) {
+            _ if !is_native => api_rules::no_request(context.protocol, action),
+            right if reach < right => api_rules::needs_role(right),
+            _ => response(access::explain_service(&request)),
+        });
+    }
+    if context.protocol == Protocol::Swift && !action.starts_with("kms:") {
+        return Ok(api_rules::no_request(context.protocol, action));
+    }
+    if action == "sts:AssumeRoleWithWebIdentity" {
+        return Err(
+            Error::invalid(format!("{action} depends on a token, not on a user or role")).into()
+        );
+    }
+    let mut resource = resource.unwrap_or("*").to_owned();
+    if resource != "*" && (resource.starts_with("arn:") || !resource.contains('/')) {
+        return Err(
+            Error::invalid("expected a resource like user/NAME, role/NAME or key/NAME").into()
+        );
+    }
+    let mut is_self = false;
+    if let Some(parts) = arn::IdentityArn::parse(&format!("arn:aws:iam:::{resource}")) {
+        let name = IdentityName::new(account.cloned(), parts.kind, parts.name);
+        let stored: Option<Identity> = read::find_identity(view, &name).map_err(read_failed)?;
+        if action == "sts:AssumeRole" && name.kind == IdentityKind::Role {
+            let missing = || Error::not_found(Subject::User, format!("there is no role {name}"));
+            let request = AssumeRequest {
+                context,
+                role: &stored.ok_or_else(missing)?,
+                session_name: SESSION_NAME,
+                external_id: None,
+                web_identity: None,
+            };
+            return Ok(response(access::explain_assume(&request)));
+        }
+        if let Some(stored) = stored {
+            resource = arn::resource(&name, &stored.path);
+        }
+        is_self = name.user_name().as_ref() == context.caller.user();
+    }
+    let is_own = account.is_none_or(|owner| context.caller.account_in(owner) == account);
+    let is_operator = reach >= Right::Cluster;
+    let is_own_key = is_native && is_self && api_rules::KEY_ACTIONS.contains(&action);
+    let reads = action.starts_with("iam:Get") || action.starts_with("iam:List");
+    let is_iam = action.starts_with("iam:");
+    if is_iam && context.protocol == Protocol::Native && !(is_operator || is_own_key || reads) {
+        return Ok(api_rules::needs_role(Right::Cluster));
+    }
+    let granted = if is_iam { is_operator || is_own_key } else { is_own };
+    Ok(response(access::explain_service(&ServiceRequest {
+        context,
+        action,
+        account,
+        resource: &resource,
+        granted,
+    })))
+}

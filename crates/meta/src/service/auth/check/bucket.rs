@@ -1,0 +1,320 @@
+//! Decides an action in an account, as one of the APIs does.
+
+use super::{
+    Asker,
+    api_rules::{self, ACCOUNT_ACTIONS, NativeRule},
+    denied_because, response,
+};
+use crate::{
+    consensus::partition::RequestError,
+    service::{Services, read_failed},
+};
+use cipher::KeyId;
+use kvstore::Read;
+use model::{
+    AccountName, AccountNumber, Claim, Container, ContainerId, ContainerName, Error, ErrorKind,
+    KmsKey, KmsKeyRef, Lookup, Object, ObjectName, Properties, Protocol, Right, SYSTEM_ACCOUNT,
+    Slot, Which,
+};
+use proto::v1::CheckAccessResponse;
+use s3::{
+    access::{
+        self, AccessRequest, ApiGrant, ConditionContext, Keys, ObjectFacts, ServiceRequest,
+        is_cairn_action,
+        swift::{
+            self, AuthenticatedUser, SwiftAccessRequest,
+            acl::{AccountAcl, ContainerAcl},
+        },
+    },
+    settings::BucketSettings,
+};
+use state::{Failure, read};
+
+const OBJECT_DENIED: &str = "a policy denies you the object, so the decision ignores its tags, owner, ACL \
+                             and KMS key: repeat as that user, or with --secret-file";
+
+/// The records that a decision reads.
+#[derive(Default)]
+struct Records {
+    account_properties: Properties,
+    container: Option<Container>,
+    settings: BucketSettings,
+    object: Option<Object>,
+}
+
+impl Services {
+    pub(super) async fn check_in_account(
+        &self,
+        context: ConditionContext<'_>,
+        action: &'static str,
+        named_account: Option<AccountName>,
+        resource: Option<&str>,
+        asker: &Asker,
+    ) -> Result<CheckAccessResponse, RequestError> {
+        let account = named_account.clone().or(context.caller.account().cloned());
+        let mut account =
+            account.ok_or_else(|| Error::invalid("name the bucket's account with --account"))?;
+        if ACCOUNT_ACTIONS.contains(&action) {
+            let records = self.records(&account, None, None).await?;
+            return Ok(decide(AccessRequest::new(context, action, &account, None), &records));
+        }
+        let resource = resource
+            .ok_or_else(|| Error::invalid(format!("{action} needs BUCKET or BUCKET/KEY")))?;
+        let resource = resource.trim_start_matches("arn:aws:s3:::").trim_start_matches("s3://");
+        let (bucket, rest) = resource.split_once('/').unwrap_or((resource, ""));
+        let bucket: ContainerName = bucket.parse()?;
+        let is_on_object = access::is_on_object(action);
+        let key =
+            (is_on_object && !rest.is_empty()).then(|| rest.parse::<ObjectName>()).transpose()?;
+        // As in the gateway, these actions are decided without the existing object.
+        let reads_object =
+            !matches!(action, "s3:PutObject" | "s3:DeleteObject" | "s3:DeleteObjectVersion");
+        let looked_up = if reads_object { key.as_ref() } else { None };
+
+        let mut records = self.records(&account, Some(&bucket), looked_up).await?;
+        let may_be_foreign = named_account.is_none() && context.protocol == Protocol::S3;
+        if records.container.is_none() && may_be_foreign {
+            let claim = read::claim(&*self.view_of(Claim::slot(&bucket)).await?, &bucket);
+            if let Some(claim) =
+                claim.map_err(read_failed)?.filter(|claim| claim.account != account)
+            {
+                if asker.reach() < Right::Accounts {
+                    let why = format!(
+                        "bucket {bucket} belongs to another account: ask an operator to check it"
+                    );
+                    return Err(Error::new(ErrorKind::Denied, model::Subject::Request, why).into());
+                }
+                account = claim.account;
+                records = self.records(&account, Some(&bucket), looked_up).await?;
+            }
+        }
+        let mut request = AccessRequest::new(context, action, &account, Some(&bucket));
+        request.key = key.as_ref();
+        let mut notes = Vec::new();
+        if !is_on_object {
+            request.prefix = action.starts_with("s3:ListBucket").then_some(rest);
+        } else if key.is_none() {
+            notes.push(
+                "without a key, the action must be allowed on every key of the bucket".to_owned(),
+            );
+            request.keys = Keys::All("");
+        }
+        let is_incomplete = looked_up.is_some() && !may_see_object(asker, &request, &records);
+        if is_incomplete {
+            records.object = None;
+        }
+        if key.is_some() {
+            request.facts =
+                records.object.as_ref().map_or(ObjectFacts::missing(), ObjectFacts::from);
+        }
+        let mut result = decide(request, &records);
+        let may_see_bucket = result.allowed || asker.reach() >= Right::Manage;
+        if records.container.is_none() && action != "s3:CreateBucket" && may_see_bucket {
+            notes.push(format!("account {account} has no bucket {bucket}"));
+        }
+        if result.allowed {
+            let view = self.node.directory().local_view();
+            if let Some(cause) = kms_obstacle(&*view, &request, &records).map_err(read_failed)? {
+                result = denied_because(&cause);
+            }
+        }
+        let incomplete = is_incomplete.then(|| OBJECT_DENIED.to_owned());
+        Ok(CheckAccessResponse { notes, incomplete, ..result })
+    }
+
+    /// The local replica of a slot, with all acknowledged changes.
+    async fn view_of(&self, slot: Slot) -> Result<Box<dyn Read>, RequestError> {
+        let partition = self.node.partition_for_slot(slot)?;
+        self.node.catch_up(partition).await.map_err(|error| Error::unavailable(error.message))?;
+        Ok(partition.local_view())
+    }
+
+    async fn records(
+        &self,
+        account: &AccountName,
+        bucket: Option<&ContainerName>,
+        key: Option<&ObjectName>,
+    ) -> Result<Records, RequestError> {
+        let mut records = Records::default();
+        let shown = read::show_account(&*self.view_of(account.slot()).await?, account);
+        records.account_properties =
+            if_found(shown)?.map(|shown| shown.properties).unwrap_or_default();
+        let Some(bucket) = bucket else { return Ok(records) };
+        let id = ContainerId::of(account, bucket);
+        let view = self.view_of(id.slot()).await?;
+        records.container = if_found(read::show_container(&*view, &id))?;
+        for &kind in records.container.iter().flat_map(|container| container.documents.keys()) {
+            let stored = read::bucket_configuration(&*view, &id, kind).map_err(read_failed)?;
+            records.settings.load(kind, stored.as_ref().map(|(_, bytes)| &bytes[..]));
+        }
+        if let Some(key) = key {
+            let lookup = Lookup { which: Which::Current, rules: None, markers: false };
+            records.object = if_found(read::show_object(&*view, &id, key, lookup))?;
+        }
+        Ok(records)
+    }
+}
+
+fn if_found<T>(result: Result<T, Failure>) -> Result<Option<T>, RequestError> {
+    match result {
+        Err(Failure::Rejected(error)) if error.kind == ErrorKind::NotFound => Ok(None),
+        result => result.map(Some).map_err(read_failed),
+    }
+}
+
+/// A decision shows something of the object. Users learn that about their own requests by making them, but about those
+/// of others only if they may read the object.
+fn may_see_object(asker: &Asker, request: &AccessRequest<'_>, records: &Records) -> bool {
+    let Some(user) = &asker.0 else { return true };
+    let read = AccessRequest {
+        context: user.context(),
+        action: "s3:GetObject",
+        facts: records.object.as_ref().map_or(ObjectFacts::missing(), ObjectFacts::from),
+        ..*request
+    };
+    user.resolved.caller.user() == request.context.caller.user()
+        || access::explain(&read, &records.settings).is_allowed()
+}
+
+fn decide(request: AccessRequest<'_>, records: &Records) -> CheckAccessResponse {
+    let protocol = request.context.protocol;
+    match protocol {
+        Protocol::S3 if is_cairn_action(request.action) => {
+            api_rules::no_request(protocol, request.action)
+        }
+        Protocol::S3 => response(access::explain(&request, &records.settings)),
+        Protocol::Swift => decide_swift(request, records),
+        Protocol::Console | Protocol::Native => decide_native(request, records),
+    }
+}
+
+fn decide_native(request: AccessRequest<'_>, records: &Records) -> CheckAccessResponse {
+    let ConditionContext { caller, protocol, .. } = request.context;
+    let reach = caller.signer().map_or(Right::Anyone, |signer| signer.role.reach());
+    if caller.account_in(request.account) != Some(request.account) {
+        return denied_because("only S3 and Swift reach the buckets of another account");
+    }
+    if request.account.as_str() == SYSTEM_ACCOUNT && reach < Right::Cluster {
+        return api_rules::needs_role(Right::Cluster);
+    }
+    let grant = match api_rules::native_rule(protocol, request.action) {
+        None => return api_rules::no_request(protocol, request.action),
+        Some(NativeRule::Role(right)) if reach < right => return api_rules::needs_role(right),
+        Some(NativeRule::Role(_)) => ApiGrant::Granted,
+        Some(NativeRule::RoleOrAllow(right)) => (reach >= right).into(),
+        Some(NativeRule::AsInS3) => ApiGrant::BaseRole,
+        Some(NativeRule::PartOf(action)) => {
+            return decide_native(AccessRequest { action, ..request }, records);
+        }
+        Some(NativeRule::FilteredFrom(action)) => {
+            let whole = decide_native(AccessRequest { action, ..request }, records);
+            let part = access::explain(
+                &AccessRequest { grant: ApiGrant::Granted, ..request },
+                &records.settings,
+            );
+            return if part.is_allowed() { whole } else { response(part) };
+        }
+    };
+    response(access::explain(&AccessRequest { grant, ..request }, &records.settings))
+}
+
+/// Decides for a user who logged in with TempAuth, and sends no referrer and no service token.
+fn decide_swift(request: AccessRequest<'_>, records: &Records) -> CheckAccessResponse {
+    let action = request.action;
+    let (Some(method), Some(signer)) =
+        (api_rules::swift_method(action), request.context.caller.signer())
+    else {
+        return api_rules::no_request(Protocol::Swift, action);
+    };
+    let user = AuthenticatedUser {
+        name: signer.user.clone(),
+        role: signer.role,
+        has_service_token: false,
+        by_keystone: false,
+    };
+    let targets_object = access::is_on_object(action);
+    let property =
+        |properties: &Properties, name: &str| properties.get(&format!("swift:{name}")).cloned();
+    let container_acl = (records.container.as_ref())
+        .zip(swift::acl_property(&method, targets_object))
+        .and_then(|(container, name)| property(&container.properties, name))
+        .map(|text| ContainerAcl::parse(&text));
+    let account_acl = property(&records.account_properties, swift::ACCOUNT_ACL)
+        .and_then(|text| AccountAcl::parse(&text).ok());
+    let swift_request = SwiftAccessRequest {
+        method: &method,
+        account: request.account,
+        within_container: request.bucket.is_some(),
+        targets_object,
+        container_acl: container_acl.as_ref(),
+        account_acl: account_acl.as_ref(),
+        referrer: None,
+    };
+    let (grant, is_owner) = swift::grant(Some(&user), &swift_request);
+    let grant = match action {
+        "cairn:SetAccountQuota" if !user.is_reseller() => {
+            return api_rules::needs_role(Right::Accounts);
+        }
+        "s3:GetBucketAcl" | "s3:PutBucketAcl" | "cairn:SetQuota" if !is_owner => {
+            return api_rules::needs_role(Right::Manage);
+        }
+        _ if swift::needs_owner(action) && !is_owner => ApiGrant::Withheld,
+        _ => grant,
+    };
+    response(access::explain(&AccessRequest { grant, ..request }, &records.settings))
+}
+
+/// Why the caller cannot use the KMS key that a download or an upload needs.
+fn kms_obstacle(
+    directory: &dyn Read,
+    request: &AccessRequest<'_>,
+    records: &Records,
+) -> Result<Option<String>, Failure> {
+    let sealed = records.object.as_ref().and_then(|object| object.encryption.as_ref());
+    let (action, key) =
+        match (request.action, sealed.map(KeyId::of), records.settings.default_kms_key()) {
+            (
+                "s3:GetObject" | "s3:GetObjectVersion",
+                Some(KeyId::Kms { account, number, .. }),
+                _,
+            ) => ("kms:Decrypt", numbered_key(directory, account, number)?),
+            ("s3:PutObject", _, Some(name)) => {
+                let name = KmsKeyRef::Name(name.to_owned());
+                ("kms:GenerateDataKey", read::find_kms_key(directory, request.account, &name)?)
+            }
+            _ => return Ok(None),
+        };
+    let Some(key) = key else { return Ok(Some("the KMS key does not exist".to_owned())) };
+    let context = request.context;
+    let account = Some(&key.account);
+    let resource = &format!("key/{}", key.name);
+    let decision = access::explain_service(&ServiceRequest {
+        context,
+        action,
+        account,
+        resource,
+        granted: true,
+    });
+    let name = format!("KMS key {}:{}", key.account, key.name);
+    Ok(if context.caller.account_in(&key.account) != account {
+        Some(format!("{name} belongs to another account"))
+    } else if !decision.is_allowed() {
+        Some(format!("{action} on {name} is {decision}"))
+    } else if !key.enabled {
+        Some(format!("{name} is disabled"))
+    } else if context.protocol == Protocol::Native && key.vault.is_some() {
+        Some(format!("{name} is in Vault, which only gateways reach"))
+    } else {
+        None
+    })
+}
+
+fn numbered_key(
+    directory: &dyn Read,
+    account: u64,
+    number: u32,
+) -> Result<Option<KmsKey>, Failure> {
+    let Some(account) = AccountNumber::new(account) else { return Ok(None) };
+    let Some(account) = read::account_of(directory, account)? else { return Ok(None) };
+    read::find_kms_key(directory, &account, &KmsKeyRef::Number(number))
+}

@@ -1,0 +1,277 @@
+//! The actions of a call that concern no bucket: the RPC's own, and those that the IAM API has for the same effects.
+
+use super::{
+    caller::{AuthorizedUser, denial},
+    match_message,
+    needs::Needs,
+};
+use crate::{consensus::partition::RequestError, node::Node, service::read_failed};
+use kvstore::Read;
+use model::{AccountName, Error, Identity, IdentityKind, IdentityName, KmsKey, Right, UserName};
+use proto::{ResourceNames, convert::role_from, v1};
+use s3::{
+    access::{ServiceRequest, arn, explain_service, is_cairn_action},
+    iam::render::noun,
+};
+use state::{Failure, read};
+use std::any::Any;
+use transport::{Caller, denied};
+
+/// Actions of IAM or KMS on one resource.
+struct ServiceNeeds {
+    actions: Vec<String>,
+    account: Option<AccountName>,
+    /// The end of the ARN, or `*`.
+    resource: String,
+}
+
+impl ServiceNeeds {
+    fn on_account(account: Option<AccountName>, action: String) -> Self {
+        Self { actions: vec![action], account, resource: "*".to_owned() }
+    }
+
+    /// `*` in an action stands for the identity's kind.
+    fn on_identity(identity: &Identity, actions: &[&str]) -> Self {
+        let kind = noun(identity.name.kind);
+        Self {
+            actions: actions
+                .iter()
+                .map(|action| format!("iam:{}", action.replace('*', kind)))
+                .collect(),
+            account: identity.name.account.clone(),
+            resource: arn::resource(&identity.name, &identity.path),
+        }
+    }
+
+    /// With `granted`, only a Deny rejects an action.
+    fn check(&self, user: &AuthorizedUser, granted: bool) -> Result<(), Error> {
+        let (account, resource) = (self.account.as_ref(), self.resource.as_str());
+        for action in &self.actions {
+            let request =
+                ServiceRequest { context: user.context(), action, account, resource, granted };
+            let decision = explain_service(&request);
+            if !decision.is_allowed() {
+                return Err(denial(action, decision));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Decides those actions of a request that `needs` does not have.
+pub(super) fn check_request(
+    node: &Node,
+    user: &AuthorizedUser,
+    request: &dyn ResourceNames,
+    needs: &Needs<'_>,
+) -> Result<(), RequestError> {
+    let Caller::User(claims) = &user.call.caller else { return Err(denied().into()) };
+    let rpc = user.call.rpc;
+    let message: &dyn Any = request;
+    if let Some(check) = message.downcast_ref::<v1::CheckAccessRequest>() {
+        return check_access_query(node, user, &claims.user, check);
+    }
+    let has_policies = user.resolved.caller.has_policies();
+    if has_policies && is_cairn_action(rpc.action) && !needs.has(rpc.action) {
+        user.check_not_denied(rpc.action, None, "*")?;
+    }
+    let is_operator = claims.role.reach() >= Right::Cluster;
+    let needs_allow = !is_operator && rpc.right == Right::Known && is_cairn_action(rpc.action);
+    if !(needs_allow || (is_operator && has_policies)) {
+        return Ok(());
+    }
+    let view = node.directory().local_view();
+    let equivalent = equivalent_needs(&*view, rpc.name, message).map_err(read_failed)?;
+    let is_own = |needs: &ServiceNeeds| {
+        needs.account.is_some() && needs.account.as_ref() == claims.user.account()
+    };
+    if needs_allow && (equivalent.is_empty() || !equivalent.iter().all(is_own)) {
+        return Err(denied().into());
+    }
+    Ok(equivalent.iter().try_for_each(|needs| needs.check(user, is_operator))?)
+}
+
+/// A listing of identities has their policies, so the user must be allowed to read each.
+pub(super) fn check_response(user: &AuthorizedUser, response: &dyn Any) -> Result<(), Error> {
+    let Some(page) = response.downcast_ref::<v1::IdentityPage>() else { return Ok(()) };
+    let Some(signer) = user.resolved.caller.signer() else { return Err(denied()) };
+    let is_operator = signer.role.reach() >= Right::Cluster;
+    if user.call.rpc.name != "ListIdentities"
+        || (is_operator && !user.resolved.caller.has_policies())
+    {
+        return Ok(());
+    }
+    for message in &page.identities {
+        let mut identity = Identity::new(message.name.clone().unwrap_or_default().try_into()?);
+        identity.path.clone_from(&message.path);
+        to_read(&identity).check(user, is_operator)?;
+    }
+    Ok(())
+}
+
+/// Users may always ask about themselves. Another principal must be in an account that the user reaches, and takes the
+/// role `admin` or an Allow.
+fn check_access_query(
+    node: &Node,
+    user: &AuthorizedUser,
+    name: &UserName,
+    message: &v1::CheckAccessRequest,
+) -> Result<(), RequestError> {
+    let principal = IdentityName::try_from(message.principal.clone().unwrap_or_default())?;
+    let reach = user.resolved.caller.signer().map_or(Right::Anyone, |signer| signer.role.reach());
+    let reaches = |account: Option<&AccountName>| match account {
+        _ if reach >= Right::Cluster => true,
+        Some(account) if reach >= Right::Accounts => account.as_str() != model::SYSTEM_ACCOUNT,
+        account => account.is_some() && account == name.account(),
+    };
+    let account = message.account.as_deref().map(str::parse::<AccountName>).transpose()?;
+    if account.is_some() && !reaches(account.as_ref()) {
+        return Err(denied().into());
+    }
+    if principal == IdentityName::of_user(name) && user.call.origin.session.is_none() {
+        return Ok(());
+    }
+    if !reaches(principal.account.as_ref()) {
+        return Err(denied().into());
+    }
+    user.check_not_denied(user.call.rpc.action, None, "*")?;
+    let identity = stored(&*node.directory().local_view(), principal).map_err(read_failed)?;
+    let needs = ServiceNeeds::on_identity(&identity, &["SimulatePrincipalPolicy"]);
+    Ok(needs.check(user, reach >= Right::Manage)?)
+}
+
+/// The stored identity, or an empty one with that name.
+fn stored(view: &dyn Read, name: IdentityName) -> Result<Identity, Failure> {
+    Ok(read::find_identity(view, &name)?.unwrap_or_else(|| Identity::new(name)))
+}
+
+/// The actions that the IAM API, or KMS, has for the effects of a request.
+fn equivalent_needs(
+    view: &dyn Read,
+    rpc: &str,
+    message: &dyn Any,
+) -> Result<Vec<ServiceNeeds>, Failure> {
+    let on_user = |name: &UserName, actions: &[&str]| -> Result<_, Failure> {
+        Ok(vec![ServiceNeeds::on_identity(&stored(view, IdentityName::of_user(name))?, actions)])
+    };
+    let on_owner = |key: &str, action: &str| -> Result<_, Failure> {
+        match read::find_access_key(view, &key.parse()?)? {
+            Some((key, _)) => on_user(&key.user, &[action]),
+            None => Ok(vec![ServiceNeeds::on_account(None, format!("iam:{action}"))]),
+        }
+    };
+    let on_account = |account: Option<&str>, action: &str| -> Result<_, Failure> {
+        Ok(vec![ServiceNeeds::on_account(account.map(str::parse).transpose()?, action.to_owned())])
+    };
+    match_message!(message as m {
+        IdentityName => {
+            let name = IdentityName::try_from(m.clone())?;
+            Ok(vec![match rpc {
+                "ListIdentities" | "ListIdentityNames" => {
+                    let plural = format!("{}s", noun(name.kind)).replace("Policys", "Policies");
+                    ServiceNeeds::on_account(name.account, format!("iam:List{plural}"))
+                }
+                "ListHolders" if name.kind == IdentityKind::Policy => {
+                    ServiceNeeds::on_identity(&stored(view, name)?, &["ListEntitiesForPolicy"])
+                }
+                _ => to_read(&stored(view, name)?),
+            }])
+        },
+        PutIdentityRequest => {
+            let new = Identity::try_from(m.identity.clone().unwrap_or_default())?;
+            to_write(view, &new)
+        },
+        DeleteIdentityRequest => {
+            let identity = stored(view, m.name.clone().unwrap_or_default().try_into()?)?;
+            Ok(vec![ServiceNeeds::on_identity(&identity, &["Delete*"])])
+        },
+        PutUserRequest => {
+            let actions = applying([
+                (m.create, "CreateUser"),
+                (!m.create && role_from(m.role()).is_some(), "UpdateUser"),
+                (!m.create && m.key.is_some(), "UpdateLoginProfile"),
+            ]);
+            on_user(&m.name.parse()?, &actions)
+        },
+        DeleteUserRequest => on_user(&m.name.parse()?, &["DeleteUser"]),
+        UserRequest => on_user(&m.name.parse()?, &["GetUser"]),
+        ListUsersRequest => on_account(m.account.as_deref(), "iam:ListUsers"),
+        CreateAccessKeyRequest => on_user(&m.user.parse()?, &["CreateAccessKey"]),
+        SetSecretKeyRequest => on_user(&m.user.parse()?, &["CreateAccessKey"]),
+        UpdateAccessKeyRequest => on_owner(&m.id, "UpdateAccessKey"),
+        DeleteAccessKeyRequest => on_owner(&m.id, "DeleteAccessKey"),
+        ListAccessKeysRequest => match &m.user {
+            Some(user) => on_user(&user.parse()?, &["ListAccessKeys"]),
+            None => on_account(None, "iam:ListAccessKeys"),
+        },
+        ListKmsKeysRequest => on_account(m.account.as_deref(), "kms:ListKeys"),
+        PutKmsKeyRequest => {
+            let new = KmsKey::try_from(m.key.clone().unwrap_or_default())?;
+            let name = model::KmsKeyRef::Name(new.name.clone());
+            let old = read::find_kms_key(view, &new.account, &name)?;
+            let actions = applying([
+                (old.as_ref().is_none_or(|old| old.versions.len() < new.versions.len()), "kms:CreateKey"),
+                (old.as_ref().is_some_and(|old| !old.enabled && new.enabled), "kms:EnableKey"),
+                (old.as_ref().is_some_and(|old| old.enabled && !new.enabled), "kms:DisableKey"),
+            ]);
+            Ok(vec![ServiceNeeds {
+                actions: actions.into_iter().map(str::to_owned).collect(),
+                resource: format!("key/{}", new.name),
+                account: Some(new.account),
+            }])
+        },
+        _ => Ok(Vec::new()),
+    })
+}
+
+fn applying<const N: usize>(actions: [(bool, &'static str); N]) -> Vec<&'static str> {
+    actions.into_iter().filter_map(|(applies, action)| applies.then_some(action)).collect()
+}
+
+/// A native call returns the whole identity, for which the IAM API has several calls.
+fn to_read(identity: &Identity) -> ServiceNeeds {
+    let actions: &[&str] = match identity.name.kind {
+        IdentityKind::User => &["Get*", "Get*Policy", "ListAttached*Policies", "ListGroupsForUser"],
+        IdentityKind::Group | IdentityKind::Role => {
+            &["Get*", "Get*Policy", "ListAttached*Policies"]
+        }
+        IdentityKind::Policy => &["Get*", "GetPolicyVersion"],
+        _ => &["Get*"],
+    };
+    ServiceNeeds::on_identity(identity, actions)
+}
+
+fn to_write(view: &dyn Read, new: &Identity) -> Result<Vec<ServiceNeeds>, Failure> {
+    let old = read::find_identity(view, &new.name)?;
+    let is_new = old.is_none();
+    let old = old.unwrap_or_else(|| Identity::new(new.name.clone()));
+    let (before, after) = (&old.inline_policies, &new.inline_policies);
+    let changes_settings = old.base_role != new.base_role
+        || old.max_session_seconds != new.max_session_seconds
+        || old.limits != new.limits
+        || old.key_limits != new.key_limits;
+    let mut actions = applying([
+        (!new.policies.is_subset(&old.policies), "Attach*Policy"),
+        (!old.policies.is_subset(&new.policies), "Detach*Policy"),
+        (after.iter().any(|(name, text)| before.get(name) != Some(text)), "Put*Policy"),
+        (before.keys().any(|name| !after.contains_key(name)), "Delete*Policy"),
+    ]);
+    actions.extend(match is_new {
+        true => vec!["Create*"],
+        false => applying([
+            (changes_settings, "Update*"),
+            (old.trust_policy != new.trust_policy, "UpdateAssumeRolePolicy"),
+            (old.versions != new.versions, "CreatePolicyVersion"),
+            (old.default_version != new.default_version, "SetDefaultPolicyVersion"),
+            (old.audiences != new.audiences, "AddClientIDTo*"),
+        ]),
+    });
+    let mut needs = vec![ServiceNeeds::on_identity(if is_new { new } else { &old }, &actions)];
+    for group in old.groups.symmetric_difference(&new.groups) {
+        let action =
+            if new.groups.contains(group) { "AddUserToGroup" } else { "RemoveUserFromGroup" };
+        let group = stored(view, new.name.sibling(IdentityKind::Group, group))?;
+        needs.push(ServiceNeeds::on_identity(&group, &[action]));
+    }
+    Ok(needs)
+}
