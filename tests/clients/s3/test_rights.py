@@ -107,6 +107,13 @@ class World:
         assert self.admin.s3("PUT", f"/{name}/the-name", "the-content") == ""
         return name
 
+    def versioned(self):
+        """A bucket whose object has an old version, and that version's ID in S3 and Swift, and as a number."""
+        name = self.filled({"X-Versions-Enabled": "true"})
+        old = self.admin.user.send("HEAD", f"/{name}/the-name").headers["x-amz-version-id"]
+        assert self.admin.s3("PUT", f"/{name}/the-name", "new") == ""
+        return name, old, old.replace(".", "").ljust(16, "0")
+
     def lockable(self, headers=None):
         name = unique("box")
         assert self.admin.s3("PUT", f"/{name}", headers={"x-amz-bucket-object-lock-enabled": "true"}) == ""
@@ -199,6 +206,18 @@ def actions(w):
             "console": lambda p, box: p.console("GET", "download", box, name="the-name"),
             "native": lambda p, box: p.native(f"object get {box} the-name -"),
         }, lambda p, box, reply: "the-content" in reply),
+        "read an old version": (w.versioned, {
+            "s3": lambda p, it: p.s3("GET", f"/{it[0]}/the-name?versionId={it[1]}"),
+            "swift": lambda p, it: p.swift("GET", f"{it[0]}/the-name?version-id={it[1]}"),
+            "console": lambda p, it: p.console("GET", "download", it[0], name="the-name", version=it[2]),
+            "native": lambda p, it: p.native(f"object get {it[0]} the-name - --version {it[2]}"),
+        }, lambda p, it, reply: "the-content" in reply),
+        "delete a version": (w.versioned, {
+            "s3": lambda p, it: p.s3("DELETE", f"/{it[0]}/the-name?versionId={it[1]}"),
+            "swift": lambda p, it: p.swift("DELETE", f"{it[0]}/the-name?version-id={it[1]}"),
+            "console": lambda p, it: p.console("POST", "object", it[0], name="the-name", version=it[2], do="remove"),
+            "native": lambda p, it: p.native(f"object delete {it[0]} the-name --version {it[2]}"),
+        }, lambda p, it, reply: not w.shows(f"{it[0]}/the-name?version-id={it[1]}")),
         "write an object": (w.empty, writes("new"), lambda p, box, reply: w.shows(f"{box}/new")),
         "delete an object": (w.filled, {
             "s3": lambda p, box: p.s3("DELETE", f"/{box}/the-name"),
