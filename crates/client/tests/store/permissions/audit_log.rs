@@ -35,12 +35,15 @@ async fn each_change_and_each_rejection_has_one_line() {
     stones(&user).show_object(&object("new")).await.unwrap();
     stones(&user).delete_objects(["kept", "new"].map(object)).await.unwrap();
     assert_denied(user.users().list(None).await);
+    let mut lines = new_lines("user subject action bucket object target result");
+    let statements = lines[2].find(" sha256:").unwrap();
+    assert!(lines[2].split_off(statements).contains("s3:DeleteObject"));
     assert_eq!(
-        new_lines("user subject action bucket object target result"),
+        lines,
         [
             "cluster secret cairn:PutUser acme:u: create, role writer ok",
             "acme:u cairn:Login ok",
-            "cluster secret cairn:PutIdentity user acme:u: put inline policy p ok",
+            "cluster secret cairn:PutIdentity user acme:u: put inline policy p",
             "acme:u s3:PutObject stones new ok",
             "acme:u s3:DeleteObject stones kept denied",
             "acme:u s3:DeleteObject stones new ok",

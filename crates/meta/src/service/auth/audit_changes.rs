@@ -59,7 +59,7 @@ pub(super) fn describe(node: &Node, request: &dyn Any, headers: &MetadataMap) ->
         },
         _ => {
             changes.add_for_cluster(request);
-            changes.add_for_data(request);
+            changes.add_for_data(node, request);
         },
     });
     // The client's words come last, so that they push nothing else out of the line.

@@ -1,23 +1,26 @@
 //! The values that requests set in accounts, buckets and objects.
 
 use super::Changes;
-use crate::service::auth::match_message;
-use model::{ContainerLock, Tags};
+use crate::{node::Node, service::auth::match_message};
+use model::{ContainerLock, PolicyName, Tags};
 use proto::{
     convert::{document_kind_from, grants_from, lock_from, retention_change_from, versioning_from},
     v1::{self, set_frozen_request::Frozen},
 };
-use s3::describe;
+use s3::{
+    describe,
+    storage_class::{STANDARD, StorageClasses},
+};
 use std::any::Any;
 
 impl Changes {
-    pub(super) fn add_for_data(&mut self, request: &dyn Any) {
+    pub(super) fn add_for_data(&mut self, node: &Node, request: &dyn Any) {
         match_message!(request as m {
-            StoreSmallRequest => m.object.iter().for_each(|object| self.add_stored(object)),
-            StoreObjectRequest => self.add_stored(m),
+            StoreSmallRequest => m.object.iter().for_each(|object| self.add_stored(node, object)),
+            StoreObjectRequest => self.add_stored(node, m),
             CommitRequest => {
                 self.add_mode(m.mode(), m.delete_at);
-                self.add(format!("storage policy {}", m.policy));
+                self.add_unusual_policy(node, &m.policy);
             },
             CreateUploadRequest => {
                 self.add_new_version(m.description.as_ref(), m.lock, m.protection.as_ref());
@@ -83,10 +86,20 @@ impl Changes {
         });
     }
 
-    fn add_stored(&mut self, m: &v1::StoreObjectRequest) {
+    fn add_stored(&mut self, node: &Node, m: &v1::StoreObjectRequest) {
         self.add_mode(m.mode(), m.delete_at);
         self.add_new_version(m.description.as_ref(), m.lock, m.protection.as_ref());
-        self.add(format!("storage policy {}", m.policy));
+        self.add_unusual_policy(node, &m.policy);
+    }
+
+    /// A commit always names its policy, so the cluster's default is left out.
+    fn add_unusual_policy(&mut self, node: &Node, name: &str) {
+        let Ok(policy) = name.parse::<PolicyName>() else { return };
+        let Ok((map, goals)) = node.registry.map_and_goals() else { return };
+        let classes = StorageClasses { map, goals };
+        if classes.class_of(&policy, u64::MAX, None) != STANDARD {
+            self.add(format!("storage policy {policy}"));
+        }
     }
 
     fn add_mode(&mut self, mode: v1::CommitMode, delete_at: Option<u64>) {
