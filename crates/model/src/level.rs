@@ -98,5 +98,5 @@ pub const KEY_EXPIRY: u32 = 13;
 /// The feature level from which a container that any API creates holds its S3 bucket name.
 pub const BUCKET_NAMES: u32 = 13;
 
-/// The feature level from which bucket policies may name `cairn:` actions, and `cairn iam check` runs on the server.
-pub const CAIRN_ACTIONS: u32 = 13;
+/// The feature level of the first release whose metadata nodes answer `cairn iam check`. They do so at any level.
+pub const ACCESS_CHECKS: u32 = 13;

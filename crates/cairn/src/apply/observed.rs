@@ -27,8 +27,6 @@ pub struct ObservedState {
     pub feature_level: u32,
     /// Whether the cluster has the feature level of IAM.
     pub has_iam: bool,
-    /// Whether bucket policies may name `cairn:` actions.
-    pub has_cairn_actions: bool,
     /// All identities of the accounts that have declared identities, or principals in a declared bucket policy.
     pub identities: BTreeMap<IdentityName, Identity>,
     /// The existing accounts among those that are declared, or are principals of a declared policy.
@@ -71,7 +69,6 @@ impl ObservedState {
             keys_created_by_users: created_by_users.map(|details| details.key.id.clone()).collect(),
             keys: keys.into_iter().map(|details| (details.key.id.clone(), details.key)).collect(),
             has_iam: client.cluster().features().await?.level >= level::IAM,
-            has_cairn_actions: client.cluster().cached_features().level >= level::CAIRN_ACTIONS,
             ..Self::default()
         };
         let has_transitions = |bucket: &DeclaredBucket| {

@@ -91,7 +91,7 @@ impl Iam {
             Read,
             IamClient::check_access,
             request,
-            level::CAIRN_ACTIONS
+            level::ACCESS_CHECKS
         )
         .await?;
         Ok(AccessAnswer { allowed, reason, incomplete, notes })

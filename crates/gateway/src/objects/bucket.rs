@@ -121,14 +121,6 @@ impl ClusterAccess {
                      Run `cairn cluster upgrade` first.";
                     return Err(Code::MalformedPolicy.because(message).into());
                 }
-                if policy.names_cairn_actions()
-                    && query_level(self.client()).await.map_err(Error::from)?
-                        < model::level::CAIRN_ACTIONS
-                {
-                    let message = "The policy uses cairn: actions, which need feature level 13. \
-                     Run `cairn cluster upgrade` first.";
-                    return Err(Code::MalformedPolicy.because(message).into());
-                }
                 if let Some(principal) = self.unknown_principal(policy).await? {
                     return Err(principal.not_found_error().into());
                 }

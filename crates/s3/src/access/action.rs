@@ -67,13 +67,14 @@ const CAIRN_BUCKET_ACTIONS: &str = "EventsDone GetDocument ListEvents RefreshCon
 
 /// Cairn's own actions on accounts and on the cluster. Their resource is `*`.
 const CAIRN_OTHER_ACTIONS: &str = "Backup ChangeMembers CheckAccess CheckSecretKey ClaimBucket \
-    CreateAccount CreateToken DeleteAccount DeleteIdentity DeleteUser DueJobs FindContainers \
-    FinishRecovery FlushAccount GetIdentity GetKmsKey GetMasterKey GetMembers GetRecovery \
-    GetStatus GetUpkeep ListAccounts ListGarbage ListHolders ListIdentities ListIdentityNames \
-    ListJobs ListKmsKeys ListLostObjects ListNumberedAccounts ListReplications ListUsers \
-    MarkVolume PutIdentity PutKmsKey PutMasterKey PutUser RaiseLevel RecordJob RefreshAccount \
-    ReleaseBucket ResolvePrincipal SetAccountQuota SetGoal SetMinParity SetPoliciesBind \
-    SetPolicy SetPolicyClass SetSecretKey SetVolume SetWorker ShowClaim ShowUser UpdateAccount";
+    ClaimRecovered CreateAccount CreateToken DeleteAccount DeleteIdentity DeleteKmsKey \
+    DeleteUser DueJobs FindContainers FinishRecovery FlushAccount GetIdentity GetKmsKey \
+    GetMasterKey GetMembers GetRecovery GetStatus GetUpkeep ListAccounts ListGarbage ListHolders \
+    ListIdentities ListIdentityNames ListJobs ListKmsKeys ListLostObjects ListNumberedAccounts \
+    ListReplications ListUsers MarkVolume PutIdentity PutKmsKey PutMasterKey PutUser RaiseLevel \
+    RecordJob RefreshAccount ReleaseBucket ResolvePrincipal SetAccountQuota SetGoal SetMinParity \
+    SetPoliciesBind SetPolicy SetPolicyClass SetSecretKey SetVolume SetWorker ShowClaim ShowUser \
+    UpdateAccount";
 
 /// Whether an action is one of Cairn's own. Only a base role grants such an action, and a policy can only deny it.
 pub fn is_cairn_action(action: &str) -> bool {

@@ -108,12 +108,6 @@ impl<'a> Planner<'a, '_> {
         if policy.needs_iam_level() {
             self.require_iam_level("the bucket policy")?;
         }
-        ensure!(
-            self.state.has_cairn_actions || !policy.names_cairn_actions(),
-            "cairn: actions in a bucket policy need feature level {}: upgrade all nodes, then run \
-             `cairn cluster upgrade`",
-            level::CAIRN_ACTIONS
-        );
         let (users, identities) = (self.resulting_users(), &self.resulting_identities);
         // Gateways of older releases know no account numbers.
         let is_account = |written: Option<&AccountName>, account: Option<&AccountName>| {

@@ -169,14 +169,8 @@ impl UserCall<'_> {
     /// Resolves the caller, and makes the checks that concern no bucket.
     async fn user(&self, max_age: Duration) -> Result<AuthorizedUser, RequestError> {
         let (rpc, session) = (self.call.rpc, self.call.origin.session.as_ref());
-        let user = AuthorizedUser {
-            resolved: self.cache.user(self.node, self.claims, session, max_age).await?,
-            call: self.call.clone(),
-            now: self.node.time() / 1_000_000,
-            sees_grants: false,
-            denied_items: DeniedItems::new(),
-            depends_on_tags: false,
-        };
+        let resolved = self.cache.user(self.node, self.claims, session, max_age).await?;
+        let user = AuthorizedUser::new(self.call.clone(), resolved, self.node.time() / 1_000_000);
         if self.needs.base_role && user.resolved.caller.is_narrowed() {
             return Err(denial(rpc.action, "the session's policy does not allow it").into());
         }

@@ -25,6 +25,17 @@ pub(super) struct AuthorizedUser {
 }
 
 impl AuthorizedUser {
+    pub(super) fn new(call: Arc<SupervisedCall>, resolved: Arc<ResolvedUser>, now: u64) -> Self {
+        Self {
+            call,
+            resolved,
+            now,
+            sees_grants: false,
+            denied_items: DeniedItems::new(),
+            depends_on_tags: false,
+        }
+    }
+
     pub(super) fn context(&self) -> ConditionContext<'_> {
         let Delegation { protocol, source, secure, tls_version, .. } = self.call.origin;
         let ResolvedUser { caller, bind, .. } = &*self.resolved;
@@ -32,7 +43,7 @@ impl AuthorizedUser {
         ConditionContext { tls_version, ..context }
     }
 
-    /// Rejects an `iam:` or `kms:` action that a policy denies.
+    /// Rejects an action that concerns no bucket, if a policy denies it.
     pub(super) fn check_not_denied(
         &self,
         action: &str,

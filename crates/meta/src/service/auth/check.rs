@@ -3,7 +3,7 @@
 mod api_rules;
 mod bucket;
 
-use super::caller::AuthorizedUser;
+use super::{caller::AuthorizedUser, rights_cache::RightsCache};
 use crate::{
     consensus::partition::RequestError,
     service::{Services, read_failed},
@@ -11,30 +11,37 @@ use crate::{
 use api_rules::cluster_right;
 use kvstore::Read;
 use model::{
-    AccessKey, AccountName, Error, Identity, IdentityKind, IdentityName, Principal, Protocol,
-    Right, Session, Subject,
+    AccessKey, AccountName, Error, Identity, IdentityKind, IdentityName, Protocol, Right, Session,
+    Subject,
 };
 use proto::v1;
 use s3::access::{
-    self, AssumeRequest, ConditionContext, Decision, S3Caller, ServiceRequest, arn,
-    is_cairn_action, is_cairn_action_in_bucket,
+    self, AssumeRequest, ConditionContext, Decision, ParsedPrincipal, S3Caller, ServiceRequest,
+    arn, is_cairn_action, is_cairn_action_in_bucket,
 };
 use state::read;
+use std::sync::Arc;
 use tonic::Request;
 
 /// The `RoleSessionName` that conditions see.
 const SESSION_NAME: &str = "check";
 
-/// The user who asks; `None` for a holder of the cluster secret.
-pub(crate) struct Asker(Option<AuthorizedUser>);
+/// The caller of `CheckAccess`.
+pub(crate) struct Asker {
+    /// `None` for a holder of the cluster secret.
+    user: Option<AuthorizedUser>,
+    /// The node's cache, so that a user's questions share the parsed policies.
+    cache: Arc<RightsCache>,
+}
 
 pub(crate) fn asker<T>(request: &Request<T>) -> Asker {
-    Asker(request.extensions().get().cloned())
+    let extensions = request.extensions();
+    Asker { user: extensions.get().cloned(), cache: extensions.get().cloned().unwrap_or_default() }
 }
 
 impl Asker {
     fn reach(&self) -> Right {
-        let Some(user) = &self.0 else { return Right::Daemon };
+        let Some(user) = &self.user else { return Right::Daemon };
         user.resolved.caller.signer().map_or(Right::Anyone, |signer| signer.role.reach())
     }
 }
@@ -73,7 +80,9 @@ impl Services {
         let name = IdentityName::try_from(message.principal.clone().unwrap_or_default())?;
 
         let view = self.node.directory().linearizable_view().await?;
-        let principal = find_principal(&*view, &name)?;
+        let Some(principal) = asker.cache.parsed_principal(&self.node, &name)? else {
+            return Err(no_principal(&*view, &name).into());
+        };
         let key = message.key.as_deref().map(|id| find_key(&*view, &name, id)).transpose()?;
         if key.as_ref().is_some_and(|key| !key.enabled) {
             return Ok(denied_because("the access key is disabled"));
@@ -85,11 +94,14 @@ impl Services {
         if session.is_some() && matches!(protocol, Protocol::Swift | Protocol::Native) {
             return Ok(denied_because("IAM roles work only with S3 and the console"));
         }
-        let caller = S3Caller::new(&principal, key.as_ref(), session.as_ref());
+        let parse = |text: &str| asker.cache.parsed_policy(&name, text);
+        let caller =
+            S3Caller::with_shared_policies(&principal, key.as_ref(), session.as_ref(), &parse)?;
         let bind = read::policies_bind(&*view).map_err(read_failed)?;
         let now = self.node.time() / 1_000_000;
-        let context =
+        let mut context =
             ConditionContext::new(&caller, protocol, bind, source, !message.plain_http, now);
+        context.tls_version = context.secure.then_some(model::iam::TlsVersion::V1_3);
         let resource = message.resource.as_deref();
         let is_in_account = action.starts_with("s3:")
             || is_cairn_action_in_bucket(action)
@@ -102,19 +114,16 @@ impl Services {
     }
 }
 
-fn find_principal(view: &dyn Read, name: &IdentityName) -> Result<Principal, RequestError> {
-    if let Some(principal) = read::resolve_principal(view, name).map_err(read_failed)? {
-        return Ok(principal);
-    }
+fn no_principal(view: &dyn Read, name: &IdentityName) -> Error {
     let role = name.sibling(IdentityKind::Role, &name.name);
-    let hint = if read::find_identity(view, &role).map_err(read_failed)?.is_some() {
+    let hint = if matches!(read::find_identity(view, &role), Ok(Some(_))) {
         "; for the IAM role of that name, add --role"
     } else if name.account.is_none() {
         "; write a name in an account as account:name"
     } else {
         ""
     };
-    Err(Error::not_found(Subject::User, format!("there is no {} {name}{hint}", name.kind)).into())
+    Error::not_found(Subject::User, format!("there is no {} {name}{hint}", name.kind))
 }
 
 fn find_key(view: &dyn Read, user: &IdentityName, id: &str) -> Result<AccessKey, RequestError> {
@@ -124,7 +133,7 @@ fn find_key(view: &dyn Read, user: &IdentityName, id: &str) -> Result<AccessKey,
     }
 }
 
-fn session(role: &Principal, message: &v1::CheckAccessRequest) -> Session {
+fn session(role: &ParsedPrincipal, message: &v1::CheckAccessRequest) -> Session {
     Session {
         principal: role.identity.name.clone(),
         identity_id: role.identity.id,

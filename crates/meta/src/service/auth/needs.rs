@@ -8,7 +8,7 @@ mod tests;
 
 use model::{Encryption, Lock, Right, Rules, Tags, Which};
 use proto::{ResourceNames, Rpc, v1};
-use s3::access::{is_cairn_action, is_on_object};
+use s3::access::{is_cairn_action, is_cairn_action_in_bucket, is_on_object};
 
 pub(super) const GET: &str = "s3:GetObject";
 pub(super) const GET_VERSION: &str = "s3:GetObjectVersion";
@@ -132,7 +132,7 @@ impl<'a> Needs<'a> {
             };
             needs.add(rpc.action, scope);
         }
-        let is_in_account = rpc.right.is_of_account() || request.container().is_some();
+        let is_in_account = rpc.right.is_of_account() || is_cairn_action_in_bucket(rpc.action);
         if is_in_account && is_cairn_action(rpc.action) && !needs.has(rpc.action) {
             let scope = match request.object() {
                 Some(object) => Scope::Object(object, Which::Current),

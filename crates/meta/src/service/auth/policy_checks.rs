@@ -18,7 +18,7 @@ fn check_level(level: u32, has_newer_keys: impl FnOnce() -> bool) -> Result<(), 
         return Ok(());
     }
     Err(Error::invalid(format!(
-        "the policy has condition keys that need feature level {needed}, and the cluster is at {level}: \
+        "the policy has condition keys or actions that need feature level {needed}, and the cluster is at {level}: \
          upgrade all nodes and gateways, then run `cairn cluster upgrade`"
     )))
 }
@@ -54,7 +54,9 @@ pub(crate) fn check_bucket_policy(
     check_level(level, || {
         let mut settings = BucketSettings::default();
         settings.load(kind, stored);
-        settings.policy.is_some_and(|policy| policy.needs_condition_keys_level())
+        settings.policy.is_some_and(|policy| {
+            policy.needs_condition_keys_level() || policy.names_cairn_actions()
+        })
     })
 }
 

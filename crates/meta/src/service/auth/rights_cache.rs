@@ -134,7 +134,7 @@ impl RightsCache {
     }
 
     /// Reads the rights of a token; `None` if the token or its session does not match the directory.
-    fn resolve(
+    pub(super) fn resolve(
         &self,
         node: &Node,
         claims: &Claims,
@@ -214,7 +214,20 @@ impl RightsCache {
         Ok(Some(cached))
     }
 
-    fn parsed_policy(&self, holder: &IdentityName, text: &str) -> Result<Arc<Policy>, Error> {
+    /// The principal's policies, for a decision about a request that is not made.
+    pub(super) fn parsed_principal(
+        &self,
+        node: &Node,
+        name: &IdentityName,
+    ) -> Result<Option<Arc<ParsedPrincipal>>, RequestError> {
+        Ok(self.principal(node, name)?.map(|cached| cached.principal))
+    }
+
+    pub(super) fn parsed_policy(
+        &self,
+        holder: &IdentityName,
+        text: &str,
+    ) -> Result<Arc<Policy>, Error> {
         let account = AccountTag::of_account(holder.account.as_ref());
         let policy = self.policies.get(account, text, Policy::parse_stored);
         policy.ok_or_else(|| Error::unavailable(TOO_MANY_POLICIES))

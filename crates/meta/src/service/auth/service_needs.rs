@@ -205,6 +205,11 @@ fn equivalent_needs(
             None => on_account(None, "iam:ListAccessKeys"),
         },
         ListKmsKeysRequest => on_account(m.account.as_deref(), "kms:ListKeys"),
+        DeleteKmsKeyRequest => Ok(vec![ServiceNeeds {
+            actions: vec!["kms:DeleteKey".to_owned()],
+            account: Some(m.account.parse()?),
+            resource: format!("key/{}", m.name),
+        }]),
         PutKmsKeyRequest => {
             let new = KmsKey::try_from(m.key.clone().unwrap_or_default())?;
             let name = model::KmsKeyRef::Name(new.name.clone());

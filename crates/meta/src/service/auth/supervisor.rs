@@ -5,25 +5,20 @@ use super::{
     audit_changes,
     audit_lines::AuditedCall,
     authorize::UserCall,
-    caller::denial,
+    caller::AuthorizedUser,
     limits::RequestLimits,
     needs::Needs,
     rights::highest_right,
     rights_cache::{MAX_AGE, RightsCache},
 };
-use crate::{
-    consensus::partition::RequestError,
-    node::Node,
-    service::{error_status, read_failed},
-};
+use crate::{consensus::partition::RequestError, node::Node, service::error_status};
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use model::{Error, ErrorKind, IdentityName, PoliciesBind, Protocol, Right};
+use model::{Error, ErrorKind, Protocol, Right};
 use proto::{Effect, RawHandler, RawResponse, Supervisor, v1};
-use s3::access::{ConditionContext, S3Caller, ServiceRequest, explain_service};
 use std::{sync::Arc, time::Duration};
 use tonic::{Request, Status};
-use transport::{Caller, Claims, Delegation, Gate, SupervisedCall, UserSupervisor, denied};
+use transport::{Caller, Claims, Gate, SupervisedCall, UserSupervisor, denied};
 
 impl Node {
     /// The gate that authenticates this node's callers, and has their calls authorized.
@@ -42,7 +37,7 @@ impl Node {
 
 struct NodeSupervisor {
     node: Node,
-    cache: RightsCache,
+    cache: Arc<RightsCache>,
     limits: RequestLimits,
 }
 
@@ -63,7 +58,7 @@ impl Supervisor for NodeSupervisor {
             return handler(request).await;
         }
         let message = (call.rpc.decode)(request.get_ref().clone())?;
-        let (node, cache, message) = (&self.node, &self.cache, &*message);
+        let (node, cache, message) = (&self.node, &*self.cache, &*message);
         let needs = &Needs::of(call.rpc, message, highest_right(&request));
         let mut audited = AuditedCall::new(&node.config.audit, call, message, &needs.actions);
         audited.changes = audit_changes::describe(node, message, request.metadata());
@@ -87,27 +82,17 @@ impl Supervisor for NodeSupervisor {
 impl NodeSupervisor {
     /// Rejects a status call that a policy denies. Such a call must work without a quorum, so the local replica decides,
     /// whatever its age. Every client needs the cluster map.
-    fn check_status_call(&self, call: &SupervisedCall) -> Result<(), Error> {
+    fn check_status_call(&self, call: &Arc<SupervisedCall>) -> Result<(), Error> {
         let Caller::User(claims) = &call.caller else { return Ok(()) };
         if call.rpc.right == Right::Known {
             return Ok(());
         }
-        let Delegation { protocol, source, secure, session } = &call.origin;
-        let name = match session {
-            Some(session) => session.principal.clone(),
-            None => IdentityName::of_user(&claims.user),
-        };
-        let principal = state::read::resolve_principal(&*self.node.directory().local_view(), &name);
-        let Some(principal) = principal.map_err(read_failed)? else { return Ok(()) };
-        let caller = S3Caller::new(&principal, None, session.as_ref());
-        let now = self.node.time() / 1_000_000;
-        let context =
-            ConditionContext::new(&caller, *protocol, PoliciesBind::All, *source, *secure, now);
-        let action = call.rpc.action;
-        let request =
-            ServiceRequest { context, action, account: None, resource: "*", granted: true };
-        let decision = explain_service(&request);
-        if decision.is_allowed() { Ok(()) } else { Err(denial(action, decision)) }
+        let resolved = self.cache.resolve(&self.node, claims, call.origin.session.as_ref())?;
+        // The gate has rejected a revoked token. This replica may not know a new user yet.
+        let Some(resolved) = resolved else { return Ok(()) };
+        let user =
+            AuthorizedUser::new(call.clone(), Arc::new(resolved), self.node.time() / 1_000_000);
+        user.check_not_denied(call.rpc.action, None, "*")
     }
 
     /// Returns the handler's result, unless the call is rejected.
@@ -142,6 +127,7 @@ impl NodeSupervisor {
         }
         let decides_again = user.depends_on_tags && call.rpc.effect == Effect::Read;
         request.extensions_mut().insert(user.clone());
+        request.extensions_mut().insert(self.cache.clone());
         let mut result = audited.run(handler(request)).await;
         if decides_again && result.is_ok() {
             // The handler may have found a newer object than the decision did.

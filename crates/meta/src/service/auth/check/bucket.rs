@@ -12,9 +12,9 @@ use crate::{
 use cipher::KeyId;
 use kvstore::Read;
 use model::{
-    AccountName, AccountNumber, Claim, Container, ContainerId, ContainerName, Error, ErrorKind,
-    KmsKey, KmsKeyRef, Lookup, Object, ObjectName, Properties, Protocol, Right, SYSTEM_ACCOUNT,
-    Slot, Which,
+    AccountName, AccountNumber, Claim, Container, ContainerId, ContainerName, DocumentKind, Error,
+    ErrorKind, KmsKey, KmsKeyRef, Lookup, Object, ObjectName, Properties, Protocol, Right,
+    SYSTEM_ACCOUNT, Slot, Which,
 };
 use proto::v1::CheckAccessResponse;
 use s3::{
@@ -32,6 +32,15 @@ use state::{Failure, read};
 
 const OBJECT_DENIED: &str = "a policy denies you the object, so the decision ignores its tags, owner, ACL \
                              and KMS key: repeat as that user, or with --secret-file";
+
+/// The configurations that a decision reads.
+const KINDS: [DocumentKind; 5] = [
+    DocumentKind::Acl,
+    DocumentKind::Policy,
+    DocumentKind::PublicAccess,
+    DocumentKind::Ownership,
+    DocumentKind::Encryption,
+];
 
 /// The records that a decision reads.
 #[derive(Default)]
@@ -143,7 +152,8 @@ impl Services {
         let id = ContainerId::of(account, bucket);
         let view = self.view_of(id.slot()).await?;
         records.container = if_found(read::show_container(&*view, &id))?;
-        for &kind in records.container.iter().flat_map(|container| container.documents.keys()) {
+        let kinds = records.container.iter().flat_map(|container| container.documents.keys());
+        for &kind in kinds.filter(|kind| KINDS.contains(kind)) {
             let stored = read::bucket_configuration(&*view, &id, kind).map_err(read_failed)?;
             records.settings.load(kind, stored.as_ref().map(|(_, bytes)| &bytes[..]));
         }
@@ -165,7 +175,7 @@ fn if_found<T>(result: Result<T, Failure>) -> Result<Option<T>, RequestError> {
 /// A decision shows something of the object. Users learn that about their own requests by making them, but about those
 /// of others only if they may read the object.
 fn may_see_object(asker: &Asker, request: &AccessRequest<'_>, records: &Records) -> bool {
-    let Some(user) = &asker.0 else { return true };
+    let Some(user) = &asker.user else { return true };
     let read = AccessRequest {
         context: user.context(),
         action: "s3:GetObject",
