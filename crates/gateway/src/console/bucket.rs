@@ -196,11 +196,6 @@ impl<'a> UserBucket<'a> {
             || (self.settings.encrypts_by_default() && !self.request.has_iam_level())
     }
 
-    /// Whether the present upload has failed because Vault did not provide its key.
-    pub fn lacks_key(&self) -> bool {
-        self.request.gateway.lacks_key()
-    }
-
     /// Authorizes an upload, and returns the access with which to write.
     pub fn upload_access(&self, name: &ObjectName, replaces: bool) -> Result<ClusterAccess> {
         let scope =

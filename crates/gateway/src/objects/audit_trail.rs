@@ -175,12 +175,6 @@ impl Gateway {
         }
     }
 
-    /// Whether the present action has failed because Vault did not provide its key.
-    pub(crate) fn lacks_key(&self) -> bool {
-        self.trail()
-            .is_some_and(|(_, trail)| matches!(trail.key_refusal, Some(KeyRefusal::Unavailable(_))))
-    }
-
     /// Makes an invalid credential the reason of this request's rejections.
     pub(crate) fn note_invalid_credential(&self, reason: &'static str, user: Option<UserName>) {
         if let Some(scope) = &self.scope {

@@ -63,8 +63,7 @@ pub async fn begin(request: &UserRequest) -> HandlerResult {
         None => {
             let mut description = new_metadata(&name);
             description.properties.insert(properties::internal_key(FILE_PROPERTY), file);
-            let key = request.gateway.default_key(&container, Some(&name)).await;
-            let key = key.map_err(|error| key_failure(&container, &name, error))?;
+            let key = request.gateway.default_key(&container, Some(&name)).await?;
             let encryption = key.map(|key| key.generate(&request.gateway.env));
             let protection = Protection { encryption, ..Protection::default() };
             let create = request.client().create_upload(&folder.account, &folder.container, &name);
@@ -196,18 +195,11 @@ fn audited(
     name: &ObjectName,
     stored: Result<Option<VersionId>>,
 ) -> Result<()> {
-    if bucket.needs_gateway() || bucket.lacks_key() {
+    if bucket.needs_gateway() {
         let version = stored.as_ref().ok().and_then(|id| id.map(s3::version::text));
         bucket.audit(PUT_OBJECT, (Some(name), version), stored.as_ref().err());
     }
     stored.map(drop)
-}
-
-/// Converts the error of an upload's key, and writes its audit line. The metadata nodes never see that upload.
-fn key_failure(bucket: &UserBucket<'_>, name: &ObjectName, error: Error) -> ConsoleError {
-    let error = error.into();
-    bucket.audit(PUT_OBJECT, (Some(name), None), Some(&error));
-    error
 }
 
 /// Converts a write error, so that only a name conflict has the kind `AlreadyExists`.
@@ -283,10 +275,7 @@ pub async fn part(request: &mut UserRequest) -> HandlerResult {
         .ok_or_else(|| ConsoleError::invalid("the file has no such part"))?;
     let key_use = KeyUse::encrypt(&container.account, &container.name, Some(&upload.object));
     let key = match &upload.protection.encryption {
-        Some(sealed) => {
-            let key = request.gateway.open_data_key(sealed, key_use).await;
-            Some(key.map_err(|error| key_failure(&container, &upload.object, error))?)
-        }
+        Some(sealed) => Some(request.gateway.open_data_key(sealed, key_use).await?),
         None => None,
     };
     let (payload, verify) =
