@@ -157,7 +157,7 @@ pub fn copy_of(
     }
 }
 
-/// An object's expiry, in seconds since 1970.
+/// The expiry of an object or an access key, in seconds since 1970.
 pub fn expiry(at: Option<u64>) -> String {
     at.map_or_else(|| "expiry none".to_owned(), |at| format!("expiry {}", time::iso(at)))
 }

@@ -116,3 +116,11 @@ def test_tenants_read_the_identities_of_their_account(store, main):
     assert reader.codes(foreign) == dict.fromkeys(foreign, DENIED)
     # A listing has the texts of the policies.
     assert Person(store, "member", statement("Allow", "iam:List*")).run("iam policy list").returncode == DENIED
+
+
+def test_a_suspension_denies_at_every_api(store, main, bucket, operator):
+    person = Person(store, "admin")
+    store.cairn("user", "set", person.name, "--disable")
+    for api in "s3", "swift", "console", "native":
+        done = operator.run(f"iam check {person.name} s3:ListBucket {bucket} --protocol {api}")
+        assert (done.returncode, done.stdout) == (1, "denied because the user is suspended\n")

@@ -71,10 +71,10 @@ const CAIRN_OTHER_ACTIONS: &str = "Backup ChangeMembers CheckAccess CheckSecretK
     DeleteUser DueJobs FindContainers FinishRecovery FlushAccount GetIdentity GetKmsKey \
     GetMasterKey GetMembers GetRecovery GetStatus GetUpkeep ListAccounts ListGarbage ListHolders \
     ListIdentities ListIdentityNames ListJobs ListKmsKeys ListLostObjects ListNumberedAccounts \
-    ListReplications ListUsers MarkVolume PutIdentity PutKmsKey PutMasterKey PutUser RaiseLevel \
-    RecordJob RefreshAccount ReleaseBucket ResolvePrincipal SetAccountQuota SetGoal SetMinParity \
-    SetPoliciesBind SetPolicy SetPolicyClass SetSecretKey SetVolume SetWorker ShowClaim ShowUser \
-    UpdateAccount";
+    ListReplications ListSuspendedAccounts ListUsers MarkVolume PutIdentity PutKmsKey \
+    PutMasterKey PutUser RaiseLevel RecordJob RefreshAccount ReleaseBucket ResolvePrincipal \
+    SetAccountQuota SetGoal SetMinParity SetPoliciesBind SetPolicy SetPolicyClass SetSecretKey \
+    SetSuspended SetVolume SetWorker ShowClaim ShowUser UpdateAccount";
 
 /// Whether an action is one of Cairn's own. Only a base role grants such an action, and a policy can only deny it.
 pub fn is_cairn_action(action: &str) -> bool {

@@ -49,10 +49,16 @@ pub(super) fn describe(node: &Node, request: &dyn Any, headers: &MetadataMap) ->
                 changes.compare("set Vault key", old.vault.as_ref(), new.vault.as_ref());
             }
         },
-        CreateAccessKeyRequest => changes.add_each("policy", m.policy.as_deref().map(describe::policy)),
+        CreateAccessKeyRequest => {
+            changes.add_if(m.expires.is_some(), &describe::expiry(m.expires));
+            changes.add_each("policy", m.policy.as_deref().map(describe::policy));
+        },
         UpdateAccessKeyRequest => {
             changes.add_if(m.enabled == Some(true), "enable");
             changes.add_if(m.enabled == Some(false), "disable");
+            if let Some(expiry) = &m.expiry {
+                changes.add(describe::expiry(expiry.at));
+            }
             if let Some(policy) = &m.policy {
                 changes.set("policy", policy.text.as_deref().map(describe::policy));
             }

@@ -11,8 +11,8 @@ use crate::{
 use api_rules::cluster_right;
 use kvstore::Read;
 use model::{
-    AccessKey, AccountName, Error, Identity, IdentityKind, IdentityName, Protocol, Right, Session,
-    Subject,
+    AccessKeyDetails, AccountName, Error, Identity, IdentityKind, IdentityName, Protocol, Right,
+    Session, Subject,
 };
 use proto::v1;
 use s3::access::{
@@ -84,9 +84,14 @@ impl Services {
             return Err(no_principal(&*view, &name).into());
         };
         let key = message.key.as_deref().map(|id| find_key(&*view, &name, id)).transpose()?;
-        if key.as_ref().is_some_and(|key| !key.enabled) {
-            return Ok(denied_because("the access key is disabled"));
+        let now = self.node.time() / 1_000_000;
+        if let Some(suspension) = principal.identity.suspension {
+            return Ok(denied_because(suspension.reason()));
         }
+        if let Some(cause) = key.as_ref().and_then(|key| key.denial(now)) {
+            return Ok(denied_because(cause));
+        }
+        let key = key.map(|found| found.key);
         if key.is_some() && protocol != Protocol::S3 {
             return Ok(denied_because("access keys work only with S3"));
         }
@@ -98,7 +103,6 @@ impl Services {
         let caller =
             S3Caller::with_shared_policies(&principal, key.as_ref(), session.as_ref(), &parse)?;
         let bind = read::policies_bind(&*view).map_err(read_failed)?;
-        let now = self.node.time() / 1_000_000;
         let mut context =
             ConditionContext::new(&caller, protocol, bind, source, !message.plain_http, now);
         context.tls_version = context.secure.then_some(model::iam::TlsVersion::V1_3);
@@ -126,9 +130,13 @@ fn no_principal(view: &dyn Read, name: &IdentityName) -> Error {
     Error::not_found(Subject::User, format!("there is no {} {name}{hint}", name.kind))
 }
 
-fn find_key(view: &dyn Read, user: &IdentityName, id: &str) -> Result<AccessKey, RequestError> {
+fn find_key(
+    view: &dyn Read,
+    user: &IdentityName,
+    id: &str,
+) -> Result<AccessKeyDetails, RequestError> {
     match read::find_access_key(view, &id.parse()?).map_err(read_failed)? {
-        Some((key, _)) if IdentityName::of_user(&key.user) == *user => Ok(key),
+        Some((found, _)) if IdentityName::of_user(&found.key.user) == *user => Ok(found),
         _ => Err(Error::not_found(Subject::User, format!("{user} has no access key {id}")).into()),
     }
 }

@@ -156,7 +156,7 @@ fn equivalent_needs(
     };
     let on_owner = |key: &str, action: &str| -> Result<_, Failure> {
         match read::find_access_key(view, &key.parse()?)? {
-            Some((key, _)) => on_user(&key.user, &[action]),
+            Some((found, _)) => on_user(&found.key.user, &[action]),
             None => Ok(vec![ServiceNeeds::on_account(None, format!("iam:{action}"))]),
         }
     };

@@ -97,6 +97,12 @@ impl Services {
                 records = self.records(&account, Some(&bucket), looked_up).await?;
             }
         }
+        let is_stranger = context.caller.account_in(&account) != Some(&account);
+        let is_suspended =
+            read::is_account_suspended(&*self.node.directory().local_view(), &account);
+        if is_stranger && is_suspended.map_err(read_failed)? {
+            return Ok(denied_because("the bucket's account is suspended"));
+        }
         let mut request = AccessRequest::new(context, action, &account, Some(&bucket));
         request.key = key.as_ref();
         let mut notes = Vec::new();
