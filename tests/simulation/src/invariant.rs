@@ -9,6 +9,7 @@ pub mod bucket_owner;
 pub mod caught_up;
 pub mod convergence;
 pub mod counters;
+pub mod dated;
 pub mod durable_commit;
 pub mod event_delivery;
 pub mod expiry_index;
@@ -102,6 +103,8 @@ pub enum Invariant {
     Aliases = 29,
     /// 30: once faults stop, the target catches up, and a comparison finds exactly the differences.
     CaughtUp = 30,
+    /// 32: after a clock is corrected, new versions carry the right time.
+    Dated = 32,
 }
 
 impl fmt::Display for Invariant {

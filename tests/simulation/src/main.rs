@@ -28,10 +28,11 @@ const USAGE: &str = "usage: tests/simulate COUNT [--from SEED] [--threads N]   r
        --steps with either: a metadata node crashes at each step of a replacement
        --reencode with either: short runs in which versions change their policy and follow redundancy goals
        --rights with either: an operator denies what a user keeps requesting
+       --clocks with either: short runs in which all metadata clocks are wrong, and then right again
        --replication with either: short runs with two sites, restores, failovers and rewinds";
 
 /// The flags that select a scenario other than the default.
-const SCENARIOS: [&str; 8] = [
+const SCENARIOS: [&str; 9] = [
     "--small",
     "--health",
     "--years",
@@ -39,6 +40,7 @@ const SCENARIOS: [&str; 8] = [
     "--steps",
     "--reencode",
     "--rights",
+    "--clocks",
     "--replication",
 ];
 
@@ -56,6 +58,7 @@ fn main() -> ExitCode {
         Some("--steps") => Options::steps(),
         Some("--reencode") => Options::reencode(),
         Some("--rights") => Options::rights(),
+        Some("--clocks") => Options::clocks(),
         Some("--replication") => Options::replication(),
         Some(_) => Options::years(),
     };

@@ -41,6 +41,8 @@ pub struct Options {
     pub reencode: bool,
     /// Whether an operator denies what a user keeps requesting.
     pub rights: bool,
+    /// Whether the clocks of all metadata nodes are wrong for a moment.
+    pub clocks: bool,
     /// Whether this is the replication scenario, which has a second cluster.
     pub replication: bool,
     /// What happens in the replication scenario. With `None`, the seed decides.
@@ -96,6 +98,7 @@ impl Default for Options {
             health: false,
             reencode: false,
             rights: false,
+            clocks: false,
             replication: false,
             incident: None,
             clients: 3,
@@ -133,6 +136,11 @@ impl Options {
     /// The [re-encoding](Self::reencode) scenario.
     pub fn reencode() -> Self {
         Self { reencode: true, clients: 1, operations: 3, owners: 0, ..Self::small() }
+    }
+
+    /// The scenario of [clocks](Self::clocks).
+    pub fn clocks() -> Self {
+        Self { clocks: true, enabled_faults: FaultSet::NONE, owners: 0, ..Self::small() }
     }
 
     /// The scenario of [rights](Self::rights).
@@ -292,6 +300,7 @@ fn upgrade_delay(seed: u64, options: &Options) -> Option<Duration> {
         && !options.health
         && !options.reencode
         && !options.rights
+        && !options.clocks
         && !options.replication
         && rng.one_in(seeds))
     .then(|| Duration::from_millis(rng.within(millis)))

@@ -1,5 +1,6 @@
 //! The clients' workload: a mix of all operations on few objects, so that they conflict.
 
+mod clocks;
 mod health;
 mod members;
 mod operator;
@@ -109,6 +110,8 @@ pub struct ClientBugs {
     pub discards_unasked: bool,
     /// Rewinds to an earlier time than it records.
     pub rewinds_too_far: bool,
+    /// Upgrades only to the last feature level at which dates are log time.
+    pub keeps_log_time_dates: bool,
 }
 
 /// A client that runs the workload.

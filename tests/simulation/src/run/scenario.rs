@@ -1,6 +1,7 @@
 //! The default scenario, and the steps that all scenarios share: the cluster starts, clients work under faults, and the
 //! cluster recovers.
 
+mod clocks;
 mod health;
 mod members;
 mod reencode;
@@ -105,6 +106,13 @@ pub(super) fn run_scenario(
         if incident == Incident::Copy && rng.one_in(3) {
             options.enabled_faults = FaultSet::NONE;
         }
+        // A rewind goes by dates, and its checker by log time. They differ after a clock went back.
+        if matches!(incident, Incident::Rewind | Incident::Failover) {
+            options.enabled_faults.clocks = false;
+        }
+    }
+    if options.clocks {
+        options.size.get_or_insert_with(|| clocks::cluster_size(&mut rng));
     }
     if options.reencode || options.members {
         observer.track_layouts();
@@ -142,6 +150,9 @@ pub(super) fn run_scenario(
     }
     if options.rights {
         return runner.deny_under_faults();
+    }
+    if options.clocks {
+        return runner.set_clocks_wrong_and_right();
     }
     if options.steps {
         return runner.crash_at_each_step(seed);

@@ -369,3 +369,13 @@ fn detects_health_that_overstates_the_tolerance() {
         Options { enabled_faults, hook, ..Options::health() },
     );
 }
+
+#[test]
+fn detects_dates_that_follow_log_time() {
+    let bugs = ClientBugs { keeps_log_time_dates: true, ..ClientBugs::default() };
+    assert_fires_with(
+        "from the right time",
+        Invariant::Dated,
+        Options { bugs, ..Options::clocks() },
+    );
+}

@@ -3,6 +3,7 @@
 
 mod buckets;
 mod checkers;
+mod clocks;
 mod disk;
 mod linearizability;
 mod reencode;
