@@ -181,13 +181,13 @@ fn run_that_stops_after_any_step_is_completed_by_the_next() {
     let ((account, reserved, _), client) = (names("reserved", "a"), store.client(TIMEOUT));
     scene.run(client.create_account(&account)).unwrap();
     scene.run(client.buckets().claim(&account, &reserved, None)).unwrap();
-    store.cli(&["bucket", "create", "unreserved"]).ok();
-    let partial = "account.default.bucket = { reserved = {}, unreserved = {} }";
+    store.cli(&["bucket", "create", "existing"]).ok();
+    let partial = "account.default.bucket = { reserved = {}, existing = {} }";
     let removals = "[account.acme]\nquota = false\nuser.loki = { base_role = 'reader', keys.LOKI1.absent = true }\n\
                     bucket.logs = { public = false, expire_days = false, quota = false, storage_policy = false }";
     for (text, count) in [
         (DECLARATIONS, 17),
-        (partial, 2),
+        (partial, 1),
         (removals, 7),
         ("account.acme.user.loki.absent = true", 1),
     ] {

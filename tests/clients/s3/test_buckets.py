@@ -50,16 +50,16 @@ def test_a_new_bucket_inherits_nothing_from_its_name(main, anonymous):
 
 def test_another_accounts_bucket_does_not_capture_uploads_to_a_container(main, other):
     name = unique("mine")
-    main.swift.put_container(name)
     other.s3.create_bucket(Bucket=name, ACL="public-read-write")
+    main.swift.put_container(name)
     main.s3.put_object(Bucket=name, Key="k")
     assert (main.keys(name), other.keys(name)) == (["k"], [])
 
 
-def test_a_container_claims_its_bucket_name_when_it_is_shared(main, anonymous):
+def test_a_container_is_shared_through_s3_only_by_its_s3_acl(main, anonymous):
     name = unique("shared")
     main.swift.put_container(name, {"x-container-read": ".r:*,.rlistings"})
-    with raises_s3_error(404, "NoSuchBucket"):
+    with raises_s3_error(403, "AccessDenied"):
         anonymous.keys(name)
     main.s3.put_bucket_acl(Bucket=name, ACL="public-read")
     assert anonymous.keys(name) == []
