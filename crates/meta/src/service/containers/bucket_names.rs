@@ -7,6 +7,7 @@ use crate::{
     consensus::partition::{Partition, RequestError},
     service::{Services, parse_container, read_failed, unexpected_result},
 };
+use kvstore::Read;
 use model::{
     AccountName, Claim, ContainerId, ContainerName, Error, RequestId, SYSTEM_ACCOUNT, level,
 };
@@ -96,11 +97,19 @@ impl Services {
     ) -> Result<v1::ShowClaimResponse, RequestError> {
         let bucket = message.bucket.parse()?;
         let view = self.node.partition_for_slot(Claim::slot(&bucket))?.linearizable_view().await?;
-        let claim = match read::claim(&*view, &bucket).map_err(read_failed)? {
-            Some(stored) => Some(stored),
-            None => self.oldest_containers(&bucket)?.into_iter().next(),
-        };
-        Ok(v1::ShowClaimResponse { claim: claim.map(Into::into) })
+        Ok(v1::ShowClaimResponse { claim: self.owner_of_name(&*view, &bucket)?.map(Into::into) })
+    }
+
+    /// The reservation of a name, or else its oldest container. `view` is of the name's partition.
+    pub(crate) fn owner_of_name(
+        &self,
+        view: &dyn Read,
+        bucket: &ContainerName,
+    ) -> Result<Option<Claim>, RequestError> {
+        match read::claim(view, bucket).map_err(read_failed)? {
+            None => Ok(self.oldest_containers(bucket)?.into_iter().next()),
+            stored => Ok(stored),
+        }
     }
 
     pub(crate) async fn release_bucket(

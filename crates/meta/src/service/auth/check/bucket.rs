@@ -83,10 +83,9 @@ impl Services {
         let mut records = self.records(&account, Some(&bucket), looked_up).await?;
         let may_be_foreign = named_account.is_none() && context.protocol == Protocol::S3;
         if records.container.is_none() && may_be_foreign {
-            let claim = read::claim(&*self.view_of(Claim::slot(&bucket)).await?, &bucket);
-            if let Some(claim) =
-                claim.map_err(read_failed)?.filter(|claim| claim.account != account)
-            {
+            let view = self.view_of(Claim::slot(&bucket)).await?;
+            let claim = self.owner_of_name(&*view, &bucket)?;
+            if let Some(claim) = claim.filter(|claim| claim.account != account) {
                 if asker.reach() < Right::Accounts {
                     let why = format!(
                         "bucket {bucket} belongs to another account: ask an operator to check it"
