@@ -69,14 +69,16 @@ impl Cluster {
     pub async fn recovery(&self) -> Result<Option<RecoveryReport>, Error> {
         let (map, directory) =
             (self.map().await?, self.fetch_recovery(PartitionId::DIRECTORY).await?);
-        let Some(Recovery { backup, began, finished, .. }) = directory.recovery.map(Into::into)
+        let Some(Recovery { era, backup, began, finished, .. }) =
+            directory.recovery.map(Into::into)
         else {
             return Ok(None);
         };
         let backup = Some(backup).filter(|time| *time > 0);
         let mut report = RecoveryReport {
             backup,
-            restored: began,
+            // Log time may be ahead. The generation is at least the second of the restore.
+            restored: began.min(era.saturating_add(1).saturating_mul(1_000_000)),
             finished,
             obeyed: directory.obeyed,
             ..Default::default()
