@@ -6,6 +6,7 @@ import time
 from datetime import UTC, datetime, timedelta
 
 import pytest
+import swiftclient
 from conftest import serving
 from harness import eventually
 
@@ -33,7 +34,7 @@ def put(store, bucket, key, body, *options, **more):
 
 
 def create_buckets(s3):
-    for bucket in ("office", "mirrored"):
+    for bucket in ("office", "mirrored", "copied"):
         s3.create_bucket(Bucket=bucket)
         s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
     s3.create_bucket(Bucket="vault", ObjectLockEnabledForBucket=True)
@@ -69,13 +70,14 @@ def target(start):
 
 @pytest.fixture(scope="module")
 def store(start, target, tmp_path_factory):
-    """A server that ran ten years ahead, and has `target` as its remote `b`."""
+    """A server that ran ten years ahead, and has `target` as its remotes `mirror` and `copy`."""
     mirror = target.user()
     key_file = tmp_path_factory.mktemp("remote") / "b.toml"
     key_file.touch(0o600)
     key_file.write_text(f'key_id = "{mirror.access_key}"\nkey = "{mirror.secret_key}"\n')
-    remote = f'[[s3.remote]]\nname = "b"\nurl = "{target.url}"\nkey_file = "{key_file}"\naccounts = ["main"]\n'
-    store = start("--lifecycle-day", "500ms", settings=remote + 'mode = "mirror"\n')
+    remotes = [f'[[s3.remote]]\nname = "{mode}"\nmode = "{mode}"\nurl = "{target.url}"\nkey_file = "{key_file}"\n'
+               'accounts = ["main"]\n' for mode in ("mirror", "copy")]
+    store = start("--lifecycle-day", "500ms", settings="".join(remotes))
     s3 = store.user().s3
     create_buckets(s3)
     s3.put_object(Bucket="office", Key="report", Body=b"draft")
@@ -88,7 +90,7 @@ def store(start, target, tmp_path_factory):
     restart(store, TEN_YEARS)
     for key in ("report", "misdated", "old/a"):
         put(store, "office", key, b"from the future")
-    for bucket in ("vault", "mirrored", "logs"):
+    for bucket in ("vault", "mirrored", "copied", "logs"):
         store.cairn("bucket", "set", bucket, "-a", "main", "--property", "touched=yes")
     store.cairn("worker", "run", "backup", "--wait", "1m")
     restart(store)
@@ -160,12 +162,34 @@ def test_backups_go_on_and_health_names_what_is_ahead(store):
 
 def test_a_mirror_gets_new_versions_and_is_complete_up_to_the_right_time(store, target, s3):
     target.cairn("replication", "accept", "mirrored", "-a", "main", "--user", "admin")
-    store.cairn("replication", "start", "mirrored", "-a", "main", "--to", "b/mirrored")
+    store.cairn("replication", "start", "mirrored", "-a", "main", "--to", "mirror/mirrored")
     version = s3.put_object(Bucket="mirrored", Key="a", Body=b"new")["VersionId"]
     status = store.json("replication", "status", "mirrored", "-a", "main", "--wait", "30s")
     assert target.user().read("mirrored", "a", VersionId=version) == b"new"
     assert_now(datetime.fromisoformat(status["complete_up_to"]))
     assert_now(datetime.fromisoformat(status["contact"]))
+
+
+def test_a_copy_gets_every_version(store, target, s3):
+    theirs = target.user().s3
+    theirs.create_bucket(Bucket="copied")
+    theirs.put_bucket_versioning(Bucket="copied", VersioningConfiguration={"Status": "Enabled"})
+    store.cairn("replication", "start", "copied", "-a", "main", "--to", "copy/copied")
+    for bodies in ([b"1"], [b"2", b"3", b"4"]):
+        for body in bodies:
+            s3.put_object(Bucket="copied", Key="a", Body=body)
+        store.cairn("replication", "status", "copied", "-a", "main", "--wait", "30s")
+    assert versions(theirs, "copied") == ["a"] * 4
+
+
+def test_an_archive_has_a_deletion_after_its_version(store):
+    user = store.user()
+    swift = swiftclient.Connection(store.ready["swift"] + "/auth/v1.0", user.name, user.password)
+    swift.put_container("archive")
+    swift.put_container("logs", headers={"x-history-location": "archive"})
+    swift.put_object("logs", "archived", b"data")
+    swift.delete_object("logs", "archived")
+    assert [one["bytes"] for one in swift.get_container("archive")[1]] == [4, 0]
 
 
 def test_a_clock_that_was_behind_ends_nothing_early():
