@@ -92,7 +92,11 @@ pub(crate) fn put(
         return Err(Reason::KeyPolicyTooLong { max: MAX_POLICY_BYTES }.into());
     }
     let bytes_before = access_key::read(&cx.txn, &id)?.as_ref().map_or(0, iam_usage::of_key);
-    iam_usage::resize(cx, record.user.account(), bytes_before, iam_usage::of_key(&record))?;
+    let bytes = iam_usage::of_key(&record);
+    // An operator can restrict a key in a full account too.
+    let is_operator_change =
+        matches!(command, PutAccessKey::Existing { key, .. } if key.acting_user.is_none());
+    iam_usage::resize(cx, record.user.account(), bytes_before, bytes, is_operator_change)?;
     kv::put(&mut cx.txn, access_key::key(&id), &record)?;
     Ok(CommandResponse::AccessKey { created: record.created })
 }

@@ -19,6 +19,9 @@ use std::collections::BTreeMap;
 /// The most that one account can store.
 const MAX_BYTES: u64 = 64 << 20;
 
+/// An existing identity may grow to this size in a full account too, so that it can get a Deny.
+pub(super) const GUARANTEED_BYTES: u64 = 4096;
+
 /// What an access key counts without its policy.
 const KEY_BYTES: u64 = 256;
 
@@ -44,10 +47,11 @@ pub(super) fn resize(
     account: Option<&AccountName>,
     before: u64,
     after: u64,
+    may_exceed_limit: bool,
 ) -> Result<(), ApplyError> {
     let Some(account) = account else { return Ok(()) };
     let total = update(cx, account, before, after)?;
-    if after > before && total > MAX_BYTES {
+    if after > before && total > MAX_BYTES && !may_exceed_limit {
         let account = account.clone();
         return Err(Reason::IamStorageFull { account, max_mib: MAX_BYTES >> 20 }.into());
     }

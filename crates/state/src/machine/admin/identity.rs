@@ -40,7 +40,9 @@ pub(crate) fn put(
         (identity.id, identity.created) = (before.id, before.created);
         bytes_before = unlink(cx, name)?;
     }
-    iam_usage::resize(cx, name.account.as_ref(), bytes_before, iam_usage::of_identity(&identity))?;
+    let bytes = iam_usage::of_identity(&identity);
+    let is_guaranteed = !command.creates() && bytes <= iam_usage::GUARANTEED_BYTES;
+    iam_usage::resize(cx, name.account.as_ref(), bytes_before, bytes, is_guaranteed)?;
     if let Some(account) = &name.account {
         let count = account_number::reserve(cx, account, |record| record.identities += 1)?;
         // An existing user can always be restricted, even if that takes a new record.

@@ -51,13 +51,19 @@ fn largest_policy(name: &str) -> Identity {
 }
 
 #[test]
-fn an_account_above_its_limit_can_only_shrink() {
+fn an_account_above_its_limit_can_only_shrink_and_restrict_its_users() {
     let mut partition = at_level_12();
     // 655 of these policies fit into 64 MiB.
     for number in 0..657 {
         partition.run(put(&largest_policy(&format!("a:p{number}")))).unwrap();
     }
+    partition.run(users::create("a:u", Role::Writer)).unwrap();
     partition.upgrade();
+    let mut user = partition.identity(User, "a:u");
+    user.inline_policies.insert("deny".into(), "x".repeat(5000));
+    assert_eq!(partition.expect_error_kind(put(&user)), Exhausted);
+    user.inline_policies.insert("deny".into(), "x".repeat(4000));
+    partition.run(put(&user)).unwrap();
     let small = new(Policy, "a:small");
     assert_eq!(partition.expect_error_kind(put(&small)), Exhausted);
     partition.run(put(&largest_policy("b:p"))).unwrap();
