@@ -19,6 +19,7 @@ pub mod goal_met;
 pub mod health_tolerance;
 pub mod layout_only;
 pub mod linearizable;
+pub mod locked_redundancy;
 pub mod mirrored;
 pub mod no_resurrection;
 pub mod null_version;
@@ -103,6 +104,8 @@ pub enum Invariant {
     Aliases = 29,
     /// 30: once faults stop, the target catches up, and a comparison finds exactly the differences.
     CaughtUp = 30,
+    /// 31: a locked version never loses bytes or promised redundancy.
+    LockedRedundancy = 31,
     /// 32: after a clock is corrected, new versions carry the right time.
     Dated = 32,
 }

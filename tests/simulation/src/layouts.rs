@@ -2,7 +2,7 @@
 //! checkers of re-encoding, and reports the stages that steps reach.
 
 use crate::{
-    invariant::{Invariant, addresses::CommittedBlobs, layout_only},
+    invariant::{Invariant, addresses::CommittedBlobs, layout_only, locked_redundancy},
     small::blobs::{self, DurableChunkReader},
     stage::Stage,
     version_records::ContainerRecords,
@@ -106,6 +106,10 @@ impl LayoutTracker {
     ) -> Result<Vec<(Invariant, String)>, Failure> {
         let (before, versions) = (std::mem::take(&mut self.versions), read_layouts(view)?);
         let mut faults = Vec::new();
+        if !is_restored {
+            let fault = locked_redundancy::check(&before, &versions);
+            faults.extend(fault.map(|fault| (Invariant::LockedRedundancy, fault)));
+        }
         for (key @ (name, version), new) in &versions {
             let mut report = |invariant, fault: Option<String>| {
                 let describe = |fault| format!("version {version} of {name}: {fault}");

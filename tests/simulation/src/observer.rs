@@ -10,7 +10,7 @@ use crate::{
     disk::DiskDevice,
     invariant::{
         Invariant, Violation, convergence::DIRECTORY, durable_commit::DurableCommit,
-        gc_safety::GcSafety, health_tolerance::LossTracker, replicas::Replicas,
+        gc_safety::GcSafety, health_tolerance::LossTracker, locked_redundancy, replicas::Replicas,
     },
     layouts::{LayoutTracker, Layouts},
     machine::EPOCH_SECONDS,
@@ -261,6 +261,12 @@ impl Observer {
             state.partitions.values().any(|referenced| referenced.contains(&(volume, chunk)));
         if let Some(message) = GcSafety::check(volume, &chunk, referenced) {
             state.violate(Invariant::GcSafety, message);
+        }
+        if !state.restored
+            && let Some(message) =
+                locked_redundancy::check_removal(&state.layouts.versions, volume, chunk)
+        {
+            state.violate(Invariant::LockedRedundancy, message);
         }
     }
 

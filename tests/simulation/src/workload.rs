@@ -2,6 +2,7 @@
 
 mod clocks;
 mod health;
+mod locks;
 mod members;
 mod operator;
 mod reads;

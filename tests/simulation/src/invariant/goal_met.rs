@@ -60,7 +60,16 @@ pub fn check_codes(map: &ClusterMap, goals: &Goals, layouts: &Layouts) -> Option
     layouts.iter().find_map(|((name, version), layout)| {
         let target = goals.resolve(&layout.object.entry.policy);
         let method = map.policies.iter().find(|policy| policy.name == *target).map(|p| p.method);
-        let extent = layout.extents().find(|extent| Some(extent.method) != method)?;
+        // A lock may keep another code. Invariant 31 covers that.
+        let is_kept = |extent: &Extent| {
+            let policy = map.policy(target).ok();
+            layout.object.entry.lock.hold
+                && policy.is_some_and(|policy| {
+                    map.weakens(map.encoding_of(extent), map.encoding_for(policy))
+                })
+        };
+        let extent =
+            layout.extents().find(|extent| Some(extent.method) != method && !is_kept(extent))?;
         Some(format!("version {version} of {name} has policy {target}, but keeps {extent:?}"))
     })
 }

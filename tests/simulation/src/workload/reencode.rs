@@ -42,7 +42,7 @@ impl WorkloadClient {
         retry_until_ok(|| cluster.set_worker(Worker::Comparison, change)).await;
     }
 
-    async fn pause_up_to(&self, millis: u64) {
+    pub(super) async fn pause_up_to(&self, millis: u64) {
         sleep(Duration::from_millis(self.below(millis))).await;
     }
 
@@ -202,6 +202,8 @@ impl WorkloadClient {
                 Ok(change) if change.done => return Ok(()),
                 // The version has expired.
                 Err(Error::NoSuchObject(_)) => return Ok(()),
+                // The version is locked, and the policy would depend on one of the remaining hosts.
+                Err(Error::Denied(error)) if error.message.contains("is locked") => return Ok(()),
                 _ => sleep(PAUSE).await,
             }
         }

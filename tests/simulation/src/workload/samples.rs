@@ -129,7 +129,11 @@ impl WorkloadClient {
     pub async fn verify_sample(&self, sample: &Sample) {
         let (observer, object) = (self.history.observer(), &sample.object);
         let (_, goals) = retry_until_ok(|| self.client.map_and_goals()).await;
-        match (self.download(sample, async {}).await, &sample.policy) {
+        // A goal or a lost volume can make an accepted request too weak for a locked version.
+        let may_be_dropped = sample.shape == Shape::Locked
+            && !(goals.goals.is_empty() && observer.lost_volumes().is_empty());
+        let wanted = if may_be_dropped { None } else { sample.policy.as_ref() };
+        match (self.download(sample, async {}).await, wanted) {
             (Err(error), _) => observer
                 .report_violation(Invariant::Readable, format!("{object} is unreadable: {error}")),
             (Ok(policy), Some(wanted)) if goals.resolve(&policy) != goals.resolve(wanted) => {

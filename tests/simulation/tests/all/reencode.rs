@@ -1,6 +1,7 @@
 //! Tests that conversions survive a fault at each stage, and that their checkers detect planted bugs.
 
 use crate::checkers::{assert_fires_with, has_kind, ignore_syncs, with_hook};
+use ::disk::Disk;
 use kvstore::Change;
 use model::Extent;
 use simulation::{
@@ -60,7 +61,14 @@ fn seeds_convert_versions_and_violate_no_invariant() {
         assert_eq!(result.violations, [], "tests/simulate --seed {seed} --reencode");
         reached.extend(result.totals.into_keys());
     }
-    for event in ["stage SwappedTail", "stage StepRejected", "slow reads", "met goals decoded"] {
+    for event in [
+        "stage SwappedTail",
+        "stage StepRejected",
+        "slow reads",
+        "met goals decoded",
+        "locks after a weaker request",
+        "rejected deletions of locked chunks",
+    ] {
         assert!(reached.contains(event), "no seed counted {event}");
     }
 }
@@ -91,6 +99,33 @@ fn detects_a_swap_that_changes_the_hash() {
         }
     });
     assert_fires_with("the record changed", Invariant::LayoutOnly, options);
+}
+
+#[test]
+fn detects_a_swap_that_weakens_a_locked_version() {
+    let options = editing_swaps(|record, _| {
+        // The policy's name, followed by its code: 3+2 becomes 4+1.
+        if let Some(at) = find(record, b"EC32\x01\x03\x02") {
+            record[at + 5..at + 7].copy_from_slice(&[4, 1]);
+        }
+    });
+    assert_fires_with("went from parity 2 to 1", Invariant::LockedRedundancy, options);
+}
+
+#[test]
+fn detects_a_deleted_chunk_of_a_locked_version() {
+    let options = planted(RunPhase::Converted, |cluster| {
+        let observer = &cluster.context.observer;
+        let layouts = observer.layouts().versions.clone();
+        let locked = layouts.values().filter(|layout| layout.object.entry.lock.hold);
+        let mut chunks = locked.flat_map(|layout| layout.extents()).flat_map(Extent::chunks);
+        if let Some((volume, chunk)) = chunks.next() {
+            let (device, file) =
+                observer.locate_chunk(volume, &chunk).expect("the volume is known");
+            device.boot().remove_file(&file).expect("the chunk exists");
+        }
+    });
+    assert_fires_with("lost its chunk", Invariant::LockedRedundancy, options);
 }
 
 #[test]

@@ -14,7 +14,7 @@ use crate::{
         samples::{Sample, Shape},
     },
 };
-use futures::future::{OptionFuture, join_all, join4, try_join_all};
+use futures::future::{OptionFuture, join_all, join5, try_join_all};
 use model::Failures;
 use parking_lot::Mutex;
 use std::{sync::Arc, time::Duration};
@@ -63,8 +63,15 @@ impl ScenarioRunner<'_, '_> {
             }
             try_join_all(shapes.into_iter().map(|shape| worker.store_sample(shape))).await
         })?;
+        let mut lockable = None;
+        if self.rng.one_in(2) {
+            lockable = self.ask_operator("the lockable sample", async |worker| {
+                worker.store_lockable().await.map(Some)
+            })?;
+        }
         self.hook(RunPhase::Stored);
-        let samples = self.convert_and_race(samples)?;
+        let mut samples = self.convert_and_race(samples, lockable.clone())?;
+        samples.extend(lockable);
         self.finish()?;
         self.ask_operator("the converted samples", async move |worker| {
             worker.verify_conversions(&samples).await;
@@ -74,7 +81,11 @@ impl ScenarioRunner<'_, '_> {
     }
 
     /// Runs the clients under faults, and lets the slow readers finish. Returns the samples and their links.
-    fn convert_and_race(&mut self, samples: Vec<Sample>) -> Result<Vec<Sample>, String> {
+    fn convert_and_race(
+        &mut self,
+        samples: Vec<Sample>,
+        lockable: Option<Sample>,
+    ) -> Result<Vec<Sample>, String> {
         let (has_faults, rounds) = (self.options.has_faults(), self.options.operations);
         let operator = self.client_with_role("planner", ClientRole::Operator)?;
         let reader = self.client_with_role("a slow reader", ClientRole::SlowReader)?;
@@ -82,6 +93,7 @@ impl ScenarioRunner<'_, '_> {
         let observer = self.cluster.context.observer.clone();
         let drained = self.rng.pick(&observer.referenced_chunks()).map(|chunk| chunk.0);
         let drained = drained.filter(|_| self.rng.one_in(6));
+        let context = self.cluster.context.clone();
         let (resume, resumed) = watch::channel(false);
         let (worked, done) = (DoneCounter::default(), DoneCounter::default());
         let converted = Arc::<Mutex<Vec<Sample>>>::default();
@@ -97,15 +109,18 @@ impl ScenarioRunner<'_, '_> {
             let work = async {
                 let racers: Vec<_> =
                     (0..racers).map(|n| user.named(format!("racer-{n}"))).collect();
-                let (samples, _, goals, _) = join4(
+                let (samples, _, goals, _, contested) = join5(
                     join_all(samples.iter().map(|s| user.convert_sample(s.clone(), has_faults))),
                     join_all(racers.iter().map(|racer| racer.race(rounds))),
                     operator.set_goals(goals),
                     OptionFuture::from(drained.map(|volume| operator.drain_briefly(volume))),
+                    OptionFuture::from(
+                        lockable.as_ref().map(|sample| user.contest_lock(sample, &context)),
+                    ),
                 )
                 .await;
                 (*slot.lock(), *counter.lock()) = (samples.concat(), 1);
-                goals
+                contested.transpose().and(goals)
             };
             tokio::join!(work, slow_reads).0
         })?;
