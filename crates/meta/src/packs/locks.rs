@@ -135,7 +135,9 @@ impl PartitionHandle {
                 effect.add(blob, map.parity(new) < self.promised_code(policy)?.parity(), false);
             } else if let Some(pack) = self.pack(&blob)? {
                 let old = map.encoding_of(&pack.extent);
-                effect.add(blob, map.weakens(old, new), new.method.parity() < old.method.parity());
+                // A recovery moves objects whose old pack is gone, so any code is a gain.
+                let weakens = map.weakens(old, new) && self.partition.recovery().is_none();
+                effect.add(blob, weakens, new.method.parity() < old.method.parity());
             }
         }
         Ok(effect)
