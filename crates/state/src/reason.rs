@@ -663,8 +663,8 @@ reasons! {
         "a version cannot have the number 0";
     BelowMinParity { policy: PolicyName, min: u8 } => Conflict, Policy,
         format!(
-            "the default policy and each new goal must have the minimum parity, and policy {policy} \
-             would have less than {min}: choose a stronger code, or a lower `cairn cluster set \
+            "the default policy and each goal must have the minimum parity, and policy {policy} \
+             has less than {min}: choose a stronger code, or a lower `cairn cluster set \
              --min-parity`"
         );
 

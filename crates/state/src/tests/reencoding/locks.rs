@@ -76,7 +76,7 @@ fn a_locked_small_object_stays_while_its_neighbours_move() {
 }
 
 #[test]
-fn the_default_policy_and_new_goals_keep_the_minimum_parity() {
+fn the_default_policy_and_all_goals_keep_the_minimum_parity() {
     let mut partition = lockable(level::KEPT_REDUNDANCY);
     partition.apply_ok(users::init_cluster());
     let define = |name, make_default| Command::SetPolicy {
@@ -94,5 +94,8 @@ fn the_default_policy_and_new_goals_keep_the_minimum_parity() {
         make_default: false,
         ..partition.build_goal("THIN", &[])
     };
-    assert_eq!(partition.expect_error_kind(goal), ErrorKind::Conflict);
+    assert_eq!(partition.expect_error_kind(goal.clone()), ErrorKind::Conflict);
+    partition.apply_ok(Command::SetMinParity(1));
+    partition.apply_ok(SetGoal { epoch: goal.epoch + 1, ..goal });
+    assert_eq!(partition.expect_error_kind(Command::SetMinParity(2)), ErrorKind::Conflict);
 }

@@ -136,7 +136,9 @@ fn a_locked_and_encrypted_version_is_converted_in_a_frozen_container() {
         partition.apply_ok(command);
     }
     assert!(partition.current_source(0).encrypted);
-    partition.apply_step(partition.build_step(0, 0));
+    let mut step = partition.build_step(0, 0);
+    step.extent.method = EC22;
+    partition.apply_step(step);
 }
 
 #[test]
