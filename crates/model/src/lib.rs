@@ -45,6 +45,7 @@ pub use data::bucket::{Claim, DocumentKind, Documents, MAX_DOCUMENT_BYTES};
 pub use data::chunk::{ChunkName, Extent, Metachunk};
 pub use data::description::{
     Checksum, ChecksumAlgorithm, Description, DescriptionChanges, Header, Headers, Notes, Tags,
+    redirects_of,
 };
 pub use data::details::{DetailsPage, DetailsQuery, MAX_DETAILS, VersionDetails, VersionPosition};
 pub use data::event::{Cause, Event, EventId, EventKind, Via};

@@ -238,6 +238,7 @@ def test_a_user_who_may_not_delete_versions_cannot_defeat_a_rewind(store, main, 
         "set": native("set", "-p", "a=b"),
         "expire": native("set", "--delete-at", "+1s"),
         "symlink": native("set", "-p", f"swift:x-symlink-target={bucket}/note"),
+        "slo": native("set", "-p", "swift:slo=abc 3"),
         "post": post(X_Object_Meta_A="b"),
         "post-expiry": post(X_Delete_After="1"),
         "manifest": post(X_Object_Manifest=f"{bucket}/note"),
@@ -271,6 +272,22 @@ def test_a_rewind_reports_an_append_to_an_empty_version(store, main, s3, bucket)
     then = store.json("bucket", "show", bucket, "-a", "main")["modified"]
     store.cairn("object", "put", bucket, "log", "-", "--append", "-a", "main", input=b"later")
     store.cairn("object", "touch", bucket, "log", "-a", "main")
+    assert store.json("bucket", "rewind", bucket, "-a", "main", "--to", then)["failed"] == 1
+
+
+def test_a_manifest_is_pointed_elsewhere_only_with_the_right_to_delete_versions(store, main, s3, bucket, writer):
+    user = user_with(store, "writer", "Deny", NO_DELETION)
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    main.swift.put_object(bucket, "large", b"", headers={"X-Object-Manifest": f"{bucket}/good"})
+    then = store.json("bucket", "show", bucket, "-a", "main")["modified"]
+    user.swift.post_object(bucket, "large", {"X-Object-Manifest": f"{bucket}/good", "X-Object-Meta-A": "b"})
+    assert store.json("bucket", "rewind", bucket, "-a", "main", "--to", then)["failed"] == 0
+    for headers in ({}, {"X-Object-Manifest": f"{bucket}/bad"}):
+        with pytest.raises(swiftclient.ClientException) as caught:
+            user.swift.post_object(bucket, "large", headers)
+        assert caught.value.http_status == 403
+    assert run_as(user, "object", "set", bucket, "large", "-p", "swift:x-object-manifest=a/b").returncode == 4
+    writer.swift.post_object(bucket, "large", {"X-Object-Manifest": f"{bucket}/bad"})
     assert store.json("bucket", "rewind", bucket, "-a", "main", "--to", then)["failed"] == 1
 
 

@@ -197,6 +197,13 @@ async fn post(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {
     for _ in 0..MAX_ATTEMPTS {
         let before = access.reader.head(address).await?;
         let changes = metadata::changes_of_post(&call.headers, before.description)?;
+        // A new manifest replaces the content of the version in place.
+        if let Some(after) = &changes.properties
+            && model::redirects_of(after) != model::redirects_of(&before.properties)
+            && call.container_for_write().await?.versioning.has_ids()
+        {
+            call.require(call.action().named("s3:DeleteObjectVersion")).await?;
+        }
         let describe = access
             .client()
             .describe_object(address.account, address.container, address.object, changes)

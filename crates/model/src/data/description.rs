@@ -14,6 +14,16 @@ const MAX_MEDIA_TYPE_BYTES: usize = 512;
 /// The longest checksum, in bytes: a SHA-512.
 const MAX_CHECKSUM_BYTES: usize = 64;
 
+/// The properties that make a version a Swift manifest or symlink. Gateways then serve other objects in place of its
+/// data, so a change of these counts as a change of the data.
+pub fn redirects_of(properties: &Properties) -> Vec<(&String, &String)> {
+    let is_redirect = |key: &str| {
+        matches!(key, "swift:slo" | "swift:x-object-manifest")
+            || key.starts_with("swift:x-symlink-target")
+    };
+    properties.iter().filter(|(key, _)| is_redirect(key)).collect()
+}
+
 /// S3's limits: tags per object, characters per key, and characters per value.
 const MAX_TAGS: (usize, usize, usize) = (10, 128, 256);
 

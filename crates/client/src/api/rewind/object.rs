@@ -6,12 +6,9 @@ use crate::{
 };
 use boxed::boxed;
 use model::{
-    Condition, Container, Description, Notes, Object, ObjectEntry, ObjectName, Precondition,
-    Protection, Subject, Which,
+    Condition, Container, Notes, Object, ObjectEntry, ObjectName, Precondition, Protection,
+    Subject, Which, redirects_of,
 };
-
-/// The properties with which gateways serve other objects in place of a version's own data.
-const REDIRECTS: [&str; 2] = ["swift:x-object-manifest", "swift:x-symlink-target"];
 
 pub(super) enum Outcome {
     Unchanged,
@@ -52,18 +49,15 @@ impl ObjectRewind<'_> {
         if let Some(reason) = obstacle {
             return Ok(Outcome::Failed { object: name.clone(), reason: (*reason).to_owned() });
         }
-        let mut redirected = None;
-        if *is_modified && let Some(entry) = earlier {
-            if !self.has_same_data(entry).await? {
-                let reason = "the data of its version was changed in place since then".to_owned();
-                return Ok(Outcome::Failed { object: name.clone(), reason });
-            }
-            redirected = without_redirects(self.show(entry).await?);
+        if *is_modified
+            && let Some(entry) = earlier
+            && !self.has_same_data(entry).await?
+        {
+            let reason = "the data of its version was changed in place since then".to_owned();
+            return Ok(Outcome::Failed { object: name.clone(), reason });
         }
         let is_unchanged = match (current, earlier) {
-            (Some(current), Some(earlier)) => {
-                self.are_equal(current, earlier, redirected.as_ref()).await?
-            }
+            (Some(current), Some(earlier)) => self.are_equal(current, earlier).await?,
             (current, earlier) => current == earlier,
         };
         if is_unchanged {
@@ -77,7 +71,7 @@ impl ObjectRewind<'_> {
         let Container { account, name: container, .. } = self.container;
         match earlier {
             _ if !self.applied => {}
-            Some(earlier) => self.restore(self.show(earlier).await?, redirected, condition).await?,
+            Some(earlier) => self.restore(self.show(earlier).await?, condition).await?,
             None => {
                 self.client.remove_object(account, container, name).condition(condition).await?;
             }
@@ -92,20 +86,21 @@ impl ObjectRewind<'_> {
         let handle = self.client.handle(&self.container.account, &self.container.name);
         let changed =
             fetch_data_modified(&handle, &entry.name, Which::Number(entry.version)).await?;
+        if let Some(changed) = changed {
+            return Ok(changed <= self.to);
+        }
         // Appends and truncations drop the hash, and reject multipart objects.
         let was_never_resized = entry.hash.is_some() || entry.parts.is_some();
-        Ok(changed.map_or(was_never_resized, |changed| changed <= self.to))
+        let may_redirect = entry.size == 0
+            || entry.notes.bytes.is_some()
+            || !redirects_of(&self.show(entry).await?.properties).is_empty();
+        Ok(was_never_resized && !may_redirect)
     }
 
-    /// Whether two versions are known to have the same data, key, metadata and ACL. `metadata` replaces that of `b`.
-    async fn are_equal(
-        &self,
-        a: &ObjectEntry,
-        b: &ObjectEntry,
-        metadata: Option<&Description>,
-    ) -> Result<bool, Error> {
+    /// Whether two versions are known to have the same data, key, metadata and ACL.
+    async fn are_equal(&self, a: &ObjectEntry, b: &ObjectEntry) -> Result<bool, Error> {
         if a.version == b.version {
-            return Ok(metadata.is_none());
+            return Ok(true);
         }
         let summary = |it: &ObjectEntry| (it.size, it.hash, it.md5, it.drained, it.delete_at);
         // A multipart object has an ETag in place of a hash.
@@ -114,7 +109,7 @@ impl ObjectRewind<'_> {
             return Ok(false);
         }
         let (a, b) = (self.show(a).await?, self.show(b).await?);
-        Ok(a.description == *metadata.unwrap_or(&b.description) && protection(&a) == protection(&b))
+        Ok(a.description == b.description && protection(&a) == protection(&b))
     }
 
     async fn show(&self, entry: &ObjectEntry) -> Result<Object, Error> {
@@ -122,20 +117,11 @@ impl ObjectRewind<'_> {
         self.client.show_object(account, container, &entry.name).version(entry.version).await
     }
 
-    async fn restore(
-        &self,
-        mut earlier: Object,
-        metadata: Option<Description>,
-        condition: Condition,
-    ) -> Result<(), Error> {
+    async fn restore(&self, earlier: Object, condition: Condition) -> Result<(), Error> {
         let (Container { account, name: container, .. }, entry) = (self.container, &earlier.entry);
         let link = self.client.link_object(account, container, &entry.name).version(entry.version);
         let link = link.to(account, container, &entry.name).protection(protection(&earlier));
-        let mut link = link.delete_at(entry.delete_at).autocreate(false).keep_versions();
-        if let Some(metadata) = metadata {
-            link = link.description(metadata.clone());
-            earlier.description = metadata;
-        }
+        let link = link.delete_at(entry.delete_at).autocreate(false).keep_versions();
         match link.condition(condition.clone()).await {
             Err(error) if needs_encryption(&error) => self.encrypt(earlier, condition).await,
             Err(Error::Denied(mut error)) if earlier.grants.is_some() || entry.owner.is_some() => {
@@ -163,15 +149,6 @@ impl ObjectRewind<'_> {
         }
         put.autocreate(false).as_version().condition(condition).await.map(drop)
     }
-}
-
-/// The metadata of a version without the properties that hide its data, if it has any. Real manifests of this kind and
-/// symlinks are empty.
-fn without_redirects(object: Object) -> Option<Description> {
-    let mut description = object.description;
-    let before = description.properties.len();
-    description.properties.retain(|key, _| !REDIRECTS.contains(&key.as_str()));
-    (object.entry.size > 0 && description.properties.len() < before).then_some(description)
 }
 
 fn protection(object: &Object) -> Protection {

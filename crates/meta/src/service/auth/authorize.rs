@@ -2,6 +2,7 @@
 //! a parser.
 
 mod bucket;
+mod redirects;
 mod response;
 
 use super::{
@@ -119,6 +120,7 @@ impl UserCall<'_> {
         {
             return Err(error.clone().into());
         }
+        decider(&bucket).check_redirects(self.request)?;
         if self.needs.publishes
             && user.resolved.bind == PoliciesBind::All
             && bucket.settings.public_access_block().block_acls

@@ -18,7 +18,7 @@ const PUT_HOLD: &str = "s3:PutObjectLegalHold";
 const PUT_REPLICATION: &str = "s3:PutReplicationConfiguration";
 const BYPASS: &str = "s3:BypassGovernanceRetention";
 const DELETE: &str = "s3:DeleteObject";
-const DELETE_VERSION: &str = "s3:DeleteObjectVersion";
+pub(super) const DELETE_VERSION: &str = "s3:DeleteObjectVersion";
 
 /// The part of a bucket that an action concerns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -11,7 +11,7 @@ use crate::{
     machine::{ApplyContext, validate},
     reason::Reason,
 };
-use model::{Description, EventKind, Notes, Protection, Rules, Which};
+use model::{Description, EventKind, Notes, Protection, Rules, Which, redirects_of};
 
 pub(crate) fn set_metadata(
     cx: &mut ApplyContext,
@@ -110,6 +110,9 @@ fn write(
     let delete_at = delete_at.unwrap_or(record.delete_at);
     if after == before && delete_at == record.delete_at {
         return Ok(());
+    }
+    if redirects_of(&after.properties) != redirects_of(&before.properties) {
+        revisions::data_changed(cx, record);
     }
     let modifies = after != Description { tags: after.tags.clone(), ..before };
     if modifies {

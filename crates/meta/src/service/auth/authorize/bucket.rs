@@ -141,7 +141,7 @@ impl BucketDecider<'_> {
         Ok(read::completed_version(&*self.bucket.view, id, key, &upload)?.map(Which::Number))
     }
 
-    fn object(&self, key: &ObjectName, which: Which) -> Result<Option<Object>, Failure> {
+    pub(super) fn object(&self, key: &ObjectName, which: Which) -> Result<Option<Object>, Failure> {
         let Some((id, _)) = &self.bucket.name else { return Ok(None) };
         let lookup = Lookup { which, rules: self.needs.rules, markers: false };
         if_found(read::show_object(&*self.bucket.view, id, key, lookup))
