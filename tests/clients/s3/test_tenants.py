@@ -17,6 +17,7 @@ from test_console import ConsoleSession
 DELAY_SECONDS = 5.2
 # Exit codes of the command line.
 DENIED = 4
+NOT_FOUND = 5
 CONFLICT = 6
 
 
@@ -203,7 +204,7 @@ def test_only_an_operator_lifts_a_suspension(store):
     assert b"new password" not in store.cairn("apply", declared)
     assert store.json("user", "show", name)["suspended"]
     assert b"last operator" in store.cairn("user", "set", "operator", "--disable", code=CONFLICT)
-    store.cairn("account", "set", "misspelt", "--disable", code=3)
+    store.cairn("account", "set", "misspelt", "--disable", code=NOT_FOUND)
 
 
 def test_a_key_expires_with_its_sessions_and_urls(store):
@@ -310,7 +311,7 @@ def test_a_user_keeps_no_key_id_from_the_operator(store):
     assert b"deleted access key" in create("WANTED", code=CONFLICT)
     # An operator's own key is never taken from its user.
     declare(member.access_key, code=2)
-    assert is_allowed(member.s3.list_buckets)
+    assert is_allowed(service(member, "sts").get_caller_identity)
 
 
 def test_an_account_is_deleted_after_its_identities(store, issuer):
