@@ -298,7 +298,8 @@ def test_a_user_keeps_no_key_id_from_the_operator(store):
     secret = private_file(store, "the operator's secret")
 
     def create(key_id, **more):
-        return run_as(member, "key", "create", member.name, "--access-key", key_id, "--secret-key", "0123456789", **more)
+        return run_as(member, "key", "create", member.name, "--access-key", key_id, "--secret-key", "0123456789",
+                      **more)
 
     def declare(key_id, **more):
         text = f'[account.shop.user.loki]\nbase_role = "writer"\nkeys.{key_id}.secret = {{ file = "{secret}" }}\n'
