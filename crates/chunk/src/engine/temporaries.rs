@@ -23,7 +23,7 @@ pub(crate) fn clear(disk: &dyn Disk, dir: &Path) -> io::Result<Option<String>> {
     Ok(stray)
 }
 
-/// Tries the rename that stores a chunk, so that an unsuitable file system fails before it holds data.
+/// Tries the renames that a volume needs, so that an unsuitable file system fails before it holds data.
 pub(crate) fn check_renames(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     clear(disk, dir)?;
     let first = dir.join("0");
@@ -40,5 +40,9 @@ pub(crate) fn check_renames(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
         }
         _ => error,
     })?;
-    disk.remove_file(&second)
+    // The volume's identity and state are replaced by a plain rename.
+    disk.rename(&second, &first).map_err(|error| {
+        io::Error::new(error.kind(), format!("its file system cannot rename a file ({error})"))
+    })?;
+    disk.remove_file(&first)
 }
