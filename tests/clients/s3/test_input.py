@@ -57,7 +57,8 @@ def test_variables_are_understood_or_named():
     ("CAIRN_PRIVATE_BUCKETS", "maybe"), ("CAIRN_S3_REGION", "eu west"), ("CAIRN_S3_URL", "s3.example.net"),
     ("CAIRN_CACHE", "much"), ("CAIRN_IDLE_TIMEOUT", "1ms"), ("CAIRN_APPLY", "missing.toml"), ("CAIRN_LISTEN", "7800"),
     ("CAIRN_VOLUMES", "disk{1..4}"), ("CAIRN_VOLUMES", "./disk{1,2}"), ("CAIRN_DATA", "data{1...4}"),
-    ("CAIRN_PEERS", ""), ("CAIRN_CLUSTER_TLS", "true"), ("CAIRN_PARTITIONS", "0")])
+    ("CAIRN_PEERS", ""), ("CAIRN_CLUSTER_TLS", "true"), ("CAIRN_PARTITIONS", "0"),
+    ("CAIRN_TOKEN_LIFETIME", "0"), ("CAIRN_VOLUMES", '"a","b"')])
 def test_an_error_names_its_variable(tmp_path, name, value):
     assert name in refused_start(tmp_path, **{name: value}).split("error: ")[-1]
 

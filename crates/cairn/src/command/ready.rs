@@ -27,7 +27,10 @@ struct ReadyView<'a> {
 }
 
 pub async fn run(command: ReadyCommand, output: Output) -> anyhow::Result<()> {
-    let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
+    let variable = |name| {
+        let value = crate::config::cleaned(&std::env::var(name).ok()?).to_owned();
+        (!value.is_empty()).then_some(value)
+    };
     let given = command.address.or(variable("CAIRN_ADMIN_LISTEN")).or(variable("CAIRN_LISTEN"));
     let address = &parse_address(given.as_deref().unwrap_or(DEFAULT_LISTEN))?;
     let wait = command.wait.map(|span| span.0).unwrap_or_default();

@@ -108,3 +108,14 @@ fn if_enabled(mut address: ListenAddress) -> Option<ListenAddress> {
     }
     (address.listen != DISABLED).then_some(address)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_port_without_a_host_means_all_interfaces() {
+        let listen = |text: &str| ListenAddress::new(Some(text.to_owned()), None, DISABLED).listen;
+        assert_eq!([":9000", "::1", "a:1"].map(listen), ["0.0.0.0:9000", "::1", "a:1"]);
+    }
+}

@@ -68,7 +68,11 @@ pub fn cleaned(value: &str) -> &str {
 
 /// The text between quotes at both ends.
 pub fn unquoted(value: &str) -> Option<&str> {
-    ['"', '\''].into_iter().find_map(|quote| value.strip_prefix(quote)?.strip_suffix(quote))
+    let between = |quote: char| {
+        let inner = value.strip_prefix(quote)?.strip_suffix(quote)?;
+        (!inner.contains(quote)).then_some(inner)
+    };
+    between('"').or_else(|| between('\''))
 }
 
 impl Variables {
@@ -198,16 +202,8 @@ impl VariableUse {
     /// Adds to an error in a daemon's settings the variables whose flag or value it mentions.
     pub fn name_in(&self, error: anyhow::Error) -> anyhow::Error {
         let message = format!("{error:#}");
-        let words: BTreeSet<_> = message.split([' ', '\n', '(', ')', '`', ',']).collect();
         let is_mentioned = |name: &str, flag: &str| {
-            let value = self.set.get(name).map_or("", |value| cleaned(value));
-            let has_item = |item: &str| {
-                let is_distinct = item.len() > 3 && item.contains([':', '/', '.']);
-                message.contains(&format!("{item:?}")) || is_distinct && message.contains(item)
-            };
-            let has_flag = words.contains(format!("--{flag}").as_str())
-                || flag.contains('-') && message.contains(&flag.replace('-', " "));
-            has_flag || value.split(',').map(str::trim).any(has_item)
+            mentions(&message, flag, self.set.get(name).map_or("", |value| cleaned(value)))
         };
         let unnamed = self.in_effect.iter().filter(|(name, _)| !message.contains(*name));
         let names: Vec<_> = unnamed
@@ -216,6 +212,23 @@ impl VariableUse {
             .collect();
         if names.is_empty() { error } else { error.context(names.join(", ")) }
     }
+}
+
+/// Whether an error is about a setting. The settings are validated without knowing where their values came from.
+fn mentions(message: &str, flag: &str, value: &str) -> bool {
+    let lowercase = message.to_lowercase();
+    let words: BTreeSet<_> = lowercase.split([' ', '\n', '(', ')', '`', ',', ';']).collect();
+    let has_name = flag.split('-').all(|word| words.contains(word));
+    let has_item = |item: &str| {
+        let is_distinct = item.len() > 3 && item.contains([':', '/', '.']);
+        let is_set_off = [format!("{item:?}"), format!(" {item}:"), format!(" {item};")];
+        is_set_off.iter().any(|text| message.contains(text))
+            || is_distinct && message.contains(item)
+            || has_name && words.contains(item)
+    };
+    words.contains(format!("--{flag}").as_str())
+        || has_name && flag.contains('-')
+        || value.split(',').map(str::trim).any(has_item)
 }
 
 fn variable_of(arg: &Arg) -> Option<&str> {

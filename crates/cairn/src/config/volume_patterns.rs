@@ -62,6 +62,9 @@ fn split(text: &str) -> Result<Vec<&str>> {
              servers in --peers (CAIRN_PEERS)"
         ));
     }
+    if text.starts_with(['"', '\'', '[']) || text.ends_with(['"', '\'']) {
+        return Err(usage!("the volume {text:?} has a quote or a bracket: write only the path"));
+    }
     let words: Vec<_> = text.split_whitespace().collect();
     let is_rooted = |word: &str| ["/", "./", "../"].iter().any(|start| word.starts_with(start));
     let is_path = |word: &&str| {
@@ -148,6 +151,7 @@ mod tests {
             ("http://node{1...4}/data", "--peers"),
             ("/d{1...2}=host.disk", "cannot share a location"),
             ("/a=h.a /b=h.b", "with commas"),
+            ("'/a'", "has a quote"),
             ("/a;/b", "with commas"),
             ("disk1 disk2", "with commas"),
         ] {

@@ -6,8 +6,10 @@ use crate::{
     arguments::GlobalArgs,
     config::{LogFormat, SettingsFile},
     failure::usage,
+    output::Output,
 };
 use logging::EnvFilter;
+use tracing::level_filters::LevelFilter;
 
 /// Added to filters that do not mention the Raft library, which logs every failed message as an error. The metadata
 /// node itself logs the cause of such failures once.
@@ -25,6 +27,16 @@ pub fn start(
     let filter =
         section.filter.or_else(|| std::env::var("RUST_LOG").ok().filter(|f| !f.is_empty()));
     let filter = filter.unwrap_or_else(|| default.to_owned());
+    // A word that is no level selects a module, and would silence the log.
+    let has_level = |directive: &str| {
+        directive.contains('=') || directive.trim().parse::<LevelFilter>().is_ok()
+    };
+    if !filter.split(',').any(has_level) {
+        Output { json: false }.note(&format!(
+            "note: the log filter {filter:?} (--log, CAIRN_LOG) has no level, so it shows only \
+             modules of that name; the levels are error, warn, info, debug and trace"
+        ));
+    }
     let directives = match filter == "off" || filter.contains("openraft") {
         true => filter.clone(),
         false => format!("{CONSENSUS_FILTER},{filter}"),
