@@ -51,6 +51,8 @@ GUARDED = """
 [account.default.bucket.files]
 policy_file = "files.json"
 quota = "1GB"
+storage_policy = "SINGLE"
+cors_file = "cors.json"
 [account.default.bucket.blocked]
 block_public_access = false
 encryption = false
@@ -72,7 +74,8 @@ keys.GONE = { secret.env = "SECRET" }
 
 
 def test_a_start_keeps_the_safeguards_of_an_admin():
-    files = {"files.json": policy(for_all("Allow", "files/*")), "read.json": policy(READ)}
+    files = {"files.json": policy(for_all("Allow", "files/*")), "read.json": policy(READ),
+             "cors.json": '{"CORSRules": [{"AllowedOrigins": ["*"], "AllowedMethods": ["GET"]}]}'}
     pair = {"CAIRN_S3_ACCESS_KEY": "app", "CAIRN_S3_SECRET_KEY": SECRET}
     with Declaring(GUARDED, files, **pair, CAIRN_S3_BUCKETS="assets:public,closed:public") as store:
         assert not store.unapplied()
@@ -94,7 +97,7 @@ def test_a_start_keeps_the_safeguards_of_an_admin():
         changes = pathlib.Path(store.directory, "admin.toml")
         changes.write_text("""
             [account.default]
-            bucket.files.quota = "1MB"
+            bucket.files = { quota = "1MB", storage_policy = "EC42", cors_file = false }
             policy.deny.file = "deny.json"
             user.gone.absent = true
             [account.default.user.loki]

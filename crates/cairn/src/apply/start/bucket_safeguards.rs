@@ -36,6 +36,43 @@ impl Guard<'_> {
         self.encryption(bucket, observed);
         self.public_access_block(bucket, observed);
         self.bucket_policy(bucket, observed);
+        self.storage_policy(bucket, container);
+        self.withdrawn_settings(bucket, observed);
+    }
+
+    fn storage_policy(&mut self, bucket: &mut DeclaredBucket, container: &Container) {
+        let Some(declared) = &bucket.storage_policy else { return };
+        let setting = format!("the storage policy of bucket {}", bucket.name);
+        if self.history.author(&setting, declared, &container.policy) == Author::Admin {
+            bucket.storage_policy = None;
+            self.report(&bucket.origin, format!("{setting} was changed"));
+        }
+    }
+
+    /// Restores no setting that lets data out, if an admin has removed it.
+    fn withdrawn_settings(&mut self, bucket: &mut DeclaredBucket, observed: &ObservedBucket) {
+        for kind in [DocumentKind::Website, DocumentKind::Cors] {
+            let Some(Some(config)) = bucket.configs.get(&kind) else { continue };
+            let setting = format!("the {} of bucket {}", bucket_config::label(kind), bucket.name);
+            let current = observed.configs.get(&kind);
+            if self.history.author(&setting, config.stored.as_ref(), current) == Author::Admin {
+                bucket.configs.remove(&kind);
+                self.report(&bucket.origin, format!("an admin has changed {setting}"));
+            }
+        }
+        // The planner explains a bucket that has become a replica.
+        if let Some(Some(rule)) = &bucket.replication
+            && observed.replica.is_none()
+        {
+            let setting = format!(
+                "the replication of bucket {} to {}/{}",
+                bucket.name, rule.remote, rule.bucket
+            );
+            if self.history.is_gone(&setting, observed.replication.is_some()) {
+                bucket.replication = None;
+                self.report(&bucket.origin, format!("{setting} was stopped"));
+            }
+        }
     }
 
     fn versioning(&mut self, bucket: &mut DeclaredBucket, container: &Container) {

@@ -155,11 +155,21 @@ impl Guard<'_> {
             !self.state.keys.contains_key(key)
                 || !self.were_lowered(origin, &format!("access key {key}"), *new, old)
         });
-        // An admin may have removed the provider together with the trust in it.
-        if declared.fields.trust_policy.is_none() {
-            declared.web_trust = None;
-        }
+        self.provider(declared);
         true
+    }
+
+    /// Does not register a provider or an audience again that an admin has removed.
+    fn provider(&mut self, role: &mut DeclaredIdentity) {
+        let Some(trust) = &role.web_trust else { return };
+        let name = trust.provider_name(role.name.account.as_ref());
+        let stored = self.state.identities.get(&name);
+        let is_registered = stored.is_some_and(|known| known.audiences.contains(&trust.audience));
+        let entry = format!("the audience {} of provider {name}", trust.audience);
+        if self.history.is_gone(&entry, is_registered) {
+            role.web_trust = None;
+            self.report(&role.origin, format!("{entry} was removed"));
+        }
     }
 
     fn document(
