@@ -18,6 +18,10 @@ def for_all(effect, resource):
     return {"Effect": effect, "Principal": "*", "Action": "s3:GetObject", "Resource": f"arn:aws:s3:::{resource}"}
 
 
+def reads(*keys):
+    return policy(READ | {"Resource": [f"arn:aws:s3:::files/{key}" for key in keys]})
+
+
 class Declaring(Store):
     def __init__(self, text, files=None, **variables):
         super().__init__("--apply", "store.toml")
@@ -108,6 +112,10 @@ def test_a_start_keeps_the_safeguards_of_an_admin():
         store.declare(GUARDED, {"deny.json": policy(NO_DELETES)})
         store.cairn("apply", changes)
 
+        # A daemon with other declarations starts in between.
+        store.declare("[account.other.bucket.other]\nquota = '1GB'")
+        store.restart()
+        store.declare(GUARDED)
         store.restart()
         s3 = store.key("app")
         assert store.cairn("apply", changes) == b"no changes\n"
@@ -144,6 +152,14 @@ public = true
 [account.shop.bucket.files]
 policy_file = "files.json"
 block_public_access = false
+[account.shop.policy.dev]
+file = "dev.json"
+[account.shop.policy.moved]
+file = "moved.json"
+[account.shop.user.dev]
+base_role = "member"
+policies = ["dev", "moved"]
+keys.DEV.secret.env = "SECRET"
 [account.shop.group.staff]
 policies = ["AmazonS3ReadOnlyAccess"]
 [account.shop.user.gone]
@@ -164,6 +180,10 @@ public = false
 [account.shop.bucket.files]
 policy_file = "files.json"
 block_public_access = true
+[account.shop.policy.dev]
+file = "dev.json"
+[account.shop.policy.moved]
+file = "moved.json"
 [account.shop.group.staff]
 absent = true
 [account.shop.user.gone]
@@ -179,12 +199,21 @@ keys.ADDED.secret.env = "SECRET"
 
 
 def test_a_conflict_keeps_nothing_alive_that_is_revoked():
-    with Declaring(BEFORE, {"files.json": policy(for_all("Allow", "files/*"))}, ROTATED="second-secret") as store:
+    files = {"files.json": policy(for_all("Allow", "files/*")), "dev.json": reads("a*", "b"), "moved.json": reads("c")}
+    with Declaring(BEFORE, files, ROTATED="second-secret") as store:
         store.user("acme:alice").s3.create_bucket(Bucket="taken")
         for bucket in ("site", "files"):
             store.key("ADMIN").put_object(Bucket=bucket, Key="a", Body=b"x")
-        store.declare(AFTER + "[account.shop.bucket.taken]", {"files.json": policy(for_all("Deny", "files/secret"))})
+        for key in "bcde":
+            store.key("ADMIN").put_object(Bucket="files", Key=key, Body=b"x")
+        files = {"files.json": policy(for_all("Deny", "files/x")), "dev.json": reads("a", "d"), "moved.json": reads("e")}
+        store.declare(AFTER + "[account.shop.bucket.taken]", files)
         store.restart()
+        # Only what the old and the new policies both allow is left.
+        store.key("DEV").head_object(Bucket="files", Key="a")
+        for key in "bcde":
+            with raises_s3_error(403):
+                store.key("DEV").head_object(Bucket="files", Key=key)
         assert not {"GONE", "DELETED", "ADDED"} & store.keys().keys()
         for name in ("ROTATED", "DISABLED"):
             with raises_s3_error(403):
@@ -196,6 +225,10 @@ def test_a_conflict_keeps_nothing_alive_that_is_revoked():
         assert [store.anonymous_get(f"{bucket}/a") for bucket in ("site", "files")] == [403, 403]
         assert "account acme has a bucket named taken" in store.unapplied()
         store.cairn("cluster", "status", "--check", code=1)
+
+        store.declare(AFTER)
+        store.restart()
+        store.key("DEV").head_object(Bucket="files", Key="e")
 
         # A start may loosen what the declarations themselves have set, even with a Deny.
         store.declare(AFTER.replace("enabled = false", "enabled = true").replace('"files.json"', "false"))

@@ -1,6 +1,6 @@
 //! Compares and combines policies statement by statement.
 
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 /// The statements of a policy in JSON. No policy has none.
 #[derive(Clone, Default)]
@@ -57,19 +57,33 @@ impl Statements {
             if !has_same_version && deny.to_string().contains("${") {
                 return None;
             }
-            let mut deny = deny.clone();
-            if self.items.iter().any(|item| item["Sid"] == deny["Sid"]) {
-                deny.as_object_mut()?.remove("Sid");
-            }
-            self.items.push(deny);
+            self.push(deny);
         }
         Some(self)
     }
 
-    /// Drops the Allows that `other` lacks.
-    pub fn within(mut self, other: &Self) -> Self {
-        self.items.retain(|item| is_deny(item) || other.contains(item));
-        self
+    /// Keeps the Denies, and of the Allows only what `other` allows too.
+    pub fn within(&self, other: &Self) -> Self {
+        let mut common = Self { head: self.head.clone(), items: Vec::new() };
+        let own = self.items.iter().filter(|item| is_deny(item) || other.allows_all_of(item));
+        common.items.extend(own.cloned());
+        for item in other.items.iter().filter(|item| self.allows_all_of(item)) {
+            if !common.allows_all_of(item) {
+                common.push(item);
+            }
+        }
+        common
+    }
+
+    /// The text for a place that needs a statement. Without any, the first of `former` stands in, made to match nothing.
+    pub fn text_or_void(&self, former: &Self) -> Option<String> {
+        self.text().or_else(|| {
+            let mut void = former.items.first()?.clone();
+            let conditions = void.as_object_mut()?.entry("Condition").or_insert(json!({}));
+            let never = json!({ "aws:CurrentTime": "2000-01-01T00:00:00Z" });
+            conditions.as_object_mut()?.insert("DateLessThan".to_owned(), never);
+            Self { head: former.head.clone(), items: vec![void] }.text()
+        })
     }
 
     /// Drops the Allows with this `Sid`, and returns whether there was one.
@@ -77,6 +91,21 @@ impl Statements {
         let before = self.items.len();
         self.items.retain(|item| is_deny(item) || item["Sid"] != sid);
         self.items.len() < before
+    }
+
+    /// Appends a statement, without its `Sid` if that is taken.
+    fn push(&mut self, statement: &Value) {
+        let mut statement = statement.clone();
+        let is_taken = self.items.iter().any(|item| item["Sid"] == statement["Sid"]);
+        if is_taken && let Some(members) = statement.as_object_mut() {
+            members.remove("Sid");
+        }
+        self.items.push(statement);
+    }
+
+    /// Whether a statement is an Allow that one of these plainly includes.
+    fn allows_all_of(&self, statement: &Value) -> bool {
+        !is_deny(statement) && self.items.iter().any(|item| includes(item, statement))
     }
 
     fn contains(&self, statement: &Value) -> bool {
@@ -87,6 +116,30 @@ impl Statements {
 
 fn is_deny(statement: &Value) -> bool {
     statement["Effect"] == "Deny"
+}
+
+/// Whether two statements differ only in that `wide` has more actions or resources.
+fn includes(wide: &Value, narrow: &Value) -> bool {
+    let patterns = |value: &Value| match value {
+        Value::Array(items) => items.iter().filter_map(Value::as_str).map(str::to_owned).collect(),
+        single => Vec::from_iter(single.as_str().map(str::to_owned)),
+    };
+    let has_all = |name: &str| {
+        let wide_patterns = patterns(&wide[name]);
+        let is_covered = |text: &String| {
+            wide_patterns.iter().any(|pattern| match pattern.strip_suffix('*') {
+                Some(prefix) => text.starts_with(prefix),
+                None => text == pattern,
+            })
+        };
+        patterns(&narrow[name]).iter().all(is_covered)
+    };
+    let rest = |statement: &Value| {
+        let mut members = statement.as_object().cloned().unwrap_or_default();
+        members.retain(|name, _| name != "Action" && name != "Resource");
+        meaning(&Value::Object(members))
+    };
+    rest(wide) == rest(narrow) && has_all("Action") && has_all("Resource")
 }
 
 /// A value without the differences that tools introduce: a `Sid`, the order of lists, and lists of one.

@@ -60,17 +60,17 @@ impl Guard<'_> {
                 self.report(&bucket.origin, format!("an admin has changed {setting}"));
             }
         }
+        let Some(declared) = &bucket.replication else { return };
+        let setting = format!("the replication of bucket {}", bucket.name);
+        self.history.begin(&setting);
         // The planner explains a bucket that has become a replica.
-        if let Some(Some(rule)) = &bucket.replication
+        if let Some(rule) = declared
             && observed.replica.is_none()
         {
-            let setting = format!(
-                "the replication of bucket {} to {}/{}",
-                bucket.name, rule.remote, rule.bucket
-            );
-            if self.history.is_gone(&setting, observed.replication.is_some()) {
+            let target = format!("{}/{}", rule.remote, rule.bucket);
+            if self.history.is_gone(&setting, &target, observed.replication.is_some()) {
                 bucket.replication = None;
-                self.report(&bucket.origin, format!("{setting} was stopped"));
+                self.report(&bucket.origin, format!("{setting} to {target} was stopped"));
             }
         }
     }

@@ -1,14 +1,20 @@
 //! The values that the declarations of earlier starts have set. They show whether a difference between the store and
 //! a declaration comes from a changed declaration or from an admin.
+//!
+//! Each setting is a property of the system account, with digests as its key and its value. A start replaces only those
+//! of the settings that it declares, so daemons with other declarations keep theirs.
 
+use model::Properties;
 use serde::Serialize;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
+
+const PREFIX: &str = "set:";
 
 /// The hexadecimal digits of a digest.
-const DIGITS: usize = 12;
+const DIGITS: usize = 10;
 
-/// The digests must fit into a property. A setting without a digest has an [unknown](Author::Unknown) author.
-const MAX_DIGESTS: usize = 3000;
+/// The share of the account's properties. A setting that does not fit has an [unknown](Author::Unknown) author.
+const MAX_BYTES: usize = 44 << 10;
 
 /// The source of a setting's current value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -21,64 +27,89 @@ pub enum Author {
     Unknown,
 }
 
-/// Digests of settings with their values.
+/// Digests of settings and of their values. A list has a value for each item.
 pub struct History {
-    stored: BTreeSet<String>,
-    /// The digests that still apply.
-    next: BTreeSet<String>,
+    stored: Properties,
+    /// The settings that were looked at, with the digests that still apply.
+    next: BTreeMap<String, String>,
     /// Derived from the cluster secret, so that a digest is no help in guessing a password.
     secrets_key: [u8; 32],
 }
 
 impl History {
-    pub fn new(stored: &str, cluster_key: &str) -> Self {
-        let digests = stored.as_bytes().chunks(DIGITS);
-        Self {
-            stored: digests.map(|digest| String::from_utf8_lossy(digest).into_owned()).collect(),
-            next: BTreeSet::new(),
-            secrets_key: blake3::derive_key("cairn declared secrets", cluster_key.as_bytes()),
-        }
+    pub fn new(mut stored: Properties, cluster_key: &str) -> Self {
+        stored.retain(|key, _| key.starts_with(PREFIX));
+        let secrets_key = blake3::derive_key("cairn declared secrets", cluster_key.as_bytes());
+        Self { stored, next: BTreeMap::new(), secrets_key }
     }
 
-    /// The stored form for the next start.
-    pub fn encode(&self) -> String {
-        self.next.iter().take(MAX_DIGESTS).map(String::as_str).collect()
+    /// The properties to set, or with `None` to remove, for the next start.
+    pub fn changes(&self) -> Vec<(&String, Option<&String>)> {
+        let others = self.stored.iter().filter(|(key, _)| !self.next.contains_key(*key));
+        let mut bytes = 0;
+        let mut changes = Vec::new();
+        for (key, digests) in self.next.iter().chain(others) {
+            bytes += key.len() + digests.len();
+            let value = (!digests.is_empty() && bytes <= MAX_BYTES).then_some(digests);
+            if value != self.stored.get(key) {
+                changes.push((key, value));
+            }
+        }
+        changes
     }
 
     pub fn author<T: Serialize>(&mut self, setting: &str, declared: T, current: T) -> Author {
-        let declared = digest(setting, declared);
-        let current = digest(setting, current);
-        let (author, digest) = if declared == current {
+        self.begin(setting);
+        let (author, value) = if digest(&declared) == digest(&current) {
             (Author::Declarations, declared)
-        } else if self.stored.contains(&declared) {
+        } else if self.was_in_effect(setting, &declared) {
             (Author::Admin, declared)
-        } else if self.stored.contains(&current) {
+        } else if self.was_in_effect(setting, &current) {
             (Author::Declarations, current)
         } else {
             return Author::Unknown;
         };
-        self.next.insert(digest);
+        self.note_in_effect(setting, value);
         author
     }
 
-    /// Notes that a declared value is in effect, although an admin has added to it.
-    pub fn note_in_effect(&mut self, setting: &str, declared: impl Serialize) {
-        self.next.insert(digest(setting, declared));
+    /// Drops the stored values of a setting, unless they are noted again.
+    pub fn begin(&mut self, setting: &str) {
+        self.next.entry(key(setting)).or_default();
     }
 
-    /// Whether a declared secret was valid, and is not any more.
-    pub fn is_revoked(&mut self, setting: &str, secret: &str, is_valid: bool) -> bool {
+    pub fn was_in_effect(&self, setting: &str, value: impl Serialize) -> bool {
+        let wanted = digest(value);
+        let stored = self.stored.get(&key(setting)).map_or("", String::as_str);
+        stored.as_bytes().chunks(DIGITS).any(|digest| digest == wanted.as_bytes())
+    }
+
+    pub fn note_in_effect(&mut self, setting: &str, value: impl Serialize) {
+        self.next.entry(key(setting)).or_default().push_str(&digest(value));
+    }
+
+    /// Whether a declared secret of `owner` was valid, and is not any more.
+    pub fn is_revoked(&mut self, owner: &str, name: &str, secret: &str, is_valid: bool) -> bool {
         let keyed = blake3::keyed_hash(&self.secrets_key, secret.as_bytes());
-        self.is_gone(&format!("{setting} {keyed}"), is_valid)
+        self.is_gone(owner, &format!("{name} {keyed}"), is_valid)
     }
 
-    /// Whether a declared entry existed, and does not any more.
-    pub fn is_gone(&mut self, entry: &str, exists: bool) -> bool {
-        self.author(entry, true, exists) == Author::Admin
+    /// Whether a declared item of a setting existed, and does not any more.
+    pub fn is_gone(&mut self, setting: &str, item: &str, exists: bool) -> bool {
+        self.begin(setting);
+        let existed = self.was_in_effect(setting, item);
+        if exists || existed {
+            self.note_in_effect(setting, item);
+        }
+        existed && !exists
     }
 }
 
-fn digest(setting: &str, value: impl Serialize) -> String {
-    let text = serde_json::json!([setting, value]).to_string();
+fn key(setting: &str) -> String {
+    format!("{PREFIX}{}", digest(setting))
+}
+
+fn digest(value: impl Serialize) -> String {
+    let text = serde_json::json!(value).to_string();
     blake3::hash(text.as_bytes()).to_hex()[..DIGITS].to_owned()
 }

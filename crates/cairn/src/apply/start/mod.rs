@@ -21,9 +21,6 @@ use history::History;
 use model::{AccountName, SYSTEM_ACCOUNT};
 use safeguards::Guarded;
 
-/// The property of the system account that holds the [`History`].
-const HISTORY_PROPERTY: &str = "declarations:history";
-
 /// One daemon's view of the store.
 pub struct StartRun {
     pub client: Client,
@@ -36,19 +33,17 @@ pub struct StartRun {
 pub struct Review {
     state: ObservedState,
     guarded: Guarded,
-    stored_history: String,
 }
 
 impl StartRun {
     /// Changes nothing.
     pub async fn review(&self, declarations: &Declarations) -> Result<Review> {
         let system = if_found(self.client.show_account(&SYSTEM_ACCOUNT.parse()?).await)?;
-        let stored = system.and_then(|mut account| account.properties.remove(HISTORY_PROPERTY));
-        let stored_history = stored.unwrap_or_default();
+        let properties = system.map(|account| account.properties).unwrap_or_default();
         let state = Box::pin(ObservedState::read(&self.client, declarations)).await?;
-        let history = History::new(&stored_history, &self.cluster_key);
+        let history = History::new(properties, &self.cluster_key);
         let guarded = safeguards::keep(declarations, &state, history);
-        Ok(Review { state, guarded, stored_history })
+        Ok(Review { state, guarded })
     }
 
     /// Applies all declarations that undo no safeguard, and returns the result. Stops at the first failure.
@@ -84,7 +79,7 @@ impl StartRun {
     /// One round may enable the next, as a group is deleted once it has no members.
     async fn restrict_in_rounds(&self, declarations: &Declarations) -> Result<()> {
         for _ in 0..MAX_ROUNDS {
-            let Review { state, guarded, .. } = self.review(declarations).await?;
+            let Review { state, guarded } = self.review(declarations).await?;
             let mut has_changed = false;
             for part in restrictions::split(&guarded.declarations, &state) {
                 let Ok(steps) = planner::plan(&part, &state, &PlanOptions::default()) else {
@@ -118,13 +113,20 @@ impl StartRun {
 
     /// Stores which declarations are in effect, for the next start.
     pub async fn remember(&self, review: &Review) -> Result<()> {
-        let history = review.guarded.history.encode();
-        if history != review.stored_history {
-            let system: AccountName = SYSTEM_ACCOUNT.parse()?;
-            self.client.create_account(&system).await?;
-            self.client.update_account(&system).set(HISTORY_PROPERTY, history).await?;
+        let changes = review.guarded.history.changes();
+        if changes.is_empty() {
+            return Ok(());
         }
-        Ok(())
+        let system: AccountName = SYSTEM_ACCOUNT.parse()?;
+        self.client.create_account(&system).await?;
+        let mut update = self.client.update_account(&system);
+        for (key, value) in changes {
+            update = match value {
+                Some(value) => update.set(key, value),
+                None => update.remove(key),
+            };
+        }
+        Ok(update.await?)
     }
 
     /// A sentence for each declaration that is not in effect. After a run that did not fail, the steps that are possible

@@ -2,16 +2,17 @@
 //!
 //! Grants are left out: a new key or a public policy must not take effect while a Deny beside it is missing.
 
+use super::safeguards::is_higher;
 use crate::apply::{
     bucket_config,
     declarations::{
         Declarations, DeclaredBucket, DeclaredIdentity, DeclaredKey, DeclaredUser, IdentityFields,
     },
     observed::{ObservedBucket, ObservedState},
-    planner::{self, PlanOptions},
+    planner::{self, PlanOptions, limit},
     statements::Statements,
 };
-use model::{DocumentKind, Identity, IdentityKind, IdentityName, Role};
+use model::{DocumentKind, Identity, IdentityKind, IdentityName, Limits, Quota, Role};
 use s3::access::Policy;
 use std::collections::BTreeSet;
 
@@ -34,9 +35,13 @@ pub fn split(all: &Declarations, state: &ObservedState) -> Vec<Declarations> {
         let users = Vec::from_iter(user);
         parts.push(Declarations { users, identities: vec![identity], ..Default::default() });
     }
-    for account in all.accounts.iter().filter(|account| state.accounts.contains_key(&account.name))
-    {
-        parts.push(Declarations { accounts: vec![account.clone()], ..Default::default() });
+    for account in &all.accounts {
+        let Some(properties) = state.accounts.get(&account.name) else { continue };
+        let [bytes, objects] = Quota::ACCOUNT_PROPERTIES.map(|key| limit(Some(properties), key));
+        let mut account = account.clone();
+        account.quota = unless_higher(account.quota, bytes);
+        account.max_objects = unless_higher(account.max_objects, objects);
+        parts.push(Declarations { accounts: vec![account], ..Default::default() });
     }
     for bucket in &all.buckets {
         let Some(observed) = state.buckets.get(&bucket.name) else { continue };
@@ -45,6 +50,28 @@ pub fn split(all: &Declarations, state: &ObservedState) -> Vec<Declarations> {
         }
     }
     parts
+}
+
+fn unless_higher(declared: Option<Option<u64>>, current: Option<u64>) -> Option<Option<u64>> {
+    declared.filter(|declared| !is_higher(*declared, current))
+}
+
+fn lower_limits(mut declared: Limits, current: Limits) -> Limits {
+    declared.requests = declared.requests.into_iter().chain(current.requests).min();
+    declared.bytes = declared.bytes.into_iter().chain(current.bytes).min();
+    declared.transfers = declared.transfers.into_iter().chain(current.transfers).min();
+    declared
+}
+
+/// The current policy without what is no longer declared as allowed, and with the declared Denies. `None` if that is no
+/// change.
+fn narrowed_text(declared: Option<&str>, current: Option<&str>) -> Option<String> {
+    let declared = Statements::parse(Some(declared?))?;
+    let current = Statements::parse(Some(current?))?;
+    let common = current.within(&declared);
+    let narrowed = common.clone().with_denies_of(&declared).unwrap_or(common);
+    let restricts = current.adds_allow_to(&narrowed) || narrowed.adds_deny_to(&current);
+    if restricts { narrowed.text_or_void(&current) } else { None }
 }
 
 fn only_bucket(bucket: DeclaredBucket) -> Declarations {
@@ -81,11 +108,16 @@ fn key_parts(user: &DeclaredUser, key: &DeclaredKey, state: &ObservedState) -> V
         let delete = |id| DeclaredKey { id, is_absent: true, ..bare.clone() };
         parts.extend(older.map(|old| delete(old.id.clone())));
     }
-    if current.is_some() {
+    if let Some(current) = current {
+        let declared = key.policy.clone().flatten();
+        let policy = match &current.policy {
+            Some(current) => narrowed_text(declared.as_deref(), Some(current)),
+            None => declared,
+        };
         parts.extend([
             DeclaredKey { enabled: key.enabled.filter(|enabled| !enabled), ..bare.clone() },
             DeclaredKey { secret: key.secret.clone(), ..bare.clone() },
-            DeclaredKey { policy: key.policy.clone().filter(Option::is_some), ..bare },
+            DeclaredKey { policy: policy.map(Some), ..bare },
         ]);
     }
     parts
@@ -137,11 +169,22 @@ fn identity_parts(declared: &DeclaredIdentity, state: &ObservedState) -> Vec<Dec
         };
         Some(declared.union(current).filter(stays).cloned().collect())
     };
-    let all = declared.fields.clone();
+    let mut all = declared.fields.clone();
+    all.limits = all.limits.map(|limits| lower_limits(limits, current.limits));
+    for (key, limits) in &mut all.key_limits {
+        *limits = lower_limits(*limits, current.key_limits.get(key).copied().unwrap_or_default());
+    }
     let current_reach = current.base_role.unwrap_or(Role::Member).reach();
     let none = IdentityFields::default;
     let fields = [
-        IdentityFields { document: all.document, trust_policy: all.trust_policy, ..none() },
+        IdentityFields {
+            document: narrowed_text(all.document.as_deref(), current.document()),
+            trust_policy: narrowed_text(
+                all.trust_policy.as_deref(),
+                current.trust_policy.as_deref(),
+            ),
+            ..none()
+        },
         IdentityFields {
             groups: narrowed(IdentityKind::Group, &all.groups, &current.groups),
             policies: narrowed(IdentityKind::Policy, &all.policies, &current.policies),
@@ -149,7 +192,9 @@ fn identity_parts(declared: &DeclaredIdentity, state: &ObservedState) -> Vec<Dec
         },
         IdentityFields {
             base_role: all.base_role.filter(|role| role.reach() < current_reach),
-            max_session_seconds: all.max_session_seconds,
+            max_session_seconds: all
+                .max_session_seconds
+                .filter(|new| Some(*new) < current.max_session_seconds),
             ..none()
         },
         IdentityFields { limits: all.limits, key_limits: all.key_limits, ..none() },
@@ -189,11 +234,16 @@ fn bucket_parts(
 ) -> Vec<DeclaredBucket> {
     let bare =
         || DeclaredBucket::new(bucket.origin.clone(), bucket.account.clone(), bucket.name.clone());
+    let container = observed.container.as_ref();
+    let [_, key] = Quota::CONTAINER_PROPERTIES;
+    let objects = limit(container.map(|container| &container.properties), key);
+    let quota = unless_higher(bucket.quota, container.and_then(|container| container.quota));
+    let max_objects = unless_higher(bucket.max_objects, objects);
     let mut parts = vec![
         DeclaredBucket { removes_public_read: bucket.removes_public_read, ..bare() },
         DeclaredBucket { versioning: bucket.versioning.filter(|is_on| *is_on), ..bare() },
         DeclaredBucket { lock: bucket.lock.filter(Option::is_some), ..bare() },
-        DeclaredBucket { quota: bucket.quota, max_objects: bucket.max_objects, ..bare() },
+        DeclaredBucket { quota, max_objects, ..bare() },
         DeclaredBucket {
             replication: bucket.replication.clone().filter(Option::is_none),
             ..bare()
@@ -222,8 +272,7 @@ fn bucket_parts(
     parts
 }
 
-/// The declared policy. If that would publish the bucket or cannot be applied: the current policy without the Allows
-/// that are no longer declared, and with the declared Denies.
+/// As [`narrowed_text`], for a bucket, which may end up without a policy.
 fn policy_part(
     mut bucket: DeclaredBucket,
     observed: &ObservedBucket,
@@ -231,15 +280,10 @@ fn policy_part(
 ) -> Option<DeclaredBucket> {
     let kind = DocumentKind::Policy;
     let settings = observed.settings();
-    let publishes = bucket.policy().is_some_and(Policy::is_public) && !settings.is_public();
-    let whole = only_bucket(bucket.clone());
-    if !publishes && planner::plan(&whole, state, &PlanOptions::default()).is_ok() {
-        return Some(bucket);
-    }
     let declared = Statements::parse(bucket.policy().map(Policy::text))?;
     let current = Statements::parse(settings.policy.as_ref().map(Policy::text))?;
-    let narrowed = current.clone().within(&declared);
-    let revokes = current.adds_allow_to(&declared);
+    let narrowed = current.within(&declared);
+    let revokes = current.adds_allow_to(&narrowed);
     let with_denies =
         narrowed.clone().with_denies_of(&declared).filter(|all| all.adds_deny_to(&current));
     // A Deny cannot name a user who does not exist yet.

@@ -15,6 +15,7 @@ impl Guard<'_> {
     pub(super) fn users_and_identities(&mut self, declarations: &mut Declarations) {
         let mut deleted = BTreeSet::new();
         declarations.users.retain_mut(|user| {
+            self.history.begin(&format!("user {}", user.name));
             let stays = user.is_absent || self.user(user);
             if !stays {
                 deleted.insert(IdentityName::of_user(&user.name));
@@ -22,6 +23,9 @@ impl Guard<'_> {
             stays
         });
         declarations.identities.retain_mut(|declared| {
+            if declared.name.kind == IdentityKind::Role {
+                self.history.begin(&format!("{} {}", IdentityKind::Role, declared.name));
+            }
             declared.is_absent || !deleted.contains(&declared.name) && self.identity(declared)
         });
     }
@@ -32,17 +36,17 @@ impl Guard<'_> {
         let current = self.state.users.get(&user.name).copied();
         if let Some(password) = &user.password {
             let is_valid = self.state.matching_passwords.contains(&user.name);
-            if self.history.is_revoked(&name, password.reveal(), is_valid) {
+            if self.history.is_revoked(&name, "password", password.reveal(), is_valid) {
                 user.password = None;
                 if current.is_some() {
                     self.report(&user.origin, format!("the password of {name} was changed"));
                 }
             }
         }
-        user.keys.retain_mut(|key| key.is_absent || self.key(key));
+        user.keys.retain_mut(|key| key.is_absent || self.key(&name, key));
         let has_new_secret =
             user.password.is_some() || user.keys.iter().any(|key| key.secret.is_some());
-        if self.history.is_gone(&name, current.is_some()) && !has_new_secret {
+        if self.history.is_gone(&name, "exists", current.is_some()) && !has_new_secret {
             self.report(&user.origin, format!("{name} was deleted"));
             return false;
         }
@@ -51,12 +55,14 @@ impl Guard<'_> {
     }
 
     /// Returns false if an admin has deleted the key. A new secret creates the key again.
-    fn key(&mut self, key: &mut DeclaredKey) -> bool {
+    fn key(&mut self, user: &str, key: &mut DeclaredKey) -> bool {
         let name = format!("access key {}", key.id);
         let current = self.state.keys.get(&key.id);
         let is_valid = self.state.matching_secrets.contains(&key.id);
         let secret = key.secret.as_ref();
-        if secret.is_some_and(|secret| self.history.is_revoked(&name, secret.reveal(), is_valid)) {
+        if secret
+            .is_some_and(|secret| self.history.is_revoked(user, &name, secret.reveal(), is_valid))
+        {
             if current.is_none() {
                 self.report(&key.origin, format!("{name} was deleted"));
                 return false;
@@ -120,7 +126,8 @@ impl Guard<'_> {
         let DeclaredIdentity { origin, name: id, fields, .. } = declared;
         let name = format!("{} {id}", id.kind);
         let stored = self.state.identities.get(id);
-        if id.kind == IdentityKind::Role && self.history.is_gone(&name, stored.is_some()) {
+        if id.kind == IdentityKind::Role && self.history.is_gone(&name, "exists", stored.is_some())
+        {
             self.report(origin, format!("{name} was deleted"));
             return false;
         }
@@ -166,7 +173,8 @@ impl Guard<'_> {
         let stored = self.state.identities.get(&name);
         let is_registered = stored.is_some_and(|known| known.audiences.contains(&trust.audience));
         let entry = format!("the audience {} of provider {name}", trust.audience);
-        if self.history.is_gone(&entry, is_registered) {
+        let owner = format!("{} {}", role.name.kind, role.name);
+        if self.history.is_gone(&owner, &entry, is_registered) {
             role.web_trust = None;
             self.report(&role.origin, format!("{entry} was removed"));
         }
@@ -201,16 +209,18 @@ impl Guard<'_> {
         let denying: BTreeSet<_> =
             declared.union(current).filter(|item| denies(item)).cloned().collect();
         // Each item has its own history, so that one edit of the list does not hide what an admin did to another item.
+        let setting = format!("the {kind} list of {name}");
+        self.history.begin(&setting);
         let mut resulting = BTreeSet::new();
         for item in declared.union(current) {
-            let entry = format!("{name} has the {kind} {item}");
             if !declared.contains(item) {
-                let was_declared = self.history.author(&entry, false, true) == Author::Declarations;
-                if denying.contains(item) && !was_declared {
-                    self.report(origin, format!("{entry}, which has a Deny"));
+                if self.history.was_in_effect(&setting, item) {
+                    self.history.note_in_effect(&setting, item);
+                } else if denying.contains(item) {
+                    self.report(origin, format!("{name} has the {kind} {item}, which has a Deny"));
                     resulting.insert(item.clone());
                 }
-            } else if self.history.is_gone(&entry, current.contains(item))
+            } else if self.history.is_gone(&setting, item, current.contains(item))
                 && !denying.contains(item)
             {
                 self.report(origin, format!("the {kind} {item} was taken from {name}"));
