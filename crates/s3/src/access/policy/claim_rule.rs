@@ -9,12 +9,13 @@ const SHARED_ISSUERS: &str = "token.actions.githubusercontent.com vstoken.action
 
 /// Claims that describe the issuer, the client or the login, and not the holder.
 const TOKEN_CLAIMS: &str = "iss tid ver typ token_use aud app_id azp appid cid client_id azpacr appidacr \
-    exp iat nbf auth_time jti nonce acr amr email_verified";
+    exp iat nbf auth_time jti nonce acr amr email_verified scope scp gty idtyp idp";
 
-/// The claims of shared issuers that name an owner. Strangers can choose the others, such as a branch.
+/// The claims of shared issuers that name an owner. Strangers can choose the others, such as a branch, or
+/// the reusable workflow in `job_workflow_ref`.
 const OWNER_CLAIMS: &str = "sub sub_legacy oid email hd preferred_username nickname groups groups_direct \
-    repository repository_id repository_owner repository_owner_id workflow_ref job_workflow_ref actor \
-    actor_id enterprise enterprise_id namespace_id namespace_path project_id project_path \
+    repository repository_id repository_owner repository_owner_id workflow_ref \
+    enterprise enterprise_id namespace_id namespace_path project_id project_path \
     job_namespace_id job_namespace_path job_project_id job_project_path user_id user_login user_email \
     organization_id organization_slug pipeline_id terraform_organization_id terraform_organization_name \
     terraform_project_id terraform_workspace_id terraform_full_workspace https://slack.com/team_id";
