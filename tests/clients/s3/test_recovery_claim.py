@@ -20,6 +20,10 @@ def store():
         store.user("default:reader", "reader")
         deny = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::guarded/*"}
         store.user("guarded:admin").s3.put_bucket_policy(Bucket="guarded", Policy=json.dumps({"Statement": deny}))
+        store.user("beta:bob", "reader")
+        own = {"Effect": "Deny", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::beta/*"}
+        store.cairn("iam", "policy", "put", "beta:not-beta", "-", input=json.dumps({"Statement": own}).encode())
+        store.cairn("iam", "user", "set", "beta:bob", "--attach", "not-beta")
         store.cairn("kms", "create", "acme:payroll")
         store.cairn("backup", backup := f"{store.directory}/backup")
         for account, encryption in ("acme", by_kms("payroll")), ("beta", {}), ("guarded", {}):
@@ -54,7 +58,9 @@ def test_copies_keep_their_account_their_key_and_a_deny(store):
     assert Key(s3_of(store, "beta:admin"), "found", "beta/beta/key").read() == DATA
     copy = Key(s3_of(store, "acme:admin"), "found", "acme/acme/key")
     assert copy.head_object()["SSEKMSKeyId"] == "payroll"
-    for denied in copy, Key(s3_of(store, "guarded:admin"), "found", "guarded/guarded/key"):
+    by_bucket_policy = Key(s3_of(store, "guarded:admin"), "found", "guarded/guarded/key")
+    by_own_policy = Key(s3_of(store, "beta:bob"), "found", "beta/beta/key")
+    for denied in copy, by_bucket_policy, by_own_policy:
         with raises_s3_error(403):
             denied.read()
     store.cairn("kms", "enable", "acme:payroll")

@@ -1,13 +1,13 @@
 //! The buckets that receive the copies of `cairn recovery claim`: one in each account.
 
+use super::denies;
 use crate::output::printable;
 use client::{Client, Error};
-use model::{AccountName, ContainerName, DocumentKind, ErrorKind, Subject, Versioning};
-use s3::{
-    access::Policy,
-    settings::{BucketSettings, S3BucketConfig},
+use model::{
+    AccountName, ContainerName, DocumentKind, ErrorKind, PoliciesBind, Subject, UserName,
+    Versioning, level,
 };
-use serde_json::json;
+use s3::settings::S3BucketConfig;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Creates the buckets for the copies as they are needed.
@@ -20,7 +20,9 @@ pub struct Destinations<'a> {
     created: BTreeMap<AccountName, bool>,
     /// The original buckets whose policy was looked at, each with the account of its copies.
     examined: BTreeSet<(AccountName, ContainerName, AccountName)>,
-    /// The accounts whose copies only operators can read.
+    /// The users with an access key that denies a read, once they were looked up.
+    with_denied_keys: Option<BTreeSet<UserName>>,
+    /// The accounts whose bucket has a policy that denies reads.
     pub restricted: BTreeSet<AccountName>,
 }
 
@@ -36,6 +38,7 @@ impl<'a> Destinations<'a> {
             collector,
             created: BTreeMap::new(),
             examined: BTreeSet::new(),
+            with_denied_keys: None,
             restricted: BTreeSet::new(),
         }
     }
@@ -57,9 +60,9 @@ impl<'a> Destinations<'a> {
         let account = if has_kms_key { owner } else { self.collector.unwrap_or(owner) }.clone();
         self.create(&account).await?;
         let source = (owner.clone(), original.clone(), account.clone());
-        if !self.examined.contains(&source) && !self.restricted.contains(&account) {
-            if self.has_deny(owner, original).await? {
-                self.restrict(&account).await?;
+        if !self.examined.contains(&source) {
+            if denies::bucket_denies_reads(self.client, owner, original).await? {
+                self.restrict(&account, None).await?;
             }
             self.examined.insert(source);
         }
@@ -69,9 +72,13 @@ impl<'a> Destinations<'a> {
     /// Creates the account's bucket, unless this run already has.
     pub async fn create(&mut self, account: &AccountName) -> Result<(), Error> {
         if !self.created.contains_key(account) {
+            let readers = self.denied_readers(account).await?;
             self.client.cluster().claim_recovered(account, self.container).await?;
             let create = self.client.create_container(account, self.container);
             let is_created = create.versioning(Versioning::Unlimited).await?;
+            if is_created && !readers.is_empty() {
+                self.restrict(account, Some(&readers)).await?;
+            }
             self.created.insert(account.clone(), is_created);
         }
         if self.created.get(account) == Some(&true) {
@@ -85,28 +92,36 @@ impl<'a> Destinations<'a> {
         Err(model::Error::new(ErrorKind::AlreadyExists, Subject::Container, message).into())
     }
 
-    async fn has_deny(&self, owner: &AccountName, bucket: &ContainerName) -> Result<bool, Error> {
-        let stored = match self.client.document(owner, bucket, DocumentKind::Policy).await {
-            Err(error) if error.kind() == ErrorKind::NotFound => None,
-            stored => stored?,
+    /// The users and roles of the account who must not read the copies.
+    async fn denied_readers(&mut self, account: &AccountName) -> Result<Vec<String>, Error> {
+        let with_denied_keys = match &mut self.with_denied_keys {
+            Some(users) => users,
+            unknown => unknown.insert(denies::users_with_denied_keys(self.client).await?),
         };
-        let mut settings = BucketSettings::default();
-        settings.load(DocumentKind::Policy, stored.as_ref().map(|(_, bytes)| &bytes[..]));
-        Ok(settings.policy.is_some_and(|policy| policy.has_deny()))
+        let readers = denies::denied_readers(self.client, account, with_denied_keys).await?;
+        let features = self.client.cluster().cached_features();
+        let binds_only_s3 =
+            features.level >= level::IAM && features.policies_bind == PoliciesBind::S3;
+        if binds_only_s3 && !readers.is_empty() {
+            let message = format!(
+                "a policy denies reads to users of account {}, and they could read the copies outside \
+                 S3: first run `cairn cluster set --policies-bind all`",
+                printable(account.as_str())
+            );
+            return Err(model::Error::new(ErrorKind::Conflict, Subject::Request, message).into());
+        }
+        Ok(readers)
     }
 
-    /// A Deny of the original bucket would not match the copies, so their bucket denies all users of accounts.
-    async fn restrict(&mut self, account: &AccountName) -> Result<(), Error> {
-        let statement = json!({
-            "Sid": "OperatorsOnly",
-            "Effect": "Deny",
-            "Principal": "*",
-            "Action": ["s3:GetObject*", "s3:ListBucket*"],
-            "Resource": "arn:aws:s3:::*",
-            "Condition": {"ArnNotLike": {"aws:PrincipalArn": "arn:aws:iam:::*"}},
-        });
-        let text = json!({"Version": "2012-10-17", "Statement": [statement]}).to_string();
-        let stored = Policy::parse_for_bucket(&text)
+    /// Denies the copies to these readers, or else to all users of accounts.
+    async fn restrict(
+        &mut self,
+        account: &AccountName,
+        readers: Option<&[String]>,
+    ) -> Result<(), Error> {
+        // The list may be too long for a policy.
+        let stored = denies::policy_against(readers)
+            .or_else(|_| denies::policy_against(None))
             .and_then(|policy| S3BucketConfig::Policy(policy).to_stored_form(account))
             .map_err(|error| model::Error::internal(error.message.into_owned()))?;
         let container = self.client.show_container(account, self.container).await?;

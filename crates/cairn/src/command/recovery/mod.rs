@@ -3,6 +3,7 @@
 
 pub mod backup;
 mod ciphertext;
+mod denies;
 mod destination;
 mod encrypted;
 mod orphan_blob;

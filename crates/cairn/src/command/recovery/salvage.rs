@@ -34,7 +34,7 @@ struct SalvageSummary {
     container: String,
     /// The accounts that have such a bucket.
     accounts: Vec<AccountName>,
-    /// Those in which only operators can read the copies.
+    /// Those whose bucket has a policy that denies reads.
     restricted: Vec<AccountName>,
     /// The disabled KMS keys that stand in for keys that the backup lacks, as `ACCOUNT:NAME`.
     stand_in_keys: Vec<String>,
@@ -151,8 +151,8 @@ impl SalvageSummary {
         );
         if !self.restricted.is_empty() {
             text += &format!(
-                "in {}, an original bucket's policy has a Deny, so only operators can read the copies \
-                 until an admin deletes the new bucket's policy\n",
+                "in {}, policies deny reads of the originals, so the new bucket's policy denies the \
+                 copies: an admin of the account can change that policy\n",
                 accounts(&self.restricted)
             );
         }

@@ -209,6 +209,11 @@ impl Policy {
         self.statements.as_ref().is_none_or(|all| all.iter().any(PolicyStatement::denies))
     }
 
+    /// Whether the policy denies reading or listing any objects.
+    pub fn denies_reads(&self) -> bool {
+        self.statements.as_ref().is_none_or(|all| all.iter().any(PolicyStatement::denies_reads))
+    }
+
     /// Whether the policy allows something to callers outside the account `owner`.
     pub fn allows_outsiders(&self, owner: &AccountName) -> bool {
         self.statements.iter().flatten().any(|statement| statement.allows_outsiders(owner))

@@ -206,6 +206,12 @@ impl PolicyStatement {
         !self.allows
     }
 
+    pub fn denies_reads(&self) -> bool {
+        let reads = ["s3:getobject", "s3:getobjectversion", "s3:listbucket"];
+        let mut reads = reads.into_iter().filter_map(action::find);
+        self.denies() && reads.any(|read| self.action_bits & read.bit != 0)
+    }
+
     /// The listed principals, including those of `NotPrincipal`.
     pub fn principals(&self) -> &[Principal] {
         &self.principals.listed

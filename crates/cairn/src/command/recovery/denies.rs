@@ -1,0 +1,78 @@
+//! Carries Denies over to the copies of `cairn recovery claim`. A Deny names the original bucket, so it would not match
+//! them.
+
+use client::{Client, Error};
+use model::{AccountName, ContainerName, DocumentKind, ErrorKind, IdentityKind, UserName};
+use s3::{
+    access::{Policy, arn},
+    settings::BucketSettings,
+};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+fn denies_reads(text: &str) -> bool {
+    Policy::parse_stored(text).0.denies_reads()
+}
+
+/// Whether the bucket's policy denies anybody a read.
+pub async fn bucket_denies_reads(
+    client: &Client,
+    owner: &AccountName,
+    bucket: &ContainerName,
+) -> Result<bool, Error> {
+    let stored = match client.document(owner, bucket, DocumentKind::Policy).await {
+        Err(error) if error.kind() == ErrorKind::NotFound => None,
+        stored => stored?,
+    };
+    let mut settings = BucketSettings::default();
+    settings.load(DocumentKind::Policy, stored.as_ref().map(|(_, bytes)| &bytes[..]));
+    Ok(settings.policy.is_some_and(|policy| policy.denies_reads()))
+}
+
+/// The users who have an access key whose policy denies a read.
+pub async fn users_with_denied_keys(client: &Client) -> Result<BTreeSet<UserName>, Error> {
+    let keys = client.access_keys().list(None).await?.into_iter();
+    let denied = keys.filter(|key| key.policy.as_deref().is_some_and(denies_reads));
+    Ok(denied.map(|key| key.user).collect())
+}
+
+/// The ARNs of the account's users and IAM roles whom a policy denies any read.
+pub async fn denied_readers(
+    client: &Client,
+    account: &AccountName,
+    with_denied_keys: &BTreeSet<UserName>,
+) -> Result<Vec<String>, Error> {
+    let iam = client.iam();
+    let mut arns = Vec::new();
+    for kind in [IdentityKind::User, IdentityKind::Role] {
+        for identity in iam.list(Some(account), kind).await? {
+            let Some(principal) = iam.resolve(&identity.name).await? else { continue };
+            let has_denied_key =
+                identity.name.user_name().is_some_and(|user| with_denied_keys.contains(&user));
+            let is_denied = principal.policies.iter().any(|policy| denies_reads(&policy.document));
+            if is_denied || has_denied_key {
+                arns.push(arn::of(&identity));
+            }
+        }
+    }
+    Ok(arns)
+}
+
+/// A bucket policy that denies reads to these users and roles, or else to all but operators and resellers.
+pub fn policy_against(readers: Option<&[String]>) -> s3::Result<Policy> {
+    let mut statement = json!({
+        "Effect": "Deny",
+        "Action": ["s3:GetObject*", "s3:ListBucket*"],
+        "Resource": "arn:aws:s3:::*",
+    });
+    match readers {
+        Some(arns) => statement["Principal"] = json!({"AWS": arns}),
+        None => {
+            statement["Principal"] = Value::from("*");
+            statement["Condition"] = json!({"ArnNotLike": {"aws:PrincipalArn": "arn:aws:iam:::*"}});
+        }
+    }
+    Policy::parse_for_bucket(
+        &json!({"Version": "2012-10-17", "Statement": [statement]}).to_string(),
+    )
+}
