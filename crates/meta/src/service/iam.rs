@@ -96,7 +96,8 @@ impl Services {
         let identity = Identity::try_from(sent.clone())?;
         // The state machine repeats this check, but its rejection does not name the field.
         identity.check()?;
-        policy_checks::check_identity_policies(self.node.directory().feature_level(), &identity)?;
+        let level = policy_checks::confirmed_level(self.node.directory()).await?;
+        policy_checks::check_identity_policies(level, &identity)?;
         self.check_trust_policy(&identity).await?;
         let mut new_user = None;
         if message.create_user {

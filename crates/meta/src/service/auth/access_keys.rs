@@ -2,7 +2,11 @@
 
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, auth::policy_checks::check_key_policy, read_failed, unexpected_result},
+    service::{
+        Services,
+        auth::policy_checks::{check_key_policy, confirmed_level},
+        read_failed, unexpected_result,
+    },
 };
 use model::{AccessKey, Error, Right, UserName, level};
 use proto::v1;
@@ -37,7 +41,8 @@ impl Services {
         restricted_to: Result<Option<UserName>, Error>,
     ) -> Result<v1::AccessKey, RequestError> {
         let restricted_to = restricted_to?;
-        check_key_policy(self.node.directory().feature_level(), message.policy.as_deref())?;
+        let directory_level = confirmed_level(self.node.directory()).await?;
+        check_key_policy(directory_level, message.policy.as_deref())?;
         let is_own =
             restricted_to.is_some() && self.node.directory().feature_level() >= level::QUOTAS;
         let (id, user) = (message.id.parse()?, parse_permitted_user(&message.user, restricted_to)?);
@@ -79,7 +84,8 @@ impl Services {
     ) -> Result<v1::Empty, RequestError> {
         let restricted_to = restricted_to?;
         let policy = message.policy.as_ref().and_then(|policy| policy.text.as_deref());
-        check_key_policy(self.node.directory().feature_level(), policy)?;
+        let directory_level = confirmed_level(self.node.directory()).await?;
+        check_key_policy(directory_level, policy)?;
         let put = PutAccessKey::Existing {
             key: key_ref(&message.id, restricted_to, message.acting_user)?,
             enabled: message.enabled,

@@ -1,7 +1,7 @@
 //! The checks that a policy gets before it is stored, whichever API or program sends it.
 
 use crate::{
-    consensus::partition::RequestError,
+    consensus::partition::{Partition, RequestError},
     service::{Services, read_failed},
 };
 use model::{DocumentKind, Error, Identity, level};
@@ -10,6 +10,15 @@ use s3::{
     settings::BucketSettings,
 };
 use state::read;
+
+/// The partition's feature level for the checks below. A follower, or a node that has just started, may not have applied
+/// an upgrade yet.
+pub(crate) async fn confirmed_level(partition: &Partition) -> Result<u32, RequestError> {
+    if partition.feature_level() < level::CONDITION_KEYS {
+        partition.linearizable_view().await?;
+    }
+    Ok(partition.feature_level())
+}
 
 /// Rejects a policy that the daemons of a cluster at `level` may be unable to parse. They would deny everything.
 fn check_level(level: u32, has_newer_keys: impl FnOnce() -> bool) -> Result<(), Error> {

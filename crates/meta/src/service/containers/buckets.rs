@@ -3,8 +3,9 @@
 use crate::{
     consensus::partition::RequestError,
     service::{
-        Services, auth::policy_checks::check_bucket_policy, parse_container, read_failed,
-        unexpected_result,
+        Services,
+        auth::policy_checks::{check_bucket_policy, confirmed_level},
+        parse_container, read_failed, unexpected_result,
     },
 };
 use proto::{convert::document_kind_from, v1};
@@ -17,7 +18,7 @@ impl Services {
     ) -> Result<v1::StepResponse, RequestError> {
         let (_, _, id) = parse_container(&message.account, &message.container)?;
         let kind = document_kind_from(message.kind)?;
-        let level = self.node.partition_for_container(&id)?.feature_level();
+        let level = confirmed_level(self.node.partition_for_container(&id)?).await?;
         check_bucket_policy(level, kind, message.document.as_deref())?;
         let command = Command::PutDocument(PutDocument {
             container: id,
