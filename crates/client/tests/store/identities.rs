@@ -61,6 +61,22 @@ async fn the_library_cannot_store_an_operator_role_for_every_token() {
 }
 
 #[tokio::test]
+async fn a_condition_key_that_older_gateways_cannot_parse_needs_the_upgrade() {
+    let cluster = StoreFixture::start_at_level_1().await;
+    cluster.client.cluster().raise(12).await.unwrap();
+    let mut policy = new(Policy, "acme:p");
+    let rule = r#""Effect": "Deny", "Action": "s3:*", "Resource": "*""#;
+    let condition = r#"{"NumericLessThan": {"s3:TlsVersion": "1.2"}}"#;
+    policy.add_version(format!(r#"{{"Statement": {{{rule}, "Condition": {condition}}}}}"#), 7);
+    let error = cluster.client.iam().put(&policy).await.unwrap_err();
+    assert!(error.to_string().contains("need feature level 13"), "{error}");
+
+    let cluster = cluster.upgrade().await;
+    cluster.client.iam().put(&policy).await.unwrap();
+    cluster.stop().await;
+}
+
+#[tokio::test]
 async fn every_field_is_stored() {
     let cluster = StoreFixture::start().await;
     let iam = cluster.client.iam();
