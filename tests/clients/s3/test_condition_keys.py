@@ -29,7 +29,8 @@ def user_with(store, *statements):
 @pytest.mark.parametrize("oldest", ["1.2", "1.3"])
 def test_the_tls_version_is_that_of_the_connection_at_every_api(store, main, bucket, oldest):
     main.s3.put_object(Bucket=bucket, Key="key", Body=b"data")
-    main.s3.put_bucket_policy(Bucket=bucket, Policy=bucket_policy(bucket, {"NumericLessThan": {"s3:TlsVersion": oldest}}))
+    too_old = {"NumericLessThan": {"s3:TlsVersion": oldest}}
+    main.s3.put_bucket_policy(Bucket=bucket, Policy=bucket_policy(bucket, too_old))
     swift, token = main.swift.get_auth()
     console = store.ready["console"]
     login = requests.post(f"{console}/login", {"user": main.name, "key": main.password}, headers=SAME_ORIGIN,
@@ -55,7 +56,8 @@ def test_the_tls_version_is_that_of_the_connection_at_every_api(store, main, buc
 
 
 def test_the_signature_version_holds_for_urls_and_forms(store, main, bucket):
-    main.s3.put_bucket_policy(Bucket=bucket, Policy=bucket_policy(bucket, {"StringEquals": {"s3:signatureversion": "AWS"}}))
+    version_2 = {"StringEquals": {"s3:signatureversion": "AWS"}}
+    main.s3.put_bucket_policy(Bucket=bucket, Policy=bucket_policy(bucket, version_2))
     main.s3.put_object(Bucket=bucket, Key="key")
     for version, statuses in ("s3v4", (200, 204)), ("s3", (403, 403)):
         s3 = main.client(signature_version=version)

@@ -67,7 +67,8 @@ def test_copies_keep_their_account_their_key_and_a_deny(store):
     for account in "acme", "guarded":
         assert store.cairn("object", "get", "-a", account, "found", f"{account}/{account}/key", "-") == DATA
     lines = map(json.loads, Path(store.directory, "audit.jsonl").read_text().splitlines())
-    logged = {line["account"] for line in lines if (line["action"], line.get("bucket")) == ("cairn:ClaimRecovered", "found")}
+    logged = {line["account"] for line in lines
+              if (line["action"], line.get("bucket")) == ("cairn:ClaimRecovered", "found")}
     assert logged == set(claimed["accounts"])
 
 

@@ -137,7 +137,8 @@ def test_a_failure_is_counted_and_a_console_upload_has_its_line(store, servers, 
     servers[0].error = [503, "Vault is sealed"]
     ConsoleSession(store, main.name, bucket, main.password).upload("whole", b"x", name="key", size=1)
     lines = map(json.loads, Path(store.directory, "audit.jsonl").read_text().splitlines())
-    failed = [(line["action"], line["object"]) for line in lines if (line["api"], line["result"]) == ("console", "failed")]
+    failed = [(line["action"], line["object"]) for line in lines
+              if (line["api"], line["result"]) == ("console", "failed")]
     assert failed == [("s3:PutObject", "key")]
     metrics = requests.get(f"http://{store.ready['address']}/metrics", timeout=120).text
     assert int(metrics.split('cairn_gateway_vault_failures_total{vault="corp"} ')[1].split()[0]) > 0
