@@ -8,7 +8,7 @@ use crate::apply::{
     declarations::{Declarations, DeclaredIdentity, DeclaredKey, DeclaredUser},
     statements::Statements,
 };
-use model::{Identity, IdentityKind, IdentityName, Limits, Role};
+use model::{Identity, IdentityKind, IdentityName, Limits, Role, UserName};
 use std::collections::BTreeSet;
 
 impl Guard<'_> {
@@ -43,7 +43,7 @@ impl Guard<'_> {
                 }
             }
         }
-        user.keys.retain_mut(|key| key.is_absent || self.key(&name, key));
+        user.keys.retain_mut(|key| key.is_absent || self.key(&user.name, key));
         let has_new_secret =
             user.password.is_some() || user.keys.iter().any(|key| key.secret.is_some());
         if self.history.is_gone(&name, "exists", current.is_some()) && !has_new_secret {
@@ -55,13 +55,15 @@ impl Guard<'_> {
     }
 
     /// Returns false if an admin has deleted the key. A new secret creates the key again.
-    fn key(&mut self, user: &str, key: &mut DeclaredKey) -> bool {
+    fn key(&mut self, user: &UserName, key: &mut DeclaredKey) -> bool {
         let name = format!("access key {}", key.id);
-        let current = self.state.keys.get(&key.id);
+        let owner = format!("user {user}");
+        // Another user's key with this ID is replaced, and its settings say nothing about the declared key.
+        let current = self.state.keys.get(&key.id).filter(|current| current.user == *user);
         let is_valid = self.state.matching_secrets.contains(&key.id);
         let secret = key.secret.as_ref();
         if secret
-            .is_some_and(|secret| self.history.is_revoked(user, &name, secret.reveal(), is_valid))
+            .is_some_and(|secret| self.history.is_revoked(&owner, &name, secret.reveal(), is_valid))
         {
             if current.is_none() {
                 self.report(&key.origin, format!("{name} was deleted"));
