@@ -665,7 +665,7 @@ reasons! {
         format!(
             "the default policy and each goal must have the minimum parity, and policy {policy} \
              has less than {min}: choose a stronger code, or a lower `cairn cluster set \
-             --min-parity`"
+             --min-parity NUMBER`"
         );
 
     // Deletion of KMS keys

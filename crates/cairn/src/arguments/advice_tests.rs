@@ -98,8 +98,8 @@ fn every_advised_command_is_complete() {
         let mut texts = Vec::new();
         literals(product.parse().unwrap(), &mut texts);
         let quoted = texts.iter().flat_map(|text| text.split('`').skip(1).step_by(2));
-        // A command whose action is a placeholder has a test of its own.
-        for command in quoted.filter(|it| it.starts_with("cairn ") && !it.contains("{action}")) {
+        let has_known_name = |it: &&str| !it.starts_with("cairn {") && !it.contains("{action}");
+        for command in quoted.filter(|it| it.starts_with("cairn ")).filter(has_known_name) {
             checked += 1;
             if let Some(error) = rejection(&grammar, command) {
                 faults

@@ -14,7 +14,7 @@ use serde::Serialize;
 const MAX_RETRIES: u32 = 8;
 
 const VAULT_NOTE: &str = "note: --vault is checked at the first upload through a gateway. If it is \
-                          misspelt, remove the key with `cairn kms delete` and create it again";
+                          misspelt, remove the key with `cairn kms delete ACCOUNT:NAME` and create it again";
 
 /// A KMS key, for `--json`.
 #[derive(Serialize)]

@@ -70,8 +70,8 @@ fn without_secret(id: &str) -> Option<String> {
         && !id.contains(|letter: char| letter.is_ascii_lowercase());
     match id.len() {
         ..MIN_SECRET_BYTES => Some(id.to_owned()),
-        ..=GENERATED_ID_BYTES if is_in_capitals => Some(id.to_owned()),
-        ..GENERATED_SECRET_BYTES => Some(format!("{id:.SHOWN_BYTES$}...")),
+        MIN_SECRET_BYTES..=GENERATED_ID_BYTES if is_in_capitals => Some(id.to_owned()),
+        MIN_SECRET_BYTES..GENERATED_SECRET_BYTES => Some(format!("{id:.SHOWN_BYTES$}...")),
         _ => None,
     }
 }

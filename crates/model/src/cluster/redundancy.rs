@@ -97,7 +97,8 @@ impl Goals {
         let allowed = names.filter(|name| self.allows(map, name)).map(PolicyName::as_str);
         let message = format!(
             "{what} is below the cluster's minimum parity of {}: choose one of {}. Before you link, \
-             append to or truncate a stored object, convert it with `cairn object change-policy`",
+             append to or truncate a stored object, convert it with \
+             `cairn object change-policy BUCKET OBJECT POLICY`",
             self.min_parity,
             Vec::from_iter(allowed).join(", ")
         );

@@ -40,8 +40,13 @@ struct Suspect {
     blob: BlobId,
     index: u32,
     metachunk: RepairMetachunk,
-    /// An object of a pack has its range in the metachunk. Any other object needs the whole metachunk.
-    objects: Vec<(Object, Option<Range<u64>>)>,
+    objects: Vec<SuspectObject>,
+}
+
+struct SuspectObject {
+    object: Object,
+    /// The range of a packed object in the metachunk. Any other object needs the whole metachunk.
+    range: Option<Range<u64>>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -105,7 +110,7 @@ impl Services {
         }
         let may_decode = count(ChunkState::Intact) + count(ChunkState::Damaged) >= geometry.data();
         let mut unreadable = Vec::new();
-        for (object, range) in suspect.objects {
+        for SuspectObject { object, range } in suspect.objects {
             let Some(range) = range else {
                 unreadable.push(object);
                 continue;
@@ -136,7 +141,7 @@ impl Services {
         let RepairMetachunk { origin, method, locations, .. } = &suspect.metachunk;
         let serving = |id| map.volume(id).filter(|volume| volume.liveness == Liveness::Up);
         let volumes: Vec<_> = locations.volumes.iter().map(|id| id.and_then(serving)).collect();
-        let is_pack = suspect.objects.iter().any(|(_, range)| range.is_some());
+        let is_pack = suspect.objects.iter().any(|object| object.range.is_some());
         if !is_pack && volumes.iter().flatten().count() < method.data() {
             return vec![ChunkState::Unavailable; volumes.len()];
         }
@@ -189,11 +194,14 @@ fn find_suspect(
 fn objects_in_metachunk(
     view: &dyn Read,
     repair: &read::RepairRecord,
-) -> Result<Vec<(Object, Option<Range<u64>>)>, Failure> {
+) -> Result<Vec<SuspectObject>, Failure> {
     let Some(pack) = read::find_pack(view, &repair.blob)? else {
         let Some(version) = read::repaired_version(view, repair)? else { return Ok(Vec::new()) };
         let object = describe_object(view, &repair.container, &repair.object, version)?;
-        return Ok(object.into_iter().map(|object| (object, None)).collect());
+        return Ok(object
+            .into_iter()
+            .map(|object| SuspectObject { object, range: None })
+            .collect());
     };
     let offset_of = |index: u32| -> u64 {
         pack.extent.metachunks.iter().take(index as usize).map(|earlier| earlier.length).sum()
@@ -208,7 +216,8 @@ fn objects_in_metachunk(
             && start < offset + size
             && let Some(object) = describe_object(view, &at.container, &at.object, at.version)?
         {
-            objects.push((object, Some(offset.saturating_sub(start)..offset + size - start)));
+            let range = offset.saturating_sub(start)..offset + size - start;
+            objects.push(SuspectObject { object, range: Some(range) });
         }
     }
     Ok(objects)

@@ -40,7 +40,8 @@ impl Services {
             }
         }
         if self.is_suspended(account)? {
-            let obstacle = "is suspended: first lift that with `cairn account set --enable`";
+            let obstacle =
+                "is suspended: first lift that with `cairn account set ACCOUNT --enable`";
             return Err(conflict(account, obstacle));
         }
         if self.node.account_quota(account)?.is_some() {
