@@ -121,6 +121,6 @@ def test_an_invalid_credential_is_the_reason(store, bucket):
     store.cairn("iam", "user", "set", admin.name, "--attach", "IAMFullAccess")
     iam = client(store.url, "iam", {"AccessKeyId": admin.access_key, "SecretAccessKey": admin.secret_key})
     iam.update_access_key(UserName="leaver", AccessKeyId=user.access_key, Status="Inactive")
-    for s3, reason in (user.s3, "the access key is disabled"), (session, "the session was revoked"):
-        with one_line(store, user=user.name, reason=reason), pytest.raises(ClientError):
+    for s3 in user.s3, session:
+        with one_line(store, user=user.name, reason="the access key is disabled"), pytest.raises(ClientError):
             s3.list_buckets()

@@ -154,7 +154,9 @@ fn health_advises_binding_every_api_until_the_operator_switches() {
     shell.assert_prints("cluster set --policies-bind all", "logs");
     assert!(!is_advised());
     assert_decision(&shell, read, "denied by statement 1 of the bucket policy");
-    assert!(shell.run(&format!("iam check {read}")).stderr.contains("--secret-file"));
+    shell.text("user create second --role operator");
+    let of_another = shell.run("iam check second s3:GetObject logs/secret --protocol native");
+    assert!(of_another.stderr.contains("--secret-file"));
     let misspelt = shell.run("iam check operator s3:GetObject lgos/a --account default").ok();
     assert!(misspelt.stderr.contains("has no bucket lgos"), "{}", misspelt.stderr);
 

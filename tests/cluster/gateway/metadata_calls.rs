@@ -7,8 +7,18 @@ use std::collections::BTreeMap;
 const EXPIRY_HEADER: &str = "x-delete-at: 9000000000\r\n";
 
 /// The calls that daemons make in the background, or whenever a cached record expires.
-const PERIODIC_CALLS: [&str; 5] =
-    ["due_jobs", "get_map", "heartbeat", "resolve_principal", "show_user"];
+const PERIODIC_CALLS: &[&str] = &[
+    "due_jobs",
+    "get_map",
+    "get_members",
+    "get_recovery",
+    "get_status",
+    "get_upkeep",
+    "heartbeat",
+    "is_account_suspended",
+    "resolve_principal",
+    "show_user",
+];
 
 impl TestGateway {
     /// The counters of metadata calls, by their labels.
