@@ -282,14 +282,19 @@ def test_every_api_reserves_the_name_of_a_bucket(main, other, way):
         other.s3.create_bucket(Bucket=name)
 
 
-def test_a_name_passes_to_an_existing_bucket_and_is_then_free(store, main, other):
+def test_a_name_is_free_only_when_no_account_has_such_a_bucket(store, main, other):
     third = new_user(store)
     name = main.bucket()
     other.swift.put_container(name)
     main.swift.delete_container(name)
     with raises_s3_error(409, "BucketAlreadyExists"):
         third.s3.create_bucket(Bucket=name)
-    run_as(other, "bucket", "delete", name)
+    # The other account has not queued for the name.
+    main.s3.create_bucket(Bucket=name)
+    main.s3.delete_bucket(Bucket=name)
+    main.s3.create_bucket(Bucket=name)
+    for user in (other, main):
+        run_as(user, "bucket", "delete", name)
     third.s3.create_bucket(Bucket=name)
 
 

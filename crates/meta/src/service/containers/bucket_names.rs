@@ -27,7 +27,7 @@ impl Services {
         let (account, bucket, _) = parse_container(&message.account, &message.bucket)?;
         let replacing = message.replacing.map(Claim::try_from).transpose()?;
         let partition = self.node.partition_for_slot(Claim::slot(&bucket))?;
-        let claim = match self.claim_of_existing_container(partition, &bucket).await? {
+        let claim = match self.claim_of_existing_container(partition, &bucket, &account).await? {
             Some(claim) => claim,
             None => ClaimBucket { bucket, account, replacing },
         };
@@ -37,11 +37,13 @@ impl Services {
         }
     }
 
-    /// The command that gives a name to its oldest container, unless the name is reserved for an existing container.
+    /// The command that gives a name to its oldest container, unless the name is reserved for an existing container or
+    /// for `requester`.
     async fn claim_of_existing_container(
         &self,
         partition: &Partition,
         bucket: &ContainerName,
+        requester: &AccountName,
     ) -> Result<Option<ClaimBucket>, RequestError> {
         if partition.feature_level() < level::BUCKET_NAMES {
             return Ok(None);
@@ -49,7 +51,7 @@ impl Services {
         let stored = read::claim(&*partition.linearizable_view().await?, bucket);
         let stored = stored.map_err(read_failed)?;
         if let Some(stored) = &stored
-            && self.has_container(&stored.account, bucket).await?
+            && (stored.account == *requester || self.has_container(&stored.account, bucket).await?)
         {
             return Ok(None);
         }
@@ -137,6 +139,16 @@ impl Services {
         if stored.is_ok_and(|stored| stored.is_some_and(|stored| stored.account == *account)) {
             return;
         }
+        self.send_claim(partition, account, bucket).await;
+    }
+
+    /// Makes or renews a reservation at the leader of the name's partition.
+    async fn send_claim(
+        &self,
+        partition: &Partition,
+        account: &AccountName,
+        bucket: &ContainerName,
+    ) {
         let request = v1::ClaimBucketRequest {
             request_id: self.new_request_id(),
             bucket: bucket.to_string(),
@@ -152,7 +164,7 @@ impl Services {
             Ok(())
         };
         if let Err(error) = within_timeout(reserve).await {
-            tracing::info!(%account, %bucket, %error, "cannot reserve the name of a new bucket");
+            tracing::info!(%account, %bucket, %error, "cannot reserve the name of a bucket");
         }
     }
 
@@ -165,6 +177,13 @@ impl Services {
     ) -> Option<Claim> {
         let partition = self.partition_of_name(bucket)?;
         within_timeout(self.catch_up(partition)).await.ok()?;
+        let owner = self.owner_of_name(&*partition.local_view(), bucket).ok()??;
+        if owner.account != *account {
+            return None;
+        }
+        // A container of an earlier release may hold its name only by age.
+        self.reserve_name(account, bucket).await;
+        within_timeout(self.catch_up(partition)).await.ok()?;
         let stored = read::claim(&*partition.local_view(), bucket).ok()?;
         stored.filter(|stored| stored.account == *account)
     }
@@ -172,6 +191,10 @@ impl Services {
     /// Releases the name of a deleted container. A failure is only logged: the reservation can be replaced after a minute.
     pub(super) async fn release_name(&self, bucket: &ContainerName, claim: Claim) {
         let Some(partition) = self.partition_of_name(bucket) else { return };
+        // Another account's container would get the name at once, and the owner could not create its bucket again.
+        if self.oldest_containers(bucket).is_ok_and(|others| !others.is_empty()) {
+            return self.send_claim(partition, &claim.account, bucket).await;
+        }
         let request = v1::ReleaseBucketRequest {
             request_id: self.new_request_id(),
             bucket: bucket.to_string(),
