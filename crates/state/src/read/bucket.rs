@@ -16,7 +16,8 @@ pub fn claim(view: &dyn Read, name: &ContainerName) -> Result<Option<Claim>, Fai
     Ok(kv::get(view, bucket_name::key(name).as_bytes())?)
 }
 
-/// The account and the time of creation of this partition's oldest container with a name. Needs feature level 13.
+/// The account of this partition's oldest container with a name, and a time that orders such containers. Needs feature
+/// level 13.
 pub fn oldest_container(view: &dyn Read, name: &ContainerName) -> Result<Option<Claim>, Failure> {
     let first = kv::scan(view, &bucket_name::containers_named(name)).next().transpose()?;
     Ok(first.map(|(key, value)| kv::decode(&key, &value)).transpose()?)

@@ -60,9 +60,11 @@ pub(super) fn update_index(
         return Ok(());
     }
     if let Some(old) = old {
-        cx.txn.delete(index_entry(old).0.into_bytes());
+        for time in [old.created, rank_before_upgrade(old)] {
+            cx.txn.delete(index_entry(old, time).0.into_bytes());
+        }
     }
-    if let Some((key, claim)) = new.map(index_entry) {
+    if let Some((key, claim)) = new.map(|new| index_entry(new, new.created)) {
         kv::put(&mut cx.txn, key, &claim)?;
     }
     Ok(())
@@ -75,7 +77,7 @@ pub(crate) fn index_all(cx: &mut ApplyContext) -> Result<(), Fatal> {
         let (key, value) = pair?;
         let container: ContainerRecord = kv::decode(&key, &value)?;
         if holds_name(&container) {
-            entries.push(index_entry(&container));
+            entries.push(index_entry(&container, rank_before_upgrade(&container)));
         }
     }
     entries.into_iter().try_for_each(|(key, claim)| kv::put(&mut cx.txn, key, &claim))
@@ -86,7 +88,13 @@ fn holds_name(container: &ContainerRecord) -> bool {
     !container.is_hidden() && container.account.as_str() != SYSTEM_ACCOUNT
 }
 
-fn index_entry(container: &ContainerRecord) -> (RecordKey, Claim) {
-    let claim = Claim { account: container.account.clone(), time: container.created };
+/// The time of creation in milliseconds. It sorts before the microseconds of all later containers, even if a clock was
+/// far ahead.
+fn rank_before_upgrade(container: &ContainerRecord) -> u64 {
+    container.created / 1000
+}
+
+fn index_entry(container: &ContainerRecord, time: u64) -> (RecordKey, Claim) {
+    let claim = Claim { account: container.account.clone(), time };
     (bucket_name::index_key(&container.name, &claim), claim)
 }
