@@ -132,7 +132,8 @@ def test_a_writers_capability_deletes_only_the_chunks_of_a_failed_upload(start):
         assert run_as(writer, "object", "put", bucket, "a", "-", input=CHUNKED).returncode == 0
         hold(main.s3, bucket, "a")
 
-        requests = [found for stream in sent for found in re.findall(rb"PUT (/\S+) HTTP/1.1\r\n((?:[^\r]+\r\n)+)", stream)]
+        head = re.compile(rb"PUT (/\S+) HTTP/1.1\r\n((?:[^\r]+\r\n)+)")
+        requests = [found for stream in sent for found in head.findall(stream)]
         assert len(requests) == 6
         for path, fields in requests:
             with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port)) as connection:
