@@ -175,7 +175,9 @@ impl Partition {
     /// The time to which the node's `clock` has recently jumped ahead. The clock may be wrong, so deletions that the jump
     /// has made due must wait.
     pub fn clock_jump(&self, clock: u64) -> Option<u64> {
-        self.inner.replica.applied_state.time.clock_jump(clock)
+        let time = &self.inner.replica.applied_state.time;
+        let last_gap = || state::read::last_gap(&*self.local_view()).ok();
+        time.clock_jump(clock).or_else(|| time.jump_before_start(clock, last_gap))
     }
 
     /// The partition's feature level, as far as this replica has applied the log.

@@ -32,6 +32,8 @@ pub struct LogTime {
 struct Readings {
     /// The log time at which the clock was found to be behind.
     ahead: Option<(u64, Instant)>,
+    /// The clock at the first call.
+    first: Option<u64>,
     /// The clock at the last call.
     last: Option<(u64, Instant)>,
     /// The clock after its last jump.
@@ -40,10 +42,12 @@ struct Readings {
 
 impl Readings {
     fn observe(&mut self, clock: u64, applied: u64, now: Instant) {
-        let continued = self.last.map_or(0, |(then, at)| then + (now - at).as_micros() as u64);
-        if applied > 0 && clock > applied.max(continued).saturating_add(MIN_JUMP) {
+        // A follower may have applied an entry of the wrong clock already, so its own last reading counts.
+        let expected = self.last.map_or(applied, |(then, at)| then + (now - at).as_micros() as u64);
+        if applied > 0 && clock > expected.saturating_add(MIN_JUMP) {
             self.jump = Some((clock, now));
         }
+        self.first.get_or_insert(clock);
         self.last = Some((clock, now));
     }
 }
@@ -81,6 +85,23 @@ impl LogTime {
         readings.observe(clock, self.applied.load(Ordering::Relaxed), Instant::now());
         let (to, at) = readings.jump?;
         (!is_future(to, clock) && at.elapsed() < DOUBT_PERIOD).then_some(to)
+    }
+
+    /// Like [`Self::clock_jump`], for a jump before this process started. `last_gap` returns the dates around the log's
+    /// last long interval without entries.
+    pub fn jump_before_start(
+        &self,
+        clock: u64,
+        last_gap: impl FnOnce() -> Option<(u64, u64)>,
+    ) -> Option<u64> {
+        let started = self.readings.lock().first?;
+        let period = DOUBT_PERIOD.as_micros() as u64;
+        if clock.abs_diff(started) >= period {
+            return None;
+        }
+        let (from, to) = last_gap()?;
+        let is_recent = !is_future(to, clock) && clock < to.saturating_add(period);
+        (is_recent && to.saturating_sub(from) > MIN_JUMP).then_some(to)
     }
 }
 
@@ -131,5 +152,23 @@ mod tests {
         assert_eq!(restarted.clock_jump(NOON + 8 * HOUR), Some(NOON + 8 * HOUR));
         tokio::time::advance(DOUBT_PERIOD).await;
         assert_eq!(restarted.clock_jump(NOON + 8 * HOUR + HOUR / 4), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_jump_outlasts_a_restart_and_a_failover() {
+        let wrong = NOON + 8 * HOUR;
+        let follower = LogTime::default();
+        follower.advance_to(NOON);
+        assert_eq!(follower.clock_jump(NOON), None);
+        follower.advance_to(wrong);
+        assert_eq!(follower.clock_jump(wrong), Some(wrong));
+
+        let restarted = LogTime::default();
+        restarted.advance_to(wrong);
+        assert_eq!(restarted.clock_jump(wrong + 1), None);
+        let gap = || Some((NOON, wrong));
+        assert_eq!(restarted.jump_before_start(wrong + 1, gap), Some(wrong));
+        assert_eq!(restarted.jump_before_start(wrong + HOUR / 4, gap), None);
+        assert_eq!(restarted.jump_before_start(NOON + 1, gap), None, "the clock was corrected");
     }
 }

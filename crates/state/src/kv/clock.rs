@@ -20,7 +20,7 @@ const MAX_READINGS: usize = 16;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ClockHistory {
     /// The dates before and after the last long interval without entries.
-    gap: (u64, u64),
+    pub(crate) gap: (u64, u64),
     /// A recent setback that did not return into the gap, so that the clock may be behind.
     pub(crate) doubt: Option<Setback>,
     /// The entries whose date did not follow from the previous reading, oldest first.
@@ -54,7 +54,13 @@ impl ClockHistory {
         let before = self.estimate(previous);
         if is_future(before, date) {
             let undoes_jump = (self.gap.0..self.gap.1).contains(&date.saturating_add(MAX_SKEW));
-            self.doubt = (!undoes_jump).then_some(Setback { date, micros: before - date });
+            if undoes_jump {
+                // The rest of the gap still explains the second step of a correction, but no later setback.
+                self.gap.1 = date;
+            } else {
+                let earlier = self.doubt.map_or(0, |setback| setback.micros);
+                self.doubt = Some(Setback { date, micros: earlier.saturating_add(before - date) });
+            }
         } else if date > before.saturating_add(MIN_GAP) && self.doubt.is_none() {
             self.gap = (before, date);
         }

@@ -60,6 +60,11 @@ pub fn date_at(view: &dyn Read, log_time: u64) -> Result<Option<u64>, Failure> {
     Ok(PartitionRecord::read(view)?.clock.date_at(log_time))
 }
 
+/// The dates before and after the last long interval without entries, over which the clock may have jumped.
+pub fn last_gap(view: &dyn Read) -> Result<(u64, u64), Failure> {
+    Ok(PartitionRecord::read(view)?.clock.gap)
+}
+
 /// The recorded reply to a request, until it expires.
 pub fn recorded_reply(view: &dyn Read, request: &RequestId) -> Result<Option<Reply>, Failure> {
     let recorded: Option<request::RequestRecord> = kv::get(view, request::key(request).as_bytes())?;

@@ -91,3 +91,31 @@ fn a_clock_that_may_be_behind_shortens_no_retention() {
     partition.set_clock(later);
     assert_near(retention_start(&partition.store_dated()), later);
 }
+
+#[test]
+fn an_undone_jump_explains_no_later_setback() {
+    let mut partition = with_retention(level::DATES);
+    let now = partition.time + 20 * SECOND;
+    partition.set_clock(now + TEN_YEARS);
+    partition.store_dated();
+    partition.set_clock(now);
+    partition.store_dated();
+    // A busy hour, without a gap.
+    for minutes in 1..=60 {
+        partition.set_clock(now + minutes * 60 * SECOND);
+        partition.store_dated();
+    }
+    partition.set_clock(now + HOUR / 2);
+    assert_near(retention_start(&partition.store_dated()), now + HOUR);
+}
+
+#[test]
+fn a_second_setback_adds_to_the_first() {
+    let mut partition = with_retention(level::DATES);
+    let wrong = partition.time - TEN_YEARS;
+    for clock in [wrong, wrong + 180 * SECOND, wrong] {
+        partition.set_clock(clock);
+        let error = partition.expect_error(partition.build_store(Rules::S3, 1));
+        assert_eq!(error.kind, ErrorKind::Conflict);
+    }
+}
