@@ -129,6 +129,10 @@ fn check_access_query(
         return Err(denied().into());
     }
     if principal == IdentityName::of_user(name) && user.call.origin.session.is_none() {
+        // The answer for another address shows what a Deny hides from this one.
+        if message.source.is_some() {
+            user.check_not_denied(user.call.rpc.action, None, "*")?;
+        }
         return Ok(());
     }
     if !reaches(principal.account.as_ref()) {
@@ -254,7 +258,12 @@ fn to_write(view: &dyn Read, new: &Identity) -> Result<Vec<ServiceNeeds>, Failur
     let changes_settings = old.base_role != new.base_role
         || old.max_session_seconds != new.max_session_seconds
         || old.limits != new.limits
-        || old.key_limits != new.key_limits;
+        || old.key_limits != new.key_limits
+        || old.path != new.path
+        || old.description != new.description
+        || old.thumbprints != new.thumbprints
+        || old.login_profile != new.login_profile
+        || old.session_generation != new.session_generation;
     let mut actions = applying([
         (!new.policies.is_subset(&old.policies), "Attach*Policy"),
         (!old.policies.is_subset(&new.policies), "Detach*Policy"),
@@ -265,6 +274,8 @@ fn to_write(view: &dyn Read, new: &Identity) -> Result<Vec<ServiceNeeds>, Failur
         true => vec!["Create*"],
         false => applying([
             (changes_settings, "Update*"),
+            (new.tags.iter().any(|(key, value)| old.tags.get(key) != Some(value)), "Tag*"),
+            (old.tags.keys().any(|key| !new.tags.contains_key(key)), "Untag*"),
             (old.trust_policy != new.trust_policy, "UpdateAssumeRolePolicy"),
             (old.versions != new.versions, "CreatePolicyVersion"),
             (old.default_version != new.default_version, "SetDefaultPolicyVersion"),
