@@ -301,6 +301,29 @@ impl Session {
         self.principal.user_name().unwrap_or_else(assumed)
     }
 
+    /// The longest duration of a session, in seconds.
+    pub const MAX_SECONDS: u64 = 36 * 3600;
+
+    /// Whether the session has ended at `now`, in seconds since 1970. A session that would last too long was issued by a
+    /// clock that was ahead, and has ended too.
+    pub fn is_expired(&self, now: u64) -> bool {
+        const CLOCK_SKEW: u64 = 15 * 60;
+        self.expires <= now || self.expires - now > Self::MAX_SECONDS + CLOCK_SKEW
+    }
+
+    /// The time that `aws:TokenIssueTime` has at `now`. [`Self::issued`] is ahead if the parent key was created while log
+    /// time was. The earliest possible start counts then, so that a revocation by time binds.
+    pub fn issue_time(&self, now: u64) -> u64 {
+        if crate::clock::is_future(
+            self.issued.saturating_mul(1_000_000),
+            now.saturating_mul(1_000_000),
+        ) {
+            self.expires.saturating_sub(Self::MAX_SECONDS)
+        } else {
+            self.issued
+        }
+    }
+
     /// Whether the session was issued for this very identity, and neither a revocation nor a restore has ended it. The
     /// caller checks the expiry and the parent key.
     pub fn is_valid_for(&self, principal: &Principal) -> bool {

@@ -127,7 +127,7 @@ impl Gateway {
         &self,
         session: &Session,
     ) -> Result<Option<S3Caller>, Error> {
-        if session.expires <= self.env.now_seconds() {
+        if session.is_expired(self.env.now_seconds()) {
             return Ok(None);
         }
         let is_valid = |principal: &Arc<ParsedPrincipal>| principal.has_session(session);

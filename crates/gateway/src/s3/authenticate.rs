@@ -62,7 +62,7 @@ pub async fn verify(
     gateway.note_claimed_key(&id);
     let caller = Box::pin(gateway.identify_session(&opened.session)).await?;
     let ended = || {
-        let (code, message, reason) = match opened.session.expires <= gateway.env.now_seconds() {
+        let (code, message, reason) = match opened.session.is_expired(gateway.env.now_seconds()) {
             true => {
                 (Code::ExpiredToken, "The provided token has expired.", "the session has expired")
             }

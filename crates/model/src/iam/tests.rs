@@ -70,6 +70,12 @@ fn a_session_belongs_to_one_identity_and_generation() {
         expires: 0,
     };
     assert!(session.is_valid_for(&principal));
+    const NOW: u64 = 1_700_000_000;
+    const YEAR: u64 = 365 * 24 * 3600;
+    let of_new_key = Session { issued: NOW + YEAR, expires: NOW + 900, ..session.clone() };
+    assert!(!of_new_key.is_expired(NOW) && of_new_key.is_expired(NOW + 900));
+    assert!(of_new_key.issue_time(NOW) <= NOW);
+    assert!(Session { expires: NOW + YEAR + 900, ..of_new_key }.is_expired(NOW));
     assert_eq!(session.user_name(), user.name);
     let mut revoked = principal.clone();
     revoked.identity.session_generation += 1;

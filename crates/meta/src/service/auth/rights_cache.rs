@@ -172,7 +172,8 @@ impl RightsCache {
             }
             parent_key = Some(key);
         }
-        let is_live = |session: &Session| principal.has_session(session) && now < session.expires;
+        let is_live =
+            |session: &Session| principal.has_session(session) && !session.is_expired(now);
         if (principal.base_role, principal.credential_generation) != (claims.role, claims.revision)
             || !session.is_none_or(is_live)
             || principal.identity.suspension.is_some()

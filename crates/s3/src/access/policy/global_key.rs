@@ -98,9 +98,10 @@ impl GlobalKey {
             "aws:multifactorauthpresent" => {
                 Self::Other(|request| request.context().caller.session().map(|_| "false".into()))
             }
-            "aws:tokenissuetime" => {
-                Self::Other(|request| Some(time::iso(request.context().caller.session()?.issued)))
-            }
+            "aws:tokenissuetime" => Self::Other(|request| {
+                let context = request.context();
+                Some(time::iso(context.caller.session()?.issue_time(context.now)))
+            }),
             _ if ABSENT_KEYS.split_whitespace().any(|absent| absent == name) => Self::Absent,
             _ => return None,
         })
