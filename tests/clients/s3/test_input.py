@@ -38,8 +38,8 @@ def test_variables_are_understood_or_named():
         "CAIRN_PRIVATE_BUCKETS": "On", "CAIRN_HASH_DOWNLOADS": "1 ", "CAIRN_S3_REGION": "", "CAIRN_APPLY": "",
         "CAIRN_S3_BUCKETS": "'one,two'\r", "CAIRN_S3_ACCESS_KEY": "app", "CAIRN_S3_SECRET_KEY": '"change-me"',
         "CAIRN_S3_PRIVATE_BUCKETS": "true", "CAIRN_ROOT_USER": "app", "CAIRN_META": "127.0.0.1:1",
-        "CAIRN_PORT": "tcp://10.0.0.1:9000", "CAIRN_PORT_9000_TCP_ADDR": "10.0.0.1", "CAIRN_S3_SERVICE_HOST": "10.0.0.1",
-        "CAIRN_BIN": "cairn", "CAIRN_ACCOUNT": "default"}
+        "CAIRN_PORT": "tcp://10.0.0.1:9000", "CAIRN_PORT_9000_TCP_ADDR": "10.0.0.1",
+        "CAIRN_S3_SERVICE_HOST": "10.0.0.1", "CAIRN_BIN": "cairn", "CAIRN_ACCOUNT": "default"}
     with store:
         volumes = sorted(path.parent.name for path in pathlib.Path(store.directory).glob("*/volume.json"))
         assert volumes == ["disk01", "disk02", "disk03", "extra"]
@@ -158,7 +158,7 @@ def test_files_load_as_they_are_published(store, s3, bucket, tmp_path):
 
 
 @pytest.mark.parametrize(("field", "data", "expected"), [
-    ("cors_file", [CORS, CORS | {"AllowedOrigins": ["https://app.example/"]}], 'rule 2: the origin "https://app.example/"'),
+    ("cors_file", [CORS, CORS | {"AllowedOrigins": ["https://a.example/"]}], 'rule 2: the origin "https://a.example/"'),
     ("cors_file", b'[{"AllowedOrigins": ["a"],\n"AllowedOrigins": ["b"]}]', "is repeated at line 2"),
     ("cors_file", '[{"AllowedOrigins":\n[\u201c*\u201d]}]'.encode(), "line 2 has a typographic quotation mark"),
     ("lifecycle_file", {"Rules": [EXPIRY, EXPIRY | {"Expiration": {"days": 3}}]}, 'rule 2: "days" is not known')])
@@ -171,7 +171,8 @@ def test_an_error_names_the_file_and_the_place(store, tmp_path, field, data, exp
 
 def test_a_name_with_a_variable_is_rejected(store, tmp_path):
     (tmp_path / "store.toml").write_text('[account.main.user.u.keys."${KEY_ID}"]\nenabled = true')
-    assert b"store.toml:1: the name \"${KEY_ID}\" has a variable" in store.cairn("apply", tmp_path / "store.toml", code=2)
+    message = store.cairn("apply", tmp_path / "store.toml", code=2)
+    assert b'store.toml:1: the name "${KEY_ID}" has a variable' in message
 
 
 def test_a_class_that_is_away_delays_no_other_rule():

@@ -206,7 +206,8 @@ def test_a_conflict_keeps_nothing_alive_that_is_revoked():
             store.key("ADMIN").put_object(Bucket=bucket, Key="a", Body=b"x")
         for key in "bcde":
             store.key("ADMIN").put_object(Bucket="files", Key=key, Body=b"x")
-        files = {"files.json": policy(for_all("Deny", "files/x")), "dev.json": reads("a", "d"), "moved.json": reads("e")}
+        files = {"files.json": policy(for_all("Deny", "files/x")), "dev.json": reads("a", "d"),
+                 "moved.json": reads("e")}
         store.declare(AFTER + "[account.shop.bucket.taken]", files)
         store.restart()
         # Only what the old and the new policies both allow is left.

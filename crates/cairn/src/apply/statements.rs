@@ -1,6 +1,7 @@
 //! Compares and combines policies statement by statement.
 
 use serde_json::{Map, Value, json};
+use std::collections::BTreeSet;
 
 /// The statements of a policy in JSON. No policy has none.
 #[derive(Clone, Default)]
@@ -65,11 +66,15 @@ impl Statements {
     /// Keeps the Denies, and of the Allows only what `other` allows too.
     pub fn within(&self, other: &Self) -> Self {
         let mut common = Self { head: self.head.clone(), items: Vec::new() };
-        let own = self.items.iter().filter(|item| is_deny(item) || other.allows_all_of(item));
-        common.items.extend(own.cloned());
-        for item in other.items.iter().filter(|item| self.allows_all_of(item)) {
-            if !common.allows_all_of(item) {
+        for item in &self.items {
+            if is_deny(item) || other.contains(item) {
                 common.push(item);
+                continue;
+            }
+            for shared in other.items.iter().filter_map(|other| intersection(item, other)) {
+                if !common.contains(&shared) {
+                    common.push(&shared);
+                }
             }
         }
         common
@@ -103,11 +108,6 @@ impl Statements {
         self.items.push(statement);
     }
 
-    /// Whether a statement is an Allow that one of these plainly includes.
-    fn allows_all_of(&self, statement: &Value) -> bool {
-        !is_deny(statement) && self.items.iter().any(|item| includes(item, statement))
-    }
-
     fn contains(&self, statement: &Value) -> bool {
         let wanted = meaning(statement);
         self.items.iter().any(|item| meaning(item) == wanted)
@@ -118,28 +118,46 @@ fn is_deny(statement: &Value) -> bool {
     statement["Effect"] == "Deny"
 }
 
-/// Whether two statements differ only in that `wide` has more actions or resources.
-fn includes(wide: &Value, narrow: &Value) -> bool {
-    let patterns = |value: &Value| match value {
-        Value::Array(items) => items.iter().filter_map(Value::as_str).map(str::to_owned).collect(),
-        single => Vec::from_iter(single.as_str().map(str::to_owned)),
-    };
-    let has_all = |name: &str| {
-        let wide_patterns = patterns(&wide[name]);
-        let is_covered = |text: &String| {
-            wide_patterns.iter().any(|pattern| match pattern.strip_suffix('*') {
-                Some(prefix) => text.starts_with(prefix),
-                None => text == pattern,
-            })
-        };
-        patterns(&narrow[name]).iter().all(is_covered)
-    };
+/// The statement with the actions and resources that both plainly have, if the two differ in nothing else.
+fn intersection(one: &Value, other: &Value) -> Option<Value> {
+    const LISTS: [&str; 2] = ["Action", "Resource"];
     let rest = |statement: &Value| {
         let mut members = statement.as_object().cloned().unwrap_or_default();
-        members.retain(|name, _| name != "Action" && name != "Resource");
+        members.retain(|name, _| !LISTS.contains(&name.as_str()));
         meaning(&Value::Object(members))
     };
-    rest(wide) == rest(narrow) && has_all("Action") && has_all("Resource")
+    if rest(one) != rest(other) {
+        return None;
+    }
+    let mut shared = one.clone();
+    for name in LISTS.into_iter().filter(|name| one.get(*name).is_some()) {
+        let mut patterns = covered(&one[name], &other[name]);
+        patterns.extend(covered(&other[name], &one[name]));
+        if patterns.is_empty() {
+            return None;
+        }
+        shared[name] = json!(patterns);
+    }
+    Some(shared)
+}
+
+/// The patterns of `narrow` that equal one of `wide`, or begin with the text before its final `*`.
+fn covered<'a>(narrow: &'a Value, wide: &Value) -> BTreeSet<&'a str> {
+    let wide = patterns(wide);
+    let is_covered = |text: &&str| {
+        wide.iter().any(|pattern| match pattern.strip_suffix('*') {
+            Some(prefix) => text.starts_with(prefix),
+            None => text == pattern,
+        })
+    };
+    patterns(narrow).into_iter().filter(is_covered).collect()
+}
+
+fn patterns(value: &Value) -> Vec<&str> {
+    match value {
+        Value::Array(items) => items.iter().filter_map(Value::as_str).collect(),
+        single => Vec::from_iter(single.as_str()),
+    }
 }
 
 /// A value without the differences that tools introduce: a `Sid`, the order of lists, and lists of one.
