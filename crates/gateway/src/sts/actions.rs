@@ -20,7 +20,7 @@ use s3::{
 // AWS's limits.
 const MIN_SECONDS: u32 = 900;
 const MAX_ROLE_SECONDS: u32 = 12 * 3600;
-const MAX_USER_SECONDS: u32 = model::iam::Session::MAX_SECONDS as u32;
+const MAX_USER_SECONDS: u32 = Session::MAX_SECONDS as u32;
 const MAX_POLICY_BYTES: usize = 2048;
 
 /// AWS's clients demand a role. MinIO's users give this one to get their own rights.
