@@ -173,7 +173,7 @@ reasons! {
     MasterKeyChanged => Conflict, Request,
         "another request changed the master key: try again";
     InvalidToken => Denied, Request,
-        "the token is wrong, used or expired: `cairn token --role ROLE` makes a new one";
+        "the token is wrong, used or expired: `cairn token` makes a new one";
     InvalidTokenLifetime => Invalid, Request,
         "the lifetime of a token must be between one second and one day";
     TooManyTokens { max: usize } => Conflict, Request,

@@ -97,6 +97,8 @@ fn every_advised_command_is_complete() {
         }
         let mut texts = Vec::new();
         literals(product.parse().unwrap(), &mut texts);
+        // Below feature level 12 this text is stored, and a wrong token must get the same error as a used one.
+        texts.retain(|text| !text.contains("the token is wrong, used or expired"));
         let quoted = texts.iter().flat_map(|text| text.split('`').skip(1).step_by(2));
         let has_known_name = |it: &&str| !it.starts_with("cairn {") && !it.contains("{action}");
         for command in quoted.filter(|it| it.starts_with("cairn ")).filter(has_known_name) {
