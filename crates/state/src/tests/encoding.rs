@@ -82,7 +82,7 @@ fn every_command_reads_back() {
     numbers.sort_unstable();
     numbers.dedup();
     // Every command needs a sample. When you add a command, add its sample and increase this count.
-    assert_eq!(numbers, (0..100).collect::<Vec<u8>>());
+    assert_eq!(numbers, (0..102).collect::<Vec<u8>>());
 }
 
 #[test]
