@@ -104,7 +104,8 @@ def test_an_older_file_gets_a_key_and_a_deleted_key_stays_deleted():
 @contextlib.contextmanager
 def running(store, *arguments):
     """Another daemon with the store's binary."""
-    with subprocess.Popen([store.binary, *arguments], env=store.environment, stdout=subprocess.PIPE,
+    environment = {name: value for name, value in store.environment.items() if name != "CAIRN_PARTITIONS"}
+    with subprocess.Popen([store.binary, *arguments], env=environment, stdout=subprocess.PIPE,
                           stderr=subprocess.PIPE, text=True) as process:
         try:
             yield process
