@@ -1,14 +1,16 @@
 """A server whose clock was wrong for a moment, and is right again. libfaketime gives only the server that clock."""
 
 import glob
+import json
 import shlex
 import time
 from datetime import UTC, datetime, timedelta
 
+import boto3
 import pytest
 import swiftclient
 from conftest import serving
-from harness import eventually
+from harness import eventually, raises_s3_error
 
 TEN_YEARS = timedelta(days=3650)
 DAY = timedelta(days=1)
@@ -147,7 +149,8 @@ def test_backups_go_on_and_health_names_what_is_ahead(store):
     health = store.cairn("cluster", "health").decode()
     assert "ahead of the clock" in health
     assert "the last backup of the metadata is dated 36" in health
-    store.cairn("cluster", "status", "--check")
+    # Until it is packed, an object from before the jump seems to have waited for years.
+    eventually(lambda: store.cairn("cluster", "status", "--check"))
     store.cairn("worker", "set", "backup", "--period", "1s")
 
     def check():
@@ -190,6 +193,22 @@ def test_an_archive_has_a_deletion_after_its_version(store):
     swift.put_object("logs", "archived", b"data")
     swift.delete_object("logs", "archived")
     assert [one["bytes"] for one in swift.get_container("archive")[1]] == [4, 0]
+
+
+def test_a_deny_by_the_time_of_issue_binds_the_sessions_of_a_new_key(store, s3):
+    user = store.user("main:later")
+    place = {"endpoint_url": store.url, "region_name": "us-east-1"}
+    sts = boto3.client("sts", aws_access_key_id=user.access_key, aws_secret_access_key=user.secret_key, **place)
+    key = sts.get_session_token()["Credentials"]
+    session = boto3.client("s3", aws_access_key_id=key["AccessKeyId"], aws_secret_access_key=key["SecretAccessKey"],
+                           aws_session_token=key["SessionToken"], **place)
+    session.list_objects_v2(Bucket="logs")
+    soon = f"{datetime.now(UTC) + timedelta(minutes=1):%Y-%m-%dT%H:%M:%SZ}"
+    deny = {"Effect": "Deny", "Principal": "*", "Action": "s3:ListBucket", "Resource": "arn:aws:s3:::logs",
+            "Condition": {"DateLessThan": {"aws:TokenIssueTime": soon}}}
+    s3.put_bucket_policy(Bucket="logs", Policy=json.dumps({"Version": "2012-10-17", "Statement": [deny]}))
+    with raises_s3_error(403):
+        session.list_objects_v2(Bucket="logs")
 
 
 def test_a_clock_that_was_behind_ends_nothing_early():
