@@ -1,11 +1,10 @@
 //! The sender of a request.
 
+pub(super) mod parsed_principal;
+
+use self::parsed_principal::{IdentityPolicy, ParsedPrincipal, PolicyParser, parse_unshared};
 use crate::{
-    access::{
-        arn,
-        parsed_principal::{IdentityPolicy, ParsedPrincipal, PolicyParser, parse_unshared},
-        policy::Policy,
-    },
+    access::{arn, policy::Policy},
     sts::referred_claim,
 };
 use model::{

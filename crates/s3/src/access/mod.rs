@@ -5,20 +5,19 @@ mod action;
 pub mod arn;
 mod caller;
 mod decide;
-mod parsed_principal;
 mod policy;
 mod request;
 pub mod swift;
 mod web_trust;
 
 pub use action::{is_cairn_action, is_cairn_action_in_bucket, is_on_object, known_action};
+pub use caller::parsed_principal::{
+    MAX_PARSED_POLICY_BYTES, ParsedPrincipal, PolicyParser, TOO_MANY_POLICIES,
+};
 pub use caller::{CallerIdentity, S3Caller, session_claims};
 pub use decide::{
     Decision, decide, decide_assume, decide_not_denied, decide_service, explain, explain_assume,
     explain_service, has_policies, needs_object_tags,
-};
-pub use parsed_principal::{
-    MAX_PARSED_POLICY_BYTES, ParsedPrincipal, PolicyParser, TOO_MANY_POLICIES,
 };
 pub use policy::{CidrRange, Policy, Principal, TrustPolicy};
 pub use request::{

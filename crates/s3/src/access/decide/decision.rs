@@ -3,8 +3,7 @@
 use crate::{
     Code, Result,
     access::{
-        caller::S3Caller,
-        parsed_principal::IdentityPolicy,
+        caller::{S3Caller, parsed_principal::IdentityPolicy},
         policy::{Policy, PolicyEvaluation, PolicyVerdict},
         request::{AccessRequest, AnyRequest, ConditionContext, ServiceRequest},
     },
