@@ -31,12 +31,13 @@ impl Services {
         let partition = self.node.partition_for_container(&container)?;
         let metachunks = message.rows.into_iter().map(Metachunk::try_from);
         let metachunks = metachunks.collect::<Result<Vec<_>, _>>()?;
+        let blob = blob_from(&message.blob)?;
         let method = message.chunk_method.parse()?;
         self.check_volumes(method, &metachunks)?;
         let command = Command::StagePage(Box::new(StagePage {
             container,
             incarnation: message.incarnation,
-            blob: blob_from(&message.blob)?,
+            blob,
             method,
             chunk_blocks: message.chunk_blocks,
             page: message.page,
