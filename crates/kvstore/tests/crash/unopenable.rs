@@ -27,14 +27,16 @@ fn opener() {
     }
 }
 
-/// A stray directory makes the engine panic in a way that aborts the process.
+/// A directory with the name of a table makes the engine panic in a way that aborts the process.
 #[test]
 fn repeated_aborts_while_opening_count_as_damage() {
     if child_directory().is_some() {
         return;
     }
     let directory = write_database();
-    fs::create_dir(directory.path().join("keyspaces/stray")).expect("creates");
+    let keyspaces = fs::read_dir(directory.path().join("keyspaces")).expect("lists");
+    let last = keyspaces.map(|entry| entry.expect("lists").path()).max().expect("has a keyspace");
+    fs::create_dir(last.join("tables/999999")).expect("creates");
     let mut deaths = 0;
     while !directory.path().join("opening").exists() || deaths < 5 {
         let status = child_command("unopenable::opener", directory.path()).status().expect("runs");
