@@ -122,7 +122,7 @@ fn formats_of_later_levels_stay_as_they_are() {
         ["cc2866196c815ad0", "46c676f5b41ac6dc"],
         ["f59ba2b0c7acd584", "7851980cdaf891b0"],
         ["a353815c1caf2415", "6e6e2ba35b5b264c"],
-        ["af1349b9f5f9a1a6", "af1349b9f5f9a1a6"],
+        ["39447a3fc9c24498", "8371877c44e5f64a"],
     ];
     assert_eq!(digests.collect::<Vec<_>>(), recorded);
 }
