@@ -153,7 +153,7 @@ impl BackupReader {
         let read = file.read_at(&mut bytes, 0).map_err(io)?;
         let header = BackupHeader::decode(&bytes[..read]).ok_or_else(|| {
             rejected(
-                "this is not a file written by `cairn backup`; if it is compressed, \
+                "this is not a file written by `cairn backup FILE`; if it is compressed, \
                  decompress it first"
                     .to_owned(),
             )

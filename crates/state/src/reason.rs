@@ -141,7 +141,7 @@ reasons! {
     NoSuchUser { user: UserName } => NotFound, User,
         format!("there is no user {user}");
     UserExists { user: UserName } => AlreadyExists, User,
-        format!("user {user} already exists: use `cairn user set` to change it");
+        format!("user {user} already exists: use `cairn user set {user}` to change it");
     IncompleteUser => Invalid, Request,
         "a new user needs a role and a key";
     LastOperator { user: UserName } => Conflict, User,
@@ -692,7 +692,7 @@ reasons! {
 
     // Suspensions, and the expiry and IDs of access keys
     SuspendedUserDeleted { user: UserName } => Conflict, User,
-        format!("user {user} is suspended: only an operator can delete it, with `cairn user delete`");
+        format!("user {user} is suspended: only an operator can delete it, with `cairn user delete {user}`");
     KeyExpirySetByOperator { key: AccessKeyId } => Denied, User,
         format!("an operator has set the expiry of access key {key}: only an operator can extend it");
     AccessKeyIdReserved { key: AccessKeyId } => AlreadyExists, User,

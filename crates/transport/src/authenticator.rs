@@ -94,7 +94,7 @@ impl AdmittedCall {
 /// The single error for missing rights. It does not reveal what exists.
 pub fn denied() -> Error {
     let message = "the user may not do this: ask an operator to check the user's role and account \
-                   with `cairn user show`";
+                   with `cairn user show USER`";
     Error::new(ErrorKind::Denied, Subject::Request, message)
 }
 

@@ -125,7 +125,7 @@ fn restored_cluster_takes_over_only_after_the_original_stops() {
     for (file, expected) in [
         ("short", "damaged"),
         ("flipped", "damaged"),
-        ("secret", "not a file written by `cairn backup`"),
+        ("secret", "not a file written by `cairn backup FILE`"),
     ] {
         operator.run(&format!("cairn backup check /backups/{file}")).assert_error(1, &[expected]);
     }

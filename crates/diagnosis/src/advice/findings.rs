@@ -91,7 +91,8 @@ pub(super) fn note_of(finding: &Finding, health: &Health) -> Option<Note> {
             let volumes_suffix = volumes_suffix
                 .map_or(String::new(), |volumes| format!(" on {}", volume_list(volumes)));
             let step = format!(
-                "raise its rate limit or lengthen its period with `cairn worker set {worker}`"
+                "raise its rate limit with `cairn worker set {worker} --rate RATE`, or lengthen its \
+                 period with --period"
             );
             note("worker", format!("the {worker} worker is behind schedule{volumes_suffix}"), step)
         }
