@@ -292,7 +292,7 @@ def test_a_manifest_is_pointed_elsewhere_only_with_the_right_to_delete_versions(
     assert store.json("bucket", "rewind", bucket, "-a", "main", "--to", then)["failed"] == 1
 
 
-def test_the_minimum_parity_binds_every_way_to_choose_a_policy(start):
+def test_the_minimum_parity_binds_every_way_to_choose_a_policy(start, tmp_path):
     store = start(settings=SETTINGS)
     store.cairn("worker", "set", "reencode", "--pause", "1h")
     main, s3 = store.user(), store.user().s3
@@ -324,7 +324,10 @@ def test_the_minimum_parity_binds_every_way_to_choose_a_policy(start):
     ):
         done = run_as(main, *arguments, input=body)
         assert done.returncode != 0 and b"minimum parity" in done.stderr, (arguments, done.stderr)
-    assert b"minimum parity" in store.cairn("redundancy", "set", "--host-failures", "0", "--force", "--yes", code=6)
+    assert b"minimum parity" in store.cairn("redundancy", "set", "--host-failures", "0", "--force", "--plan", code=6)
+    declared = tmp_path / "store.toml"
+    declared.write_text('[account.main.bucket.declared]\nstorage_policy = "SINGLE"\n')
+    assert b"minimum parity" in store.cairn("apply", declared, "--plan", code=2)
     rule = {"Status": "Enabled", "Filter": {}, "Transitions": [{"Days": 1, "StorageClass": "SINGLE"}]}
     with raises_s3_error(400, "InvalidStorageClass"):
         s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": [rule]})

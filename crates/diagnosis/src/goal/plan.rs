@@ -140,6 +140,13 @@ impl Survey {
         }
 
         let method = code.method;
+        if !goals.allows_encoding(&self.map, Encoding { method, class }) {
+            return Err(conflict(format!(
+                "the code for this goal, {method}, is below the cluster's minimum parity of {}: raise \
+                 --disk-failures, or lower the minimum with `cairn cluster set --min-parity NUMBER`",
+                goals.min_parity
+            )));
+        }
         let count = self.goal_count(self.stored(), &goal, method, class);
         let encoded =
             self.object_data().filter(|data| data.method.is_some() && goal.covers(&data.policy));

@@ -141,6 +141,9 @@ impl<'a> Planner<'a, '_> {
         if let Some(policy) = changed(bucket.storage_policy.clone(), current) {
             let detail = match &policy {
                 None => "default storage policy".to_owned(),
+                Some(name) if self.state.forbidden_policies.contains(name) => {
+                    bail!("storage policy {name} is below the cluster's minimum parity")
+                }
                 Some(name) if self.state.storage_policies.contains(name) => {
                     format!("storage policy {name}")
                 }
