@@ -220,7 +220,8 @@ fn mentions(message: &str, flag: &str, value: &str) -> bool {
     let words: BTreeSet<_> = lowercase.split([' ', '\n', '(', ')', '`', ',', ';']).collect();
     let has_name = flag.split('-').all(|word| words.contains(word));
     let has_item = |item: &str| {
-        let is_distinct = item.len() > 3 && item.contains([':', '/', '.']);
+        // Several listeners can have the address that picks a free port.
+        let is_distinct = item.len() > 3 && item.contains([':', '/', '.']) && !item.ends_with(":0");
         let is_set_off = [format!("{item:?}"), format!(" {item}:"), format!(" {item};")];
         is_set_off.iter().any(|text| message.contains(text))
             || is_distinct && message.contains(item)
