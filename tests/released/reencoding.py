@@ -150,16 +150,17 @@ def convert(server: Server, disks: int, accounts: tuple[str, ...], include: tupl
 
 def restore(old: str, new: str, scratch: str) -> None:
     """a backup of the release is restored after two conversions, whose old chunks are gone"""
-    for name, look, accounts, include in (
-        ("ba7f173", store.look, ("alpha", "beta"), POLICIES),
-        ("ba7f173-s3", s3_store.look, ("acme",), ()),
+    for name, look, accounts, include, goals in (
+        ("ba7f173", store.look, ("alpha", "beta"), POLICIES, (1, 2)),
+        # This store has locked versions, which a weaker goal would skip.
+        ("ba7f173-s3", s3_store.look, ("acme",), (), (2, 3)),
     ):
         before = store.unpack(str(Path(__file__).with_name(f"{name}.tar.xz")), f"{scratch}/{name}")
         data, backup = f"{scratch}/{name}/store", f"{scratch}/{name}/backup"
         released = Store(old, f"{data}/credentials.toml", Http(""))
         released.cli("backup", "--offline", f"{data}/meta", "--out", backup)
         with Server(new, data, *SHORT_GRACES) as server:
-            for disks in (1, 2):
+            for disks in goals:
                 convert(server, disks, accounts, include)
             compare(before, look(server), f"{name}, converted twice")
 
