@@ -16,6 +16,8 @@ const PERIODIC_CALLS: &[&str] = &[
     "get_upkeep",
     "heartbeat",
     "is_account_suspended",
+    "list_replications",
+    "report_vault",
     "resolve_principal",
     "show_user",
 ];
