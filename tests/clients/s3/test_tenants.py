@@ -335,7 +335,7 @@ def test_an_account_is_deleted_after_its_identities(store, issuer):
         ("role", ["iam", "role", "delete", f"{account}:web"]),
         ("group", ["iam", "group", "delete", f"{account}:staff"]),
         ("suspended", ["account", "set", account, "--enable"]),
-        ("quota", ["bucket", "delete", "-a", account, "Unlisted"]),
+        ("does not list", ["bucket", "delete", "-a", account, "Unlisted"]),
     ]:
         assert obstacle.encode() in store.cairn("account", "delete", account, code=CONFLICT)
         store.cairn(*remedy)

@@ -42,7 +42,7 @@ pub enum AccountAction {
     /// List all accounts
     #[command(after_help = "Example: cairn account list")]
     List,
-    /// Delete accounts, which must have no buckets, users, IAM roles, groups or named policies
+    /// Delete accounts, which must have no buckets; with a quota, also no users, roles, groups or policies
     #[command(after_help = "Example: cairn account delete work play")]
     Delete {
         /// Account names

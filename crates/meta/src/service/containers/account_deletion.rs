@@ -1,7 +1,7 @@
 //! The conditions of an account's deletion that its own partition cannot check.
 //!
-//! Any new container creates its account again, without a quota. And identities belong to the account's name, so the next
-//! owner of the name would get them.
+//! Any new container creates its account again, without a quota. So an account with a quota must have no identities left.
+//! One without a quota may have some, because programs of the earlier releases delete such accounts.
 
 use super::bucket_names::leader_of;
 use crate::{
@@ -17,8 +17,8 @@ const BLOCKING_KINDS: [IdentityKind; 4] =
     [IdentityKind::User, IdentityKind::Role, IdentityKind::Group, IdentityKind::Policy];
 
 impl Services {
-    /// Rejects the deletion of an account that is suspended, has identities, or has a quota for unlisted containers.
-    /// Otherwise deletes its OIDC providers, which roles have added without a command of their own.
+    /// Rejects the deletion of an account that is suspended, or has a quota and identities or unlisted containers.
+    /// If no identities remain, deletes its OIDC providers, which roles have added without a command of their own.
     pub(super) async fn prepare_account_deletion(
         &self,
         partition: &Partition,
@@ -34,17 +34,21 @@ impl Services {
         if can_catch_up {
             self.catch_up(self.node.directory()).await?;
         }
+        let has_quota = self.node.account_quota(account)?.is_some();
+        let mut has_identities = false;
         for kind in BLOCKING_KINDS {
-            if let Some(name) = self.first_identity(account, kind)? {
+            let Some(name) = self.first_identity(account, kind)? else { continue };
+            if has_quota {
                 return Err(conflict(account, &still_has(&name)));
             }
+            has_identities = true;
         }
         if self.is_suspended(account)? {
             let obstacle =
                 "is suspended: first lift that with `cairn account set ACCOUNT --enable`";
             return Err(conflict(account, obstacle));
         }
-        if self.node.account_quota(account)?.is_some() {
+        if has_quota {
             for data in self.node.data_partitions() {
                 if can_catch_up {
                     self.catch_up(data).await?;
@@ -55,6 +59,9 @@ impl Services {
                     return Err(conflict(account, obstacle));
                 }
             }
+        }
+        if has_identities {
+            return Ok(());
         }
         while let Some(provider) = self.first_identity(account, IdentityKind::Provider)? {
             // The account still exists, so the caller can try again.
@@ -112,7 +119,7 @@ fn still_has(name: &IdentityName) -> String {
         IdentityKind::User => "cairn user delete".to_owned(),
         kind => format!("cairn iam {kind} delete"),
     };
-    format!("still has the {} {name}: first delete it with `{command}`", name.kind)
+    format!("has a quota, and the {} {name}: first delete that with `{command} {name}`", name.kind)
 }
 
 fn conflict(account: &AccountName, obstacle: &str) -> RequestError {
