@@ -6,7 +6,7 @@
 //! objects.
 
 use crate::{invariant::addresses::CommittedBlobs, layouts::Layout};
-use model::{Extent, Object, ObjectEntry};
+use model::{Extent, Object};
 
 /// Checks one version across a log entry.
 pub fn check(old: &Layout, new: &Layout, committed: &CommittedBlobs) -> Option<String> {
@@ -16,9 +16,12 @@ pub fn check(old: &Layout, new: &Layout, committed: &CommittedBlobs) -> Option<S
     if has_same_blobs && old.entry.policy == new.entry.policy {
         return None;
     }
+    let mut entry = old.entry.clone();
+    entry.policy = new.entry.policy.clone();
     // Whether a version is the latest depends on the other versions.
-    let (policy, latest) = (new.entry.policy.clone(), new.entry.latest);
-    let entry = ObjectEntry { policy, latest, ..old.entry.clone() };
+    entry.latest = new.entry.latest;
+    // A client's legal hold can share the log entry. No step may release one.
+    entry.lock.hold |= new.entry.lock.hold;
     if *new != (Object { entry, method: new.method, body: new.body.clone(), ..old.clone() }) {
         return Some(format!("the record changed from {old:?} to {new:?}"));
     }
