@@ -44,6 +44,16 @@ pub struct Claims {
     pub revision: u64,
 }
 
+impl Claims {
+    /// Whether the token lasts so long that the clock must have been ahead at its login. `lifetime` is this process's
+    /// setting, in seconds. Other processes may have a longer one, so every token may last a week.
+    pub fn is_misdated(&self, now: u64, lifetime: u64) -> bool {
+        const WEEK: u64 = 7 * 24 * 3600;
+        const CLOCK_SKEW: u64 = 15 * 60;
+        self.expires.saturating_sub(now) > lifetime.max(WEEK).saturating_add(CLOCK_SKEW)
+    }
+}
+
 /// The request for which a gateway calls the metadata nodes with a user's token.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Delegation {

@@ -118,8 +118,13 @@ impl Gateway {
         token: &str,
     ) -> SwiftResult<Option<(Claims, Arc<ParsedPrincipal>)>> {
         let signed = token.strip_prefix(MINTED_PREFIX).filter(|_| token.len() <= MAX_TOKEN_BYTES);
-        let claims = signed.and_then(|signed| self.tokens.verify(signed, self.env.now_seconds()));
-        let Some(claims) = claims else { return Ok(None) };
+        let now = self.env.now_seconds();
+        let Some(claims) = signed.and_then(|signed| self.tokens.verify(signed, now)) else {
+            return Ok(None);
+        };
+        if claims.is_misdated(now, self.config.token_lifetime.as_secs()) {
+            return Ok(None);
+        }
         let name = IdentityName::of_user(&claims.user);
         let mut user = self.principal(&name).await?;
         if user.as_ref().is_some_and(|user| user.credential_generation < claims.revision) {

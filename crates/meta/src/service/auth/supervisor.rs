@@ -142,7 +142,8 @@ impl NodeSupervisor {
 
 impl UserSupervisor for NodeSupervisor {
     fn is_revoked(&self, claims: &Claims) -> bool {
-        self.node.is_revoked(claims)
+        let lifetime = self.node.config.token_lifetime.as_secs();
+        claims.is_misdated(self.node.time() / 1_000_000, lifetime) || self.node.is_revoked(claims)
     }
 
     fn record_rejection<'a>(
