@@ -93,6 +93,18 @@ pub async fn run(command: AccountCommand, output: Output) -> anyhow::Result<Exit
                         words::format_count(count as u64, "bucket")
                     ));
                 }
+                if result.is_ok()
+                    && !output.json
+                    && let Ok(users) = client.users().list(Some(&account)).await
+                    && let Some(first) = users.first()
+                {
+                    output.note(&format!(
+                        "warning: the account keeps {}, who can create it again; before another \
+                         tenant gets the name, delete each, as with `cairn user delete {}`",
+                        words::format_count(users.len() as u64, "user"),
+                        first.name
+                    ));
+                }
                 batch.record(merge_output_error(result))?;
             }
             return Ok(batch.exit());
