@@ -284,6 +284,7 @@ def test_a_rule_needs_a_working_remote_and_the_right_to_read(sites):
             copy.start(remote=remote)
         assert words in response["Error"]["Message"]
     for action, resource in [("s3:GetObject", f"arn:aws:s3:::{copy.bucket}/secret/*"),
+                             ("s3:GetObjectTagging", "*"),
                              ("kms:Decrypt", "arn:aws:kms:*:*:key/payroll")]:
         statements = [{"Effect": "Allow", "Action": "s3:*", "Resource": "*"},
                       {"Effect": "Deny", "Action": action, "Resource": resource}]

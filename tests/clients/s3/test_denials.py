@@ -170,3 +170,26 @@ def test_denied_tags_and_locks_are_left_out(store, main):
         assert writer.run(f"object get {bucket} key -").stdout == "data"
         # A copy would silently lack the tags.
         assert writer.run(f"object link {bucket} key {bucket} copy").returncode == (0 if shows else DENIED)
+
+
+def test_a_deny_hides_the_settings_of_a_bucket_at_every_api(store, main):
+    bucket = main.bucket(ObjectLockEnabledForBucket=True)
+    main.swift.post_container(bucket, {"x-container-meta-colour": "crimson", "x-container-meta-web-index": "welcome"})
+
+    def seen(action):
+        person = Person(store, "admin", statement("Deny", action))
+        shown = person.run(f"bucket show {bucket} --json")
+        headers = str(person.user.swift.head_container(bucket))
+        page = person.console(bucket).get("settings").text
+        return {"native": shown.returncode, "tag": ("crimson" in shown.stdout, "crimson" in headers),
+                "website": ("welcome" in shown.stdout, "welcome" in headers),
+                "versioning": ("x-versions-enabled" in headers, "every version is kept" in page),
+                "lock": "objects can be locked" in page}
+
+    everything = {"native": 0, "tag": (True, True), "website": (True, True), "versioning": (True, True), "lock": True}
+    no_native = everything | {"native": DENIED, "tag": (False, True), "website": (False, True)}
+    assert seen("s3:DeleteBucket") == everything
+    assert seen("s3:GetBucketTagging") == everything | {"tag": (False, False)}
+    assert seen("s3:GetBucketWebsite") == everything | {"website": (False, False)}
+    assert seen("s3:GetBucketVersioning") == no_native | {"versioning": (False, False)}
+    assert seen("s3:GetBucketObjectLockConfiguration") == no_native | {"lock": False}

@@ -110,6 +110,14 @@ impl<'a> UserBucket<'a> {
         self.evaluate(action, scope, &|request| decide(request, &self.settings)).is_ok()
     }
 
+    /// Whether a policy denies an action on the bucket.
+    pub fn denies(&self, action: &'static str) -> bool {
+        let not_denied = |request: &AccessRequest<'_>| {
+            decide(&AccessRequest { grant: ApiGrant::Granted, ..*request }, &self.settings)
+        };
+        self.evaluate(action, Scope::Bucket, &not_denied).is_err()
+    }
+
     /// Rejects an action that the user may not do, and writes the rejection to the audit log.
     pub fn require(&self, action: &'static str, scope: Scope<'_>) -> Result<()> {
         let gateway = &self.request.gateway;

@@ -36,7 +36,7 @@ use s3::{
     object::encryption::{ALGORITHM, KMS_ALGORITHM, KMS_KEY_HEADER, SSE_S3_HEADER},
     settings::BucketSettings,
 };
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 pub use s3::access::swift::{ACCOUNT_ACL, READ_ACL, WRITE_ACL};
 
@@ -139,6 +139,24 @@ impl SwiftCall {
         Ok(access.is_owner() && self.is_allowed(self.action().named(GET_ACL)).await?)
     }
 
+    /// Those of `actions` on the target container that a policy denies.
+    pub(crate) async fn denied_among(
+        &self,
+        mut actions: BTreeSet<&'static str>,
+    ) -> Result<BTreeSet<&'static str>, SwiftError> {
+        let container = Some(self.container()?);
+        let settings = self.gateway.settings_by_name(self.account(), container).await?;
+        let headers = self.rights().condition_headers(self.action(), &settings);
+        let mut context =
+            self.gateway.condition_context(policies_bind(&self.gateway, &settings).await?);
+        context.headers = &headers;
+        actions.retain(|action| {
+            let request = AccessRequest::new(context, action, self.account(), container);
+            decide(&AccessRequest { grant: ApiGrant::Granted, ..request }, &settings).is_err()
+        });
+        Ok(actions)
+    }
+
     /// Rejects making the target container public if its public access block forbids that.
     pub(crate) async fn require_publishable(&self) -> Result<(), SwiftError> {
         const REASON: &str = "BlockPublicAcls is set in the container's public access block";
@@ -169,6 +187,17 @@ impl SwiftCall {
             readable: None,
         }
     }
+}
+
+/// The APIs that a container's policy binds. Without a policy, the look-up is saved.
+async fn policies_bind(
+    gateway: &Gateway,
+    settings: &BucketSettings,
+) -> Result<PoliciesBind, Error> {
+    if settings.policy.is_none() && settings.public_access.is_none() {
+        return Ok(PoliciesBind::All);
+    }
+    Ok(gateway.policies_bind().await?)
 }
 
 impl CallerRights for SwiftRights {
@@ -224,10 +253,7 @@ impl SwiftRights {
             return Ok(SwiftPermit { is_owner, used_tags: false });
         }
         let settings = gateway.settings_by_name(action.account, action.container).await?;
-        let bind = match settings.policy.is_some() || settings.public_access.is_some() {
-            true => gateway.policies_bind().await?,
-            false => PoliciesBind::All,
-        };
+        let bind = policies_bind(gateway, &settings).await?;
         let (headers, object);
         let mut context = gateway.condition_context(bind);
         if has_policies(&context, &settings) {

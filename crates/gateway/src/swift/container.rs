@@ -21,8 +21,11 @@ use crate::{
 use client::{Container, ContainerName, PolicyName, Versioning};
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
 use model::TEMP_URL_KEYS;
+use s3::access::swift::action_to_read;
 use std::sync::Arc;
 use transport::full_body;
+
+const GET_VERSIONING: &str = "s3:GetBucketVersioning";
 
 /// The internal properties that only owners can read and set.
 const OWNER_ONLY: [&str; 2] = [READ_ACL, WRITE_ACL];
@@ -81,14 +84,20 @@ async fn write_headers(
         "last-modified",
         &time::format_http(changed.unwrap_or(container.created)),
     );
-    versions_location::write_headers(headers, container);
-    if let Some(enabled) = versions::enabled(container) {
-        headers::set(headers, ENABLED_HEADER, if enabled { "True" } else { "False" });
+    let actions = container.properties.keys().filter_map(|key| action_to_read(key));
+    let denied = Box::pin(call.denied_among(actions.chain([GET_VERSIONING]).collect())).await?;
+    if !denied.contains(GET_VERSIONING) {
+        versions_location::write_headers(headers, container);
+        if let Some(enabled) = versions::enabled(container) {
+            headers::set(headers, ENABLED_HEADER, if enabled { "True" } else { "False" });
+        }
     }
     headers::set(headers, "accept-ranges", "bytes");
     let classes = call.gateway.storage_classes().await?;
     headers::set(headers, "x-storage-policy", classes.standard(container.policy.as_ref()).as_str());
-    metadata::write_headers(headers, &container.properties, ResourceKind::Container);
+    let mut visible = container.properties.clone();
+    visible.retain(|key, _| action_to_read(key).is_none_or(|action| !denied.contains(action)));
+    metadata::write_headers(headers, &visible, ResourceKind::Container);
     if call.sees_secrets(access).await? {
         for name in OWNER_ONLY {
             if let Some(text) = properties::internal(&container.properties, name) {

@@ -33,7 +33,8 @@ async fn replication_bypasses_no_policy_and_is_audited() {
     client.iam().put_kms_key(&key).await.unwrap();
     let resource = "arn:aws:kms:*:*:key/payroll";
     let no_key = json!({"Effect": "Deny", "Action": "kms:Decrypt", "Resource": resource});
-    for deny in [no_key, statement("Deny", "s3:GetObject", "secret")] {
+    let no_tags = statement("Deny", "s3:GetObjectTagging", "secret");
+    for deny in [no_key, no_tags, statement("Deny", "s3:GetObject", "secret")] {
         set_policy(&cluster, &[deny]).await;
         assert_denied(admin.start(rule()).await);
     }

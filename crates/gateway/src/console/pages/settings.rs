@@ -115,6 +115,11 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         [] => "no".to_owned(),
         apis => format!("yes, through {}", apis.join(" and ")),
     };
+    let shows_versioning = !container.denies("s3:GetBucketVersioning");
+    let versioning =
+        if shows_versioning { versioning_label(container.versioning) } else { String::new() };
+    let shows_lock =
+        container.lock.is_some() && !container.denies("s3:GetBucketObjectLockConfiguration");
     let mut facts = FactList::default();
     facts
         .add_text("created", &timestamp(container.created))
@@ -126,7 +131,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
                 format_bytes(container.bytes)
             ),
         )
-        .add_text("versions", &versioning_label(container.versioning))
+        .add_text("versions", &versioning)
         .add_text("quota", &container.quota.map_or("none".to_owned(), format_bytes))
         .add_name(
             "byte quota (Swift)",
@@ -140,7 +145,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
                 .map_or("", String::as_str),
         )
         .add_name("storage policy", policy.unwrap_or(&map.default_policy).as_str())
-        .add_text("locks", if container.lock.is_some() { "objects can be locked" } else { "" })
+        .add_text("locks", if shows_lock { "objects can be locked" } else { "" })
         .add_text("public", &publicity);
 
     let text = |(field, heading, kind): (_, _, DocumentKind)| {
@@ -162,7 +167,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         is_replica: container.role.replica,
         may_rewind: container.versioning.keeps_versions() && container.may(PUT_OBJECT, Scope::Any),
         may_write: request.may(Right::Write),
-        may_set_versions: may_set_versions(request, &container),
+        may_set_versions: shows_versioning && may_set_versions(request, &container),
         may_delete: may("s3:DeleteBucket"),
         may_manage: request.may(Right::Manage),
         versionings: versioning_options(&container)

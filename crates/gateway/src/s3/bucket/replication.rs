@@ -13,7 +13,7 @@ use model::ReplicationMode;
 use provider::api::ApiClient;
 use s3::{
     Code,
-    access::{AccessRequest, Keys, ServiceRequest},
+    access::{AccessRequest, ApiGrant, Keys, ServiceRequest},
     replication::ReplicationConfig,
 };
 use std::time::Duration;
@@ -58,6 +58,11 @@ async fn authorize_reads(call: &S3Call, access: &ClusterAccess, bucket: &S3Bucke
     for action in ["s3:GetObject", "s3:GetObjectVersion"] {
         let request = call.access_request(bucket, action, None, None);
         call.authorize_request(bucket, &AccessRequest { keys: Keys::All(""), ..request })?;
+    }
+    for action in ["s3:GetObjectTagging", "s3:GetObjectVersionTagging"] {
+        let request = call.access_request(bucket, action, None, None);
+        let not_denied = AccessRequest { keys: Keys::All(""), grant: ApiGrant::Granted, ..request };
+        call.authorize_request(bucket, &not_denied)?;
     }
     let account = Some(bucket.account());
     let granted = call.caller.account_in(bucket.account()) == account;

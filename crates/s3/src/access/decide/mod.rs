@@ -78,12 +78,22 @@ fn is_administration(request: &AccessRequest<'_>) -> bool {
     let Some(signer) = request.context.caller.signer() else { return false };
     match request.context.protocol {
         _ if action::is_cairn_action(request.action) => signer.role.reach() >= Right::Accounts,
-        Protocol::Native | Protocol::Console => {
-            request.action == "s3:GetBucketLocation" && signer.role.reach() >= Right::Cluster
-        }
+        _ if signer.role.reach() < Right::Cluster => false,
+        Protocol::Native => SHOW_BUCKET.contains(&request.action),
+        Protocol::Console => request.action == "s3:GetBucketLocation",
         Protocol::S3 | Protocol::Swift => false,
     }
 }
+
+/// The actions of the native call that shows a bucket.
+const SHOW_BUCKET: [&str; 6] = [
+    "s3:GetBucketLocation",
+    "s3:GetBucketVersioning",
+    "s3:GetBucketObjectLockConfiguration",
+    "s3:GetBucketTagging",
+    "s3:GetBucketCORS",
+    "s3:GetBucketWebsite",
+];
 
 fn cairn_outcome<'a>(request: &AccessRequest<'a>, settings: &BucketSettings) -> Outcome<'a> {
     let evaluator = Evaluator::new(AnyRequest::S3(request));

@@ -1,7 +1,10 @@
 //! Decides what a response shows. S3 has an action each for the tags, the ACL and the lock of a version; a native call
-//! returns them with the version, and leaves out those that a policy denies.
+//! returns them with the version, and leaves out those that a policy denies. The same holds for a bucket's properties.
 
-use super::{UserCall, bucket::BucketDecider};
+use super::{
+    UserCall,
+    bucket::{BucketDecider, BucketView},
+};
 use crate::{
     consensus::partition::RequestError,
     service::auth::{
@@ -11,8 +14,9 @@ use crate::{
         service_needs,
     },
 };
-use model::{AccountName, ContainerName, Which};
+use model::{AccountName, ContainerName, Error, Which};
 use proto::v1::{self, listed_object, listed_upload};
+use s3::access::swift::action_to_read;
 use std::any::Any;
 
 /// The fields of a response that have actions of their own, as far as they are set.
@@ -85,6 +89,10 @@ impl UserCall<'_> {
         let Some((account, name)) = resource else {
             return Ok(service_needs::check_response(user, &*response)?);
         };
+        if let Some(container) = response.downcast_mut::<v1::Container>() {
+            let bucket = self.bucket(account, name.clone(), false, MAX_AGE).await?;
+            return Ok(filter_container(&self.decider(user, account, &bucket), container)?);
+        }
         let Some(mut guarded) = Guarded::of(response) else { return Ok(()) };
         let scope = match self.needs.actions.first().map(|need| need.scope) {
             Some(scope @ Scope::Object(..)) => scope,
@@ -92,14 +100,7 @@ impl UserCall<'_> {
             _ => Scope::All(""),
         };
         let bucket = self.bucket(account, name.clone(), false, MAX_AGE).await?;
-        let decider = BucketDecider {
-            node: self.node,
-            user,
-            reach: self.claims.role.reach(),
-            needs: self.needs,
-            account,
-            bucket: &bucket,
-        };
+        let decider = self.decider(user, account, &bucket);
         if !s3::access::has_policies(&user.context(), &bucket.settings) {
             return Ok(());
         }
@@ -131,4 +132,29 @@ impl UserCall<'_> {
         }
         Ok(())
     }
+
+    fn decider<'a>(
+        &'a self,
+        user: &'a AuthorizedUser,
+        account: &'a AccountName,
+        bucket: &'a BucketView,
+    ) -> BucketDecider<'a> {
+        let reach = self.claims.role.reach();
+        BucketDecider { node: self.node, user, reach, needs: self.needs, account, bucket }
+    }
+}
+
+/// Removes the denied properties. A response cannot say that the versioning or the object lock is hidden, so a Deny of
+/// those rejects the call.
+fn filter_container(
+    decider: &BucketDecider<'_>,
+    container: &mut v1::Container,
+) -> Result<(), Error> {
+    let check = |action| decider.check(&Need::not_denied(action, Scope::Bucket));
+    check("s3:GetBucketVersioning")?;
+    check("s3:GetBucketObjectLockConfiguration")?;
+    container.properties.retain(|property| {
+        action_to_read(&property.key).is_none_or(|action| check(action).is_ok())
+    });
+    Ok(())
 }

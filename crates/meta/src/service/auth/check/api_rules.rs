@@ -24,8 +24,6 @@ pub(super) enum NativeRule {
     AsInS3,
     /// The response to another action has the value, unless a policy denies this one.
     FilteredFrom(&'static str),
-    /// The response to another action has the value.
-    PartOf(&'static str),
 }
 
 /// `None` if the API has no such call.
@@ -54,7 +52,7 @@ pub(super) fn native_rule(protocol: Protocol, action: &'static str) -> Option<Na
             | "GetBucketObjectLockConfiguration"
             | "GetBucketTagging"
             | "GetBucketCORS"
-            | "GetBucketWebsite" => PartOf("s3:GetBucketLocation"),
+            | "GetBucketWebsite" => FilteredFrom("s3:GetBucketLocation"),
             "GetBucketAcl" | "PutBucketAcl" => Role(Right::Manage),
             _ if is_listed(OPERATORS_ONLY, name) => Role(Right::Cluster),
             _ if is_listed(OPEN_TO_POLICIES, name) => {

@@ -218,9 +218,6 @@ fn decide_native(request: AccessRequest<'_>, records: &Records) -> CheckAccessRe
         Some(NativeRule::Role(_)) => ApiGrant::Granted,
         Some(NativeRule::RoleOrAllow(right)) => (reach >= right).into(),
         Some(NativeRule::AsInS3) => ApiGrant::BaseRole,
-        Some(NativeRule::PartOf(action)) => {
-            return decide_native(AccessRequest { action, ..request }, records);
-        }
         Some(NativeRule::FilteredFrom(action)) => {
             let whole = decide_native(AccessRequest { action, ..request }, records);
             let part = access::explain(

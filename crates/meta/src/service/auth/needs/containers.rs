@@ -117,6 +117,10 @@ impl<'a> Needs<'a> {
                 self.add(PUT_REPLICATION, Scope::Bucket);
                 let starts = matches!(m.action, Some(Action::Start(_)));
                 self.add_if(starts, &[GET_VERSION, GET], Scope::All(""));
+                if starts {
+                    let tags = ["s3:GetObjectTagging", "s3:GetObjectVersionTagging"];
+                    self.actions.extend(tags.map(|action| Need::not_denied(action, Scope::All(""))));
+                }
                 self.decrypts = starts;
             },
             _ => return false,
