@@ -3,6 +3,30 @@
 /// The largest difference between two clocks that are both right, in microseconds.
 pub const MAX_SKEW: u64 = 5_000_000;
 
+/// How long a clock is in doubt after a step, in microseconds. A time service corrects a wrong clock sooner.
+pub const DOUBT_PERIOD: u64 = 15 * 60 * 1_000_000;
+
+/// A large step of a clock into the future. A downtime looks the same.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct ClockJump {
+    /// The time before the step.
+    pub from: u64,
+    /// The time after it.
+    pub to: u64,
+}
+
+impl ClockJump {
+    /// Whether the clock may still be wrong: it has not come back, and the jump is recent.
+    pub fn is_doubted(self, clock: u64) -> bool {
+        !is_future(self.to, clock) && self.doubt_left(clock) > 0
+    }
+
+    /// How long the doubt lasts.
+    pub fn doubt_left(self, clock: u64) -> u64 {
+        self.to.saturating_add(DOUBT_PERIOD).saturating_sub(clock)
+    }
+}
+
 /// Whether `time` is later than `now` by more than skew explains.
 pub fn is_future(time: u64, now: u64) -> bool {
     time > now.saturating_add(MAX_SKEW)

@@ -1,7 +1,7 @@
 //! Log entries and their encoding.
 
 use crate::{Command, Fatal, ImportBody, VersionPayload};
-use model::{Error, ErrorKind, RequestId, Subject, level};
+use model::{Error, ErrorKind, RequestId, Subject, clock::ClockJump, level};
 use serde::{Deserialize, Serialize};
 
 /// The largest encoded entry.
@@ -20,6 +20,8 @@ pub struct Entry {
     pub time: u64,
     /// By how many microseconds `time` is ahead of the proposer's clock. Entries below feature level 2 do not carry it.
     pub ahead: u64,
+    /// A recent jump of the proposer's clock. Entries below feature level 13 do not carry it.
+    pub jump: Option<ClockJump>,
     /// The client's idempotency key, under which the reply is stored.
     pub request: Option<RequestId>,
     /// The command.
@@ -72,9 +74,12 @@ impl Entry {
         }
         let encoded = EntryBody { time: self.time, request: self.request, command: &self.command };
         let buffer = Vec::with_capacity(TYPICAL_ENTRY_BYTES + self.command.inline_data_bytes());
-        let bytes = match level >= level::VERSIONS {
-            true => postcard::to_io(&(2u8, self.ahead, encoded), buffer),
-            false => postcard::to_io(&(1u8, encoded), buffer),
+        let bytes = match self.jump {
+            Some(jump) if level >= level::DATES => {
+                postcard::to_io(&(3u8, self.ahead, jump, encoded), buffer)
+            }
+            _ if level >= level::VERSIONS => postcard::to_io(&(2u8, self.ahead, encoded), buffer),
+            _ => postcard::to_io(&(1u8, encoded), buffer),
         };
         let bytes =
             bytes.map_err(|e| Error::internal(format!("a command cannot be encoded: {e}")))?;
@@ -97,17 +102,20 @@ impl Entry {
     pub fn decode(index: u64, bytes: &[u8]) -> Result<Self, Fatal> {
         let fail = |reason: String| Fatal::Entry { reason };
         let (format, body) = bytes.split_first().ok_or_else(|| fail("it is empty".into()))?;
-        let (ahead, body) = match format {
-            1 => (0, body),
-            2 => postcard::take_from_bytes(body).map_err(|e| fail(e.to_string()))?,
+        let clock = match format {
+            1 => Ok((0, None, body)),
+            2 => postcard::take_from_bytes(body).map(|(ahead, rest)| (ahead, None, rest)),
+            3 => postcard::take_from_bytes(body)
+                .map(|((ahead, jump), rest)| (ahead, Some(jump), rest)),
             _ => return Err(fail(format!("its format {format} is unknown"))),
         };
+        let (ahead, jump, body) = clock.map_err(|e| fail(e.to_string()))?;
         let (EntryBody { time, request, command }, rest) =
             postcard::take_from_bytes::<EntryBody<Command>>(body)
                 .map_err(|e| fail(e.to_string()))?;
         if !rest.is_empty() {
             return Err(fail(format!("{} bytes follow it", rest.len())));
         }
-        Ok(Self { index, time, ahead, request, command })
+        Ok(Self { index, time, ahead, jump, request, command })
     }
 }

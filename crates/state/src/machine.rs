@@ -137,7 +137,7 @@ pub(crate) fn run(view: &dyn Read, entry: &Entry) -> Result<(Changes, Reply), Fa
     let mut cx = ApplyContext { txn: Txn::new(view), partition, index: entry.index, clock };
     // An entry that another has overtaken carries an outdated clock.
     if entry.time >= previous {
-        cx.observe_clock(previous);
+        cx.observe_clock(previous, entry.jump);
     }
     let reply = match request::recall(&cx, entry)? {
         Some(reply) => reply,

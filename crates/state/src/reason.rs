@@ -697,6 +697,13 @@ reasons! {
         format!("an operator has set the expiry of access key {key}: only an operator can extend it");
     AccessKeyIdReserved { key: AccessKeyId } => AlreadyExists, User,
         format!("{key} is the ID of a deleted access key: choose another, or ask an operator to create the key");
+
+    // Jumps of the clock
+    RetentionEndedInJump { object: ObjectName, version: Version, seconds: u64 } => Denied, Object,
+        format!(
+            "version {version} of object {object} is locked for another {seconds} s: its \
+             retention ended during a downtime or a jump of the clock, so the clock may be wrong"
+        );
 }
 
 impl Reason {

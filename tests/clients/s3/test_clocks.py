@@ -227,3 +227,18 @@ def test_a_clock_that_was_behind_ends_nothing_early():
             assert [one["Key"] for one in s3.list_objects_v2(Bucket="office").get("Contents", [])] == ["a"]
 
         eventually(check)
+
+
+def test_a_clock_that_is_ahead_ends_no_retention_and_leaves_no_token():
+    with serving() as store:
+        user = store.user()
+        create_buckets(user.s3)
+        user.s3.put_object(Bucket="vault", Key="deed")
+        version = str(store.json("object", "show", "vault", "deed", "-a", "main")["version"])
+        for _ in range(2):
+            restart(store, TEN_YEARS)
+            delete = ("object", "delete", "vault", "deed", "-a", "main", "--version", version)
+            assert b"the clock may be wrong" in store.cairn(*delete, code=4)
+        _, token = swiftclient.get_auth(store.ready["swift"] + "/auth/v1.0", user.name, user.password)
+        assert versions(restart(store), "vault") == ["deed"]
+        assert store.fetch("HEAD", store.ready["swift"] + "/v1/AUTH_main", headers={"x-auth-token": token}).status == 401

@@ -175,9 +175,10 @@ impl Partition {
     /// The time to which the node's `clock` has recently jumped ahead. The clock may be wrong, so deletions that the jump
     /// has made due must wait.
     pub fn clock_jump(&self, clock: u64) -> Option<u64> {
-        let time = &self.inner.replica.applied_state.time;
-        let last_gap = || state::read::last_gap(&*self.local_view()).ok();
-        time.clock_jump(clock).or_else(|| time.jump_before_start(clock, last_gap))
+        let seen = self.inner.replica.applied_state.time.clock_jump(clock);
+        // The log knows of a jump before this process started.
+        let jump = seen.or_else(|| state::read::clock_jump(&*self.local_view()).ok()?)?;
+        jump.is_doubted(clock).then_some(jump.to)
     }
 
     /// The partition's feature level, as far as this replica has applied the log.
@@ -315,8 +316,9 @@ impl Partition {
         }
         let (parts, has_inline_data) = (command.assembled_parts(), command.inline_data_bytes() > 0);
         let depends_on_expiry = level < level::VERSIONS && command.depends_on_expiry();
-        let entry =
-            state::Entry { index: 0, time, ahead: time.saturating_sub(clock), request, command };
+        let ahead = time.saturating_sub(clock);
+        let jump = applied_state.time.clock_jump(clock);
+        let entry = state::Entry { index: 0, time, ahead, jump, request, command };
         let entry = EncodedEntry(Bytes::from(entry.encode(level)?));
         let (reply_to, receiver) = oneshot::channel();
         let pending = PendingCommand {

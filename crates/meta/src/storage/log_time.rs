@@ -4,21 +4,15 @@
 //! it stood still until the clock caught up, no object or lease would expire meanwhile. The leader therefore
 //! advances it at half speed, which lets the clock catch up.
 //!
-//! A clock that jumps ahead may be wrong, so automatic deletions wait a while after a jump.
+//! A clock that jumps ahead may be wrong, so automatic deletions and the end of retentions wait a while after a jump.
 
-use model::clock::is_future;
+use model::clock::ClockJump;
 use parking_lot::Mutex;
-use std::{
-    sync::atomic::{AtomicU64, Ordering},
-    time::Duration,
-};
+use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::time::Instant;
 
 /// The smallest step of the clock that counts as a jump, in microseconds. A downtime looks the same.
 const MIN_JUMP: u64 = 2 * 3600 * 1_000_000;
-
-/// How long a clock stays in doubt after a jump. A time service corrects it sooner.
-const DOUBT_PERIOD: Duration = Duration::from_secs(15 * 60);
 
 /// The log time of a replica, in microseconds since 1970.
 #[derive(Debug, Default)]
@@ -27,17 +21,13 @@ pub struct LogTime {
     readings: Mutex<Readings>,
 }
 
-/// Times, each with the instant at which it was read.
 #[derive(Debug, Default)]
 struct Readings {
     /// The log time at which the clock was found to be behind.
     ahead: Option<(u64, Instant)>,
-    /// The clock at the first call.
-    first: Option<u64>,
     /// The clock at the last call.
     last: Option<(u64, Instant)>,
-    /// The clock after its last jump.
-    jump: Option<(u64, Instant)>,
+    jump: Option<ClockJump>,
 }
 
 impl Readings {
@@ -45,9 +35,8 @@ impl Readings {
         // A follower may have applied an entry of the wrong clock already, so its own last reading counts.
         let expected = self.last.map_or(applied, |(then, at)| then + (now - at).as_micros() as u64);
         if applied > 0 && clock > expected.saturating_add(MIN_JUMP) {
-            self.jump = Some((clock, now));
+            self.jump = Some(ClockJump { from: expected, to: clock });
         }
-        self.first.get_or_insert(clock);
         self.last = Some((clock, now));
     }
 }
@@ -79,35 +68,18 @@ impl LogTime {
         applied
     }
 
-    /// The time to which the `clock` has recently jumped ahead, unless it has come back.
-    pub fn clock_jump(&self, clock: u64) -> Option<u64> {
+    /// The last jump of the `clock`, while it is in doubt.
+    pub fn clock_jump(&self, clock: u64) -> Option<ClockJump> {
         let mut readings = self.readings.lock();
         readings.observe(clock, self.applied.load(Ordering::Relaxed), Instant::now());
-        let (to, at) = readings.jump?;
-        (!is_future(to, clock) && at.elapsed() < DOUBT_PERIOD).then_some(to)
-    }
-
-    /// Like [`Self::clock_jump`], for a jump before this process started. `last_gap` returns the dates around the log's
-    /// last long interval without entries.
-    pub fn jump_before_start(
-        &self,
-        clock: u64,
-        last_gap: impl FnOnce() -> Option<(u64, u64)>,
-    ) -> Option<u64> {
-        let started = self.readings.lock().first?;
-        let period = DOUBT_PERIOD.as_micros() as u64;
-        if clock.abs_diff(started) >= period {
-            return None;
-        }
-        let (from, to) = last_gap()?;
-        let is_recent = !is_future(to, clock) && clock < to.saturating_add(period);
-        (is_recent && to.saturating_sub(from) > MIN_JUMP).then_some(to)
+        readings.jump.filter(|jump| jump.is_doubted(clock))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::time::Duration;
 
     const NOON: u64 = 1_700_000_000_000_000;
     const HOUR: u64 = 3_600_000_000;
@@ -144,31 +116,25 @@ mod tests {
         tokio::time::advance(Duration::from_secs(5 * 3600)).await;
         assert_eq!(time.clock_jump(NOON + 5 * HOUR), None, "the partition was only idle");
         time.advance_to(time.next(NOON + 13 * HOUR));
-        assert_eq!(time.clock_jump(NOON + 13 * HOUR), Some(NOON + 13 * HOUR));
+        let jump = ClockJump { from: NOON + 5 * HOUR, to: NOON + 13 * HOUR };
+        assert_eq!(time.clock_jump(jump.to), Some(jump));
         assert_eq!(time.clock_jump(NOON + 5 * HOUR), None, "the clock was corrected");
 
         let restarted = LogTime::default();
         restarted.advance_to(NOON);
-        assert_eq!(restarted.clock_jump(NOON + 8 * HOUR), Some(NOON + 8 * HOUR));
-        tokio::time::advance(DOUBT_PERIOD).await;
+        let jump = ClockJump { from: NOON, to: NOON + 8 * HOUR };
+        assert_eq!(restarted.clock_jump(jump.to), Some(jump));
+        tokio::time::advance(Duration::from_secs(15 * 60)).await;
         assert_eq!(restarted.clock_jump(NOON + 8 * HOUR + HOUR / 4), None);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_jump_outlasts_a_restart_and_a_failover() {
+    async fn a_follower_sees_a_jump_that_it_has_applied() {
         let wrong = NOON + 8 * HOUR;
         let follower = LogTime::default();
         follower.advance_to(NOON);
         assert_eq!(follower.clock_jump(NOON), None);
         follower.advance_to(wrong);
-        assert_eq!(follower.clock_jump(wrong), Some(wrong));
-
-        let restarted = LogTime::default();
-        restarted.advance_to(wrong);
-        assert_eq!(restarted.clock_jump(wrong + 1), None);
-        let gap = || Some((NOON, wrong));
-        assert_eq!(restarted.jump_before_start(wrong + 1, gap), Some(wrong));
-        assert_eq!(restarted.jump_before_start(wrong + HOUR / 4, gap), None);
-        assert_eq!(restarted.jump_before_start(NOON + 1, gap), None, "the clock was corrected");
+        assert_eq!(follower.clock_jump(wrong), Some(ClockJump { from: NOON, to: wrong }));
     }
 }

@@ -187,8 +187,14 @@ mod tests {
             source: PartitionId(u32::MAX),
             states: vec![DatedState { state, created: Some(u64::MAX) }; BATCH],
         };
-        let entry =
-            state::Entry { index: 0, time: u64::MAX, ahead: u64::MAX, request: None, command };
+        let entry = state::Entry {
+            index: 0,
+            time: u64::MAX,
+            ahead: u64::MAX,
+            jump: None,
+            request: None,
+            command,
+        };
         entry.encode(model::level::ACCESS_KEYS).unwrap();
     }
 }

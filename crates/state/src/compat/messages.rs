@@ -573,6 +573,7 @@ pub(crate) fn error(reason: &Reason) -> Option<Error> {
         | Reason::SuspendedUserDeleted { .. }
         | Reason::KeyExpirySetByOperator { .. }
         | Reason::AccessKeyIdReserved { .. }
+        | Reason::RetentionEndedInJump { .. }
         | Reason::VersionZero => return None,
     };
     Some(Error { message, ..reason.to_error() })

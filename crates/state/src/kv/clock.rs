@@ -3,14 +3,11 @@
 //! Log time stays ahead after a clock was set back. Dates then follow the clock, and this record relates the two. All
 //! times are in microseconds since 1970.
 
-use model::clock::{MAX_SKEW, is_future};
+use model::clock::{ClockJump, DOUBT_PERIOD, MAX_SKEW, is_future};
 use serde::{Deserialize, Serialize};
 
 /// A longer interval between two entries is remembered, because the clock may have jumped over it.
 const MIN_GAP: u64 = 10 * 60 * 1_000_000;
-
-/// How long an unexplained setback must last until the clock counts as right. A time service corrects a clock sooner.
-pub(crate) const DOUBT_PERIOD: u64 = 15 * 60 * 1_000_000;
 
 /// By how much [`ClockHistory::date_at`] can differ from the dates that entries got while log time was ahead.
 pub(crate) const TOLERANCE: u64 = 100_000;
@@ -20,7 +17,9 @@ const MAX_READINGS: usize = 16;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ClockHistory {
     /// The dates before and after the last long interval without entries.
-    pub(crate) gap: (u64, u64),
+    gap: (u64, u64),
+    /// A recent jump that a leader has reported, after which the clock may be ahead.
+    pub(crate) jump: Option<ClockJump>,
     /// A recent setback that did not return into the gap, so that the clock may be behind.
     pub(crate) doubt: Option<Setback>,
     /// The entries whose date did not follow from the previous reading, oldest first.
@@ -69,6 +68,17 @@ impl ClockHistory {
         self.record(log_time, date);
     }
 
+    /// Takes note of the jump that an entry with this `date` reports. Of two jumps in a row, the first start counts.
+    pub(crate) fn observe_jump(&mut self, reported: Option<ClockJump>, date: u64) {
+        self.jump = match (self.jump, reported) {
+            (Some(known), Some(new)) if known.is_doubted(new.from) => {
+                Some(ClockJump { from: known.from, to: new.to })
+            }
+            (Some(known), _) if known.is_doubted(date) => Some(known),
+            _ => reported,
+        };
+    }
+
     /// Adds a reading, unless the date follows from the last one.
     pub(crate) fn record(&mut self, log_time: u64, date: u64) {
         if self.estimate(log_time).abs_diff(date) <= TOLERANCE {
@@ -90,7 +100,7 @@ impl ClockHistory {
     }
 
     /// Continues the last reading before a log time. While log time is ahead, the clock runs twice as fast.
-    fn estimate(&self, log_time: u64) -> u64 {
+    pub(crate) fn estimate(&self, log_time: u64) -> u64 {
         let last = self.readings.iter().rfind(|reading| reading.log_time <= log_time);
         last.map_or(log_time, |reading| {
             let elapsed = (log_time - reading.log_time).saturating_mul(2);

@@ -3,12 +3,16 @@
 use super::ApplyContext;
 use crate::{
     kv::{
-        clock::{self, DOUBT_PERIOD, Setback},
+        clock::{self, Setback},
         containers::container::ContainerRecord,
+        objects::version::VersionRecord,
     },
     reason::Reason,
 };
-use model::level;
+use model::{
+    clock::{ClockJump, DOUBT_PERIOD},
+    level,
+};
 
 /// The most by which a retention may get too long because the clock is in doubt, in microseconds.
 const MAX_EXCESS_RETENTION: u64 = 24 * 3600 * 1_000_000;
@@ -46,6 +50,25 @@ impl ApplyContext<'_> {
         }
     }
 
+    /// The jump after which the clock may be ahead.
+    pub(crate) fn clock_jump(&self) -> Option<ClockJump> {
+        self.partition.clock.jump.filter(|jump| jump.is_doubted(self.expiry_clock()))
+    }
+
+    /// The time at which a version's lock is judged. A retention that a doubted jump has passed still binds.
+    pub(crate) fn lock_clock(&self, record: &VersionRecord) -> u64 {
+        let clock = self.expiry_clock();
+        let Some(jump) = self.clock_jump() else { return clock };
+        let is_passed_by_jump =
+            record.retention(jump.from).is_some() && record.retention(jump.to).is_none();
+        if is_passed_by_jump { jump.from } else { clock }
+    }
+
+    /// Whether a legal hold or a retention protects a version.
+    pub(crate) fn is_locked(&self, record: &VersionRecord) -> bool {
+        record.is_locked(self.lock_clock(record))
+    }
+
     /// The log time at which a pause ends. Log time runs at half speed while it is ahead.
     pub(crate) fn after_pause(&self, micros: u64) -> u64 {
         let is_ahead = self.date() < self.now();
@@ -53,10 +76,11 @@ impl ApplyContext<'_> {
     }
 
     /// Takes note of this entry's clock. `previous` is the log time before the entry.
-    pub(super) fn observe_clock(&mut self, previous: u64) {
+    pub(super) fn observe_clock(&mut self, previous: u64, jump: Option<ClockJump>) {
         if self.has_dates() {
             let date = self.date();
             self.partition.clock.observe(previous, self.partition.log_time, date);
+            self.partition.clock.observe_jump(jump, date);
         }
     }
 

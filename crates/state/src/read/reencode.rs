@@ -102,7 +102,8 @@ pub fn lock_and_policy(
     at: &VersionKey,
 ) -> Result<Option<(Lock, PolicyName)>, Failure> {
     let record = version::exact(view, &at.container, &at.object, at.version)?;
-    Ok(record.map(|record| (record.lock, record.policy)))
+    let Some(record) = record else { return Ok(None) };
+    Ok(Some((record.visible_lock(view)?, record.policy)))
 }
 
 /// The extent of a version or of a part.

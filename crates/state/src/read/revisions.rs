@@ -140,7 +140,7 @@ impl<'a> RevisionReader<'a> {
             mime_type: record.flat_media_type(),
             notes: record.notes.clone(),
             checksum: record.checksum.clone(),
-            lock: record.lock,
+            lock: record.visible_lock(self.view)?,
             owner: record.owner.clone(),
             parts: record.parts(),
             policy: record.policy.clone(),
@@ -170,7 +170,10 @@ pub fn replaced_bytes(
         Versioning::Paused => {
             Vec::from_iter(reader.find(name, Which::Null)?.map(|candidate| candidate.1))
         }
-        Versioning::Newest(kept) => version::surplus(view, id, name, kept.saturating_sub(1), now)?,
+        Versioning::Newest(kept) => {
+            let is_locked = |record: &VersionRecord| record.is_locked(now);
+            version::surplus(view, id, name, kept.saturating_sub(1), now, is_locked)?
+        }
         Versioning::Unlimited | Versioning::Keep(_) => Vec::new(),
     };
     Ok(replaced.iter().fold(0, |sum, (_, record)| sum.saturating_add(record.clear_size())))

@@ -60,9 +60,9 @@ pub fn date_at(view: &dyn Read, log_time: u64) -> Result<Option<u64>, Failure> {
     Ok(PartitionRecord::read(view)?.clock.date_at(log_time))
 }
 
-/// The dates before and after the last long interval without entries, over which the clock may have jumped.
-pub fn last_gap(view: &dyn Read) -> Result<(u64, u64), Failure> {
-    Ok(PartitionRecord::read(view)?.clock.gap)
+/// The last jump of the clock that a leader has reported, if it was in doubt at the last entry.
+pub fn clock_jump(view: &dyn Read) -> Result<Option<model::clock::ClockJump>, Failure> {
+    Ok(PartitionRecord::read(view)?.clock.jump)
 }
 
 /// The recorded reply to a request, until it expires.

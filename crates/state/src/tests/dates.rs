@@ -1,9 +1,10 @@
 //! Dates and default retentions while log time is ahead of the clock.
 
 use super::{harness::TestPartition, objects::*};
-use crate::{Command, read};
+use crate::{Command, LockObject, StoreObject, read};
 use model::{
-    DefaultRetention, ErrorKind, LockMode, ObjectEntry, Period, Rules, Version, Versioning, level,
+    DefaultRetention, ErrorKind, LockMode, ObjectEntry, Period, Retention, Rules, Version,
+    Versioning, Which, clock::ClockJump, level,
 };
 
 const HOUR: u64 = 3600 * SECOND;
@@ -118,4 +119,63 @@ fn a_second_setback_adds_to_the_first() {
         let error = partition.expect_error(partition.build_store(Rules::S3, 1));
         assert_eq!(error.kind, ErrorKind::Conflict);
     }
+}
+
+fn remove_version(partition: &mut TestPartition, entry: &ObjectEntry) -> Result<(), model::Error> {
+    partition.run(remove(Rules::S3, Which::Number(entry.version))).map(drop)
+}
+
+#[test]
+fn a_retention_from_a_clock_that_stayed_behind_lasts_its_period() {
+    let mut partition = with_retention(level::DATES);
+    let now = partition.time;
+    partition.set_clock(now - TEN_YEARS);
+    partition.apply_ok(lock_container(None));
+    partition.set_clock(now - TEN_YEARS + HOUR);
+    let default = DefaultRetention { mode: LockMode::Compliance, period: Period::Days(1) };
+    partition.apply_ok(lock_container(Some(default)));
+    let kept = partition.store_dated();
+    let delete_at = Some((now - TEN_YEARS + 2 * HOUR) / SECOND);
+    let expiring = StoreObject { delete_at, ..partition.build_store(Rules::S3, 1) };
+    let expiring = partition.apply_store(expiring);
+
+    let mut uncorrected = partition.clone();
+    uncorrected.set_clock(now - TEN_YEARS + HOUR + ONE_DAY + 5 * SECOND);
+    remove_version(&mut uncorrected, &kept).unwrap();
+
+    partition.set_clock(now + HOUR);
+    assert_eq!(remove_version(&mut partition, &kept).unwrap_err().kind, ErrorKind::Denied);
+    let shorter = Retention { mode: LockMode::Compliance, until: (now + 2 * HOUR) / SECOND };
+    let which = Which::Number(kept.version);
+    partition.expect_error(LockObject { retention: Some(Some(shorter)), ..lock_object(which) });
+    assert_near(retention_start(&partition.head_object(which).entry), now);
+    partition.apply_ok(partition.build_expire());
+    assert_near(retention_start(&partition.head_object(Which::Number(expiring)).entry), now);
+    assert_eq!(partition.build_expire(), expire(Vec::new()));
+
+    partition.set_clock(now + ONE_DAY + 5 * SECOND);
+    remove_version(&mut partition, &kept).unwrap();
+}
+
+#[test]
+fn a_retention_that_a_jump_has_passed_binds_while_the_clock_is_in_doubt() {
+    let mut partition = with_retention(level::DATES);
+    let entry = partition.store_dated();
+    let jump = ClockJump { from: partition.time, to: partition.time + TEN_YEARS };
+    let mut idle = partition.clone();
+    idle.set_clock(jump.to);
+    remove_version(&mut idle, &entry).unwrap();
+
+    partition.set_clock(jump.to);
+    partition.jump = Some(jump);
+    let error = remove_version(&mut partition, &entry).unwrap_err();
+    assert!(error.message.contains("is locked for another 900 s"), "{error}");
+    // The next leader has not seen the jump.
+    partition.apply_ok(set_versioning(Versioning::Newest(1)));
+    partition.store_dated();
+    partition.apply_ok(purge(1, None));
+    partition.head_object(Which::Number(entry.version));
+
+    partition.set_clock(jump.to + HOUR / 4);
+    remove_version(&mut partition, &entry).unwrap();
 }

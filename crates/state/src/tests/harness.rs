@@ -62,11 +62,13 @@ pub(super) struct TestPartition {
     pub(super) time: u64,
     /// By how many microseconds `time` is ahead of the leader's clock.
     pub(super) ahead: u64,
+    /// The jump of the clock that the next entry reports.
+    pub(super) jump: Option<model::clock::ClockJump>,
 }
 
 impl TestPartition {
     pub(super) fn new() -> Self {
-        Self { memory: MemoryView::default(), index: 0, time: START, ahead: 0 }
+        Self { memory: MemoryView::default(), index: 0, time: START, ahead: 0, jump: None }
     }
 
     /// A partition at feature level 0 with the empty container `c` of account `a`, and that container's id.
@@ -83,8 +85,14 @@ impl TestPartition {
     ) -> Result<Reply, Fatal> {
         self.index += 1;
         self.time += 1;
-        let entry =
-            Entry { index: self.index, time: self.time, ahead: self.ahead, request, command };
+        let entry = Entry {
+            index: self.index,
+            time: self.time,
+            ahead: self.ahead,
+            jump: self.jump.take(),
+            request,
+            command,
+        };
         // The entry round-trips through the log.
         let bytes = entry.encode(read::status(&self.memory).unwrap().feature_level).unwrap();
         assert_eq!(Entry::decode(entry.index, &bytes).unwrap(), entry);

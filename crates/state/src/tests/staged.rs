@@ -186,8 +186,14 @@ fn ten_thousand_metachunks_are_put_read_truncated_discarded_and_deleted() {
     }
     let incarnation = partition.incarnation(&c);
     for page in pages(&c, incarnation, &extent) {
-        let entry =
-            crate::Entry { index: 1, time: 1, ahead: 0, request: None, command: stage(&page) };
+        let entry = crate::Entry {
+            index: 1,
+            time: 1,
+            ahead: 0,
+            jump: None,
+            request: None,
+            command: stage(&page),
+        };
         assert!(entry.encode(0).unwrap().len() < MAX_ENTRY_BYTES / 4);
         partition.apply_ok(stage(&page));
     }

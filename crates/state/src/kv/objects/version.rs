@@ -3,13 +3,16 @@
 
 use crate::{
     Fatal, Reserved, SmallVersion,
-    kv::{Record, RecordKey, RecordKind, decode, get, key::KeyParser, malformed_key, scan},
+    kv::{
+        Record, RecordKey, RecordKind, decode, get, key::KeyParser, malformed_key,
+        partition::PartitionRecord, scan,
+    },
 };
 use kvstore::Read;
 use model::{
     AccountName, Assembly, BlobId, Checksum, ContainerId, ContentId, Foreign, Hash, Lock,
     Metachunk, Method, Notes, ObjectName, PolicyName, Retention, Rules, SmallPlace, UploadId,
-    Version,
+    Version, clock::is_future,
 };
 use serde::{Deserialize, Serialize};
 
@@ -56,6 +59,19 @@ pub(crate) struct VersionRecord {
     /// No change of its data is later than this log time. Absent until the version is changed in place.
     #[serde(skip)]
     pub(crate) data_modified: Option<u64>,
+    /// Set if the default retention began while log time was ahead of the clock.
+    #[serde(skip)]
+    pub(crate) later_retention: Option<LaterRetention>,
+}
+
+/// A default retention as log time counts it. If the clock reaches that start, it may have been behind, so this
+/// retention binds too.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LaterRetention {
+    /// In microseconds since 1970.
+    pub(crate) start: u64,
+    /// In seconds since 1970.
+    pub(crate) until: u64,
 }
 
 /// The links from a version record to revisions of its object.
@@ -126,11 +142,12 @@ impl Record for VersionRecord {
             return postcard::to_extend(&(flat, UNUSED), vec![1]);
         };
         let rest = (links, self.lock, &self.notes, &self.checksum, self.copied_pointer);
-        // The owner, the overhead, the foreign attributes and the time of the data are each in the reserved option
-        // after the previous one.
-        let time = self.data_modified.map(|time| (time, None::<Reserved>));
-        let has_foreign = self.foreign != Foreign::default() || time.is_some();
-        let foreign = has_foreign.then_some((&self.foreign, time));
+        // The owner, the overhead, the foreign attributes and the two times are each in the reserved option after
+        // the previous one.
+        let has_times = self.data_modified.is_some() || self.later_retention.is_some();
+        let times = (self.data_modified, self.later_retention, None::<Reserved>);
+        let has_foreign = self.foreign != Foreign::default() || has_times;
+        let foreign = has_foreign.then_some((&self.foreign, has_times.then_some(times)));
         let has_more = self.overhead > 0 || has_foreign;
         let more = has_more.then_some((self.overhead, foreign));
         let added = (self.owner.is_some() || has_more).then_some((&self.owner, more));
@@ -150,9 +167,9 @@ impl Record for VersionRecord {
         let (owner, more) = Option::unwrap_or_default(added);
         let foreign;
         (self.overhead, foreign) = Option::unwrap_or_default(more);
-        let time: Option<(u64, Option<Reserved>)>;
-        (self.foreign, time) = Option::unwrap_or_default(foreign);
-        self.data_modified = time.map(|(time, _)| time);
+        let times: Option<(_, _, Option<Reserved>)>;
+        (self.foreign, times) = Option::unwrap_or_default(foreign);
+        (self.data_modified, self.later_retention, _) = times.unwrap_or_default();
         (self.copied_pointer, self.owner) = (copied_pointer, owner);
         Ok(rest)
     }
@@ -209,21 +226,42 @@ impl VersionRecord {
 
     /// Whether it has expired at `now`, in microseconds since 1970.
     pub(crate) fn is_expired(&self, now: u64) -> bool {
-        self.expires().is_some_and(|seconds| is_reached(seconds, now))
+        let expires = self.lock_at(now).expiry(self.delete_at);
+        !self.is_marker() && expires.is_some_and(|seconds| is_reached(seconds, now))
     }
 
-    /// When the version expires, in seconds since 1970.
+    /// When the version expires by its stored lock, in seconds since 1970.
     fn expires(&self) -> Option<u64> {
         self.lock.expiry(self.delete_at).filter(|_| !self.is_marker())
     }
 
+    /// Its lock at `now`, which includes the [`LaterRetention`] once that has begun.
+    pub(crate) fn lock_at(&self, now: u64) -> Lock {
+        let mut lock = self.lock;
+        if let (Some(retention), Some(later)) = (&mut lock.retention, self.later_retention)
+            && !is_future(later.start, now)
+        {
+            retention.until = retention.until.max(later.until);
+        }
+        lock
+    }
+
+    /// Its lock at the date of the partition's last entry.
+    pub(crate) fn visible_lock(&self, view: &dyn Read) -> Result<Lock, Fatal> {
+        if self.later_retention.is_none() {
+            return Ok(self.lock);
+        }
+        let partition = PartitionRecord::read(view)?;
+        Ok(self.lock_at(partition.clock.estimate(partition.log_time)))
+    }
+
     /// Its retention, unless that has ended at `now`.
     pub(crate) fn retention(&self, now: u64) -> Option<Retention> {
-        self.lock.retention.filter(|retention| !is_reached(retention.until, now))
+        self.lock_at(now).retention.filter(|retention| !is_reached(retention.until, now))
     }
 
     pub(crate) fn is_locked(&self, now: u64) -> bool {
-        self.lock.binds(now)
+        self.lock_at(now).binds(now)
     }
 
     /// Whether the revision is visible to a protocol. With `None`, every revision is.
@@ -292,6 +330,7 @@ impl VersionRecord {
             overhead: 0,
             foreign: Foreign::default(),
             data_modified: None,
+            later_retention: None,
         }
     }
 
@@ -419,18 +458,19 @@ pub(crate) fn marked_current(
 /// Maximum number of revisions that [`surplus`] visits.
 const SURPLUS_STEPS: usize = 1000;
 
-/// The revisions of an object that are older than its newest `kept` versions and not locked at `now`.
-/// Expired versions do not count among those that are kept.
+/// The revisions of an object that are older than its newest `kept` versions and not locked.
+/// Versions that have expired at `now` do not count among those that are kept.
 pub(crate) fn surplus(
     view: &dyn Read,
     container: &ContainerId,
     name: &ObjectName,
     mut kept: u32,
     now: u64,
+    is_locked: impl Fn(&VersionRecord) -> bool,
 ) -> Result<Vec<StoredRevision>, Fatal> {
     let mut revisions = newest(view, container, name, SURPLUS_STEPS)?;
     revisions.retain(|(_, record)| {
-        let is_surplus = kept == 0 && !record.is_locked(now);
+        let is_surplus = kept == 0 && !is_locked(record);
         let counts = !record.is_marker() && record.pointer().is_none() && !record.is_expired(now);
         kept = kept.saturating_sub(counts.into());
         is_surplus

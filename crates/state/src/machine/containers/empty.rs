@@ -75,7 +75,7 @@ pub(crate) fn empty(
             next = last;
             break;
         }
-        if !record.is_locked(cx.expiry_clock()) {
+        if !cx.is_locked(&record) {
             batch.push(&object, (version, record));
         }
         last = Some((object, version));

@@ -141,7 +141,7 @@ fn pick(
             batch.push(&object, (version, record));
         } else if !record.is_marker() {
             if kept < command.keep.max(1)
-                || record.is_locked(cx.expiry_clock())
+                || cx.is_locked(&record)
                 || is_current(cx, id, &object, version)?
             {
                 kept = kept.saturating_add(1);
@@ -193,7 +193,7 @@ fn pick_all(
 ) -> Result<bool, Fatal> {
     for versioned in oldest_first(cx, &version::versions(id, object.as_str()), None) {
         let (object, versioned) = versioned?;
-        if versioned.1.is_locked(cx.expiry_clock()) {
+        if cx.is_locked(&versioned.1) {
             return Ok(true);
         }
         if batch.is_full(limit) {

@@ -180,6 +180,7 @@ pub(crate) fn create(
     };
     let numbered = versioning.keeps_versions();
     let until = command.delete_at.filter(|_| revisions.is_kept_after_expiry(numbered));
+    let (lock, later_retention) = lock::for_new_version(cx, revisions.container, command.lock)?;
     let record = VersionRecord {
         blob,
         content,
@@ -190,7 +191,8 @@ pub(crate) fn create(
         delete_at: command.delete_at.filter(|_| until.is_none()),
         body,
         notes: command.description.notes.clone(),
-        lock: lock::for_new_version(cx, revisions.container, command.lock)?,
+        lock,
+        later_retention,
         ..VersionRecord::marker(command.policy.clone(), cx.date(), cx.date())
     };
     let id = revisions.container.id_of(version, !numbered);
@@ -235,9 +237,9 @@ fn remove_surplus(
 ) -> Result<(), ApplyError> {
     let ObjectAddress { container, name } = revisions.object;
     let mut cost = 0;
-    for (version, _) in
-        version::surplus(&cx.txn, container, name, kept, cx.expiry_clock())?.iter().rev()
-    {
+    let is_locked = |record: &VersionRecord| cx.is_locked(record);
+    let surplus = version::surplus(&cx.txn, container, name, kept, cx.expiry_clock(), is_locked)?;
+    for (version, _) in surplus.iter().rev() {
         if cost > remove::MAX_REMOVED_METACHUNKS {
             break;
         }

@@ -11,6 +11,7 @@ use crate::{
     machine::{ApplyContext, chunks::remove, containers::container},
     reason::Reason,
 };
+use model::Version;
 
 /// Removes the listed versions that have expired, within the work limit of one command.
 pub(crate) fn expire(
@@ -39,6 +40,7 @@ pub(crate) fn expire(
             revisions.make_current(cx, None, None)?;
             event::record_deletion(cx, &revisions, (None, None), event::AUTOMATIC)?;
         }
+        postpone_if_retained(cx, &mut revisions, *version)?;
         let expired = revisions
             .find(cx, *version)?
             .filter(|(_, record)| record.is_expired(cx.expiry_clock()));
@@ -53,6 +55,22 @@ pub(crate) fn expire(
         container::save(cx, id, &container)?;
     }
     Ok(CommandResponse::Expired { versions, looked_at })
+}
+
+/// Stores a version's later retention once that has begun, which moves its entry in the expiry index.
+fn postpone_if_retained(
+    cx: &mut ApplyContext,
+    revisions: &mut ObjectRevisions,
+    version: Version,
+) -> Result<(), ApplyError> {
+    let Some((_, mut record)) = revisions.find(cx, version)? else { return Ok(()) };
+    let lock = record.lock_at(cx.expiry_clock());
+    if lock != record.lock {
+        record.lock = lock;
+        record.later_retention = None;
+        revisions.change(cx, (version, record), None)?;
+    }
+    Ok(())
 }
 
 /// Removes a version permanently. If that would expose an older version, a delete marker replaces it.

@@ -9,7 +9,8 @@ use crate::{
     CommandResponse, LockContainer, LockObject,
     error::ApplyError,
     kv::{
-        containers::container::ContainerRecord, objects::version::VersionRecord,
+        containers::container::ContainerRecord,
+        objects::version::{LaterRetention, VersionRecord},
         replication::source,
     },
     machine::{ApplyContext, containers::container},
@@ -17,7 +18,7 @@ use crate::{
 };
 use model::{
     BlobId, ContainerId, ContainerLock, Lock, LockMode, Method, ObjectName, PolicyName, Retention,
-    Rules, Version, level,
+    Rules, Version, clock::is_future, level,
 };
 use std::collections::BTreeSet;
 
@@ -41,13 +42,17 @@ pub(crate) fn permit_retention(
     record: &VersionRecord,
     bypass: bool,
 ) -> Result<(), Reason> {
-    let Some(Retention { mode, until }) = record.retention(cx.expiry_clock()) else {
+    let Some(Retention { mode, until }) = record.retention(cx.lock_clock(record)) else {
         return Ok(());
     };
     if bypass && mode == LockMode::Governance {
         return Ok(());
     }
-    let seconds = until - cx.expiry_clock() / 1_000_000;
+    let seconds = until.saturating_sub(cx.expiry_clock() / 1_000_000);
+    if let (0, Some(jump)) = (seconds, cx.clock_jump()) {
+        let seconds = jump.doubt_left(cx.expiry_clock()).div_ceil(1_000_000);
+        return Err(Reason::RetentionEndedInJump { object: name.clone(), version, seconds });
+    }
     Err(Reason::UnderRetention { object: name.clone(), version, mode, seconds })
 }
 
@@ -85,7 +90,7 @@ pub(crate) fn permit_conversion(
     weakens: bool,
 ) -> Result<(), Reason> {
     let is_enforced = cx.partition.feature_level >= level::KEPT_REDUNDANCY;
-    if is_enforced && weakens && record.is_locked(cx.expiry_clock()) {
+    if is_enforced && weakens && cx.is_locked(record) {
         let object = name.clone();
         return Err(Reason::WeakensLockedVersion { object, version, policy: policy.clone() });
     }
@@ -97,14 +102,19 @@ pub(crate) fn for_new_version(
     cx: &ApplyContext,
     container: &ContainerRecord,
     requested: Lock,
-) -> Result<Lock, Reason> {
+) -> Result<(Lock, Option<LaterRetention>), Reason> {
     if !requested.is_empty() {
         check_requested(cx, container, requested.retention)?;
     }
     let default = container.lock.and_then(|lock| lock.default);
-    let (None, Some(default)) = (requested.retention, default) else { return Ok(requested) };
-    let until = cx.retention_start(container)?.div_ceil(1_000_000) + default.period.seconds();
-    Ok(Lock { retention: Some(Retention { mode: default.mode, until }), ..requested })
+    let (None, Some(default)) = (requested.retention, default) else {
+        return Ok((requested, None));
+    };
+    let end = |start: u64| start.div_ceil(1_000_000) + default.period.seconds();
+    let start = cx.retention_start(container)?;
+    let retention = Some(Retention { mode: default.mode, until: end(start) });
+    let later = LaterRetention { start: cx.now(), until: end(cx.now()) };
+    Ok((Lock { retention, ..requested }, is_future(later.start, start).then_some(later)))
 }
 
 /// The last second of the year 9999. Later times cannot be formatted, and are probably milliseconds by mistake.
@@ -191,8 +201,9 @@ pub(crate) fn lock_object(
         condition::check(cx, revisions, command.which, &command.conditions)?;
         let (version, mut record) = revisions.unexpired(cx, command.which)?;
         if let Some(requested) = command.retention {
-            if !extends(record.lock.retention, requested) {
+            if !extends(record.lock_at(cx.expiry_clock()).retention, requested) {
                 permit_retention(cx, (object.name, version), &record, command.bypass)?;
+                record.later_retention = None;
             }
             record.lock.retention = requested;
         }

@@ -42,7 +42,7 @@ pub(crate) fn queue(
     if transition::requested(&cx.txn, at)?.as_ref() == Some(policy) {
         return Ok(CommandResponse::Changed(false));
     }
-    if *weakens && record.is_locked(cx.expiry_clock()) {
+    if *weakens && cx.is_locked(&record) {
         let (object, policy) = (at.object.clone(), policy.clone());
         return Err(Reason::WeakensLockedVersion { object, version, policy }.into());
     }

@@ -267,7 +267,14 @@ impl Run {
             let (index, time) = (self.partition.index + 1, self.partition.time + 1);
             self.partition.apply_ok(command.clone());
             self.naive.advance_time(self.partition.time);
-            self.log.push(crate::Entry { index, time, ahead: 0, request: None, command });
+            self.log.push(crate::Entry {
+                index,
+                time,
+                ahead: 0,
+                jump: None,
+                request: None,
+                command,
+            });
         }
         assert!(self.partition.outbox().is_empty());
         let mut want = BTreeMap::<&str, [u64; 5]>::new();
