@@ -60,13 +60,13 @@ pub use data::protection::{
 };
 pub use data::quota::{Quota, Usage};
 pub use data::replica::{
-    Checkpoints, CurrentVersion, Foreign, Peer, ReplicaAction, ReplicaRefusal, ReplicaStatus,
-    VersionAttributes,
+    Checkpoints, CurrentVersion, Foreign, HEALING_SESSION, Peer, ReplicaAction, ReplicaRefusal,
+    ReplicaStatus, VersionAttributes,
 };
 pub use data::replication::{
-    Change, ChangeOutcome, ChangesQuery, ComparedRange, Comparison, ContainerRole, FailureReason,
-    MAX_STEP_NAMES, PauseReason, ReplicationAction, ReplicationFailure, ReplicationMode,
-    ReplicationRule, ReplicationState, ReplicationStatus, ReplicationStep,
+    Change, ChangeOutcome, ChangesQuery, ComparedRange, Comparison, ContainerRole, DataCheck,
+    FailureReason, MAX_STEP_NAMES, PauseReason, ReplicationAction, ReplicationFailure,
+    ReplicationMode, ReplicationRule, ReplicationState, ReplicationStatus, ReplicationStep,
 };
 pub use data::revision::{
     Condition, Lookup, MAX_CONDITIONS, Precondition, Removal, Revision, Rules, VersionId, Which,

@@ -12,7 +12,14 @@ use futures::{StreamExt, TryStreamExt, stream};
 use http::Method;
 use model::{Checkpoints, Hash, JobId, ObjectName, Peer, Version, VersionPosition};
 use provider::api::{ApiClient, ApiRequest, ByteStream};
-use std::{collections::BTreeMap, io, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    io,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+};
 
 /// The right to write a replica, until another session is opened.
 ///
@@ -26,6 +33,10 @@ pub struct Session {
     replica: Peer,
     complete_up_to: Option<u64>,
     checkpoints: Checkpoints,
+    /// Identifies the process that led the replica when the session began; `None` if the replica runs release 0.3.
+    leader: Option<u64>,
+    /// The last checkpoint that the replica has acknowledged in this session.
+    acknowledged: Arc<AtomicU64>,
 }
 
 impl Session {
@@ -38,7 +49,23 @@ impl Session {
         else {
             return Err(unexpected());
         };
-        Ok(Self { api, bucket: bucket.into(), id: session, replica, complete_up_to, checkpoints })
+        let mut session = Self {
+            api,
+            bucket: bucket.into(),
+            id: session,
+            replica,
+            complete_up_to,
+            checkpoints,
+            leader: None,
+            acknowledged: Arc::default(),
+        };
+        session.leader = match session.call("leader", Call::Leader).await {
+            Ok(Reply::Leader(leader)) => Some(leader),
+            Ok(_) => return Err(unexpected()),
+            Err(error) if error.kind == ErrorKind::Rejected => None,
+            Err(error) => return Err(error),
+        };
+        Ok(session)
     }
 
     /// Checks that a bucket is a replica that accepts the key's user. Changes nothing.
@@ -216,7 +243,58 @@ impl Session {
     /// Records the time before which the replica has every change, in microseconds since 1970, and a checkpoint.
     #[boxed]
     pub async fn progress(&self, complete_up_to: Option<u64>, checkpoint: u64) -> Result<()> {
-        done(self.call("progress", Call::Progress { complete_up_to, checkpoint }).await?)
+        let previous = self.acknowledged.load(Ordering::Relaxed);
+        let call = match self.leader {
+            Some(leader) => Call::Advance { leader, previous, complete_up_to, checkpoint },
+            None => Call::Progress { complete_up_to, checkpoint },
+        };
+        done(self.call("progress", call).await?)?;
+        self.acknowledged.store(checkpoint, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Whether the replica serves [`Self::check`], [`Self::read`] and [`Self::heal`].
+    pub fn can_heal(&self) -> bool {
+        self.leader.is_some()
+    }
+
+    /// Up to 1,000 versions that the replica knows to be unreadable; `None` if it runs release 0.3.
+    #[boxed]
+    pub async fn lost(&self) -> Result<Option<Vec<VersionPosition>>> {
+        if !self.can_heal() {
+            return Ok(None);
+        }
+        lost(self.call("lost", Call::Lost).await?).map(Some)
+    }
+
+    /// Has the replica read up to 1,000 ranges of together [`wire::MAX_CHECK_BYTES`]. Returns the unreadable versions.
+    #[boxed]
+    pub async fn check(&self, ranges: Vec<wire::DataRange>) -> Result<Vec<VersionPosition>> {
+        lost(self.call("check", Call::Check(ranges)).await?)
+    }
+
+    /// Reads up to [`wire::MAX_READ_BYTES`] as the replica stores them. The caller must verify them.
+    #[boxed]
+    pub async fn read(&self, range: wire::DataRange) -> Result<Bytes> {
+        let length = range.length;
+        match self.call("read", Call::Read(range)).await? {
+            Reply::Data(data) if data.len() as u64 == length => Ok(data.into()),
+            _ => Err(unexpected()),
+        }
+    }
+
+    /// Replaces the data of a version, or of its part with this number, also under a lock. The replica rejects bytes that
+    /// do not have its own hash.
+    #[boxed]
+    pub async fn heal(
+        &self,
+        at: VersionPosition,
+        part: Option<u32>,
+        length: u64,
+        data: ByteStream,
+    ) -> Result<()> {
+        let call = Call::Heal { at, part, length };
+        done(self.stream("heal", call, length, with_trailer(data, None)).await?)
     }
 
     async fn call(&self, label: &str, call: Call) -> Result<Reply> {
@@ -252,6 +330,13 @@ async fn send(api: &ApiClient, request: ApiRequest) -> Result<Reply> {
 
 fn done(reply: Reply) -> Result<()> {
     if matches!(reply, Reply::Done) { Ok(()) } else { Err(unexpected()) }
+}
+
+fn lost(reply: Reply) -> Result<Vec<VersionPosition>> {
+    match reply {
+        Reply::Lost(versions) if versions.len() <= MAX_BATCH => Ok(versions),
+        _ => Err(unexpected()),
+    }
 }
 
 fn unexpected() -> Error {

@@ -30,6 +30,34 @@ pub const MAX_BATCH: usize = 1000;
 /// Maximum size of one version's data in a batch.
 pub const MAX_INLINE_BYTES: u64 = 256 << 10;
 
+/// Maximum number of bytes in the response to a read.
+pub const MAX_READ_BYTES: u64 = 4 << 20;
+
+/// Maximum number of bytes that one request has the replica check, so that the response comes in time.
+pub const MAX_CHECK_BYTES: u64 = 64 << 20;
+
+/// A range of the stored bytes of a version.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DataRange {
+    /// The version.
+    pub at: VersionPosition,
+    /// The first byte.
+    pub offset: u64,
+    /// The number of bytes.
+    pub length: u64,
+}
+
+impl DataRange {
+    /// Cuts the range into pieces of at most `bytes`.
+    pub fn split(self, bytes: u64) -> impl Iterator<Item = Self> {
+        (0..self.length.div_ceil(bytes)).map(move |index| Self {
+            at: self.at.clone(),
+            offset: self.offset + index * bytes,
+            length: bytes.min(self.length - index * bytes),
+        })
+    }
+}
+
 /// The source, as it presents itself to a replica.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Open {
@@ -89,6 +117,23 @@ pub enum Call {
         complete_up_to: Option<u64>,
         checkpoint: u64,
     },
+    /// Asks for [`Reply::Leader`]. Release 0.3 rejects this call and all later ones.
+    Leader,
+    /// As `Progress`, but ends with `StaleSession` unless the replica has this leader and the `previous` checkpoint.
+    Advance {
+        leader: u64,
+        previous: u64,
+        complete_up_to: Option<u64>,
+        checkpoint: u64,
+    },
+    Lost,
+    Check(Vec<DataRange>),
+    Read(DataRange),
+    Heal {
+        at: VersionPosition,
+        part: Option<u32>,
+        length: u64,
+    },
 }
 
 /// The message of a successful response.
@@ -102,6 +147,9 @@ pub enum Reply {
     Synced(Vec<Result<()>>),
     Upload(OpenUpload),
     Part { md5: [u8; 16] },
+    Leader(u64),
+    Lost(Vec<VersionPosition>),
+    Data(Vec<u8>),
 }
 
 /// Limits a batch while it is decoded, because a change can be a hundred times larger in memory than on the wire.

@@ -51,7 +51,9 @@ pub use queue::{
 };
 pub use quota::WithinQuota;
 pub use reencode::{FinishTransition, QueueTransition, ReplaceExtent, SetGoal, VersionKey};
-pub use replication::{RecordReplication, SetReplica, SetReplication, SyncObject, SyncedVersion};
+pub use replication::{
+    HealData, RecordReplication, SetReplica, SetReplication, SyncObject, SyncedVersion,
+};
 pub use revision::{
     DescribeObject, ImportObject, MakeCurrent, RemoveObject, Reserved, StoreExtras, StoreObject,
     VersionPayload,
@@ -427,6 +429,24 @@ pub enum Command {
     SetSuspended(SetSuspended),
     /// Creates or changes an access key, and sets its expiry. Returns `AccessKey`.
     PutExpiringKey(PutExpiringKey),
+    /// Replaces lost data with equal bytes. Returns `Done`.
+    HealData(Box<HealData>),
+    /// Starts a comparison that reads all data. Returns `Progress`.
+    VerifyData {
+        /// The source.
+        container: ContainerId,
+        /// As in [`SetReplication`].
+        incarnation: u64,
+    },
+    /// Adds to what a comparison has checked. Returns `Done`.
+    RecordDataCheck {
+        /// The source.
+        container: ContainerId,
+        /// The holder of the job's lease.
+        holder: model::JobId,
+        /// What the job has checked since its last such command.
+        check: model::DataCheck,
+    },
 }
 
 impl From<Conversion> for Command {

@@ -57,7 +57,7 @@ pub use command::{
     StorePack, StorePart, SwapChunk, SyncObject, SyncedVersion, Truncate, Unpack, UpdateContainer,
     UpdateObject, VersionKey, VersionPayload, VolumeMark, WithinQuota,
 };
-pub use command::{PutExpiringKey, SetSuspended, SuspensionTarget};
+pub use command::{HealData, PutExpiringKey, SetSuspended, SuspensionTarget};
 pub use compat::format1::{VERSIONS_ENABLED, pointed_version};
 pub use digest::StateHash;
 pub use entry::{Entry, MAX_ENTRY_BYTES};

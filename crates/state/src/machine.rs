@@ -296,6 +296,13 @@ fn execute(cx: &mut ApplyContext, command: &Command) -> Result<CommandResponse, 
         Command::RecordReplication(command) => replication::job::record(cx, command),
         Command::SetReplica(command) => replication::replica::set(cx, command),
         Command::SyncObject(command) => replication::sync::sync(cx, command),
+        Command::HealData(command) => replication::heal::heal(cx, command),
+        Command::VerifyData { container, incarnation } => {
+            replication::data_check::request(cx, container, *incarnation)
+        }
+        Command::RecordDataCheck { container, holder, check } => {
+            replication::data_check::record(cx, container, *holder, check)
+        }
     }
 }
 

@@ -704,6 +704,10 @@ reasons! {
             "version {version} of object {object} is locked for another {seconds} s: its \
              retention ended during a downtime or a jump of the clock, so the clock may be wrong"
         );
+
+    // Healing
+    OtherData { object: ObjectName, version: Version } => Conflict, Object,
+        format!("the new data does not have the hash of version {version} of object {object}");
 }
 
 impl Reason {

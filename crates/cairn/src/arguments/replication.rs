@@ -68,6 +68,9 @@ Example: cairn replication verify photos")]
     Verify {
         /// Bucket name
         bucket: OsString,
+        /// Also read all data on both sides; for a copy, also compare metadata and tags
+        #[arg(long)]
+        read_data: bool,
         /// Wait up to this long for the result; the comparison continues after a timeout
         #[arg(long, value_name = "TIME", default_value = "7d")]
         wait: TimeSpan,

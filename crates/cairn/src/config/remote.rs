@@ -18,13 +18,15 @@ pub struct RemoteSection {
     mode: ReplicationMode,
     region: Option<String>,
     ca_file: Option<PathBuf>,
+    tags: Option<bool>,
+    encrypt: Option<bool>,
 }
 
 /// Validates the sections. Key files are not read yet: two new sites must start before they can give each other keys.
 pub fn resolve(sections: &[RemoteSection]) -> anyhow::Result<Vec<RemoteConfig>> {
     let mut remotes = Vec::<RemoteConfig>::new();
     for section in sections {
-        let RemoteSection { name, url, key_file, accounts, mode, region, ca_file } =
+        let RemoteSection { name, url, key_file, accounts, mode, region, ca_file, tags, encrypt } =
             section.clone();
         let region = region.unwrap_or_else(|| "us-east-1".to_owned());
         check_name("remote", &name)?;
@@ -33,7 +35,10 @@ pub fn resolve(sections: &[RemoteSection]) -> anyhow::Result<Vec<RemoteConfig>> 
             return Err(usage!("[[s3.remote]] {name} is defined twice"));
         }
         let key = Arc::new(move || read_key(&key_file));
-        let remote = RemoteConfig { name, url, region, key, accounts, mode, ca_file };
+        let tags = tags.unwrap_or(true);
+        let encrypt = encrypt.unwrap_or(true);
+        let remote =
+            RemoteConfig { name, url, region, key, accounts, mode, ca_file, tags, encrypt };
         remote.check().map_err(|fault| usage!("[[s3.remote]] {}: {fault}", remote.name))?;
         remotes.push(remote);
     }

@@ -174,6 +174,12 @@ impl Replication {
         self.set_and_show(Action::Verify(v1::Empty {})).await
     }
 
+    /// Like [`Self::verify`], and reads the data of every compared version on both sides. Needs feature level 13.
+    #[boxed]
+    pub async fn verify_data(&self) -> Result<ReplicationStatus, Error> {
+        self.set_and_show(Action::VerifyData(v1::Empty {})).await
+    }
+
     /// Ends a pause, and has a gateway try again now. `discard` permits removing data that only the target has.
     #[boxed]
     pub async fn resume(&self, discard: bool) -> Result<ReplicationStatus, Error> {

@@ -1,6 +1,7 @@
 //! The calls with which gateways write a replica, compare versions and look up aliases. They need the cluster secret, and
 //! are not part of the stable API.
 
+mod heal;
 mod sync;
 
 pub use sync::{SyncData, SyncObject};

@@ -21,6 +21,10 @@ pub struct RemoteConfig {
     pub mode: ReplicationMode,
     /// The certificates to trust in place of the system's.
     pub ca_file: Option<PathBuf>,
+    /// Whether a copy sends the tags of objects.
+    pub tags: bool,
+    /// Whether a copy needs the target to encrypt the objects that are encrypted here.
+    pub encrypt: bool,
 }
 
 impl RemoteConfig {
@@ -34,6 +38,8 @@ impl RemoteConfig {
             "url must look like https://b.example:9000; http:// is allowed only for localhost"
         } else if self.accounts.is_empty() {
             "accounts must list the accounts whose buckets may use this remote"
+        } else if self.mode == ReplicationMode::Mirror && !(self.tags && self.encrypt) {
+            "a mirror always keeps tags and encryption: remove tags and encrypt, or use mode = \"copy\""
         } else if self.ca_file.is_some() && self.url.starts_with("http:") {
             "ca_file needs a url with https"
         } else {

@@ -40,6 +40,7 @@ mod reserve;
 pub mod resolve;
 pub mod rights;
 pub mod shared;
+pub mod stored_data;
 mod suspension;
 mod transfer_key;
 pub mod write;

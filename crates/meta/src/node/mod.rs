@@ -82,6 +82,8 @@ pub struct NodeState {
     pub(crate) peers: Arc<PeerConnections>,
     /// This node's admission state, and its records of its peers.
     pub(crate) admission: Arc<AdmissionState>,
+    /// A random number for this run of the node. Disks can be rolled back only between two runs.
+    pub(crate) process_id: u64,
     /// The newest membership received from a peer.
     pub(crate) received_peer_set: Mutex<PeerSet>,
     /// Whether the task that announces this node to its peers is running.

@@ -176,6 +176,8 @@ calls! {
     show_session: SessionRef => ReplicaStatus;
     update_session: UpdateSessionRequest => Empty;
     sync_object: SyncObjectRequest => SmallResponse with quota_account;
+    heal_data: HealDataRequest => Empty;
+    record_data_check: RecordDataCheckRequest => Empty;
     list_version_details: ListVersionDetailsRequest => DetailsPage;
     look_up_aliases: LookUpAliasesRequest => LookUpAliasesResponse;
 }

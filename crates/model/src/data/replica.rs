@@ -8,6 +8,9 @@ use crate::{
 };
 use serde::{Deserialize, Serialize};
 
+/// Stands for the session in a write that only replaces lost data. Such a write may prepare chunks in any container.
+pub const HEALING_SESSION: JobId = JobId([0; JobId::LEN]);
+
 /// The identity of a source or a target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -64,6 +67,9 @@ pub struct ReplicaStatus {
     pub complete_up_to: Option<u64>,
     /// Its checkpoints.
     pub checkpoints: Checkpoints,
+    /// In the status of a session: a number that changes when another process leads the replica's partition.
+    #[serde(skip)]
+    pub leader: u64,
 }
 
 impl ReplicaStatus {
@@ -83,6 +89,7 @@ impl ReplicaStatus {
             contact: None,
             complete_up_to: None,
             checkpoints: Checkpoints::default(),
+            leader: 0,
         }
     }
 }

@@ -154,6 +154,8 @@ pub struct Change {
     pub since: u64,
     /// The log index of the object's last change.
     pub stamp: u64,
+    /// The time of that change, from feature level 13 on.
+    pub changed: Option<u64>,
     /// When this entry was read.
     pub read: u64,
     /// The last [`ChangeOutcome::sent`] that was recorded while the name stayed queued.
@@ -165,7 +167,7 @@ pub struct Change {
 impl Change {
     /// Creates an entry that has not failed.
     pub fn new(name: ObjectName, since: u64, stamp: u64, read: u64) -> Self {
-        Self { name, since, stamp, read, sent: None, failure: None }
+        Self { name, since, stamp, changed: None, read, sent: None, failure: None }
     }
 
     /// The outcome of an attempt that read the object after this entry.
@@ -228,6 +230,22 @@ pub struct Comparison {
     pub extra: u64,
     /// The first 20 names that differed.
     pub names: Vec<ObjectName>,
+}
+
+/// What a [`Comparison`] has checked beyond metadata. Gateways of release 0.3 check nothing more.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct DataCheck {
+    /// The comparison's number.
+    pub number: u64,
+    /// Whether the comparison is to read all data.
+    pub reads_data: bool,
+    /// The compared versions whose data was read on both sides. A page that is repeated counts again.
+    pub versions_read: u64,
+    /// Whether the source's list of lost objects was consulted.
+    pub source_losses: bool,
+    /// Whether the target's list of lost objects was consulted.
+    pub target_losses: bool,
 }
 
 /// The progress of a comparison. The counts are added to those of the [`Comparison`].
@@ -376,6 +394,8 @@ pub struct ReplicationStatus {
     pub comparison: Option<Comparison>,
     /// The last comparison that ended. An initial comparison removes it.
     pub compared: Option<Comparison>,
+    /// What the last comparison that went beyond metadata has checked.
+    pub data_check: Option<DataCheck>,
 }
 
 impl ReplicationStatus {
@@ -409,6 +429,7 @@ impl ReplicationStatus {
             complete_up_to: None,
             comparison: None,
             compared: None,
+            data_check: None,
         }
     }
 

@@ -59,6 +59,7 @@ impl TryFrom<v1::ReplicaStatus> for ReplicaStatus {
         let mut status = Self::new(m.account.parse()?, m.container.parse()?, user, identity);
         status.source = m.source.map(TryInto::try_into).transpose()?;
         status.contact = m.contact;
+        status.leader = m.leader;
         status.complete_up_to = m.complete_up_to;
         status.checkpoints = m.checkpoints.unwrap_or_default().into();
         Ok(status)
@@ -74,6 +75,7 @@ impl From<ReplicaStatus> for v1::ReplicaStatus {
             identity: Some(s.identity.into()),
             source: s.source.map(Into::into),
             contact: s.contact,
+            leader: s.leader,
             complete_up_to: s.complete_up_to,
             checkpoints: Some(s.checkpoints.into()),
         }

@@ -52,7 +52,7 @@ impl From<Action> for ReplicationAction {
         match m {
             Action::Start(rule) => Self::Start(rule.into()),
             Action::Stop(_) => Self::Stop,
-            Action::Verify(_) => Self::Verify,
+            Action::Verify(_) | Action::VerifyData(_) => Self::Verify,
             Action::Resume(resume) => Self::Resume { discard: resume.discard },
         }
     }
@@ -73,18 +73,43 @@ impl From<ReplicationFailure> for v1::ReplicationFailure {
     }
 }
 
+impl From<v1::DataCheck> for model::DataCheck {
+    fn from(m: v1::DataCheck) -> Self {
+        let mut check = Self::default();
+        check.number = m.number;
+        check.reads_data = m.reads_data;
+        check.versions_read = m.versions_read;
+        check.source_losses = m.source_losses;
+        check.target_losses = m.target_losses;
+        check
+    }
+}
+
+impl From<model::DataCheck> for v1::DataCheck {
+    fn from(check: model::DataCheck) -> Self {
+        Self {
+            number: check.number,
+            reads_data: check.reads_data,
+            versions_read: check.versions_read,
+            source_losses: check.source_losses,
+            target_losses: check.target_losses,
+        }
+    }
+}
+
 impl TryFrom<v1::Change> for Change {
     type Error = Error;
     fn try_from(m: v1::Change) -> Result<Self, Error> {
         let mut change = Self::new(m.name.parse()?, m.since, m.stamp, m.read);
         (change.sent, change.failure) = (m.sent.map(Version), m.failure.map(Into::into));
+        change.changed = m.changed;
         Ok(change)
     }
 }
 
 impl From<Change> for v1::Change {
     fn from(c: Change) -> Self {
-        Self { since: c.since, ..outcome_to(c.outcome(c.failure.clone())) }
+        Self { since: c.since, changed: c.changed, ..outcome_to(c.outcome(c.failure.clone())) }
     }
 }
 
@@ -95,7 +120,7 @@ fn outcome_from(message: v1::Change) -> Result<ChangeOutcome, Error> {
 
 fn outcome_to(ChangeOutcome { name, stamp, read, sent, failure }: ChangeOutcome) -> v1::Change {
     let (sent, failure) = (sent.map(|version| version.0), failure.map(Into::into));
-    v1::Change { name: name.to_string(), since: 0, stamp, read, sent, failure }
+    v1::Change { name: name.to_string(), since: 0, changed: None, stamp, read, sent, failure }
 }
 
 impl TryFrom<Step> for ReplicationStep {
@@ -226,6 +251,7 @@ impl TryFrom<v1::ReplicationStatus> for ReplicationStatus {
         status.complete_up_to = m.complete_up_to;
         status.comparison = m.comparison.map(TryInto::try_into).transpose()?;
         status.compared = m.compared.map(TryInto::try_into).transpose()?;
+        status.data_check = m.data_check.map(Into::into);
         status.date = m.date.unwrap_or(m.time);
         if m.date.is_some() {
             status.connected_date = m.connected_date;
@@ -250,6 +276,7 @@ impl From<ReplicationStatus> for v1::ReplicationStatus {
             date: Some(s.date),
             connected_date: s.connected_date,
             compared_date: s.compared_date,
+            data_check: s.data_check.map(Into::into),
             identity: Some(s.identity.into()),
             versioning: versioning_to(s.versioning),
             lock: s.lock.map(Into::into),

@@ -47,6 +47,8 @@ impl Command {
                 | Self::EventsDone { .. }
                 | Self::RecordJob(_)
                 | Self::RecordReplication(_)
+                | Self::RecordDataCheck { .. }
+                | Self::VerifyData { .. }
                 | Self::SetReplica(_)
                 | Self::RaiseFeatureLevel { .. }
                 | Self::RegisterVolume(_)

@@ -159,6 +159,8 @@ impl Command {
             Self::PutAccessKey(PutAccessKey::Own { .. }) => level::QUOTAS,
             Self::PutAccessKey(PutAccessKey::Secret { .. }) => level::KEY_ROTATION,
             Self::PutExpiringKey(_) => level::KEY_EXPIRY,
+            Self::HealData(command) => level::HEALING.max(method(command.extent.method)),
+            Self::VerifyData { .. } | Self::RecordDataCheck { .. } => level::HEALING,
             Self::SetSuspended(command) => match command.target {
                 SuspensionTarget::User(_) | SuspensionTarget::Account(_) => level::SUSPENSIONS,
             },

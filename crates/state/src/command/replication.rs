@@ -65,6 +65,22 @@ pub struct SyncObject {
     pub reserved: Option<Reserved>,
 }
 
+/// Replaces the data of a version, or of one of its parts, and changes nothing else. Works in any container and under any
+/// lock, because the bytes stay the same.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HealData {
+    /// The version.
+    pub at: super::VersionKey,
+    /// The part's number, if the version has parts.
+    pub part: Option<u32>,
+    /// The BLAKE3 of the new bytes, which must equal the recorded one.
+    pub hash: model::Hash,
+    /// The new chunks.
+    pub extent: super::CommitExtent,
+    /// How long the remaining old chunks are kept, in microseconds.
+    pub delete_grace: u64,
+}
+
 /// The revision that a [`SyncObject`] writes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SyncedVersion {

@@ -574,6 +574,7 @@ pub(crate) fn error(reason: &Reason) -> Option<Error> {
         | Reason::KeyExpirySetByOperator { .. }
         | Reason::AccessKeyIdReserved { .. }
         | Reason::RetentionEndedInJump { .. }
+        | Reason::OtherData { .. }
         | Reason::VersionZero => return None,
     };
     Some(Error { message, ..reason.to_error() })

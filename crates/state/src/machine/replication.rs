@@ -1,5 +1,7 @@
 //! Commands of replication: `rule` and `job` at a source, `replica` and `sync` at a replica.
 
+pub(super) mod data_check;
+pub(super) mod heal;
 pub(crate) mod job;
 pub(crate) mod replica;
 pub(crate) mod rule;

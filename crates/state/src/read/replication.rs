@@ -115,6 +115,7 @@ fn source_status(
         None => since,
     });
     status.date = date;
+    status.data_check = record.data_check.as_ref().map(|(check, _)| *check);
     status.connected_date = record.connected.and_then(passed_at);
     status.compared_date = record.compared.as_ref().and_then(|last| clock.date_at(last.ended?));
     (status.queued, status.failed) = (queue.pending.length, queue.failed.length);
@@ -154,6 +155,7 @@ pub fn changes(
         let pointer: ChangePointer = kv::required(view, &queue::pointer_key(id, &name))?;
         let mut change = Change::new(name, since, pointer.stamp, read);
         (change.sent, change.failure) = (pointer.sent, pointer.failure);
+        change.changed = pointer.changed;
         changes.push(change);
     }
     Ok(changes)

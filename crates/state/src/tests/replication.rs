@@ -1,6 +1,7 @@
 //! Replication: builders for its commands, and their tests. `histories::mirror` mirrors random histories.
 
 mod details;
+mod healing;
 mod queues;
 mod replicas;
 mod rollbacks;

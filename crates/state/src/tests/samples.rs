@@ -1,6 +1,7 @@
 //! A sample of every command.
 
 mod buckets;
+mod healing;
 mod iam;
 mod kms;
 mod levels;

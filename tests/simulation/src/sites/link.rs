@@ -88,6 +88,8 @@ impl SiteLink {
             accounts: Vec::from_iter(ACCOUNT.parse()),
             mode,
             ca_file: None,
+            tags: true,
+            encrypt: true,
         };
         let modes = [ReplicationMode::Mirror, ReplicationMode::Copy];
         S3Config {

@@ -122,7 +122,7 @@ pub async fn run(command: ClusterCommand, output: Output) -> anyhow::Result<Exit
         }
         ClusterAction::Lost => {
             let client = session::open(&command.access, output).await?;
-            health::lost(&client.cluster(), output).await?;
+            health::lost(&client, output).await?;
             return Ok(Exit::Ok);
         }
         ClusterAction::Upgrade { without: skipped_nodes } => {

@@ -105,7 +105,7 @@ async fn check_tolerance(
         .with_replication(&listed.map(|all| all.sources).unwrap_or_default());
     let value = HealthOutput { health: &report.health, warnings: &report.warnings };
     match &without {
-        _ if args.lost => print_lost(cluster, &report.advice.verdict, true, output).await?,
+        _ if args.lost => drop(print_lost(cluster, &report.advice.verdict, true, output).await?),
         Some(domain) => output
             .show(&Advised::new(value, Topic::Without(&report.health, domain)), Advised::text)?,
         None => {
@@ -137,13 +137,38 @@ async fn may_stop(
 }
 
 /// `cairn cluster lost`: the output of `cairn cluster health --lost`, with an exit code that ignores the verdict.
-pub async fn lost(cluster: &Cluster, output: Output) -> anyhow::Result<()> {
+pub async fn lost(client: &Client, output: Output) -> anyhow::Result<()> {
+    let cluster = &client.cluster();
     // A cluster of release 0.1 has no census, but still lists the objects that its repairs found unreadable.
     let survey = waiting::poll_survey(cluster, None, output, |_| None).await;
     // The list of an outdated census can contain objects whose volumes have returned.
     let with_census =
         survey.as_ref().is_ok_and(|survey| matches!(survey.health().verdict, Verdict::Lost { .. }));
-    print_lost(cluster, &verdict_or_error(survey), with_census, output).await
+    let objects = print_lost(cluster, &verdict_or_error(survey), with_census, output).await?;
+    if !objects.is_empty() {
+        note_mirrors(client, &objects, output).await;
+    }
+    Ok(())
+}
+
+/// Names the buckets whose lost objects another site may have. A cluster without replication answers with an error.
+async fn note_mirrors(client: &Client, objects: &[LostObject], output: Output) {
+    let Ok(all) = client.list_replications(None).await else { return };
+    let mirrors = all.sources.iter().filter(|it| it.mode == Some(model::ReplicationMode::Mirror));
+    let sources =
+        mirrors.map(|it| (&it.account, &it.container, "its mirror, if that has got them"));
+    let replicas = all.replicas.iter().map(|it| (&it.account, &it.container, "its source"));
+    for (account, bucket, site) in sources.chain(replicas) {
+        let count =
+            objects.iter().filter(|it| it.account == *account && it.container == *bucket).count();
+        if count > 0 {
+            let versions = crate::output::words::format_count(count as u64, "version");
+            output.note(&crate::output::printable(&format!(
+                "note: {versions} of {account}/{bucket} can come back from {site}; do not delete them. \
+                 A running mirror heals them within five minutes, and an import at its next run"
+            )));
+        }
+    }
 }
 
 /// Lists the objects that the census or a repair found unreadable. The census finds them as soon as volumes are down;
@@ -153,7 +178,7 @@ async fn print_lost(
     verdict: &str,
     with_census: bool,
     output: Output,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<Vec<LostObject>> {
     let mut objects = BTreeSet::from_iter(cluster.lost_objects().await?);
     if with_census {
         objects.extend(cluster.unreadable_objects().await?);
@@ -169,7 +194,9 @@ async fn print_lost(
         }
         format!("{verdict}\n\n{}", table.render())
     };
-    Ok(output.list(&Vec::from_iter(objects), text)?)
+    let objects = Vec::from_iter(objects);
+    output.list(&objects, text)?;
+    Ok(objects)
 }
 
 /// The verdict for `cairn cluster status`. It starts a new census only in a small cluster, where that is cheap.

@@ -50,7 +50,7 @@ async fn dispatch(bucket: &Bucket, action: ReplicationAction) -> anyhow::Result<
         Status { names: true, .. } => status::names(bucket).await?,
         Status { wait: Some(wait), .. } => status::wait(bucket, wait.0).await?,
         Status { .. } => status::show(bucket).await?,
-        Verify { wait, .. } => return verify::run(bucket, wait.0).await,
+        Verify { wait, read_data, .. } => return verify::run(bucket, wait.0, read_data).await,
     }
     Ok(Exit::Ok)
 }

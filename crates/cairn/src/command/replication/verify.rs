@@ -12,7 +12,7 @@ use crate::{
         words::{format_count, format_number},
     },
 };
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use model::{Change, ObjectName, ReplicationMode, ReplicationStatus};
 use serde::Serialize;
 use std::time::{Duration, Instant};
@@ -32,9 +32,15 @@ struct VerdictView {
     failed: u64,
     /// Objects that only the target of a copy has.
     extra: u64,
+    /// Whether the data of all compared versions was read on both sides.
+    data_read: bool,
+    /// Whether the source's list of lost objects was consulted.
+    source_losses_checked: bool,
+    /// Whether the target's list of lost objects was consulted.
+    target_losses_checked: bool,
 }
 
-pub async fn run(bucket: &Bucket, timeout: Duration) -> Result<Exit> {
+pub async fn run(bucket: &Bucket, timeout: Duration, read_data: bool) -> Result<Exit> {
     let (first, started) = (bucket.source().await?, Instant::now());
     let wait_until = async |is_done: &dyn Fn(&ReplicationStatus) -> bool| -> Result<_> {
         let left = timeout.saturating_sub(started.elapsed());
@@ -51,7 +57,10 @@ pub async fn run(bucket: &Bucket, timeout: Duration) -> Result<Exit> {
     // A comparison leaves out queued names, and would call a target equal that lacks them all.
     let is_settled = |now: &ReplicationStatus| has_caught_up(now, first.date) || now.failed > 0;
     wait_until(&is_settled).await?;
-    let requested = bucket.replication.verify().await?;
+    let requested = match read_data {
+        true => bucket.replication.verify_data().await?,
+        false => bucket.replication.verify().await?,
+    };
     let number =
         requested.comparison.or(requested.compared).context("no comparison has started")?.number;
     let last = wait_until(&|now| {
@@ -60,7 +69,17 @@ pub async fn run(bucket: &Bucket, timeout: Duration) -> Result<Exit> {
     })
     .await?;
     let result = last.compared.context("no comparison has ended")?;
+    let check = last.data_check.filter(|check| check.number == result.number).unwrap_or_default();
+    let data_read = check.reads_data && check.versions_read >= result.versions;
+    ensure!(
+        data_read || !read_data,
+        "the data was not read, because another comparison has replaced this one, or a gateway of \
+         release 0.3 took part: upgrade the gateways of both sites, and repeat the command"
+    );
     let view = VerdictView {
+        data_read,
+        source_losses_checked: check.source_losses,
+        target_losses_checked: check.target_losses,
         equal: result.differing + last.failed == 0,
         mode: last.mode,
         versions: result.versions,
@@ -100,12 +119,39 @@ impl VerdictView {
             text += &format!("\n  and {} more", format_number(more));
         }
         if self.differences > 0 {
-            text +=
-                "\nThese objects are being sent again. Repeat the command to confirm the repair.";
+            text += "\nThese objects differ, or a site cannot read them. They are being sent again: repeat the command to \
+                 confirm the repair.";
         }
         if self.failed > 0 {
             let failed = format_count(self.failed, "object");
             text += &format!("\n{failed} could not be sent:\n{}", change_lines(failures));
+        }
+        format!("{}\n{}", text.trim_end(), self.scope())
+    }
+
+    /// What was compared, and what was not.
+    fn scope(&self) -> String {
+        let is_mirror = self.mode == Some(ReplicationMode::Mirror);
+        let mut checked = vec![if is_mirror { "hashes and metadata" } else { "sizes and ETags" }];
+        let mut unchecked = Vec::new();
+        let data = if is_mirror { "the data" } else { "the data, metadata and tags" };
+        let flag = format!("{data} (--read-data)");
+        if self.data_read {
+            checked.push(data);
+        } else {
+            unchecked.push(flag.as_str());
+            match (self.source_losses_checked, self.target_losses_checked) {
+                (true, true) => checked.push("both sites' lists of lost objects"),
+                (true, false) => unchecked.push("losses at the target"),
+                (false, _) => unchecked.push("losses at either site"),
+            }
+        }
+        if !is_mirror {
+            unchecked.push("older versions");
+        }
+        let mut text = format!("Compared: {}.", checked.join("; "));
+        if !unchecked.is_empty() {
+            text += &format!(" Not compared: {}.", unchecked.join("; "));
         }
         text
     }

@@ -3,6 +3,7 @@
 
 mod body;
 mod error;
+mod heal;
 mod list;
 pub mod serve;
 mod session;

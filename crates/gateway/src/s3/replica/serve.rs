@@ -46,7 +46,10 @@ async fn run(
     mut body: BodyReader,
 ) -> Result<Reply> {
     let request = body.message(&call.gateway, bucket.account()).await?;
-    if !matches!(request, Request::InSession(_, Call::Put(..) | Call::PutPart { .. })) {
+    if !matches!(
+        request,
+        Request::InSession(_, Call::Put(..) | Call::PutPart { .. } | Call::Heal { .. })
+    ) {
         body.end().await.map_err(S3Error)?;
     }
     let replica = access.within_quotas().replication(bucket.account(), bucket.name());
@@ -57,15 +60,19 @@ async fn run(
         Request::Open(source) => return open(call, bucket, &replica, source).boxed().await,
         Request::InSession(id, message) => (id, message),
     };
-    check_user(call, &replica.session(id).status().await?)?;
+    let status = replica.session(id).status().await?;
+    check_user(call, &status)?;
     let event = |action, name| event_on(action, Some(bucket.account()), Some(bucket.name()), name);
     let event = match &message {
         Call::List { .. } | Call::Versions { .. } | Call::Digest { .. } => event(LIST_ACTION, None),
+        Call::Lost | Call::Check(_) => event(LIST_ACTION, None),
+        Call::Read(range) => event("s3:GetObjectVersion", Some(&range.at.name)),
+        Call::Heal { at, .. } => event(ACTION, Some(&at.name)),
         Call::Sync(_) | Call::Put(..) => event(ACTION, None),
         Call::Upload { entry, .. } => event(ACTION, Some(&entry.name)),
         Call::PutPart { name, .. } => event(ACTION, Some(name)),
         // These are frequent, and change no object.
-        Call::AbortUploads | Call::Progress { .. } => {
+        Call::AbortUploads | Call::Progress { .. } | Call::Leader | Call::Advance { .. } => {
             Event { kind: Kind::Read, ..event(ACTION, None) }
         }
     };
@@ -84,6 +91,16 @@ async fn run(
             session.put_part(name, upload, is_import, part, body).boxed()
         }
         Call::AbortUploads => session.abort_uploads().boxed(),
+        Call::Lost => session.lost().boxed(),
+        Call::Check(ranges) => session.check(ranges).boxed(),
+        Call::Read(range) => session.read_data(range).boxed(),
+        Call::Heal { at, part, length } => session.heal(at, part, length, body).boxed(),
+        Call::Leader => return Ok(Reply::Leader(status.leader)),
+        Call::Advance { leader, previous, complete_up_to, checkpoint } => {
+            super::heal::check_continuous(&status, leader, previous)?;
+            session.replica.session(id).progress(complete_up_to, checkpoint).await?;
+            return Ok(Reply::Done);
+        }
         Call::Progress { complete_up_to, checkpoint } => {
             session.replica.session(id).progress(complete_up_to, checkpoint).await?;
             return Ok(Reply::Done);

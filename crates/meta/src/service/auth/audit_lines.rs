@@ -291,6 +291,7 @@ fn target(request: &dyn Any) -> Option<String> {
             Action::Start(rule) => format!("start {}/{}", rule.remote, rule.bucket),
             Action::Stop(_) => "stop".to_owned(),
             Action::Verify(_) => "verify".to_owned(),
+            Action::VerifyData(_) => "verify, reading the data".to_owned(),
             Action::Resume(resume) => format!("resume{}", discards(resume.discard)),
         },
         _ => return None,

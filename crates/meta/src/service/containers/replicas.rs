@@ -80,7 +80,22 @@ impl Services {
     ) -> Result<v1::ReplicaStatus, RequestError> {
         let (id, session) = parse_session(&message)?;
         let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
-        Ok(read::replica_session(&*view, &id, session).map_err(read_failed)?.into())
+        let mut status = read::replica_session(&*view, &id, session).map_err(read_failed)?;
+        status.leader = self.node.process_id;
+        Ok(status.into())
+    }
+
+    pub(crate) async fn record_data_check(
+        &self,
+        message: v1::RecordDataCheckRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let holder = JobId::try_from(&message.holder[..])?;
+        let check = message.check.unwrap_or_default().into();
+        let partition = self.node.partition_for_container(&container)?;
+        let command = Command::RecordDataCheck { container, holder, check };
+        self.propose(partition, &message.request_id, command).await?;
+        Ok(v1::Empty {})
     }
 
     pub(crate) async fn update_session(

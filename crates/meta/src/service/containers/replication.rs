@@ -70,11 +70,16 @@ impl Services {
         let action = message.action.ok_or_else(|| Error::invalid("the action is missing"))?;
         let (_, _, id) = parse_container(&message.account, &message.container)?;
         let (partition, container) = self.existing_container(&id).await?;
-        let command = Command::SetReplication(SetReplication {
-            container: id,
-            incarnation: container.incarnation,
-            action: action.into(),
-        });
+        let incarnation = container.incarnation;
+        let command = match action {
+            v1::set_replication_request::Action::VerifyData(_) => {
+                Command::VerifyData { container: id, incarnation }
+            }
+            action => {
+                let action = action.into();
+                Command::SetReplication(SetReplication { container: id, incarnation, action })
+            }
+        };
         self.propose_steps(partition, message.request_id, command, None).await
     }
 

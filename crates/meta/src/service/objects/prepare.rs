@@ -53,8 +53,10 @@ impl Services {
             None => state::read::show_container(&*view, &id),
         };
         let container = container.map_err(read_failed)?;
-        check_frozen(&container, log_time)?;
-        check_session(&*view, &container, message.session.as_deref()).map_err(read_failed)?;
+        if message.session.as_deref() != Some(&model::HEALING_SESSION.0[..]) {
+            check_frozen(&container, log_time)?;
+            check_session(&*view, &container, message.session.as_deref()).map_err(read_failed)?;
+        }
         // Truncations and snapshots add no new data.
         if !message.shrinks {
             self.check_quotas((partition, &*view), &container, &message, quota_account).await?;

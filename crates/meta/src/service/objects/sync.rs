@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, containers::replicas::parse_session},
+    service::{Services, containers::replicas::parse_session, parse_container},
 };
 use model::{
     AccountName, BlobId, Container, ContentId, Error, PolicyName, UploadId, Version,
@@ -69,6 +69,26 @@ impl Services {
             return Err(Error::internal("the removal of versions makes no progress").into());
         }
         Ok(self.respond(partition, Outcome::Imported(v1::Empty {})))
+    }
+
+    pub(crate) async fn heal_data(
+        &self,
+        message: v1::HealDataRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let extents = <[_; 1]>::try_from(self.extents_from(message.extents)?);
+        let [extent] = extents.map_err(|_| Error::invalid("healed data must have one extent"))?;
+        let object = message.object.parse()?;
+        let command = Command::HealData(Box::new(state::HealData {
+            at: state::VersionKey { container, object, version: Version(message.version) },
+            part: message.part,
+            hash: model::Hash::try_from(&message.hash[..])?,
+            extent,
+            delete_grace: self.delete_grace_micros(),
+        }));
+        let partition = self.node.partition_for_container(&container)?;
+        self.propose(partition, &message.request_id, command).await?;
+        Ok(v1::Empty {})
     }
 
     fn synced_body(

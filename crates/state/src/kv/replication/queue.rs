@@ -17,9 +17,30 @@ pub(crate) struct ChangePointer {
     pub(crate) stamp: u64,
     pub(crate) sent: Option<Version>,
     pub(crate) failure: Option<ReplicationFailure>,
+    /// Added in format 2.
+    #[serde(skip)]
+    pub(crate) changed: Option<u64>,
 }
 
-impl Record for ChangePointer {}
+impl Record for ChangePointer {
+    const FORMAT: u8 = 2;
+
+    fn encode(&self) -> postcard::Result<Vec<u8>> {
+        match self.changed {
+            Some(changed) => postcard::to_extend(&(self, changed), vec![2]),
+            None => postcard::to_extend(self, vec![1]),
+        }
+    }
+
+    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
+        if format == 1 {
+            return Ok(bytes);
+        }
+        let (changed, rest) = postcard::take_from_bytes(bytes)?;
+        self.changed = Some(changed);
+        Ok(rest)
+    }
+}
 
 /// The summary of a queue. An empty queue has no record.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -142,10 +163,12 @@ pub(crate) fn push(
     (id, name): (&ContainerId, &ObjectName),
     now: u64,
     stamp: u64,
+    level: u32,
 ) -> Result<(), Fatal> {
     let before = pointer(txn, id, name)?;
     let (since, sent) = before.as_ref().map_or((now, None), |before| (before.since, before.sent));
-    let after = ChangePointer { since, stamp, sent, failure: None };
+    let changed = (level >= model::level::HEALING).then_some(now);
+    let after = ChangePointer { since, stamp, sent, failure: None, changed };
     if before.as_ref().is_some_and(|before| before.failure.is_none()) {
         return kv::put(txn, pointer_key(id, name), &after);
     }

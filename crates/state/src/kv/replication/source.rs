@@ -48,7 +48,8 @@ pub(crate) struct SourceRecord {
     pub(crate) unproven: u64,
     pub(crate) comparison: Option<Comparison>,
     pub(crate) compared: Option<Comparison>,
-    pub(crate) reserved: Option<Reserved>,
+    /// Feature level 13.
+    pub(crate) data_check: Option<(model::DataCheck, Option<Reserved>)>,
 }
 
 impl Record for SourceRecord {}

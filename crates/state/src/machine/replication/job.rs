@@ -167,7 +167,7 @@ fn compared(
 ) -> Result<(), Fatal> {
     let now = cx.now();
     for name in &range.differing {
-        queue::push(&mut cx.txn, (id, name), now, cx.index)?;
+        queue::push(&mut cx.txn, (id, name), now, cx.index, cx.partition.feature_level)?;
         record.unproven = now;
     }
     let Some(comparison) = &mut record.comparison else { return Ok(()) };

@@ -16,7 +16,7 @@ use model::{
 };
 
 /// The number of the format 1 version that `partition_at` writes first.
-const LEGACY_VERSION: Version = Version(START + 10);
+pub(super) const LEGACY_VERSION: Version = Version(START + 10);
 
 /// The partition that the samples of a feature level are applied to.
 pub(in crate::tests) fn partition_at(level: u32) -> TestPartition {
@@ -32,6 +32,9 @@ pub(in crate::tests) fn partition_at(level: u32) -> TestPartition {
     }
     if level >= level::MAINTENANCE {
         super::workers::prepare(&mut partition);
+    }
+    if level == level::HEALING {
+        super::healing::prepare(&mut partition);
     }
     if level == level::KEPT_REDUNDANCY {
         super::redundancy::prepare(&mut partition);
@@ -73,8 +76,13 @@ pub(in crate::tests) fn commands_of_level(level: u32) -> Vec<Command> {
             super::iam::commands(),
         ]
         .concat(),
-        13 => [super::kms::commands(), super::redundancy::commands(), super::tenants::commands()]
-            .concat(),
+        13 => [
+            super::healing::commands(),
+            super::kms::commands(),
+            super::redundancy::commands(),
+            super::tenants::commands(),
+        ]
+        .concat(),
         _ => panic!("level {level} needs samples"),
     }
 }

@@ -2,8 +2,17 @@
 
 use super::target::{JobError, Source, Target};
 use model::{
-    ComparedRange, Comparison, DetailsQuery, MAX_STEP_NAMES, PauseReason, ReplicationStep,
+    ComparedRange, Comparison, DataCheck, DetailsPage, DetailsQuery, MAX_STEP_NAMES, PauseReason,
+    ReplicationStep, VersionDetails, VersionPosition,
 };
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// A page whose data is read ends with the version that brings it to this size, because the queue waits meanwhile.
+const READ_BYTES: u64 = 256 << 20;
+
+/// How long the end of a comparison heals. The remaining losses are differences, and are healed in the background.
+const HEALING_TIME: Duration = Duration::from_secs(30);
 
 /// Compares the page after the cursor, and queues the names that differ.
 ///
@@ -13,16 +22,47 @@ pub async fn compare_page(
     source: &Source,
     target: &dyn Target,
     comparison: &Comparison,
+    reads_data: bool,
 ) -> Result<(), JobError> {
     let (after, current) = (comparison.cursor.as_ref(), !target.keeps_versions());
     let query = DetailsQuery { after: after.cloned(), current, ..DetailsQuery::default() };
-    let page = source.details(query).await?;
+    let mut page = source.details(query).await?;
+    if reads_data {
+        shorten(&mut page, current);
+    }
     let mut result = target.compare(after, &page).await?;
     if let Some(name) = result.diverged.filter(|_| !comparison.initial) {
         // Queueing the name would remove what may be the only copy.
         tracing::warn!(object = %name, "the replica has a version that the source has not deleted");
         return Err(JobError::Pause(PauseReason::Diverged));
     }
+    let cursor = result.stopped_at.or(page.next.clone());
+    let mut check = DataCheck::default();
+    check.number = comparison.number;
+    if reads_data {
+        let is_equal = |details: &&VersionDetails| {
+            let name = &details.entry.name;
+            cursor.as_ref().is_none_or(|cursor| details.position() <= *cursor)
+                && !page.queued.contains(name)
+                && !result.differing.contains(name)
+        };
+        let equal = Vec::from_iter(page.versions.iter().filter(is_equal));
+        if let Some(differing) = target.read_data(&equal).await? {
+            result.differing.extend(differing);
+            check.versions_read = result.versions;
+        }
+    }
+    if cursor.is_none() {
+        let losses = target.heal(Some(Instant::now() + HEALING_TIME)).await?;
+        result.differing.extend(losses.remaining);
+        check.source_losses = true;
+        check.target_losses = losses.includes_target;
+    }
+    if reads_data || cursor.is_none() {
+        source.record_data_check(check).await?;
+    }
+    result.differing.sort();
+    result.differing.dedup();
     let range = ComparedRange { number: comparison.number, ..ComparedRange::default() };
     // The cursor moves last, so that a crash skips no difference.
     while result.differing.len() > MAX_STEP_NAMES {
@@ -31,7 +71,6 @@ pub async fn compare_page(
             .record(ReplicationStep::Compared(ComparedRange { differing, ..range.clone() }))
             .await?;
     }
-    let cursor = result.stopped_at.or(page.next);
     // A name that spans pages counts in the first of them.
     let skipped = page.queued.iter().filter(|name| {
         after.is_none_or(|after| after.name < **name)
@@ -51,4 +90,19 @@ pub async fn compare_page(
         target.checkpoint().await?;
     }
     source.record(ReplicationStep::Compared(range)).await.map(drop)
+}
+
+/// Ends a page after [`READ_BYTES`].
+fn shorten(page: &mut DetailsPage, has_only_current: bool) {
+    let mut bytes = 0;
+    let last = page.versions.iter().position(|details| {
+        bytes += details.stored_size;
+        bytes >= READ_BYTES
+    });
+    let Some(last) = last else { return };
+    page.versions.truncate(last + 1);
+    let position = page.versions[last].position();
+    page.queued.retain(|name| *name <= position.name);
+    page.next =
+        Some(if has_only_current { VersionPosition::end_of(position.name) } else { position });
 }

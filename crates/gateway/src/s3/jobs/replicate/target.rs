@@ -2,7 +2,7 @@
 
 use crate::{
     config::ReplicationTuning,
-    objects::{cluster_access::ClusterAccess, gateway::Gateway},
+    objects::{cluster_access::ClusterAccess, gateway::Gateway, stored_data::StoredData},
 };
 use client::{Client, Replication};
 use futures::{FutureExt, future::BoxFuture, stream::BoxStream};
@@ -11,6 +11,7 @@ use model::{
     JobId, ObjectName, PauseReason, ReplicationFailure, ReplicationStatus, ReplicationStep,
     VersionPosition,
 };
+use replication::wire::{DataRange, MAX_BATCH, MAX_CHECK_BYTES};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 use transport::{AccountTag, Budget, Tenant};
@@ -115,6 +116,24 @@ impl Source {
         Ok(self.replication.details(&query).await?)
     }
 
+    /// The container's stored bytes.
+    pub fn stored_data(&self) -> StoredData<'_> {
+        StoredData { client: &self.client, account: &self.account, container: &self.container }
+    }
+
+    /// Up to 1,000 versions that this site knows to be unreadable.
+    pub async fn lost(&self) -> Result<Vec<VersionPosition>, JobError> {
+        Ok(self.replication.lost(MAX_BATCH).await?)
+    }
+
+    /// Adds to what a comparison has checked, if the cluster can store that.
+    pub async fn record_data_check(&self, check: model::DataCheck) -> Result<(), JobError> {
+        if self.client.cluster().features().await?.level >= model::level::HEALING {
+            self.replication.record_data_check(self.holder, check).await?;
+        }
+        Ok(())
+    }
+
     /// Waits for the permit to transfer an object.
     pub async fn slot(&self) -> impl Send {
         self.transfers.acquire().await
@@ -140,6 +159,19 @@ pub trait Target: Send + Sync {
         after: Option<&'a VersionPosition>,
         page: &'a DetailsPage,
     ) -> BoxFuture<'a, Result<PageResult, JobError>>;
+
+    /// Reads the data of versions on both sides, and repairs what it can. Returns the names that differ; `None` if the
+    /// target cannot be read.
+    fn read_data<'a>(
+        &'a self,
+        versions: &'a [&'a model::VersionDetails],
+    ) -> BoxFuture<'a, Result<Option<Vec<ObjectName>>, JobError>>;
+
+    /// Heals the versions that a side knows to be unreadable, as far as the mode can. None begins after the `deadline`.
+    fn heal(
+        &self,
+        deadline: Option<tokio::time::Instant>,
+    ) -> BoxFuture<'_, Result<Losses, JobError>>;
 
     /// Whether comparisons cover all versions, and not only the current ones.
     fn keeps_versions(&self) -> bool {
@@ -180,6 +212,22 @@ pub struct PageResult {
     pub stopped_at: Option<VersionPosition>,
 }
 
+/// The known losses after healing.
+pub struct Losses {
+    /// The name of each version that is still unreadable.
+    pub remaining: Vec<ObjectName>,
+    /// Whether the target has told its losses.
+    pub includes_target: bool,
+}
+
+/// The stored bytes of versions, in ranges that one request can check.
+pub fn data_ranges(versions: &[&model::VersionDetails]) -> Vec<DataRange> {
+    let with_data = versions.iter().filter(|it| !it.entry.marker && !it.entry.drained);
+    let whole =
+        with_data.map(|it| DataRange { at: it.position(), offset: 0, length: it.stored_size });
+    whole.flat_map(|range| range.split(MAX_CHECK_BYTES)).collect()
+}
+
 /// Why a name was not sent.
 #[derive(Debug, Clone)]
 pub enum SendError {
@@ -196,6 +244,8 @@ pub enum JobError {
     LeaseLost,
     /// The status shows the failure, and another turn follows after a pause.
     Retry(ReplicationFailure),
+    /// The replica may have lost writes of this session. The next session finds out.
+    Reconnect,
     /// The job waits for an operator.
     Pause(PauseReason),
 }

@@ -50,6 +50,7 @@ async fn lease_and_run(mut source: Source, jobs_wait: &AtomicBool) -> Result<(),
     let last_step = match outcome {
         Ok(release) => release,
         Err(JobError::LeaseLost) => return Ok(()),
+        Err(JobError::Reconnect) => ReplicationStep::Release { pause: 0, idle: 0, error: None },
         Err(JobError::Pause(reason)) => {
             tracing::warn!(?reason, "replication is paused; see `cairn replication status`");
             ReplicationStep::Pause(reason)
@@ -91,7 +92,7 @@ async fn run(source: &Arc<Source>, jobs_wait: &AtomicBool) -> Result<Replication
         (mirror.peer(), Arc::new(mirror))
     } else {
         let peer = Peer::named(format!("{}/{}", remote.url, rule.bucket).as_bytes());
-        (peer, copy::open(source.clone(), api).await?.into())
+        (peer, copy::open(source.clone(), api, &remote).await?.into())
     };
     let connected = ReplicationStep::Connected { mode: remote.mode, peer };
     worker::run(source, target, &connected, jobs_wait).await

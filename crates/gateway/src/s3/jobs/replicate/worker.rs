@@ -6,12 +6,14 @@ use super::{
     retries::micros,
     target::{JobError, Source, Target},
 };
-use model::{ReplicationStatus, ReplicationStep};
+use model::{ReplicationFailure, ReplicationStatus, ReplicationStep};
 use std::sync::{
     Arc,
     atomic::{AtomicBool, Ordering},
 };
-use tokio::time::Instant;
+use std::time::Duration;
+use tokio::{task::JoinSet, time::Instant};
+use tracing::Instrument;
 
 /// Sends and compares until nothing is left, or until the job must yield. Returns the step that releases the lease.
 pub async fn run(
@@ -25,8 +27,11 @@ pub async fn run(
     let mut reported = report(source, &*target, connected).await?;
     let (mut next_report, mut next_clean_up) = (began + tuning.poll, began);
     let (mut linger_until, mut yield_at) = (began, began + tuning.turn);
+    let mut healing = Healing { target: target.clone(), task: JoinSet::new(), due: began };
+    let mut comparison_failure = None;
     loop {
         queue.settle().await?;
+        healing.keep_up(tuning.idle);
         let status = source.leased_status().await?;
         let (now, others_wait) = (Instant::now(), jobs_wait.load(Ordering::Relaxed));
         if now >= next_report || reported.is_some() != status.complete_up_to.is_some() {
@@ -38,8 +43,13 @@ pub async fn run(
         }
         // While a long transfer keeps the slot in any case, the other names go on.
         let must_yield = others_wait && now >= yield_at && !queue.is_sending_since(yield_at);
-        let has_more = !must_yield && advance(source, &*target, &mut queue, &status).await?;
-        if has_more || !queue.is_idle() {
+        let has_more = !must_yield
+            && advance(source, &*target, &mut queue, &status, &mut comparison_failure).await?;
+        let has_work = has_more || !queue.is_idle();
+        if !has_work && let Some(failure) = comparison_failure {
+            return Err(JobError::Retry(failure));
+        }
+        if has_work || !healing.task.is_empty() {
             // The next change probably follows soon, and then needs no new session and connections.
             linger_until = Instant::now() + 2 * tuning.poll;
         } else {
@@ -61,19 +71,56 @@ pub async fn run(
     }
 }
 
+/// Heals a mirror's known losses beside the queue.
+struct Healing {
+    target: Arc<dyn Target>,
+    task: JoinSet<()>,
+    due: Instant,
+}
+
+impl Healing {
+    /// Starts a round unless one is running, or has started within the `interval`.
+    fn keep_up(&mut self, interval: Duration) {
+        self.task.try_join_next();
+        if !self.task.is_empty() || Instant::now() < self.due || !self.target.keeps_versions() {
+            return;
+        }
+        self.due = Instant::now() + interval;
+        let target = self.target.clone();
+        let round = async move {
+            if let Err(error) = target.heal(None).await {
+                tracing::debug!(?error, "cannot list the lost versions");
+            }
+        };
+        self.task.spawn(round.in_current_span());
+    }
+}
+
 /// Starts transfers, and compares a page. Returns whether more can be done at once.
+///
+/// If a copy's comparison fails, `comparison_failure` is set, and only the queue goes on in this turn.
 async fn advance(
     source: &Source,
     target: &dyn Target,
     queue: &mut QueueSender<'_>,
     status: &ReplicationStatus,
+    comparison_failure: &mut Option<ReplicationFailure>,
 ) -> Result<bool, JobError> {
     let has_more = queue.start_failed(status).await?;
     queue.start_pending(status).await?;
     let last_ended = status.compared.as_ref().and_then(|last| last.ended).unwrap_or(0);
     match &status.comparison {
-        Some(running) if queue.permits(running, status) => {
-            comparison::compare_page(source, target, running).await?;
+        Some(running) if comparison_failure.is_none() && queue.permits(running, status) => {
+            let check = status.data_check.filter(|check| check.number == running.number);
+            let reads_data = check.is_some_and(|check| check.reads_data);
+            match comparison::compare_page(source, target, running, reads_data).await {
+                // A mirror's failure may have ended its session.
+                Err(JobError::Retry(failure)) if !target.keeps_versions() => {
+                    let message = format!("the comparison failed: {}", failure.message);
+                    *comparison_failure = Some(ReplicationFailure::new(failure.reason, &message));
+                }
+                result => result?,
+            }
         }
         None if status.time.saturating_sub(last_ended) >= micros(source.tuning().compare_every) => {
             source.record(ReplicationStep::Compare).await?;

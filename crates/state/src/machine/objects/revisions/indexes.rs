@@ -51,6 +51,7 @@ impl ObjectRevisions<'_> {
             return Ok(());
         }
         let now = cx.now();
-        queue::push(&mut cx.txn, (self.object.container, self.object.name), now, cx.index)
+        let level = cx.partition.feature_level;
+        queue::push(&mut cx.txn, (self.object.container, self.object.name), now, cx.index, level)
     }
 }

@@ -8,17 +8,30 @@ use provider::api::{
     ApiClient, ApiError, ApiErrorKind, ApiRequest, ApiResponse, ApiResult, ListPage, ListQuery,
 };
 use s3::replication::LOOP_HEADER;
+use std::sync::atomic::AtomicBool;
 
 /// A bucket at a remote.
 pub struct TargetBucket {
     api: ApiClient,
     name: String,
+    /// As [`RemoteConfig::tags`](crate::config::RemoteConfig::tags).
+    pub takes_tags: bool,
+    /// As [`RemoteConfig::encrypt`](crate::config::RemoteConfig::encrypt).
+    pub must_encrypt: bool,
+    /// Whether the target has ignored a request to encrypt in this turn.
+    pub ignores_encryption: AtomicBool,
 }
 
 impl TargetBucket {
     /// The bucket with this name.
     pub fn new(api: ApiClient, name: &str) -> Self {
-        Self { api: api.with_header(LOOP_HEADER, "copy"), name: name.to_owned() }
+        Self {
+            api: api.with_header(LOOP_HEADER, "copy"),
+            name: name.to_owned(),
+            takes_tags: true,
+            must_encrypt: true,
+            ignores_encryption: AtomicBool::new(false),
+        }
     }
 
     /// A request for an object.

@@ -50,8 +50,10 @@ pub async fn compare(
                 doubtful.extend((listed.etag != response::etag(entry)).then_some(entry));
             }
             Some(_) => doubtful.push(entry),
-            // MinIO does not list `a/b` while `a` exists.
-            None if name.contains('/') && !is_ambiguous(name) => doubtful.push(entry),
+            // MinIO does not list `a/b` while `a` exists, and SeaweedFS lists `a.b` after `a/b`.
+            None if !is_ambiguous(name) && (name.contains('/') || !entry.marker) => {
+                doubtful.push(entry);
+            }
             None if entry.marker => {}
             None => result.differing.push(entry.name.clone()),
         }

@@ -19,7 +19,8 @@ const ORIGIN: &str = "x-amz-meta-cairn-source";
 const ADDED: [&str; 2] = [SOURCE_ETAG, ORIGIN];
 
 const USER_PREFIX: &str = "x-amz-meta-";
-const TAGS: &str = "x-amz-tagging";
+/// The header with the tags of a new object.
+pub const TAGS: &str = "x-amz-tagging";
 
 /// S3's limit of user metadata. MinIO counts the prefixes too.
 const MAX_USER_BYTES: usize = 2048;
@@ -35,7 +36,12 @@ pub enum TargetObject {
 }
 
 /// The headers that store a version's metadata and tags.
-pub fn headers_for(source: &Source, object: &Object, storage_class: Option<&str>) -> HeaderMap {
+pub fn headers_for(
+    source: &Source,
+    bucket: &super::bucket::TargetBucket,
+    object: &Object,
+    storage_class: Option<&str>,
+) -> HeaderMap {
     let mut all = HeaderMap::new();
     metadata::write_headers(&mut all, &object.description);
     headers::set(&mut all, SOURCE_ETAG, &response::etag(&object.entry));
@@ -47,9 +53,12 @@ pub fn headers_for(source: &Source, object: &Object, storage_class: Option<&str>
             all.remove(added);
         }
     }
+    let tags =
+        if bucket.takes_tags { tags_header(&object.description.tags) } else { String::new() };
+    let encrypts = bucket.must_encrypt && object.encryption.is_some();
     let optional = [
-        (TAGS, &*tags_header(&object.description.tags)),
-        (SSE_S3_HEADER, if object.encryption.is_some() { "AES256" } else { "" }),
+        (TAGS, &*tags),
+        (SSE_S3_HEADER, if encrypts { "AES256" } else { "" }),
         ("x-amz-storage-class", storage_class.unwrap_or_default()),
     ];
     for (name, text) in optional.into_iter().filter(|(_, text)| !text.is_empty()) {

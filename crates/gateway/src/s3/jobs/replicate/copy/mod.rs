@@ -7,20 +7,24 @@ mod bucket;
 mod compare;
 mod head;
 mod object;
+mod read_data;
 mod upload;
 
-use super::target::{JobError, PageResult, SendOutcome, Source, Target};
+use super::target::{JobError, Losses, PageResult, SendError, SendOutcome, Source, Target};
 use bucket::{TargetBucket, job_error};
 use futures::{
     FutureExt, StreamExt,
     future::BoxFuture,
     stream::{BoxStream, FuturesUnordered},
 };
-use model::{Change, DetailsPage, FailureReason, VersionPosition};
+use model::{Change, DetailsPage, FailureReason, ObjectName, VersionDetails, VersionPosition};
 use object::ObjectCopy;
 use provider::api::{ApiClient, ApiResult, ListQuery};
 use s3::replication::ReplicationConfig;
 use std::sync::Arc;
+
+/// Maximum number of objects whose data a comparison reads concurrently.
+const CONCURRENT_READS: usize = 8;
 
 struct CopyTarget {
     source: Arc<Source>,
@@ -38,11 +42,17 @@ pub async fn probe(api: ApiClient, config: &ReplicationConfig) -> ApiResult<()> 
 }
 
 /// Begins a turn.
-pub async fn open(source: Arc<Source>, api: ApiClient) -> Result<Box<dyn Target>, JobError> {
+pub async fn open(
+    source: Arc<Source>,
+    api: ApiClient,
+    remote: &crate::config::RemoteConfig,
+) -> Result<Box<dyn Target>, JobError> {
     let config = ReplicationConfig::from_rule(&source.status.rule)
         .map_err(|error| JobError::retry(FailureReason::Unsupported, &error.message))?;
     probe(api.clone(), &config).await.map_err(job_error)?;
-    let bucket = TargetBucket::new(api, &config.bucket);
+    let mut bucket = TargetBucket::new(api, &config.bucket);
+    bucket.takes_tags = remote.tags;
+    bucket.must_encrypt = remote.encrypt;
     let with_history = if source.status.versioning.has_ids() {
         bucket.keeps_versions().await.map_err(job_error)?
     } else {
@@ -58,14 +68,51 @@ impl CopyTarget {
         };
         let _slot = self.source.slot().await;
         let copy = ObjectCopy::new(&self.source, &self.bucket, rule, &mut change);
-        let outcome = copy.run(self.with_history != Some(false)).boxed().await;
+        let outcome = copy.run(self.with_history).boxed().await;
         (change, outcome)
+    }
+
+    /// Returns the name if its data, metadata or tags differ, or cannot be read.
+    async fn read_one(&self, details: &VersionDetails) -> Result<Option<ObjectName>, JobError> {
+        let entry = &details.entry;
+        let rule = match self.config.rule_for(entry.name.as_str()) {
+            Some(rule) if !entry.marker => rule,
+            _ => return Ok(None),
+        };
+        match Box::pin(read_data::is_equal(&self.source, &self.bucket, rule, entry)).await {
+            Ok(true) => Ok(None),
+            Ok(false) | Err(SendError::Failed(_)) => Ok(Some(entry.name.clone())),
+            Err(SendError::Job(error)) => Err(error),
+        }
     }
 }
 
 impl Target for CopyTarget {
     fn send(&self, changes: Vec<Change>) -> BoxStream<'_, SendOutcome> {
         FuturesUnordered::from_iter(changes.into_iter().map(|change| self.send_one(change))).boxed()
+    }
+
+    fn read_data<'a>(
+        &'a self,
+        versions: &'a [&'a VersionDetails],
+    ) -> BoxFuture<'a, Result<Option<Vec<ObjectName>>, JobError>> {
+        Box::pin(async move {
+            let mut differing = Vec::new();
+            for batch in versions.chunks(CONCURRENT_READS) {
+                let reads = Vec::from_iter(batch.iter().map(|details| self.read_one(details)));
+                differing.extend(futures::future::try_join_all(reads).await?.into_iter().flatten());
+            }
+            Ok(Some(differing))
+        })
+    }
+
+    /// A copy heals nothing: the target has other version ids, and decrypted data.
+    fn heal(&self, _: Option<tokio::time::Instant>) -> BoxFuture<'_, Result<Losses, JobError>> {
+        Box::pin(async move {
+            let names = self.source.lost().await?.into_iter().map(|lost| lost.name);
+            let remaining = names.filter(|name| self.config.rule_for(name.as_str()).is_some());
+            Ok(Losses { remaining: remaining.collect(), includes_target: false })
+        })
     }
 
     fn compare<'a>(

@@ -62,8 +62,8 @@ impl<'a> ObjectCopy<'a> {
         Self { source, bucket, rule, change, target: TargetObject::Missing }
     }
 
-    /// Sends what the target lacks; older versions only `with_history`.
-    pub async fn run(mut self, with_history: bool) -> Result<(), SendError> {
+    /// Sends what the target lacks. `with_history` says whether both sides keep versions, if that is known.
+    pub async fn run(mut self, with_history: Option<bool>) -> Result<(), SendError> {
         use FailureReason::{Rejected, Unreadable, Unsupported};
         let query = DetailsQuery { current: true, ..self.query(None) };
         let current = self.source.details(query).await?.versions.pop().map(|details| details.entry);
@@ -78,10 +78,14 @@ impl<'a> ObjectCopy<'a> {
             Err(error) if is_deleted && is_invalid_name(&error) => return Ok(()),
             head => head?,
         };
-        if current.as_ref().is_some_and(|entry| self.is_outdated(entry)) {
+        if self.is_outdated(current.as_ref(), with_history == Some(true)) {
             return Err(JobError::Pause(PauseReason::Diverged).into());
         }
-        let history = if with_history { self.send_history(current.as_ref()).await } else { Ok(()) };
+        let history = if with_history != Some(false) {
+            self.send_history(current.as_ref()).await
+        } else {
+            Ok(())
+        };
         match &history {
             // An old version that may never arrive fails the name, but does not hold the current version back.
             Err(SendError::Failed(failure))
@@ -98,14 +102,21 @@ impl<'a> ObjectCopy<'a> {
         Ok(())
     }
 
-    /// Whether the name was queued in a disk image that is older than the target's object. With versioning that cannot
-    /// be told from the deletion of the newest version.
-    fn is_outdated(&self, current: &ObjectEntry) -> bool {
+    /// Whether the name was queued in a disk image that is older than the target's object, which sending would destroy.
+    fn is_outdated(&self, current: Option<&ObjectEntry>, target_keeps_versions: bool) -> bool {
         let status = &self.source.status;
-        let changed = current.current_since.max(Some(current.modified.max(self.change.since)));
-        !status.discard
-            && !status.versioning.has_ids()
-            && self.target.copied_from(self.source) > changed
+        let would_delete = current.is_none_or(|entry| entry.marker);
+        if status.discard || target_keeps_versions || (would_delete && !self.rule.deletes) {
+            return false;
+        }
+        let changed = match self.change.changed {
+            Some(changed) => changed,
+            // Below feature level 13 the time of a deletion is unknown, also of one that made an older version current.
+            None if current.is_none() || status.versioning.has_ids() => return false,
+            None => self.change.since,
+        };
+        let written = current.and_then(|entry| entry.current_since.max(Some(entry.modified)));
+        self.target.copied_from(self.source) > written.max(Some(changed))
     }
 
     fn query(&self, after: Option<VersionPosition>) -> DetailsQuery {
@@ -191,14 +202,21 @@ impl<'a> ObjectCopy<'a> {
         let opened = self.open(entry.version).await?;
         let tags = opened.object().description.tags.clone();
         self.put(opened).await?;
-        if !self.target.has_tags(&tags) {
+        if self.bucket.takes_tags && !self.target.has_tags(&tags) {
             let request = match tags.is_empty() {
                 true => self.bucket.request(Method::DELETE, &entry.name),
                 false => {
                     self.bucket.request(Method::PUT, &entry.name).document(tags::to_xml(&tags))
                 }
             };
-            self.bucket.send(request.query("tagging", "")).await?;
+            match self.bucket.send(request.query("tagging", "")).await {
+                Err(error) if error.status == 501 => {
+                    let text = "the data is copied, but the target does not support tags: set \
+                                tags = false in the remote's settings";
+                    return Err(SendError::failed(FailureReason::Unsupported, text));
+                }
+                response => response?,
+            };
         }
         Ok(())
     }
@@ -228,10 +246,11 @@ impl<'a> ObjectCopy<'a> {
                         target, or delete the object there";
             return Err(SendError::failed(FailureReason::Rejected, text));
         }
-        let headers = headers_for(self.source, object, self.rule.storage_class.as_deref());
+        let class = self.rule.storage_class.as_deref();
+        let headers = headers_for(self.source, self.bucket, object, class);
         if !(self.target.has_data_of(&object.entry) && self.target.has_metadata(&headers)) {
-            Box::pin(upload(self.source, self.bucket, opened.clone(), headers.clone())).await?;
-            self.target = TargetObject::stored(&object.entry, headers);
+            let sent = Box::pin(upload(self.source, self.bucket, opened.clone(), headers)).await?;
+            self.target = TargetObject::stored(&object.entry, sent);
         }
         Ok(())
     }

@@ -1,16 +1,16 @@
 //! Writes the plaintext of one version. Each request has a signed `Content-MD5`, so the target verifies the bytes.
 
-use super::bucket::TargetBucket;
+use super::{bucket::TargetBucket, head::TAGS};
 use crate::s3::jobs::replicate::target::{SendError, Source};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use client::{ByteRange, Download, OpenObject};
 use futures::{StreamExt, TryStreamExt};
 use http::{HeaderMap, Method};
 use md5::{Digest, Md5};
-use model::FailureReason;
+use model::{FailureReason, ObjectName};
 use provider::api::{ApiError, ApiRequest};
-use s3::xml::XmlWriter;
-use std::{io, ops::Range, time::Duration};
+use s3::{object::encryption::SSE_S3_HEADER, xml::XmlWriter};
+use std::{io, ops::Range, sync::atomic::Ordering, time::Duration};
 
 /// S3's limits.
 const MIN_PART_BYTES: u64 = 5 << 20;
@@ -32,39 +32,113 @@ struct Piece {
     md5: Option<[u8; 16]>,
 }
 
-/// Stores a version at the target, with `headers`.
+/// Stores a version at the target, with `headers`. Returns those that the target has taken.
 pub async fn upload(
     source: &Source,
     bucket: &TargetBucket,
-    mut opened: OpenObject,
-    headers: HeaderMap,
-) -> Result<(), SendError> {
-    let Source { gateway, account, container, .. } = source;
-    let entry = opened.object().entry.clone();
-    if let Some(sealed) = &opened.object().encryption {
-        let key = Box::pin(gateway.open_key_for_job(account, container, &entry.name, sealed)).await;
-        opened = opened.with_key(key.map_err(|error| {
-            SendError::failed(
-                FailureReason::Unreadable,
-                &format!("cannot decrypt the object: {error}"),
-            )
-        })?);
+    opened: OpenObject,
+    mut headers: HeaderMap,
+) -> Result<HeaderMap, SendError> {
+    let must_encrypt = headers.contains_key(SSE_S3_HEADER);
+    if must_encrypt && bucket.ignores_encryption.load(Ordering::Relaxed) {
+        return Err(not_encrypted());
     }
+    let opened = decrypted(source, opened).await?;
+    let entry = &opened.object().entry;
     let _slot = if entry.size > SMALL_BYTES { Some(source.stream_slot().await) } else { None };
     let stored = opened.parts(0..entry.size);
     let stored =
         stored.map_ok(|(at, part)| Piece { range: at..at + part.size, md5: Some(part.md5) });
-    let parts = choose_parts(entry.size, stored.try_collect().await?);
+    let mut parts = choose_parts(entry.size, stored.try_collect().await?);
+    let response = loop {
+        let error = match send(bucket, &opened, &parts, headers.clone()).await {
+            Ok(response) => break response,
+            Err(UploadError::Unreadable(error)) => return Err(error.into()),
+            Err(UploadError::Target(error)) => error,
+        };
+        // R2 and B2 have no tags, and R2 needs parts of one size.
+        if error.status == 501 && headers.contains_key(TAGS) {
+            headers.remove(TAGS);
+        } else if error.code == "InvalidPart" && parts.iter().any(|part| part.md5.is_some()) {
+            parts = choose_parts(entry.size, Vec::new());
+        } else if error.status == 501 && must_encrypt {
+            return Err(not_encrypted());
+        } else {
+            return Err(error.into());
+        }
+    };
+    if must_encrypt && !response.contains_key(SSE_S3_HEADER) {
+        remove_if_unencrypted(bucket, &entry.name, &response).await?;
+    }
+    Ok(headers)
+}
+
+/// Lets a version that is encrypted under one of the cluster's keys be read as plaintext.
+pub async fn decrypted(source: &Source, opened: OpenObject) -> Result<OpenObject, SendError> {
+    let Source { gateway, account, container, .. } = source;
+    let object = opened.object();
+    let Some(sealed) = &object.encryption else { return Ok(opened) };
+    match Box::pin(gateway.open_key_for_job(account, container, &object.entry.name, sealed)).await {
+        Ok(key) => Ok(opened.with_key(key)),
+        Err(error) => {
+            let text = format!("cannot decrypt the object: {error}");
+            Err(SendError::failed(FailureReason::Unreadable, &text))
+        }
+    }
+}
+
+/// Some stores accept the request to encrypt, and ignore it. `response` has the headers that answered the write.
+async fn remove_if_unencrypted(
+    bucket: &TargetBucket,
+    name: &ObjectName,
+    response: &HeaderMap,
+) -> Result<(), SendError> {
+    if bucket.send(bucket.request(Method::HEAD, name)).await?.headers.contains_key(SSE_S3_HEADER) {
+        return Ok(());
+    }
+    bucket.ignores_encryption.store(true, Ordering::Relaxed);
+    let mut delete = bucket.request(Method::DELETE, name);
+    if let Some(id) = response.get("x-amz-version-id").and_then(|id| id.to_str().ok()) {
+        delete = delete.query("versionId", id);
+    }
+    if let Err(error) = bucket.send(delete).await {
+        tracing::warn!(object = %name, %error, "cannot remove an unencrypted object from a copy's target");
+    }
+    Err(not_encrypted())
+}
+
+fn not_encrypted() -> SendError {
+    let text = "the object is encrypted, and the target does not support SSE-S3: turn that on there, \
+                or set encrypt = false in the remote's settings to copy the object unencrypted";
+    SendError::failed(FailureReason::Unsupported, text)
+}
+
+#[derive(Debug, thiserror::Error)]
+enum UploadError {
+    #[error(transparent)]
+    Unreadable(#[from] client::Error),
+    #[error(transparent)]
+    Target(#[from] ApiError),
+}
+
+/// Sends a version in `parts`, or without any in one request. Returns the headers of the last response.
+async fn send(
+    bucket: &TargetBucket,
+    opened: &OpenObject,
+    parts: &[Piece],
+    headers: HeaderMap,
+) -> Result<HeaderMap, UploadError> {
+    let entry = &opened.object().entry;
     let request = |method| bucket.request(method, &entry.name);
     if parts.is_empty() {
         let whole = Piece { range: 0..entry.size, md5: entry.md5 };
-        bucket.send(whole.attach(&opened, request(Method::PUT).headers(headers)).await?).await?;
-        return Ok(());
+        let put = whole.attach(opened, request(Method::PUT).headers(headers)).await?;
+        return Ok(bucket.send(put).await?.headers);
     }
     let create = request(Method::POST).query("uploads", "").headers(headers);
     let created = bucket.send(create).await?.xml().await?;
     let id = created.required_text("UploadId").map_err(ApiError::from)?;
-    let outcome = send_parts(bucket, &opened, id, &parts).await;
+    let outcome = send_parts(bucket, opened, id, parts).await;
     if outcome.is_err()
         && let Err(error) = bucket.send(request(Method::DELETE).query("uploadId", id)).await
     {
@@ -95,7 +169,7 @@ async fn send_parts(
     opened: &OpenObject,
     id: &str,
     parts: &[Piece],
-) -> Result<(), SendError> {
+) -> Result<HeaderMap, UploadError> {
     let request =
         |method| bucket.request(method, &opened.object().entry.name).query("uploadId", id);
     let mut completion = XmlWriter::new("CompleteMultipartUpload");
@@ -115,8 +189,9 @@ async fn send_parts(
         });
     }
     let completed = bucket.send(request(Method::POST).document(completion.finish())).await?;
+    let headers = completed.headers.clone();
     completed.xml().await?.named("CompleteMultipartUploadResult").map_err(ApiError::from)?;
-    Ok(())
+    Ok(headers)
 }
 
 impl Piece {

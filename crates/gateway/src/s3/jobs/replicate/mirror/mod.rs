@@ -2,10 +2,11 @@
 
 mod compare;
 mod error;
+mod heal;
 mod plan;
 mod transfer;
 
-use super::target::{JobError, PageResult, SendOutcome, Source, Target};
+use super::target::{JobError, Losses, PageResult, SendOutcome, Source, Target};
 use futures::{FutureExt, TryFutureExt, future::BoxFuture, stream::BoxStream};
 use model::{
     Change, DetailsPage, FailureReason, Peer, ReplicationMode, ReplicationStatus, ReplicationStep,
@@ -44,6 +45,10 @@ impl Mirror {
         Ok(Self { source, session })
     }
 
+    fn writer(&self) -> ReplicaWriter<'_> {
+        ReplicaWriter { source: &self.source, session: &self.session }
+    }
+
     /// The replica's identity.
     pub fn peer(&self) -> Peer {
         self.session.replica()
@@ -52,7 +57,7 @@ impl Mirror {
 
 impl Target for Mirror {
     fn send(&self, changes: Vec<Change>) -> BoxStream<'_, SendOutcome> {
-        plan::send(ReplicaWriter { source: &self.source, session: &self.session }, changes)
+        plan::send(self.writer(), changes)
     }
 
     fn compare<'a>(
@@ -61,6 +66,23 @@ impl Target for Mirror {
         page: &'a DetailsPage,
     ) -> BoxFuture<'a, Result<PageResult, JobError>> {
         compare::compare(&self.session, after, page, self.source.tuning().page).err_into().boxed()
+    }
+
+    fn read_data<'a>(
+        &'a self,
+        versions: &'a [&'a model::VersionDetails],
+    ) -> BoxFuture<'a, Result<Option<Vec<model::ObjectName>>, JobError>> {
+        if !self.session.can_heal() {
+            return async { Ok(None) }.boxed();
+        }
+        self.writer().read_data(versions).map_ok(Some).boxed()
+    }
+
+    fn heal(
+        &self,
+        deadline: Option<tokio::time::Instant>,
+    ) -> BoxFuture<'_, Result<Losses, JobError>> {
+        self.writer().heal_known_losses(deadline).boxed()
     }
 
     fn keeps_versions(&self) -> bool {
@@ -73,7 +95,12 @@ impl Target for Mirror {
         let is_disproved = comparisons.any(|it| !it.initial && it.differing > 0);
         let earlier = self.session.complete_up_to().filter(|_| !is_disproved);
         let complete_up_to = status.complete_up_to.min(status.connected_date).or(earlier);
-        self.session.progress(complete_up_to, status.connected.unwrap_or(0)).err_into().boxed()
+        let progress = self.session.progress(complete_up_to, status.connected.unwrap_or(0));
+        let to_job_error = |error: replication::Error| match error.kind {
+            ErrorKind::StaleSession => JobError::Reconnect,
+            _ => error.into(),
+        };
+        progress.map_err(to_job_error).boxed()
     }
 
     fn checkpoint(&self) -> BoxFuture<'_, Result<(), JobError>> {

@@ -193,7 +193,8 @@ impl ReplicaWriter<'_> {
     }
 }
 
-fn read(object: &OpenObject, range: Range<u64>) -> Result<ByteStream, SendError> {
+/// Streams a range of the stored bytes.
+pub fn read(object: &OpenObject, range: Range<u64>) -> Result<ByteStream, SendError> {
     if range.is_empty() {
         return Ok(stream::empty().boxed());
     }

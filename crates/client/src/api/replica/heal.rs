@@ -1,0 +1,127 @@
+//! Finding and replacing the lost data of a container.
+
+use crate::{
+    Error, Replication, Source,
+    admin::replication::replication_call,
+    rpc::{container_handle::ContainerHandle, metadata::call},
+    write::{
+        blob::BlobWrite, chunk_map::stage_extents, commit_outcome::commit_or_abort,
+        orphans::OrphanGuard, prepare::MetadataPlacer,
+    },
+};
+use boxed::boxed;
+use model::{
+    ContainerId, DataCheck, EncryptionMark, HEALING_SESSION, JobId, Object, Version,
+    VersionPosition, level::HEALING,
+};
+use proto::v1::{self, directory_client::DirectoryClient, replicas_client::ReplicasClient};
+use std::{collections::BTreeSet, sync::Arc};
+
+#[doc(hidden)]
+impl Replication {
+    /// Returns up to `limit` of the container's versions that repair or the census found unreadable, in order.
+    #[boxed]
+    pub async fn lost(&self, limit: usize) -> Result<Vec<VersionPosition>, Error> {
+        let ContainerHandle { metadata, account, container, .. } = &self.handle;
+        let slot = ContainerId::of(account, container).slot();
+        let partition = metadata.map().await?.slots.partition_of(slot).0;
+        let route = self.handle.route();
+        let mut lost = BTreeSet::new();
+        for counted in [false, true] {
+            let mut after = None;
+            while lost.len() < limit {
+                let request = v1::ListLostObjectsRequest { partition, after, counted };
+                let page =
+                    call!(metadata, route, Read, DirectoryClient::list_lost_objects, request)
+                        .await?;
+                for object in page.objects {
+                    if object.account == account.as_str() && object.container == container.as_str()
+                    {
+                        let name = object.object.parse()?;
+                        lost.insert(VersionPosition { name, version: Version(object.version) });
+                    }
+                }
+                after = page.next;
+                if after.is_none() {
+                    break;
+                }
+            }
+        }
+        Ok(lost.into_iter().take(limit).collect())
+    }
+
+    /// Replaces the stored bytes of a version, or of its part with this number. The metadata nodes reject bytes whose
+    /// hash is not the recorded one.
+    #[boxed]
+    pub async fn heal(
+        &self,
+        object: &Object,
+        part: Option<u32>,
+        source: Source,
+    ) -> Result<(), Error> {
+        let orphans = Arc::new(OrphanGuard::new(self.client.chunk_servers.clone()));
+        let outcome = Box::pin(self.write_healed(object, part, source, &orphans)).await;
+        if outcome.is_err() {
+            orphans.clean_up().await;
+        }
+        outcome
+    }
+
+    async fn write_healed(
+        &self,
+        object: &Object,
+        part: Option<u32>,
+        source: Source,
+        orphans: &Arc<OrphanGuard>,
+    ) -> Result<(), Error> {
+        let handle = &ContainerHandle { session: Some(HEALING_SESSION), ..self.handle.clone() };
+        let name = &object.entry.name;
+        let encrypted = object.encryption.is_some();
+        let placer = MetadataPlacer {
+            policy: Some(object.entry.policy.clone()),
+            size: source.size,
+            object: Some(name.clone()),
+            shrinks: true,
+            encrypted,
+            ..MetadataPlacer::new(handle)
+        };
+        let prepared = &placer.begin(false).await?;
+        let content = EncryptionMark::new(encrypted).apply(prepared.blob);
+        let client = &self.client;
+        let blob_write =
+            BlobWrite { client, handle, object: name, prepared, content, orphans, shrinks: true };
+        let written = blob_write.run(source, false).await?;
+        let extents = vec![prepared.extent(written.metachunks)];
+        let request = &v1::HealDataRequest {
+            request_id: handle.metadata.request_id(),
+            account: handle.account.to_string(),
+            container: handle.container.to_string(),
+            object: name.to_string(),
+            version: object.entry.version.0,
+            part,
+            hash: written.hash.0.to_vec(),
+            extents: stage_extents(handle, prepared.incarnation, extents).await?,
+        };
+        let route = handle.route();
+        let send = |metadata: Arc<crate::rpc::metadata::MetadataRpc>| async move {
+            call!(metadata, route, Write, ReplicasClient::heal_data, request.clone(), HEALING).await
+        };
+        commit_or_abort(handle, &[prepared.blob], orphans, send).await.map(drop)
+    }
+
+    /// Adds to what the running comparison has checked.
+    #[boxed]
+    pub async fn record_data_check(&self, holder: JobId, check: DataCheck) -> Result<(), Error> {
+        replication_call!(
+            self.handle,
+            Write,
+            ReplicasClient::record_data_check,
+            RecordDataCheckRequest {
+                request_id: self.handle.metadata.request_id(),
+                holder: holder.0.to_vec(),
+                check: Some(check.into()),
+            }
+        )?;
+        Ok(())
+    }
+}

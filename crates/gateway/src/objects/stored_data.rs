@@ -1,0 +1,103 @@
+//! Reads, checks and replaces the stored bytes of versions, for the healing between two sites.
+
+use client::{AccountName, Client, ContainerName, Error, OpenObject, Source};
+use futures::{StreamExt, TryStreamExt, stream};
+use model::VersionPosition;
+use replication::{Cipher, wire::DataRange};
+
+/// Maximum number of ranges that are checked concurrently.
+const CONCURRENT_CHECKS: usize = 8;
+
+/// The stored data of one container.
+#[derive(Clone, Copy)]
+pub struct StoredData<'a> {
+    /// The client for the cluster.
+    pub client: &'a Client,
+    /// The account.
+    pub account: &'a AccountName,
+    /// The container.
+    pub container: &'a ContainerName,
+}
+
+/// The bytes that one hash covers: a whole version, or a part.
+#[derive(Clone, Copy)]
+pub struct HashedRange {
+    /// The part's number.
+    pub part: Option<u32>,
+    /// The first byte in the version.
+    pub offset: u64,
+    /// The number of bytes.
+    pub length: u64,
+}
+
+impl StoredData<'_> {
+    /// Locates the stored bytes of a version.
+    pub async fn open(self, at: &VersionPosition) -> Result<OpenObject, Error> {
+        let get = self.client.get_object(self.account, self.container, &at.name);
+        Box::pin(get.version(at.version).cipher_text().open()).await
+    }
+
+    /// Reads ranges, and returns the versions that cannot be read. A version that is gone is not among them.
+    pub async fn unreadable(self, ranges: Vec<DataRange>) -> Vec<VersionPosition> {
+        let check = |range: DataRange| async move {
+            let result = match self.open(&range.at).await {
+                Ok(object) => check(&object, range.offset, range.length).await,
+                Err(error) => Err(error),
+            };
+            match result {
+                Ok(()) | Err(Error::NoSuchObject(_) | Error::Drained(_)) => None,
+                Err(_) => Some(range.at),
+            }
+        };
+        let checks = Vec::from_iter(ranges.into_iter().map(check));
+        let results: Vec<_> = stream::iter(checks).buffered(CONCURRENT_CHECKS).collect().await;
+        results.into_iter().flatten().collect()
+    }
+
+    /// Replaces a version's bytes, or those of a part, with the other site's.
+    pub async fn heal(
+        self,
+        object: &OpenObject,
+        part: Option<u32>,
+        mut source: Source,
+    ) -> Result<(), Error> {
+        let object = object.object();
+        // Such data starts with the data key as each site has sealed it.
+        if let Some(sealed) = &object.encryption
+            && Cipher::of(sealed) == Cipher::MANAGED
+        {
+            let mut header = bytes::Bytes::copy_from_slice(&sealed.key.0);
+            source = source.changed(move |bytes| {
+                let count = header.len().min(bytes.len());
+                bytes[..count].copy_from_slice(&header.split_to(count));
+            });
+        }
+        self.client.replication(self.account, self.container).heal(object, part, source).await
+    }
+}
+
+/// Reads a range, as far as the version reaches. A whole version is also verified against its hash.
+pub async fn check(object: &OpenObject, offset: u64, length: u64) -> Result<(), Error> {
+    let end = offset.saturating_add(length).min(object.object().entry.size);
+    if offset >= end {
+        return Ok(());
+    }
+    let is_whole = end - offset == object.object().entry.size;
+    let range = (!is_whole).then(|| offset..=end - 1);
+    object.read(range)?.try_for_each(|_| async { Ok(()) }).await
+}
+
+/// The parts of a version that have data, or else the whole version.
+pub async fn hashed_ranges(object: &OpenObject) -> Result<Vec<HashedRange>, Error> {
+    let entry = &object.object().entry;
+    if entry.parts.is_none() {
+        return Ok(vec![HashedRange { part: None, offset: 0, length: entry.size }]);
+    }
+    let parts: Vec<_> = object.parts(0..entry.size).try_collect().await?;
+    let ranges = parts.into_iter().map(|(offset, part)| HashedRange {
+        part: Some(part.number),
+        offset,
+        length: part.size,
+    });
+    Ok(ranges.filter(|range| range.length > 0).collect())
+}

@@ -1,0 +1,152 @@
+//! Healing: a version that one site has lost beyond its parity comes back from the other.
+//!
+//! The site that receives the bytes compares them with its own hash, and replaces nothing else. So healing needs no order,
+//! and may run beside the transfers of the queue.
+
+use super::transfer::{ReplicaWriter, read};
+use crate::{
+    objects::stored_data::{self, HashedRange},
+    s3::jobs::replicate::target::{JobError, Losses, SendError, data_ranges},
+};
+use futures::{StreamExt, stream};
+use model::{FailureReason, ObjectName, VersionDetails, VersionPosition};
+use replication::{
+    Session,
+    wire::{DataRange, MAX_BATCH, MAX_CHECK_BYTES, MAX_READ_BYTES},
+};
+use std::collections::BTreeSet;
+use tokio::time::Instant;
+
+/// Maximum number of versions of one bucket that are healed concurrently.
+const CONCURRENT_VERSIONS: usize = 4;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Site {
+    Source,
+    Replica,
+}
+
+impl ReplicaWriter<'_> {
+    /// Heals the versions that either site knows to be unreadable. No healing begins after the `deadline`.
+    pub async fn heal_known_losses(self, deadline: Option<Instant>) -> Result<Losses, JobError> {
+        loop {
+            let here = self.source.lost().await?;
+            let there = self.session.lost().await?;
+            let includes_target = there.is_some();
+            let there = there.unwrap_or_default();
+            let count = here.len() + there.len();
+            let may_have_more = here.len().max(there.len()) >= MAX_BATCH;
+            let remaining = self.heal_all(here, there, deadline).await;
+            if !may_have_more || remaining.len() == count {
+                return Ok(Losses { remaining, includes_target });
+            }
+        }
+    }
+
+    /// Reads the data of versions at both sites, and heals the unreadable ones. Returns the names that stay unreadable.
+    pub async fn read_data(
+        self,
+        versions: &[&VersionDetails],
+    ) -> Result<Vec<ObjectName>, JobError> {
+        let ranges = data_ranges(versions);
+        let here = self.source.stored_data().unreadable(ranges.clone());
+        let (here, there) = futures::join!(here, check_replica(self.session, ranges));
+        Ok(self.heal_all(here, there?, None).await)
+    }
+
+    /// Returns a name for each version that is not healed.
+    async fn heal_all(
+        self,
+        here: Vec<VersionPosition>,
+        there: Vec<VersionPosition>,
+        deadline: Option<Instant>,
+    ) -> Vec<ObjectName> {
+        let mut lost = BTreeSet::from_iter(here.into_iter().map(|at| (at, Site::Source)));
+        lost.extend(there.into_iter().map(|at| (at, Site::Replica)));
+        let heal = |(at, site): (VersionPosition, Site)| async move {
+            let is_late = deadline.is_some_and(|deadline| Instant::now() > deadline);
+            if is_late || !self.session.can_heal() {
+                return Some(at.name);
+            }
+            let error = match Box::pin(self.heal_version(&at, site)).await {
+                Ok(()) => {
+                    tracing::info!(object = %at.name, version = %at.version, ?site, "healed a lost version");
+                    return None;
+                }
+                Err(SendError::Failed(failure) | SendError::Job(JobError::Retry(failure))) => {
+                    failure.message
+                }
+                Err(SendError::Job(_)) => "the job has ended".to_owned(),
+            };
+            tracing::warn!(object = %at.name, version = %at.version, ?site, error, "cannot heal a lost version");
+            Some(at.name)
+        };
+        let heals = Vec::from_iter(lost.into_iter().map(heal));
+        let results: Vec<_> = stream::iter(heals).buffered(CONCURRENT_VERSIONS).collect().await;
+        results.into_iter().flatten().collect()
+    }
+
+    /// Replaces only the unreadable parts, so that two sites that have lost different parts both become whole.
+    async fn heal_version(self, at: &VersionPosition, site: Site) -> Result<(), SendError> {
+        let _slot = self.source.stream_slot().await;
+        let stored = self.source.stored_data();
+        let object = stored.open(at).await?;
+        let entry = &object.object().entry;
+        if entry.parts.is_none() && entry.hash.is_none() {
+            let why =
+                "a version that was appended to or truncated has no hash to check the data with";
+            return Err(SendError::failed(FailureReason::Unsupported, why));
+        }
+        for HashedRange { part, offset, length } in stored_data::hashed_ranges(&object).await? {
+            let range = DataRange { at: at.clone(), offset, length };
+            match site {
+                Site::Source => {
+                    if stored_data::check(&object, offset, length).await.is_err() {
+                        stored.heal(&object, part, download(self.session.clone(), range)).await?;
+                    }
+                }
+                Site::Replica => {
+                    let ranges = range.split(MAX_CHECK_BYTES).collect();
+                    if !check_replica(self.session, ranges).await?.is_empty() {
+                        let data = read(&object, offset..offset + length)?;
+                        self.session.heal(at.clone(), part, length, data).await?;
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The versions of which the replica cannot read a range.
+async fn check_replica(
+    session: &Session,
+    ranges: Vec<DataRange>,
+) -> replication::Result<Vec<VersionPosition>> {
+    let mut unreadable = Vec::new();
+    let mut batch = Vec::new();
+    let mut bytes = 0;
+    for range in ranges {
+        if batch.len() == MAX_BATCH || bytes + range.length > MAX_CHECK_BYTES {
+            unreadable.extend(session.check(std::mem::take(&mut batch)).await?);
+            bytes = 0;
+        }
+        bytes += range.length;
+        batch.push(range);
+    }
+    if !batch.is_empty() {
+        unreadable.extend(session.check(batch).await?);
+    }
+    Ok(unreadable)
+}
+
+/// Streams a range from the replica, with one request ahead.
+fn download(session: Session, range: DataRange) -> client::Source {
+    let length = range.length;
+    let read = move |piece| {
+        let session = session.clone();
+        async move { session.read(piece).await }
+    };
+    let pieces = Vec::from_iter(range.split(MAX_READ_BYTES));
+    client::Source::stream(stream::iter(pieces).map(read).buffered(2)).sized(length)
+}

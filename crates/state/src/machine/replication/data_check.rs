@@ -1,0 +1,51 @@
+//! What comparisons check beyond metadata.
+
+use super::rule;
+use crate::{
+    CommandResponse, SetReplication,
+    error::ApplyError,
+    kv::{self, replication::source},
+    machine::ApplyContext,
+};
+use model::{ContainerId, DataCheck, JobId, ReplicationAction};
+
+/// Starts a comparison that reads all data.
+pub(crate) fn request(
+    cx: &mut ApplyContext,
+    id: &ContainerId,
+    incarnation: u64,
+) -> Result<CommandResponse, ApplyError> {
+    let verify = SetReplication { container: *id, incarnation, action: ReplicationAction::Verify };
+    let response = rule::set(cx, &verify)?;
+    let mut record: source::SourceRecord = kv::required(&cx.txn, &source::key(id))?;
+    let mut check = DataCheck::default();
+    check.number = cx.index;
+    check.reads_data = true;
+    record.data_check = Some((check, None));
+    kv::put(&mut cx.txn, source::key(id), &record)?;
+    Ok(response)
+}
+
+/// Adds to what the running comparison has checked. The report of a comparison that was replaced is ignored.
+pub(crate) fn record(
+    cx: &mut ApplyContext,
+    id: &ContainerId,
+    holder: JobId,
+    added: &DataCheck,
+) -> Result<CommandResponse, ApplyError> {
+    let mut record = source::running(&cx.txn, id, Some(holder))?;
+    if record.comparison.as_ref().is_none_or(|running| running.number != added.number) {
+        return Ok(CommandResponse::Done);
+    }
+    let mut check = match record.data_check {
+        Some((check, _)) if check.number == added.number => check,
+        _ => DataCheck::default(),
+    };
+    check.number = added.number;
+    check.versions_read = check.versions_read.saturating_add(added.versions_read);
+    check.source_losses |= added.source_losses;
+    check.target_losses |= added.target_losses;
+    record.data_check = Some((check, None));
+    kv::put(&mut cx.txn, source::key(id), &record)?;
+    Ok(CommandResponse::Done)
+}

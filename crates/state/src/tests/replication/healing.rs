@@ -1,0 +1,58 @@
+//! Healing replaces a version's chunks, and nothing else.
+
+use crate::{
+    Command, HealData, LockObject, VersionKey,
+    tests::{
+        harness::{TestPartition, blob, extent},
+        objects::*,
+    },
+};
+use model::{ErrorKind, Hash, Method, Rules, Version, Versioning, Which};
+
+const HASH: Hash = Hash([7; 32]);
+
+impl TestPartition {
+    pub(in crate::tests) fn build_heal(&self, version: Version, size: u64, hash: Hash) -> Command {
+        let blob = blob(&container(), 9000 + self.index as u32);
+        Command::HealData(Box::new(HealData {
+            at: VersionKey { container: container(), object: object(), version },
+            part: None,
+            hash,
+            extent: extent(blob, size, 1, self.time).into(),
+            delete_grace: 1000,
+        }))
+    }
+}
+
+fn with_held_version() -> (TestPartition, Version) {
+    let mut partition = TestPartition::at_highest_level(Versioning::Unlimited);
+    partition.apply_ok(lock_container(None));
+    let version = partition.store(Rules::S3, 100);
+    partition.apply_ok(LockObject { hold: Some(true), ..lock_object(Which::Current) });
+    (partition, version)
+}
+
+#[test]
+fn a_locked_version_gets_new_chunks_and_keeps_its_entry() {
+    let (mut partition, version) = with_held_version();
+    let before = partition.head_object(Which::Current);
+    partition.apply_ok(partition.build_heal(version, 100, HASH));
+    let after = partition.head_object(Which::Current);
+    assert_eq!(after.entry, before.entry);
+    assert_ne!(after.extents()[0].blob, before.extents()[0].blob);
+}
+
+#[test]
+fn other_bytes_less_parity_and_a_missing_version_are_rejected() {
+    let (mut partition, version) = with_held_version();
+    let other_hash = partition.build_heal(version, 100, Hash([8; 32]));
+    assert_eq!(partition.expect_error(other_hash).kind, ErrorKind::Conflict);
+    partition.expect_error(partition.build_heal(version, 99, HASH));
+    let missing = partition.build_heal(Version(version.0 + 1), 100, HASH);
+    assert_eq!(partition.expect_error(missing).kind, ErrorKind::NotFound);
+    let Command::HealData(mut weaker) = partition.build_heal(version, 100, HASH) else {
+        unreachable!()
+    };
+    weaker.extent.method = Method::Erasure { data: 3, parity: 1 };
+    assert_eq!(partition.expect_error(Command::HealData(weaker)).kind, ErrorKind::Denied);
+}

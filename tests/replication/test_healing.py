@@ -1,0 +1,126 @@
+"""Two sites heal each other, and `verify` knows what either has lost."""
+
+import datetime
+import glob
+import os
+import shutil
+import signal
+
+import pytest
+from harness import MIB, eventually
+from sites import BUCKET, two_sites
+
+
+@pytest.fixture
+def sites():
+    with two_sites() as (a, b):
+        yield a, b
+
+
+def lose_chunks(site):
+    """Removes more chunks of every object than its parity, and tells nobody."""
+    files = glob.glob(f"{site.data}/volumes/[1-4]/chunks/*/*")
+    assert files
+    for file in files:
+        os.remove(file)
+
+
+def is_readable(site, name, data, **more):
+    try:
+        return site.admin.read(BUCKET, name, **more) == data
+    except Exception:
+        return False
+
+
+def wait_until_lost(site, name):
+    def check():
+        assert not is_readable(site, name, None)
+        assert name in [row["object"] for row in site.rows("cluster", "lost")]
+
+    eventually(check, 90)
+
+
+def store_every_kind(site):
+    """Writes a locked version of each kind. Returns their bytes and the arguments to read them, by name."""
+    s3 = site.admin.s3
+    s3.put_object_lock_configuration(Bucket=BUCKET, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
+    until = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=1)
+    locked = {"Bucket": BUCKET, "ObjectLockMode": "COMPLIANCE", "ObjectLockRetainUntilDate": until}
+    stored = {}
+    for suffix, encryption in [("", {}), ("-encrypted", {"ServerSideEncryption": "AES256"})]:
+        for name, size in [("small", 1000), ("large", 5 * MIB)]:
+            stored[name + suffix] = os.urandom(size)
+            s3.put_object(Key=name + suffix, Body=stored[name + suffix], **locked, **encryption)
+        upload = {"Bucket": BUCKET, "Key": "parts" + suffix}
+        upload["UploadId"] = s3.create_multipart_upload(Key=upload["Key"], **locked, **encryption)["UploadId"]
+        pieces = {2: os.urandom(5 * MIB), 7: os.urandom(1000)}
+        parts = [{"PartNumber": number, "ETag": s3.upload_part(**upload, PartNumber=number, Body=data)["ETag"]}
+                 for number, data in pieces.items()]
+        s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
+        stored[upload["Key"]] = b"".join(pieces.values())
+    return stored
+
+
+def test_reading_the_data_heals_every_kind_of_locked_version_at_either_site(sites):
+    a, b = sites
+    stored = store_every_kind(a)
+    a.mirror_to(b)
+    before = a.versions()
+    for site in (b, a):
+        site.cairn("worker", "run", "pack", "--wait", "1m")
+        lose_chunks(site)
+        result = a.replication("verify", "--read-data")
+        assert result["equal"] and result["data_read"]
+        assert {name: site.admin.read(BUCKET, name) for name in stored} == stored
+        assert site.versions() == before
+        assert site.rows("cluster", "lost") == []
+
+
+def test_a_known_loss_is_healed_at_the_next_contact(sites):
+    a, b = sites
+    data = os.urandom(2 * MIB)
+    a.put("film", data)
+    a.mirror_to(b)
+    for site in (a, b):
+        lose_chunks(site)
+
+        def check(site=site):
+            a.put("another")
+            assert is_readable(site, "film", data)
+
+        eventually(check, 90)
+
+
+def test_a_version_that_both_sites_have_lost_is_a_difference(sites):
+    a, b = sites
+    a.put("film", os.urandom(2 * MIB))
+    a.mirror_to(b)
+    lose_chunks(a)
+    lose_chunks(b)
+    wait_until_lost(b, "film")
+    for options in [(), ("--read-data",)]:
+        result = a.replication("verify", *options, code=1)
+        assert (result["equal"], result["names"], result["target_losses_checked"]) == (False, ["film"], True)
+
+
+def test_a_replica_that_is_rolled_back_within_a_session_gets_its_objects_again(sites):
+    a, b = sites
+    a.mirror_to(b)
+    a.put("before")
+    a.catch_up()
+    b.process.send_signal(signal.SIGSTOP)
+    shutil.copytree(b.data, f"{b.directory}/image")
+    b.process.send_signal(signal.SIGCONT)
+    a.put("lost")
+    a.catch_up()
+    a.process.send_signal(signal.SIGSTOP)
+    try:
+        b.kill()
+        shutil.rmtree(b.data)
+        os.rename(f"{b.directory}/image", b.data)
+        b.start()
+    finally:
+        a.process.send_signal(signal.SIGCONT)
+    a.put("after")
+    a.catch_up()
+    assert b.contents() == a.contents()
