@@ -1,22 +1,30 @@
 //! Backblaze B2's native API, version 4. Earlier versions reject the newer keys that are restricted to buckets.
 
 use crate::{
-    DownloadStream, Error, FailureKind, ListingMarker, ListingPage, MAX_PAGE_FILES, ProviderDriver,
+    DownloadStream, Error, FailureKind, ListingPage, MAX_PAGE_FILES, ProviderBody, ProviderDriver,
     ProviderFile, ProviderKey, ProviderSettings, UploadChecksum, UploadContent,
-    http_client::{self, ProviderHttp},
+    api::{ApiResponse, Endpoint, ListMarker, Network},
+    download::{MAX_BUFFERED_BYTES, range_header},
+    full_body,
+    settings::is_safe,
 };
 use async_trait::async_trait;
 use base64::{Engine, engine::general_purpose::STANDARD};
-use http::{Method, Request, Response};
-use hyper::body::Incoming;
+use http::{Method, Request, Uri};
 use parking_lot::Mutex;
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
-use std::{ops::Range, sync::Arc};
+use std::{collections::BTreeMap, ops::Range, sync::Arc};
+use transport::Connect;
+
+/// B2 names further servers for uploads. Connections are kept to at most this many.
+const MAX_SERVERS: usize = 256;
 
 pub(crate) struct B2Driver {
     settings: ProviderSettings,
-    http: ProviderHttp,
+    network: Network,
+    /// By scheme and authority.
+    servers: Mutex<BTreeMap<String, Arc<Endpoint>>>,
     session: Mutex<Arc<B2Session>>,
     /// Idle upload URLs. Each serves one upload at a time, and is discarded after a failure.
     idle_upload_urls: Mutex<Vec<B2UploadUrl>>,
@@ -78,17 +86,52 @@ struct B2File {
     content_length: Option<u64>,
 }
 
-async fn parse<T: DeserializeOwned>(response: Response<Incoming>) -> Result<T, Error> {
-    serde_json::from_slice(&http_client::read_body(response.into_body()).await?)
-        .map_err(|_| http_client::parse_error())
+async fn parse<T: DeserializeOwned>(response: ApiResponse) -> Result<T, Error> {
+    serde_json::from_slice(&response.collect(MAX_BUFFERED_BYTES).await?)
+        .map_err(|_| Error::malformed())
 }
 
 impl B2Driver {
-    pub(crate) fn new(settings: ProviderSettings) -> Result<Self, Error> {
-        let http = ProviderHttp::new(|json| {
-            Some(serde_json::from_slice::<Value>(json).ok()?["code"].as_str()?.to_owned())
-        })?;
-        Ok(Self { settings, http, session: Mutex::default(), idle_upload_urls: Mutex::default() })
+    pub(crate) fn new(settings: ProviderSettings, connector: Arc<dyn Connect>) -> Self {
+        Self {
+            settings,
+            network: Network::new(connector, None),
+            servers: Mutex::default(),
+            session: Mutex::default(),
+            idle_upload_urls: Mutex::default(),
+        }
+    }
+
+    fn server(&self, url: &Uri) -> Result<Arc<Endpoint>, Error> {
+        let authority = url.authority().map_or("", |authority| authority.as_str());
+        let origin = format!("{}://{authority}", url.scheme_str().unwrap_or_default());
+        let mut servers = self.servers.lock();
+        if let Some(server) = servers.get(&origin) {
+            return Ok(server.clone());
+        }
+        if servers.len() == MAX_SERVERS {
+            servers.clear();
+        }
+        let server = self.network.endpoint(url)?;
+        servers.insert(origin, server.clone());
+        Ok(server)
+    }
+
+    /// Sends a request. Any status other than success becomes an error.
+    async fn send(&self, request: http::Result<Request<ProviderBody>>) -> Result<ApiResponse, Error> {
+        let Some(request) = request.ok().filter(|request| is_safe(request.uri())) else {
+            let why = "cannot build a request: the key, or an address that the provider returned, is invalid or unsafe";
+            return Err(Error::new(FailureKind::Other, why));
+        };
+        let server = self.server(request.uri())?;
+        let response = server.send(request).await?;
+        if response.status.is_success() {
+            return Ok(response);
+        }
+        let status = response.status.as_u16();
+        let headers = response.headers.clone();
+        let body: Value = parse(response).await.unwrap_or_default();
+        Err(Error::from_response(status, body["code"].as_str().unwrap_or_default(), &headers))
     }
 
     fn session(&self) -> Arc<B2Session> {
@@ -106,7 +149,7 @@ impl B2Driver {
         let request = request
             .header("authorization", &session.authorization_token)
             .header("content-type", "application/json");
-        parse(self.http.send(request.body(http_client::body(arguments.to_string()))).await?).await
+        parse(self.send(request.body(full_body(arguments.to_string()))).await?).await
     }
 
     async fn find_bucket(&self, session: &B2Session) -> Result<String, Error> {
@@ -122,7 +165,7 @@ impl B2Driver {
         &self,
         call: &str,
         prefix: &str,
-        from: ListingMarker,
+        from: ListMarker,
         limit: usize,
     ) -> Result<ListingPage, Error> {
         let session = self.session();
@@ -141,7 +184,7 @@ impl B2Driver {
             version: Some(entry.file_id),
         };
         let next = next_file_name
-            .map(|key| ListingMarker { key, version: next_file_id.unwrap_or_default() });
+            .map(|key| ListMarker { key, version: next_file_id.unwrap_or_default() });
         Ok(ListingPage { files: files.into_iter().map(file).collect(), next })
     }
 
@@ -150,7 +193,7 @@ impl B2Driver {
         method: Method,
         name: &str,
         range: Option<&Range<u64>>,
-    ) -> Result<Response<Incoming>, Error> {
+    ) -> Result<ApiResponse, Error> {
         let session = self.session();
         let url = format!(
             "{}/file/{}/{name}",
@@ -161,9 +204,9 @@ impl B2Driver {
             .uri(url)
             .header("authorization", &session.authorization_token);
         let request = range.into_iter().fold(request, |request, range| {
-            request.header("range", http_client::range_header(range))
+            request.header("range", range_header(range))
         });
-        self.http.send(request.body(http_client::body(""))).await
+        self.send(request.body(full_body(""))).await
     }
 }
 
@@ -179,7 +222,7 @@ impl ProviderDriver for B2Driver {
         let request = Request::get(format!("{endpoint}/b2api/v4/b2_authorize_account"))
             .header("authorization", basic);
         let mut session: B2Session =
-            parse(self.http.send(request.body(http_client::body(""))).await?).await?;
+            parse(self.send(request.body(full_body(""))).await?).await?;
         session.bucket_id = match session.allowed_bucket(bucket) {
             Some(id) => id,
             None => self.find_bucket(&session).await?,
@@ -204,24 +247,24 @@ impl ProviderDriver for B2Driver {
             .header("x-bz-content-sha1", hex::encode(upload.checksum.clone().finish()))
             .header("content-type", "application/octet-stream")
             .header("content-length", upload.bytes);
-        parse::<B2File>(self.http.send(request.body((upload.open)())).await?).await?;
+        parse::<B2File>(self.send(request.body((upload.open)())).await?).await?;
         self.idle_upload_urls.lock().push(target);
         Ok(())
     }
 
     async fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<DownloadStream, Error> {
-        DownloadStream::from_response(
+        DownloadStream::new(
             self.download(Method::GET, name, range.as_ref()).await?,
             range.as_ref(),
         )
     }
 
     async fn head(&self, name: &str) -> Result<u64, Error> {
-        http_client::length(&self.download(Method::HEAD, name, None).await?)
+        self.download(Method::HEAD, name, None).await?.length().ok_or_else(Error::malformed)
     }
 
     async fn copy(&self, from: &str, to: &str) -> Result<(), Error> {
-        let ListingPage { files, .. } = self.list(from, from, 1, ListingMarker::default()).await?;
+        let ListingPage { files, .. } = self.list(from, from, 1, ListMarker::default()).await?;
         let source = files
             .into_iter()
             .find(|entry| entry.name == from)
@@ -240,14 +283,14 @@ impl ProviderDriver for B2Driver {
         prefix: &str,
         after: &str,
         limit: usize,
-        marker: ListingMarker,
+        marker: ListMarker,
     ) -> Result<ListingPage, Error> {
         let from =
-            ListingMarker { key: marker.key.max(after.to_owned()), ..ListingMarker::default() };
+            ListMarker { key: marker.key.max(after.to_owned()), ..ListMarker::default() };
         self.listing("list_file_names", prefix, from, limit).await
     }
 
-    async fn versions(&self, prefix: &str, marker: ListingMarker) -> Result<ListingPage, Error> {
+    async fn versions(&self, prefix: &str, marker: ListMarker) -> Result<ListingPage, Error> {
         self.listing("list_file_versions", prefix, marker, MAX_PAGE_FILES).await
     }
 

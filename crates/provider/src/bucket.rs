@@ -1,9 +1,9 @@
 //! The calls to a provider bucket, with retries.
 
 use crate::{
-    DownloadStream, Error, FailureKind, KeyReader, ListingMarker, ListingPage, MAX_PAGE_FILES,
-    ProviderDriver, ProviderFile, ProviderSettings, UploadChecksum, UploadContent, b2::B2Driver,
-    deadline::CallDeadline, http_client, s3_driver::S3Driver,
+    DownloadStream, Error, FailureKind, KeyReader, ListingPage, MAX_PAGE_FILES, ProviderDriver,
+    ProviderFile, ProviderSettings, UploadChecksum, UploadContent, api::ListMarker, b2::B2Driver,
+    deadline::CallDeadline, full_body, s3_driver::S3Driver,
 };
 use boxed::boxed;
 use bytes::Bytes;
@@ -12,6 +12,7 @@ use tokio::{
     sync::Mutex,
     time::{Instant, sleep},
 };
+use transport::Connect;
 
 /// The timeout of a copy, and of a stalled upload, including retries.
 const UPLOAD_TIMEOUT: Duration = Duration::from_secs(50);
@@ -41,15 +42,12 @@ impl fmt::Debug for ProviderBucket {
 
 impl ProviderBucket {
     /// Creates the client, without network access.
-    ///
-    /// # Errors
-    /// TLS cannot be set up.
-    pub fn new(settings: ProviderSettings, read_key: KeyReader) -> Result<Self, Error> {
+    pub fn new(settings: ProviderSettings, read_key: KeyReader, connector: Arc<dyn Connect>) -> Self {
         let driver: Box<dyn ProviderDriver> = match &*settings.scheme {
-            "b2" => Box::new(B2Driver::new(settings.clone())?),
-            _ => Box::new(S3Driver::new(settings.clone())?),
+            "b2" => Box::new(B2Driver::new(settings.clone(), connector)),
+            _ => Box::new(S3Driver::new(settings.clone(), connector)),
         };
-        Ok(Self { settings, driver, read_key, logins: Mutex::new(0) })
+        Self { settings, driver, read_key, logins: Mutex::new(0) }
     }
 
     /// The bucket's settings.
@@ -144,12 +142,12 @@ impl ProviderBucket {
         &self,
         after: &str,
         min_files: usize,
-        page: impl Fn(ListingMarker) -> F,
+        page: impl Fn(ListMarker) -> F,
     ) -> Result<(Vec<ProviderFile>, bool), Error>
     where
         F: Future<Output = Result<ListingPage, Error>>,
     {
-        let (mut collected, mut marker, mut more) = (Vec::new(), ListingMarker::default(), true);
+        let (mut collected, mut marker, mut more) = (Vec::new(), ListMarker::default(), true);
         for _ in 0..MAX_PAGES {
             let ListingPage { files, next } =
                 self.retry(CALL_TIMEOUT, || page(marker.clone())).await?;
@@ -190,7 +188,7 @@ impl ProviderBucket {
         let upload = UploadContent {
             bytes: bytes.len() as u64,
             checksum,
-            open: Arc::new(move || http_client::body(bytes.clone())),
+            open: Arc::new(move || full_body(bytes.clone())),
         };
         self.retry(CALL_TIMEOUT, || self.driver.put(&full_name, &upload)).await?;
         // The next replacement retries the deletion.

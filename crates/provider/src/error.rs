@@ -1,6 +1,7 @@
 //! Errors of calls, classified by remedy.
 
-use http::StatusCode;
+use crate::api::{ApiError, ApiErrorKind};
+use http::{HeaderMap, header};
 use std::time::Duration;
 
 /// A call that failed.
@@ -40,12 +41,19 @@ impl Error {
         Self::new(FailureKind::Transient(Duration::ZERO), message)
     }
 
+    pub(crate) fn malformed() -> Self {
+        Self::transient("cannot parse the provider's response")
+    }
+
     /// Classifies a response by its status and the provider's error code, which HEAD responses lack. The
     /// provider's message is omitted, because it may repeat a key or a token.
-    pub(crate) fn from_response(status: StatusCode, code: &str, retry_after: Duration) -> Self {
+    pub(crate) fn from_response(status: u16, code: &str, headers: &HeaderMap) -> Self {
+        let seconds = headers.get(header::RETRY_AFTER).and_then(|value| value.to_str().ok());
+        let seconds: u64 = seconds.and_then(|text| text.parse().ok()).unwrap_or(0);
+        let retry_after = Duration::from_secs(seconds.min(3600));
         let code: String =
             code.chars().filter(|c| c.is_ascii_alphanumeric() || *c == '_').take(60).collect();
-        let (kind, advice) = match (status.as_u16(), &*code) {
+        let (kind, advice) = match (status, &*code) {
             (_, code) if code.ends_with("cap_exceeded") => {
                 (FailureKind::Account, ": raise the cap of the account")
             }
@@ -72,8 +80,20 @@ impl Error {
         };
         Self::new(
             kind,
-            format!("the provider returned {} {code}", status.as_u16()).trim_end().to_owned()
+            format!("the provider returned {status} {code}").trim_end().to_owned()
                 + advice,
         )
+    }
+}
+
+impl From<ApiError> for Error {
+    fn from(error: ApiError) -> Self {
+        match error.kind {
+            ApiErrorKind::Rejected => Self::from_response(error.status, &error.code, &error.headers),
+            ApiErrorKind::Malformed => Self::malformed(),
+            // Such as an untrusted certificate, for which retries do not help.
+            ApiErrorKind::Invalid => Self::new(FailureKind::Account, error.message),
+            _ => Self::transient(format!("no response from the provider: {error}")),
+        }
     }
 }

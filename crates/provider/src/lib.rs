@@ -1,29 +1,39 @@
 //! Clients for other object stores. No error contains a secret key or a token.
 //!
 //! [`ProviderBucket`] stores the files of a remote volume, and knows nothing of chunks. It retries transient failures,
-//! and rereads its key when the key is rejected. The modules `s3_driver` and `b2` implement one protocol each, on the
-//! HTTP client in `http_client`.
+//! and rereads its key when the key is rejected. The modules `s3_driver` and `b2` implement one protocol each.
 //!
-//! [`api`] sends any S3 request, for imports and replication.
+//! [`api`] is the HTTP client below them. It also serves imports, replication, webhooks, OIDC and Vault.
 #![forbid(unsafe_code)]
 
 pub mod api;
 mod b2;
 mod bucket;
 mod deadline;
+mod download;
 mod error;
-mod http_client;
 mod s3_driver;
 mod settings;
 mod signature;
 
 pub use bucket::ProviderBucket;
+pub use download::DownloadStream;
 pub use error::{Error, FailureKind};
-pub use http_client::{DownloadStream, ProviderBody};
 pub use settings::{KeyReader, ProviderKey, ProviderSettings};
 
+use api::ListMarker;
 use async_trait::async_trait;
-use std::{ops::Range, sync::Arc};
+use bytes::Bytes;
+use http_body_util::{BodyExt, Full, combinators::UnsyncBoxBody};
+use std::{io, ops::Range, sync::Arc};
+
+/// The body of a request.
+pub type ProviderBody = UnsyncBoxBody<Bytes, io::Error>;
+
+/// A body with these bytes.
+pub fn full_body(bytes: impl Into<Bytes>) -> ProviderBody {
+    Full::new(bytes.into()).map_err(|never| match never {}).boxed_unsync()
+}
 
 /// A checksum of the kind that the provider requires.
 pub type UploadChecksum = ring::digest::Context;
@@ -56,15 +66,7 @@ pub struct ProviderFile {
 struct ListingPage {
     files: Vec<ProviderFile>,
     /// `None` in the last page.
-    next: Option<ListingMarker>,
-}
-
-/// Where a listing continues, in the provider's terms. The default is its start.
-#[derive(Clone, Default, PartialEq, Eq)]
-struct ListingMarker {
-    /// A name, or a continuation token.
-    key: String,
-    version: String,
+    next: Option<ListMarker>,
 }
 
 /// Maximum files per page.
@@ -91,11 +93,11 @@ trait ProviderDriver: Send + Sync {
         prefix: &str,
         after: &str,
         limit: usize,
-        marker: ListingMarker,
+        marker: ListMarker,
     ) -> Result<ListingPage, Error>;
 
     /// Lists versions and delete markers.
-    async fn versions(&self, prefix: &str, marker: ListingMarker) -> Result<ListingPage, Error>;
+    async fn versions(&self, prefix: &str, marker: ListMarker) -> Result<ListingPage, Error>;
 
     async fn delete(&self, file: &ProviderFile) -> Result<(), Error>;
 }

@@ -1,128 +1,60 @@
 //! The S3 protocol, with path-style addressing.
 
 use crate::{
-    DownloadStream, Error, FailureKind, ListingMarker, ListingPage, ProviderDriver, ProviderFile,
-    ProviderKey, ProviderSettings, UploadChecksum, UploadContent,
-    http_client::{self, ProviderHttp},
-    signature,
+    DownloadStream, Error, FailureKind, ListingPage, ProviderDriver, ProviderFile, ProviderKey,
+    ProviderSettings, UploadChecksum, UploadContent,
+    api::{ApiClient, ApiRequest, ApiResponse, EndpointConfig, ListEntry, ListMarker, ListQuery},
+    download::range_header,
 };
 use async_trait::async_trait;
-use http::{Method, Request, Response};
-use hyper::body::Incoming;
+use futures::StreamExt;
+use http::Method;
+use http_body_util::BodyExt;
 use parking_lot::Mutex;
-use serde::{Deserialize, de::DeserializeOwned};
-use std::ops::Range;
+use std::{ops::Range, sync::Arc};
+use transport::Connect;
 
 pub(crate) struct S3Driver {
     settings: ProviderSettings,
-    http: ProviderHttp,
-    key: Mutex<Option<ProviderKey>>,
-}
-
-/// The response fields that are used, for all calls.
-#[derive(Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-struct S3Response {
-    code: Option<String>,
-    e_tag: Option<String>,
-    is_truncated: Option<bool>,
-    next_continuation_token: Option<String>,
-    next_key_marker: Option<String>,
-    next_version_id_marker: Option<String>,
-    contents: Vec<S3ListEntry>,
-    version: Vec<S3ListEntry>,
-    delete_marker: Vec<S3ListEntry>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-struct S3ListEntry {
-    key: String,
-    size: u64,
-    version_id: Option<String>,
-    is_latest: bool,
-}
-
-fn parse<T: DeserializeOwned>(xml: &[u8]) -> Option<T> {
-    quick_xml::de::from_reader(xml).ok()
+    connector: Arc<dyn Connect>,
+    /// Created by the first login, so that a server starts without certificate authorities.
+    api: Mutex<Option<ApiClient>>,
 }
 
 impl S3Driver {
-    pub(crate) fn new(settings: ProviderSettings) -> Result<Self, Error> {
-        Ok(Self {
-            settings,
-            http: ProviderHttp::new(|xml| parse::<S3Response>(xml)?.code)?,
-            key: Mutex::default(),
-        })
+    pub(crate) fn new(settings: ProviderSettings, connector: Arc<dyn Connect>) -> Self {
+        Self { settings, connector, api: Mutex::default() }
     }
 
-    /// Signs and sends a request.
-    async fn send(
-        &self,
-        method: Method,
-        name: &str,
-        query: &[(&str, &str)],
-        header: Option<(&'static str, String)>,
-        upload: Option<&UploadContent>,
-    ) -> Result<Response<Incoming>, Error> {
-        let ProviderSettings { endpoint, bucket, region, .. } = &self.settings;
-        let key = self
-            .key
-            .lock()
-            .clone()
-            .ok_or_else(|| Error::new(FailureKind::Denied, "there is no key"))?;
-        let (path, query) = (
-            format!("/{bucket}/{name}").trim_end_matches('/').to_owned(),
-            signature::query(query.iter().copied()),
-        );
-        let host = endpoint.split_once("://").map_or("", |parts| parts.1).to_owned();
-        let sum = hex::encode(
-            upload.map_or_else(|| self.new_checksum(), |upload| upload.checksum.clone()).finish(),
-        );
-        let mut request = Request::builder()
-            .uri(format!("{endpoint}{path}?{query}").trim_end_matches('?'))
-            .header("host", host);
-        if let Some((name, value)) = header {
-            request = request.header(name, value);
-        }
-        if method == Method::PUT {
-            request = request.header("content-length", upload.map_or(0, |upload| upload.bytes));
-        }
-        let body = upload.map_or_else(|| http_client::body(""), |upload| (upload.open)());
-        let request = request.method(method).body(body).and_then(|request| {
-            signature::sign(request, &sum, &key, region, jiff::Timestamp::now())
-        });
-        self.http.send(request).await
+    fn new_client(&self) -> Result<ApiClient, Error> {
+        let endpoint = EndpointConfig { url: self.settings.endpoint.clone(), ..Default::default() };
+        let clock = || jiff::Timestamp::now().as_microsecond() as u64;
+        let api = ApiClient::new(&endpoint, self.connector.clone(), Arc::new(clock))?;
+        Ok(api.in_region(&self.settings.region))
     }
 
-    /// Requests one page of a listing. Empty parameters in `marker` are omitted.
-    async fn listing(
-        &self,
-        query: &[(&str, &str)],
-        marker: &[(&str, &str)],
-        header: Option<(&'static str, String)>,
-    ) -> Result<ListingPage, Error> {
-        let mut query = query.to_vec();
-        query.extend(marker.iter().filter(|(_, value)| !value.is_empty()));
-        let response = self.send(Method::GET, "", &query, header, None).await?;
-        let xml = http_client::read_body(response.into_body()).await?;
-        let response: S3Response = parse(&xml).ok_or_else(http_client::parse_error)?;
-        let next = ListingMarker {
-            key: response.next_continuation_token.or(response.next_key_marker).unwrap_or_default(),
-            version: response.next_version_id_marker.unwrap_or_default(),
-        };
-        let file = |entry: S3ListEntry| ProviderFile {
+    fn api(&self) -> Result<ApiClient, Error> {
+        self.api.lock().clone().ok_or_else(|| Error::new(FailureKind::Denied, "there is no key"))
+    }
+
+    fn request(&self, method: Method, name: &str) -> ApiRequest {
+        ApiRequest::object(method, &self.settings.bucket, name)
+    }
+
+    async fn send(&self, request: ApiRequest) -> Result<ApiResponse, Error> {
+        Ok(self.api()?.send(request).await?)
+    }
+
+    async fn listing(&self, query: ListQuery, marker: ListMarker) -> Result<ListingPage, Error> {
+        let query = ListQuery { marker: (!marker.key.is_empty()).then_some(marker), ..query };
+        let page = self.api()?.list(&self.settings.bucket, &query).await?;
+        let file = |entry: ListEntry| ProviderFile {
             name: entry.key,
             bytes: entry.size,
-            version: entry.version_id.filter(|id| !id.is_empty()),
-            is_latest: entry.is_latest,
+            version: entry.version_id,
+            is_latest: query.versions && entry.is_latest,
         };
-        let entries =
-            [response.contents, response.version, response.delete_marker].into_iter().flatten();
-        Ok(ListingPage {
-            files: entries.map(file).collect(),
-            next: response.is_truncated.ok_or_else(http_client::parse_error)?.then_some(next),
-        })
+        Ok(ListingPage { files: page.entries.into_iter().map(file).collect(), next: page.next })
     }
 }
 
@@ -133,34 +65,39 @@ impl ProviderDriver for S3Driver {
     }
 
     async fn log_in(&self, key: ProviderKey) -> Result<(), Error> {
-        *self.key.lock() = Some(key);
+        let api = self.api().or_else(|_| self.new_client())?;
+        *self.api.lock() = Some(api.with_key(key));
         Ok(())
     }
 
     async fn put(&self, name: &str, upload: &UploadContent) -> Result<(), Error> {
-        self.send(Method::PUT, name, &[], None, Some(upload)).await.map(drop)
+        let body = StreamExt::boxed((upload.open)().into_data_stream());
+        let request = self.request(Method::PUT, name).stream(upload.bytes, body);
+        let request = request.sha256(upload.checksum.clone().finish().as_ref());
+        self.send(request).await.map(drop)
     }
 
     async fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<DownloadStream, Error> {
-        let header = range.as_ref().map(|range| ("range", http_client::range_header(range)));
-        DownloadStream::from_response(
-            self.send(Method::GET, name, &[], header, None).await?,
-            range.as_ref(),
-        )
+        let mut request = self.request(Method::GET, name);
+        if let Some(range) = &range {
+            request = request.header("range", &range_header(range));
+        }
+        DownloadStream::new(self.send(request).await?, range.as_ref())
     }
 
     async fn head(&self, name: &str) -> Result<u64, Error> {
-        http_client::length(&self.send(Method::HEAD, name, &[], None, None).await?)
+        self.send(self.request(Method::HEAD, name)).await?.length().ok_or_else(Error::malformed)
     }
 
     async fn copy(&self, from: &str, to: &str) -> Result<(), Error> {
-        let source = ("x-amz-copy-source", format!("/{}/{from}", self.settings.bucket));
-        let response = self.send(Method::PUT, to, &[], Some(source), None).await?;
+        let source = format!("/{}/{from}", self.settings.bucket);
+        let request = self.request(Method::PUT, to).header("x-amz-copy-source", &source);
         // A copy can fail within a 200 response.
-        let etag = parse::<S3Response>(&http_client::read_body(response.into_body()).await?)
-            .and_then(|parsed| parsed.e_tag);
-        etag.map(drop)
-            .ok_or_else(|| Error::transient("the provider started a copy, but did not complete it"))
+        let result = self.send(request).await?.xml().await;
+        if result.is_ok_and(|result| result.required("ETag").is_ok()) {
+            return Ok(());
+        }
+        Err(Error::transient("the provider started a copy, but did not complete it"))
     }
 
     async fn list(
@@ -168,23 +105,27 @@ impl ProviderDriver for S3Driver {
         prefix: &str,
         after: &str,
         limit: usize,
-        marker: ListingMarker,
+        marker: ListMarker,
     ) -> Result<ListingPage, Error> {
-        let limit = limit.to_string();
-        let query =
-            [("list-type", "2"), ("max-keys", &limit), ("prefix", prefix), ("start-after", after)];
-        self.listing(&query, &[("continuation-token", &marker.key)], None).await
+        let query = ListQuery {
+            prefix: prefix.to_owned(),
+            start_after: after.to_owned(),
+            limit: Some(limit as u32),
+            ..ListQuery::default()
+        };
+        self.listing(query, marker).await
     }
 
-    async fn versions(&self, prefix: &str, marker: ListingMarker) -> Result<ListingPage, Error> {
-        let marker = [("key-marker", &*marker.key), ("version-id-marker", &*marker.version)];
-        // Without this header Google Cloud Storage lists no `VersionId`. Other providers ignore it.
-        let header = ("x-amz-interop-list-objects-format", "enabled".to_owned());
-        self.listing(&[("prefix", prefix), ("versions", "")], &marker, Some(header)).await
+    async fn versions(&self, prefix: &str, marker: ListMarker) -> Result<ListingPage, Error> {
+        let query = ListQuery { versions: true, prefix: prefix.to_owned(), ..ListQuery::default() };
+        self.listing(query, marker).await
     }
 
     async fn delete(&self, file: &ProviderFile) -> Result<(), Error> {
-        let version = file.version.as_deref().map(|id| ("versionId", id));
-        self.send(Method::DELETE, &file.name, version.as_slice(), None, None).await.map(drop)
+        let mut request = self.request(Method::DELETE, &file.name);
+        if let Some(id) = &file.version {
+            request = request.query("versionId", id);
+        }
+        self.send(request).await.map(drop)
     }
 }

@@ -35,7 +35,7 @@ pub(crate) fn sign(
     }
     let mut names = Vec::from_iter(request.headers().keys().map(HeaderName::as_str));
     // Proxies may change these.
-    names.retain(|name| !["content-length", "user-agent"].contains(name));
+    names.retain(|name| !["accept-encoding", "content-length", "user-agent"].contains(name));
     names.sort_unstable();
     let (names, uri) = (names.join(";"), request.uri());
     let canonical = [
@@ -65,7 +65,7 @@ pub(crate) fn sign(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http_client::body;
+    use crate::full_body;
 
     #[test]
     fn the_signature_matches_the_aws_listing_example() {
@@ -75,7 +75,7 @@ mod tests {
         let request =
             Request::get(format!("/?{query}")).header("host", "examplebucket.s3.amazonaws.com");
         let signed = sign(
-            request.body(body("")).unwrap(),
+            request.body(full_body("")).unwrap(),
             &sha256(b""),
             &ProviderKey { key_id, key, token: None },
             "us-east-1",

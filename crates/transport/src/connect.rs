@@ -14,6 +14,11 @@ pub trait Connect: Send + Sync + 'static {
     fn local(&self, _address: &str) -> Option<App> {
         None
     }
+
+    /// The URL of the proxy for requests to a server outside the cluster, if they need one. It may contain a password.
+    fn proxy(&self, _url: &http::Uri) -> Option<&str> {
+        None
+    }
 }
 
 /// The timeout for establishing a connection.

@@ -5,7 +5,7 @@ use super::{ByteSize, TimeSpan, Volume};
 use crate::failure::usage;
 use chunk::RemoteConfig;
 use model::{Class, Location};
-use provider::{ProviderBucket, ProviderKey, ProviderSettings};
+use provider::{ProviderBucket, ProviderKey, ProviderSettings, api::Internet};
 use serde::Deserialize;
 use std::{
     io::ErrorKind,
@@ -71,8 +71,9 @@ impl RemoteVolumeSpec {
         let path = self.path.unwrap_or_else(|| data.join("buckets").join(name));
         let location = self.location.map_or_else(|| default_location(&settings, name), Ok)?;
         let key_file = self.key_file.clone();
-        let bucket =
-            Arc::new(ProviderBucket::new(settings, Arc::new(move || read_key(&self.key_file)))?);
+        let key = Arc::new(move || read_key(&self.key_file));
+        let network = Arc::new(Internet::from_environment());
+        let bucket = Arc::new(ProviderBucket::new(settings, key, network));
         Ok(Volume {
             path,
             location,

@@ -8,8 +8,9 @@ use super::{
 };
 use crate::failure::usage;
 use anyhow::Context;
-use gateway::{S3Config, WebhookConfig};
+use gateway::{OutboundNetwork, S3Config, WebhookConfig};
 use model::AccountName;
+use provider::api::Internet;
 use serde::Deserialize;
 use std::{fmt, path::PathBuf, time::Duration};
 
@@ -101,6 +102,7 @@ impl S3Section {
             private_buckets: self.private_buckets.unwrap_or(default.private_buckets),
             webhooks: self.webhooks()?,
             remotes: remote::resolve(&self.remote)?,
+            outbound: OutboundNetwork::new(std::sync::Arc::new(Internet::from_environment())),
             lifecycle_day,
             ..default
         })

@@ -143,7 +143,10 @@ impl FakeProvider {
             for (number, (id, bytes)) in (1..).zip(versions) {
                 let (is_latest, tag) =
                     (number == versions.len(), if has_ids { "VersionId" } else { "Generation" });
-                let file = format!("<Key>{name}</Key><Size>{}</Size>", bytes.len());
+                let file = format!(
+                    "<Key>{name}</Key><Size>{}</Size><LastModified>2026-01-01T00:00:00Z</LastModified>",
+                    bytes.len()
+                );
                 if lists_versions {
                     xml += &format!(
                         "<Version>{file}<{tag}>{id}</{tag}><IsLatest>{is_latest}</IsLatest></Version>"

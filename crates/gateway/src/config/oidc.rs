@@ -1,7 +1,6 @@
 //! The OIDC providers whose tokens a gateway accepts. Only the operator names them, so that no tenant can make a
 //! gateway fetch a URL.
 
-use crate::http::tls;
 use http::Uri;
 use model::{IdentityKind, IdentityName};
 use s3::{access::issuer_name, sts::KeySet};
@@ -71,7 +70,7 @@ impl OidcConfig {
             KeySet::parse(read(path)?.as_bytes()).ok_or("jwks_file must be a JSON Web Key Set")?;
         }
         if let Some(path) = &self.ca_file {
-            tls::connector(Some(path)).map_err(|error| error.to_string())?;
+            provider::api::check_ca_file(path).map_err(|error| error.to_string())?;
         }
         self.token_file.as_ref().map(read).transpose()?;
         let Some(console) = &self.console else { return Ok(()) };

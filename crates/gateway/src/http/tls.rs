@@ -1,4 +1,4 @@
-//! TLS: the gateway's certificate and key, and the root certificates that it trusts.
+//! TLS: the gateway's certificate and key.
 
 use parking_lot::Mutex;
 use std::{
@@ -7,9 +7,9 @@ use std::{
     sync::Arc,
 };
 use tokio_rustls::{
-    TlsAcceptor, TlsConnector,
+    TlsAcceptor,
     rustls::{
-        self, CertificateError, ClientConfig, RootCertStore, ServerConfig,
+        self, CertificateError, RootCertStore, ServerConfig,
         client::verify_server_cert_signed_by_trust_anchor,
         crypto::{CryptoProvider, ring},
         pki_types::{
@@ -183,30 +183,6 @@ fn pem_text(path: &Path) -> Result<Vec<u8>, TlsError> {
 #[expect(deprecated, reason = "ring has no post-quantum key exchange, but builds without cmake")]
 fn provider() -> Arc<CryptoProvider> {
     Arc::new(ring::default_provider())
-}
-
-/// A TLS connector that trusts the certificates in `ca_file`; by default the system's, or those in `SSL_CERT_FILE`.
-pub fn connector(ca_file: Option<&Path>) -> io::Result<TlsConnector> {
-    let mut roots = RootCertStore::empty();
-    if let Some(path) = ca_file {
-        let text = pem_text(path).map_err(io::Error::other)?;
-        roots.add_parsable_certificates(CertificateDer::pem_slice_iter(&text).flatten());
-        if roots.is_empty() {
-            return Err(io::Error::other(format!("{} has no PEM certificate", path.display())));
-        }
-    } else {
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    }
-    if roots.is_empty() {
-        let text = "found no root certificates: install ca-certificates or set SSL_CERT_FILE";
-        return Err(io::Error::other(text));
-    }
-    let config = ClientConfig::builder_with_provider(provider())
-        .with_safe_default_protocol_versions()
-        .map_err(io::Error::other)?
-        .with_root_certificates(roots)
-        .with_no_client_auth();
-    Ok(Arc::new(config).into())
 }
 
 /// Rejects a world-readable key. Group access is allowed, which is how services on a host share keys.

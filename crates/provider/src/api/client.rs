@@ -1,16 +1,16 @@
 //! Signs and sends requests.
 
 use super::{
-    endpoint::{Endpoint, EndpointConfig},
+    endpoint::{Endpoint, EndpointConfig, Network, STALL_TIMEOUT},
     error::{ApiError, ApiErrorKind, ApiResult},
     listing::{ListPage, ListQuery, parse_listing},
     request::{ApiRequest, Progress, SharedProgress},
-    response::{ApiResponse, MAX_XML_BYTES, ResponseBody},
+    response::{ApiResponse, MAX_XML_BYTES},
+    throttle::Throttle,
 };
 use crate::{ProviderBody, ProviderKey, signature};
 use boxed::boxed;
 use http::Request;
-use hyper::body::Body;
 use model::Clock;
 use parking_lot::Mutex;
 use std::{sync::Arc, time::Duration};
@@ -25,6 +25,7 @@ pub struct ApiClient {
     key: Option<Arc<ProviderKey>>,
     region: Arc<str>,
     stall_timeout: Duration,
+    throttle: Option<Arc<dyn Throttle>>,
     header: Option<(&'static str, &'static str)>,
 }
 
@@ -35,14 +36,28 @@ impl ApiClient {
         connector: Arc<dyn Connect>,
         clock: Clock,
     ) -> ApiResult<Self> {
-        let endpoint = Arc::new(Endpoint::new(endpoint, connector)?);
-        let stall_timeout = Duration::from_secs(60);
+        Self::in_network(&Network::new(connector, endpoint.ca_file.clone()), endpoint, clock)
+    }
+
+    /// Like [`Self::new`], but trusts only the certificates in `pem`.
+    pub fn trusting(
+        endpoint: &EndpointConfig,
+        pem: &str,
+        connector: Arc<dyn Connect>,
+        clock: Clock,
+    ) -> ApiResult<Self> {
+        Self::in_network(&Network::trusting(connector, pem)?, endpoint, clock)
+    }
+
+    fn in_network(network: &Network, endpoint: &EndpointConfig, clock: Clock) -> ApiResult<Self> {
+        let endpoint = network.endpoint(&endpoint.uri()?)?;
         Ok(Self {
             endpoint,
             clock,
             key: None,
             region: "us-east-1".into(),
-            stall_timeout,
+            stall_timeout: STALL_TIMEOUT,
+            throttle: None,
             header: None,
         })
     }
@@ -62,6 +77,11 @@ impl ApiClient {
         Self { stall_timeout, ..self }
     }
 
+    /// Limits the rate of the requests' bodies.
+    pub fn with_throttle(self, throttle: Arc<dyn Throttle>) -> Self {
+        Self { throttle: Some(throttle), ..self }
+    }
+
     /// Sends this header with every request.
     pub fn with_header(self, name: &'static str, value: &'static str) -> Self {
         Self { header: Some((name, value)), ..self }
@@ -70,12 +90,14 @@ impl ApiClient {
     /// Sends a request once. Any status other than success is an error.
     #[boxed]
     pub async fn send(&self, request: ApiRequest) -> ApiResult<ApiResponse> {
+        let request = match &self.throttle {
+            Some(throttle) => request.throttled(throttle).await,
+            None => request,
+        };
         let progress = Arc::new(Mutex::new(Progress { at: Instant::now(), failure: None }));
-        let request = self.sign(request, progress.clone()).map_err(|error| {
-            ApiError::new(ApiErrorKind::Invalid, format!("cannot build a request: {error}"))
-        })?;
+        let request = self.sign(request, progress.clone()).map_err(ApiError::unbuildable)?;
         let deadline = || progress.lock().at + self.stall_timeout;
-        let mut exchange = Box::pin(self.exchange(request));
+        let mut exchange = Box::pin(self.endpoint.clone().send(request));
         let outcome = loop {
             match timeout_at(deadline(), &mut exchange).await {
                 Ok(outcome) => break outcome,
@@ -87,7 +109,8 @@ impl ApiClient {
         if let Some(cause) = failure {
             return Err(ApiError::new(ApiErrorKind::Body, cause));
         }
-        let response = outcome?;
+        let mut response = outcome?;
+        response.body.stall_timeout = self.stall_timeout;
         if response.status.is_success() {
             return Ok(response);
         }
@@ -126,37 +149,5 @@ impl ApiClient {
         let Some(key) = &self.key else { return Ok(request) };
         let now = jiff::Timestamp::from_microsecond((self.clock)() as i64).unwrap_or_default();
         signature::sign(request, &payload, key, &self.region, now)
-    }
-
-    async fn exchange(&self, mut request: Request<ProviderBody>) -> ApiResult<ApiResponse> {
-        let has_body = !request.body().is_end_stream();
-        let (response, connection) = loop {
-            let (mut connection, was_idle) = match self.endpoint.take_idle() {
-                Some(connection) => (connection, true),
-                None => (self.endpoint.connect().await?, false),
-            };
-            if connection.sender.ready().await.is_err() && was_idle {
-                continue;
-            }
-            let sent = connection.sender.try_send_request(request).await;
-            match sent {
-                Ok(response) => break (response, connection),
-                Err(mut error) => match error.take_message().filter(|_| was_idle) {
-                    Some(unsent) => request = unsent,
-                    None => return Err(ApiError::interrupted(error.into_error())),
-                },
-            }
-        };
-        let (head, incoming) = response.into_parts();
-        // A server may reject a request without reading its body.
-        let is_reusable = head.status.is_success() || !has_body;
-        let body = ResponseBody {
-            incoming,
-            has_ended: false,
-            stall_timeout: self.stall_timeout,
-            connection: Some(connection),
-            owner: is_reusable.then(|| self.endpoint.clone()),
-        };
-        Ok(ApiResponse { status: head.status, headers: head.headers, body })
     }
 }

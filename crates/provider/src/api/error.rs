@@ -57,6 +57,14 @@ impl ApiError {
         Self::new(ApiErrorKind::Malformed, format!("the server's response is not valid: {why}"))
     }
 
+    pub(super) fn invalid(message: impl Into<String>) -> Self {
+        Self::new(ApiErrorKind::Invalid, message)
+    }
+
+    pub(crate) fn unbuildable(error: http::Error) -> Self {
+        Self::invalid(format!("cannot build a request: {error}"))
+    }
+
     pub(super) fn interrupted(error: hyper::Error) -> Self {
         let error: &dyn std::error::Error = &error;
         let cause = std::iter::successors(Some(error), |error| error.source()).last();

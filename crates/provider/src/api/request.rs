@@ -1,7 +1,10 @@
 //! A request, and the progress of its body.
 
-use super::endpoint::Endpoint;
-use crate::{ProviderBody, http_client, signature};
+use super::{
+    endpoint::Endpoint,
+    throttle::{Throttle, paced},
+};
+use crate::{ProviderBody, full_body, signature};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use futures::{
@@ -84,6 +87,20 @@ impl ApiRequest {
         Self { body: Some((length, body)), payload: "UNSIGNED-PAYLOAD".to_owned(), ..self }
     }
 
+    /// Lets the signature cover the body, which has this SHA-256.
+    pub(crate) fn sha256(self, digest: &[u8]) -> Self {
+        Self { payload: hex::encode(digest), ..self }
+    }
+
+    /// Waits for the request's turn, and slows its body down.
+    pub(super) async fn throttled(mut self, throttle: &Arc<dyn Throttle>) -> Self {
+        if let Some((length, body)) = self.body.take() {
+            throttle.admit().await;
+            self.body = Some((length, paced(body, throttle.clone())));
+        }
+        self
+    }
+
     /// The HTTP request, and its value of `x-amz-content-sha256`.
     pub(super) fn build(
         self,
@@ -94,11 +111,9 @@ impl ApiRequest {
         let path = if path.is_empty() { "/" } else { &path };
         let query = signature::query(self.query.iter().map(|(name, value)| (&**name, &**value)));
         let mut head = (self.head.uri(format!("{path}?{query}").trim_end_matches('?')))
-            .header(header::HOST, &endpoint.host)
-            // Firewalls in front of providers reject requests without one.
-            .header(header::USER_AGENT, "cairn");
+            .header(header::HOST, endpoint.host());
         let (length, body) = match self.body {
-            None | Some((0, _)) => (0, http_client::body("")),
+            None | Some((0, _)) => (0, full_body("")),
             Some((length, source)) => {
                 let body = CheckedBody { source, unread: length, buffer: Bytes::new(), progress };
                 let frames = stream::try_unfold(body, CheckedBody::next_frame);
