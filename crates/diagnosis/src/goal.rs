@@ -34,7 +34,7 @@ pub(crate) fn implies(first: Failures, second: Failures) -> bool {
 impl Survey {
     /// The health of every worker, including those that [`Worker`] cannot name. Only the ID identifies the worker.
     #[doc(hidden)]
-    pub fn all_workers(&self) -> Vec<(WorkerId, WorkerHealth)> {
+    pub fn all_workers(&self, gateways: &[crate::GatewayWorker]) -> Vec<(WorkerId, WorkerHealth)> {
         let (id, reports) =
             (WorkerId::Reencode, self.partitions.values().map(|report| &report.reencode));
         let reencode = WorkerHealth {
@@ -49,7 +49,9 @@ impl Survey {
             ..self.worker(Worker::Packs)
         };
         let others = self.worker_health().into_iter().map(|health| (health.worker.into(), health));
-        others.chain([(id, reencode)]).collect()
+        let in_gateways =
+            WorkerId::IN_GATEWAYS.iter().map(|&id| (id, self.gateway_worker(id, gateways)));
+        others.chain([(id, reencode)]).chain(in_gateways).collect()
     }
 
     /// The newest goals that any partition's leader knows.

@@ -30,6 +30,7 @@ mod advice;
 pub mod declarations;
 mod explain;
 mod finding;
+mod gateway_workers;
 mod goal;
 mod health;
 mod packing;
@@ -55,6 +56,7 @@ pub use advice::{
 };
 pub use explain::{Explanation, UsableChunks};
 pub use finding::{Finding, VolumeName};
+pub use gateway_workers::GatewayWorker;
 pub use goal::{GoalPlan, GoalRequest, GoalStatus};
 pub use health::{DomainHealth, Health, PolicyHealth, Room, Verdict};
 pub use plan::{DrainPlan, Obstacle, RebalancePlan, RebuildPlan};

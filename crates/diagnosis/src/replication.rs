@@ -28,7 +28,7 @@ impl ReplicationReport {
     /// Evaluates a status.
     pub fn new(status: &ReplicationStatus) -> Self {
         let state = match status {
-            _ if status.paused.is_some() => "paused",
+            _ if status.paused.is_some() || status.worker_paused => "paused",
             _ if status.error.is_some() || status.failed > 0 => "failing",
             _ if status.peer.is_none() || status.connected.is_none() => "starting",
             _ if status.complete_up_to.is_none() && status.comparison.is_some() => "comparing",
@@ -39,7 +39,12 @@ impl ReplicationReport {
         let due = status.due.map(|due| due.max(status.behind_since.unwrap_or(0)));
         let is_overdue = due.is_some_and(|due| status.time.saturating_sub(due) > MAX_OVERDUE);
         let mut notes: Vec<_> = replication_warnings(status).iter().map(Warning::note).collect();
-        notes.extend(is_overdue.then(|| text::overdue(&status.account, &status.container)));
+        if status.worker_paused {
+            notes.insert(0, text::worker_paused());
+        } else if is_overdue {
+            notes.push(text::overdue(&status.account, &status.container));
+        }
+        notes.extend(text::of_sites(status, &target(status)));
         Self { target: target(status), state, lag_seconds: status.lag() / SECOND, notes }
     }
 }

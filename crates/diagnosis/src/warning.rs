@@ -3,7 +3,7 @@
 use crate::{Health, PolicyHealth, Survey};
 use model::{
     AccountName, Administrative, ContainerName, Failures, Method, PauseReason, PolicyName,
-    ReplicationFailure, Volume, VolumeId,
+    ReplicationFailure, Volume, VolumeId, WorkerId,
 };
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -134,6 +134,28 @@ pub enum Warning {
         /// The time that is left.
         seconds: u64,
     },
+    /// A worker that runs in gateways is paused. It has the kind of the finding about other workers.
+    #[non_exhaustive]
+    #[serde(rename = "worker_paused")]
+    GatewayWorkerPaused {
+        /// The worker.
+        worker: WorkerId,
+        /// The end of the pause, in microseconds since 1970.
+        until: u64,
+        /// The time that is left.
+        seconds: u64,
+    },
+    /// A worker has panicked in a gateway. It has the kind of the finding about other workers.
+    #[non_exhaustive]
+    #[serde(rename = "worker_failing")]
+    GatewayWorkerFailing {
+        /// The worker.
+        worker: WorkerId,
+        /// The gateway's host and first port.
+        gateway: String,
+        /// The cause.
+        why: String,
+    },
     /// Log time is ahead of the cluster's time: a clock was ahead and has been corrected, or the clock is behind.
     #[non_exhaustive]
     LogTimeAhead {
@@ -225,6 +247,8 @@ impl Warning {
             Self::NoMinParity { .. } => "no_min_parity",
             Self::AuditLogFailing { .. } => "audit_log_failing",
             Self::DeclarationsUnapplied { .. } => "declarations_unapplied",
+            Self::GatewayWorkerPaused { .. } => "worker_paused",
+            Self::GatewayWorkerFailing { .. } => "worker_failing",
             Self::VaultFailing { .. } => "vault_failing",
             Self::VaultTokenExpiring { .. } => "vault_token_expiring",
             Self::ReplicationBehind { .. } => "replication_behind",
@@ -241,7 +265,8 @@ impl Survey {
         // A goal states whether its objects must survive the loss of a host.
         let rows = rows.filter(|(_, row)| goals.covering(&row.policy).is_none());
         let hosts = rows.filter_map(|(index, row)| self.host_needed(health, index, row));
-        self.shared_disks().into_iter().chain(hosts).chain(self.goal_warnings()).collect()
+        let layout = self.shared_disks().into_iter().chain(hosts);
+        layout.chain(self.goal_warnings()).chain(self.gateway_pauses()).collect()
     }
 
     /// Recommends a minimum parity once users have chosen a policy below the default.

@@ -1,4 +1,4 @@
-//! The runner of all background work, in metadata nodes and chunk servers.
+//! The runner of all background work, in metadata nodes, chunk servers and gateways.
 //!
 //! A worker is a [`BackgroundTask`] that proceeds in bounded steps. [`run`] runs the steps while the worker is active,
 //! and survives its errors and panics: a process that exited over one bad record would hit it again, and so would the
@@ -13,4 +13,4 @@ mod runner;
 
 pub use meter::{MeterReading, WorkMeter};
 pub use rate_limiter::RateLimiter;
-pub use runner::{BackgroundTask, NextStep, run};
+pub use runner::{BackgroundTask, NextStep, panic_message, run};

@@ -95,7 +95,8 @@ fn is_failure(error: &Error) -> bool {
     matches!(error.kind, ErrorKind::Internal | ErrorKind::Corrupt | ErrorKind::Invalid)
 }
 
-fn panic_message(panic: &(dyn Any + Send)) -> &str {
+/// The text of a panic that was caught.
+pub fn panic_message(panic: &(dyn Any + Send)) -> &str {
     let formatted = panic.downcast_ref::<String>().map(String::as_str);
     formatted.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no message")
 }

@@ -17,7 +17,9 @@ const PERIODIC_CALLS: &[&str] = &[
     "heartbeat",
     "is_account_suspended",
     "list_replications",
+    "list_sites",
     "report_vault",
+    "report_workers",
     "resolve_principal",
     "show_user",
 ];

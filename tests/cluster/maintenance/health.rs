@@ -187,7 +187,7 @@ fn workers_are_listed_and_reject_settings_that_they_would_ignore() {
     let scene = Scene::new();
     let cluster = start_cluster(&scene, "", 1, &[3]);
     let store = &cluster.store;
-    assert_eq!(run(store, "worker list --json").lines().len(), 17);
+    assert_eq!(run(store, "worker list --json").lines().len(), 20);
     run(store, "worker set liveness --pause 1h").assert_error(2, &["cannot be paused"]);
     run(store, "worker set expiry --rate 5").assert_error(2, &["has no rate"]);
     run(store, "worker set scrub --pause 8d").assert_error(2, &["7 days"]);

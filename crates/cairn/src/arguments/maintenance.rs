@@ -48,8 +48,9 @@ pub enum WorkerAction {
     #[command(after_help = "\
 For repair, moves and scrub, the rate is in bytes per second per volume. For census (the
 redundancy scan) and comparison (garbage collection), it is in chunks per second per metadata
-node, and for reencode in bytes of objects per second per metadata node. For removal, the period
-is how long a volume must have been down.
+node, and for reencode in bytes of objects per second per metadata node. For lifecycle it is in
+actions, for notifications in events, and for replication in bytes, each per second per gateway.
+For removal, the period is how long a volume must have been down.
 
 Examples:
   cairn worker set scrub --period 60d

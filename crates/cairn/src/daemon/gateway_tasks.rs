@@ -121,8 +121,10 @@ impl GatewayTasks {
         let mut tasks = JoinSet::new();
         let first_address =
             self.listeners.first().and_then(|(_, listener)| listener.local_addr().ok());
-        if let Some(address) = first_address {
-            let name = format!("{}:{}", crate::config::host_name(), address.port());
+        let port = first_address.map_or(0, |address| address.port());
+        let name = format!("{}:{port}", crate::config::host_name());
+        if first_address.is_some() {
+            let name = name.clone();
             let gateway = gateway.clone();
             let stopped = stop.wait();
             tasks.spawn(async move {
@@ -147,7 +149,7 @@ impl GatewayTasks {
         }
         if self.runs_jobs {
             // The metadata nodes record the progress of jobs, so jobs can be cancelled at any point.
-            let (jobs, stopped) = (gateway::run_jobs(gateway.clone()), stop.wait());
+            let (jobs, stopped) = (gateway::run_jobs(gateway.clone(), name), stop.wait());
             tasks.spawn(async move {
                 tokio::select! {
                     _ = jobs => {}

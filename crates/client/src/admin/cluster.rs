@@ -2,11 +2,12 @@
 
 use crate::{
     Client, Error, Replications,
+    admin::gateway_workers::GatewayReports,
     rpc::metadata::{CallRoute, DIRECTORY, MAX_MESSAGE_BYTES, MetadataRpc, call},
 };
 use boxed::boxed;
 use diagnosis::{
-    DiskStatus, NodeStatus, Problem, RepairStatus, ReplicaStatus, SearchStatus, Survey,
+    DiskStatus, GatewayWorker, NodeStatus, Problem, RepairStatus, ReplicaStatus, SearchStatus, Survey,
     VaultStatus, WaitingStatus, Warning,
 };
 use futures::{StreamExt, stream};
@@ -133,7 +134,7 @@ impl Cluster {
         }
     }
 
-    /// The warnings about access control, Vaults, log time and replication, and about the audit logs of the nodes
+    /// The warnings about access control, gateways, log time and replication, and about the audit logs of the nodes
     /// that responded to this client's survey.
     #[boxed]
     pub async fn access_warnings(&self, survey: &Survey) -> Vec<Warning> {
@@ -145,21 +146,19 @@ impl Cluster {
         }
         let mut vaults = BTreeMap::new();
         let mut log_time_ahead = 0;
-        for node in &survey.map.nodes {
-            if survey.nodes.iter().any(|status| status.id == node.id)
-                && let Ok(status) = self.fetch_node_status(node).await
-            {
-                log_time_ahead = log_time_ahead.max(status.log_time_ahead);
-                if !status.audit_trouble.is_empty() {
-                    let node = node.address.clone();
-                    warnings.push(Warning::AuditLogFailing { node, reason: status.audit_trouble });
-                }
-                for v1::VaultStatus { vault, gateway, failure, token_seconds } in status.vaults {
-                    let key = (vault.clone(), gateway.clone());
-                    vaults.insert(key, VaultStatus { vault, gateway, failure, token_seconds });
-                }
+        let mut workers = GatewayReports::default();
+        for (node, status) in self.refetch_statuses(survey).await {
+            log_time_ahead = log_time_ahead.max(status.log_time_ahead);
+            if !status.audit_trouble.is_empty() {
+                warnings.push(Warning::AuditLogFailing { node, reason: status.audit_trouble });
             }
+            for v1::VaultStatus { vault, gateway, failure, token_seconds } in status.vaults {
+                let key = (vault.clone(), gateway.clone());
+                vaults.insert(key, VaultStatus { vault, gateway, failure, token_seconds });
+            }
+            workers.add(status.gateway_workers);
         }
+        warnings.extend(workers.into_list().iter().filter_map(GatewayWorker::warning));
         warnings.extend(vaults.into_values().filter_map(VaultStatus::warning));
         warnings.extend(Warning::of_log_time(log_time_ahead, features.level));
         // The listing fails without a leader, which the survey reports.
@@ -171,6 +170,19 @@ impl Cluster {
             warnings.extend(listed.sources.iter().flat_map(diagnosis::replication_warnings));
         }
         warnings
+    }
+
+    /// The address and the whole status of each node that responded to a survey, and responds again.
+    pub(super) async fn refetch_statuses(&self, survey: &Survey) -> Vec<(String, v1::NodeStatus)> {
+        let mut statuses = Vec::new();
+        for node in &survey.map.nodes {
+            if survey.nodes.iter().any(|status| status.id == node.id)
+                && let Ok(status) = self.fetch_node_status(node).await
+            {
+                statuses.push((node.address.clone(), status));
+            }
+        }
+        statuses
     }
 
     /// Sends the result of a check of a Vault to every metadata node that responds. For gateways, which repeat it.

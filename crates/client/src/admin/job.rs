@@ -6,7 +6,7 @@ use crate::{
 };
 use boxed::boxed;
 use model::{
-    AccountName, ContainerId, ContainerName, Event, EventId, Job, JobId, JobStep,
+    AccountName, ContainerId, ContainerName, Event, EventId, Job, JobId, JobKind, JobStep,
     ReplicationStatus, level,
 };
 use proto::v1::{self, buckets_client::BucketsClient, list_replications_request::Kind};
@@ -34,7 +34,25 @@ impl Jobs {
     /// stale; [`Jobs::record`] is authoritative.
     #[boxed]
     pub async fn due(&self, limit: u32) -> Result<Vec<Job>, Error> {
-        let request = v1::DueJobsRequest { limit };
+        self.list_due(v1::DocumentKind::Unspecified, limit).await
+    }
+
+    /// For gateways: like [`Self::due`], but jobs of other kinds do not crowd out these. That can cost a scan of all jobs.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn due_of_kind(&self, kind: JobKind, limit: u32) -> Result<Vec<Job>, Error> {
+        let only = match kind {
+            JobKind::Lifecycle => v1::DocumentKind::Lifecycle,
+            JobKind::Notifications => v1::DocumentKind::Notifications,
+        };
+        let mut jobs = self.list_due(only, limit).await?;
+        // Older releases list all kinds.
+        jobs.retain(|job| job.kind == kind);
+        Ok(jobs)
+    }
+
+    async fn list_due(&self, only: v1::DocumentKind, limit: u32) -> Result<Vec<Job>, Error> {
+        let request = v1::DueJobsRequest { limit, only: only.into() };
         let jobs =
             call!(self.metadata, DIRECTORY, Read, BucketsClient::due_jobs, request, level::EVENTS);
         Ok(jobs.await?.try_into()?)

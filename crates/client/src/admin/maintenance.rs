@@ -39,10 +39,8 @@ impl Cluster {
         worker: WorkerId,
         change: WorkerChange,
     ) -> Result<WorkerSetting, Error> {
-        let (settings, level) = match worker.released() {
-            Some(worker) => (change.of_settings(worker), level::MAINTENANCE),
-            None => (change, level::REENCODING),
-        };
+        let settings = worker.released().map_or(change, |worker| change.of_settings(worker));
+        let level = worker.level();
         settings.check_for(worker)?;
         let request = v1::SetWorkerRequest {
             request_id: self.metadata.request_id(),

@@ -27,6 +27,10 @@ impl Route<'_> {
         format!("`cairn replication {action} {bucket} -a {account}{flags}`")
     }
 
+    fn is_of_account(&self) -> bool {
+        self.2.split('/').next().and_then(model::sites::account_remote).is_some()
+    }
+
     pub fn behind(&self, lag_seconds: u64, queued: u64) -> Note {
         let (lag, queued) = (format_duration(lag_seconds), format_count(queued, "object"));
         let status = self.command("status", "");
@@ -37,7 +41,15 @@ impl Route<'_> {
     pub fn failed(&self, error: Option<&ReplicationFailure>, failed: u64) -> Note {
         match error {
             Some(error) => {
-                self.note(&format!("fails: {}", error.message), remedy(error.reason).to_owned())
+                let step = match error.reason {
+                    FailureReason::Other => format!(
+                        "{} tries again now; if that fails too, {}",
+                        self.command("resume", ""),
+                        remedy(error.reason)
+                    ),
+                    reason => remedy(reason).to_owned(),
+                };
+                self.note(&format!("fails: {}", error.message), step)
             }
             None => self.note(
                 &format!("fails for {}", format_count(failed, "object")),
@@ -59,6 +71,10 @@ impl Route<'_> {
                 "the target has data that this bucket lacks, as after a rollback of its disks",
                 choose_a_side,
             ),
+            PauseReason::Promoted if self.is_of_account() => (
+                "the target was promoted",
+                format!("see `cairn replication status --all -a {}`", shell_word(self.0.as_str())),
+            ),
             PauseReason::Promoted => (
                 "the target was promoted",
                 format!(
@@ -78,7 +94,9 @@ impl Route<'_> {
 
 fn remedy(reason: FailureReason) -> &'static str {
     match reason {
-        FailureReason::UnknownRemote => "check [[s3.remote]] in the settings of every gateway",
+        FailureReason::UnknownRemote => {
+            "check `cairn remote list`, or [[s3.remote]] in the settings of every gateway"
+        }
         FailureReason::Unreachable => "check the target and the remote's url",
         FailureReason::Denied => "check the remote's key_file, and its user's rights at the target",
         FailureReason::ClockSkew => "synchronize the clocks of both sites",
@@ -93,6 +111,26 @@ fn remedy(reason: FailureReason) -> &'static str {
         FailureReason::Unsupported => "change the rule, or the remote's mode",
         _ => "see the logs of the gateways at both sites",
     }
+}
+
+/// The notes about a source's fence, and about the settings that its replica lacks.
+pub fn of_sites(status: &ReplicationStatus, target: &str) -> Vec<Note> {
+    let route = Route(&status.account, &status.container, target);
+    let mut notes = Vec::new();
+    if status.fenced && !route.is_of_account() {
+        let step = format!("to take writes at both sites, run {}", route.command("unfence", ""));
+        notes.push(route.note("is fenced: this bucket takes no writes", step));
+    }
+    for warning in &status.warnings {
+        let step = format!("after a change at the target, run {}", route.command("resume", ""));
+        notes.push(route.note(&format!("warns: {warning}"), step));
+    }
+    notes
+}
+
+pub fn worker_paused() -> Note {
+    let step = "`cairn worker set replication --resume` resumes it".to_owned();
+    note(LABEL, "an operator has paused the replication worker".to_owned(), step)
 }
 
 pub fn overdue(account: &AccountName, bucket: &ContainerName) -> Note {

@@ -93,6 +93,16 @@ impl Warning {
                 format!("{daemon} has not applied all its declarations: {}", declarations.join("; ")),
                 "correct the declarations and restart that daemon, or enforce its file with `cairn apply FILE`".to_owned(),
             ),
+            Self::GatewayWorkerPaused { worker, seconds, .. } => note(
+                "worker",
+                format!("the {worker} worker is paused for another {}", format_duration(*seconds)),
+                format!("`cairn worker set {worker} --resume` resumes it"),
+            ),
+            Self::GatewayWorkerFailing { worker, gateway, why } => note(
+                "worker",
+                format!("the {worker} worker is failing in gateway {gateway}: {why}"),
+                "see that gateway's log, and report this as a bug".to_owned(),
+            ),
             Self::VaultFailing { vault, gateway, reason } => note(
                 "vault",
                 format!("gateway {gateway}: Vault {vault} {reason}"),

@@ -13,6 +13,7 @@ use crate::{
         reservation::MemoryReservation,
         session_tokens::SessionTokenCache,
         vault::Vaults,
+        workers::GatewayWorkers,
     },
 };
 use client::Client;
@@ -53,6 +54,8 @@ pub struct GatewayState {
     pub(super) meters: UsageMeters,
     /// The Vaults that wrap KMS keys.
     pub(super) vaults: Vaults,
+    /// The state and the limits of the workers.
+    pub(crate) workers: GatewayWorkers,
     /// The OIDC providers.
     pub(crate) providers: Vec<OidcProvider>,
     /// The session tokens that were opened.
@@ -72,6 +75,7 @@ impl Gateway {
             providers: config.oidc.iter().map(provider).collect(),
             session_tokens: SessionTokenCache::default(),
             vaults: Vaults::new(&config),
+            workers: GatewayWorkers::default(),
             config,
             env,
             tokens,

@@ -3,7 +3,7 @@
 
 use super::{job_gauges::for_each_source, status::known_problems};
 use crate::node::Node;
-use diagnosis::{Finding, Health, VaultStatus, Warning, replication_warnings};
+use diagnosis::{Finding, GatewayWorker, Health, VaultStatus, Warning, replication_warnings};
 use metrics::{describe_gauge, gauge};
 use model::{Error, PolicyName};
 use state::read;
@@ -56,6 +56,7 @@ async fn assess(node: &Node) -> Result<(Health, Vec<Warning>), Error> {
         warnings.push(Warning::AuditLogFailing { node: node.id.to_string(), reason });
     }
     warnings.extend(node.vaults.recent().into_iter().filter_map(VaultStatus::warning));
+    warnings.extend(node.workers.gateways.recent().iter().filter_map(GatewayWorker::warning));
     for partition in node.partitions.values() {
         for_each_source(node, partition, |status| warnings.extend(replication_warnings(status)))
             .await

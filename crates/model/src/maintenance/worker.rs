@@ -1,6 +1,6 @@
 //! The background workers of a cluster, and an operator's settings for them.
 
-use crate::Error;
+use crate::{Error, JobKind, level};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, fmt, str::FromStr, time::Duration};
 
@@ -8,6 +8,9 @@ const DAY: Duration = Duration::from_secs(24 * 3600);
 
 /// The lowest rate limit of re-encoding, in bytes per second. A slower source makes the writer end metachunks early.
 const MIN_REENCODE_RATE: u64 = 1_000_000;
+
+/// The lowest rate limit of replication, in bytes per second. Below it, concurrent transfers would time out.
+const MIN_REPLICATION_RATE: u64 = 100_000;
 
 /// Declares both enums, so that the workers that they share have the same numbers.
 macro_rules! workers {
@@ -77,13 +80,20 @@ workers! {
     ;
     /// Rewrites objects with another code or volume class.
     Reencode,
+    /// Applies the lifecycle rules of buckets.
+    Lifecycle,
+    /// Delivers the events of buckets to webhooks.
+    Notifications,
+    /// Sends the changes of buckets to remotes.
+    Replication,
 }
 
 /// The unit of a worker's rate limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Unit {
-    /// Bytes of chunks, per volume. For re-encoding: bytes of objects, per metadata node.
+    /// Bytes of chunks, per volume. For re-encoding: bytes of objects, per metadata node. For replication: bytes sent,
+    /// per gateway.
     Bytes,
     /// Chunks, per metadata node.
     Chunks,
@@ -177,6 +187,18 @@ impl FromStr for Worker {
 }
 
 impl WorkerId {
+    /// The workers that run in gateways.
+    pub const IN_GATEWAYS: &[Self] = &[Self::Lifecycle, Self::Notifications, Self::Replication];
+
+    /// The feature level that its settings need.
+    pub fn level(self) -> u32 {
+        match self {
+            Self::Reencode => level::REENCODING,
+            Self::Lifecycle | Self::Notifications | Self::Replication => level::GATEWAY_WORKERS,
+            _ => level::MAINTENANCE,
+        }
+    }
+
     /// The same worker as a [`Worker`], if that enum has it.
     pub fn released(self) -> Option<Worker> {
         Worker::ALL.get(self as usize).copied()
@@ -184,7 +206,12 @@ impl WorkerId {
 
     /// Its name in commands, JSON and metrics.
     pub fn name(self) -> &'static str {
-        self.released().map_or("reencode", Worker::name)
+        match self {
+            Self::Lifecycle => "lifecycle",
+            Self::Notifications => "notifications",
+            Self::Replication => "replication",
+            _ => self.released().map_or("reencode", Worker::name),
+        }
     }
 
     /// As [`Worker::period`].
@@ -192,14 +219,31 @@ impl WorkerId {
         self.released()?.period()
     }
 
-    /// As [`Worker::unit`].
+    /// As [`Worker::unit`]. [`Self::unit_name`] also has the units that [`Unit`] cannot name.
     pub fn unit(self) -> Option<Unit> {
-        self.released().map_or(Some(Unit::Bytes), Worker::unit)
+        match self {
+            Self::Reencode | Self::Replication => Some(Unit::Bytes),
+            _ => self.released()?.unit(),
+        }
+    }
+
+    /// The unit of the worker's rate limit, if it supports one: `bytes`, `chunks`, `actions` or `events`.
+    pub fn unit_name(self) -> Option<&'static str> {
+        match (self, self.unit()) {
+            (Self::Lifecycle, _) => Some("actions"),
+            (Self::Notifications, _) => Some("events"),
+            (_, Some(Unit::Bytes)) => Some("bytes"),
+            (_, Some(Unit::Chunks)) => Some("chunks"),
+            (_, None) => None,
+        }
     }
 
     /// As [`Worker::rate`].
     pub fn rate(self) -> u64 {
-        self.released().map_or(50_000_000, Worker::rate)
+        match self {
+            Self::Reencode => 50_000_000,
+            _ => self.released().map_or(0, Worker::rate),
+        }
     }
 
     /// As [`Worker::can_pause`].
@@ -221,6 +265,15 @@ impl WorkerId {
 impl From<Worker> for WorkerId {
     fn from(worker: Worker) -> Self {
         Self::ALL[worker as usize]
+    }
+}
+
+impl From<JobKind> for WorkerId {
+    fn from(kind: JobKind) -> Self {
+        match kind {
+            JobKind::Lifecycle => Self::Lifecycle,
+            JobKind::Notifications => Self::Notifications,
+        }
     }
 }
 
@@ -356,7 +409,7 @@ impl WorkerChange {
             false => Ok(()),
         };
         require(self.pause_seconds.is_some(), WorkerId::can_pause, "cannot be paused")?;
-        require(self.rate.is_some(), |kind| kind.unit().is_some(), "has no rate")?;
+        require(self.rate.is_some(), |kind| kind.unit_name().is_some(), "has no rate")?;
         require(self.period_seconds.is_some(), |kind| kind.period().is_some(), "has no period")?;
         require(self.run, WorkerId::has_passes, "makes no passes")?;
         if self.pause_seconds > Some(Worker::MAX_PAUSE.as_secs()) {
@@ -368,6 +421,11 @@ impl WorkerChange {
         if worker == WorkerId::Reencode && matches!(self.rate, Some(Some(1..MIN_REENCODE_RATE))) {
             return Err(Error::invalid(
                 "the rate of worker reencode must be 1 MB/s or more; pause the worker instead",
+            ));
+        }
+        if worker == WorkerId::Replication && matches!(self.rate, Some(Some(1..MIN_REPLICATION_RATE))) {
+            return Err(Error::invalid(
+                "the rate of worker replication must be 100 kB/s or more; pause the worker instead",
             ));
         }
         Ok(())

@@ -195,7 +195,7 @@ impl Machine {
         let swift =
             serve(ListenerKind::Swift, SimListener::bind(PORT).await.map_err(boxed_message)?);
         let s3 = serve(ListenerKind::S3, SimListener::bind(S3_PORT).await.map_err(boxed_message)?);
-        tokio::join!(swift, s3, gateway::run_jobs(gateway.clone()));
+        tokio::join!(swift, s3, gateway::run_jobs(gateway.clone(), self.name().to_owned()));
         Ok(())
     }
 }

@@ -28,12 +28,13 @@ pub async fn run(command: WorkerCommand, output: Output) -> anyhow::Result<Exit>
             (survey, Some(worker.into()))
         }
     };
-    let mut workers = survey.all_workers();
+    let mut workers = cluster.all_workers(&survey).await;
     workers.retain(|(id, _)| selected_worker.is_none_or(|selected| *id == selected));
     let mut views = Vec::new();
     for (id, health) in &workers {
         let mut view = serde_json::to_value(health)?;
         view["worker"] = id.name().into();
+        view["unit"] = id.unit_name().into();
         views.push(view);
     }
     output.list(&views, |_| table(&workers, survey.time))?;
@@ -110,8 +111,8 @@ fn table(workers: &[(WorkerId, WorkerHealth)], now: u64) -> String {
             name,
             health.state(now),
             progress(health),
-            health.speed(health.per_second),
-            health.speed(health.rate),
+            health.speed_of(*id, health.per_second),
+            health.speed_of(*id, health.rate),
             period,
             last,
         ]);

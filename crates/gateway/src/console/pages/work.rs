@@ -29,7 +29,7 @@ struct WorkerRow {
     permille: Option<u32>,
     detail: String,
     error: Option<Markup>,
-    unit: Option<&'static str>,
+    unit: Option<String>,
 }
 
 /// Renders the page.
@@ -39,7 +39,7 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
     let garbage_notes = notes.filter(|note| ["garbage", "trash"].contains(&note.label));
     let garbage =
         garbage_notes.filter_map(|note| Some((note.volume?, prose(&sentence(&note.text)))));
-    let workers = snapshot.survey.all_workers();
+    let workers = request.cluster().all_workers(&snapshot.survey).await;
     let rows = workers.iter().map(|(id, health)| row(*id, health, snapshot.survey.time));
     reply::page(
         Section::Work,
@@ -50,8 +50,8 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
 
 fn row(worker: WorkerId, health: &WorkerHealth, now: u64) -> WorkerRow {
     let details = [
-        (health.per_second > 0).then(|| health.speed(health.per_second)),
-        (health.rate > 0).then(|| format!("at most {}", health.speed(health.rate))),
+        (health.per_second > 0).then(|| health.speed_of(worker, health.per_second)),
+        (health.rate > 0).then(|| format!("at most {}", health.speed_of(worker, health.rate))),
         health
             .period_seconds
             .map(|seconds| format!("period {}", format_duration(seconds).replace(" 0h", ""))),
@@ -66,7 +66,7 @@ fn row(worker: WorkerId, health: &WorkerHealth, now: u64) -> WorkerRow {
         permille: health.permille,
         detail: details.into_iter().flatten().collect::<Vec<_>>().join("; "),
         error: health.trouble.as_deref().map(prose),
-        unit: health.unit.map(|unit| if unit == Unit::Bytes { "MiB/s" } else { "chunks/s" }),
+        unit: worker.unit_name().map(|unit| format!("{}/s", unit.replace("bytes", "MiB"))),
     }
 }
 

@@ -11,3 +11,4 @@ pub mod request_scope;
 pub mod reservation;
 pub mod session_tokens;
 pub mod vault;
+pub mod workers;

@@ -18,13 +18,14 @@ const EVENTS_PER_TURN: u32 = 1000;
 const MIN_RETRY_DELAY: Duration = Duration::from_millis(500);
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
 
-/// Delivers the oldest events, until one fails or the time slice is over.
+/// Delivers the oldest events, until one fails, the time slice is over, or the worker is paused.
 pub async fn run_turn(
     gateway: &Gateway,
     breaker: &WebhookBreaker,
     mut lease: JobLease,
 ) -> Result<(), TurnError> {
     let jobs = lease.client.jobs();
+    let worker = &gateway.workers.notifications;
     let events =
         jobs.events_with_aliases(&lease.job.account, &lease.job.container, EVENTS_PER_TURN).await?;
     // The rules are read after the events, so that an event is never discarded by rules that are older than it.
@@ -33,8 +34,13 @@ pub async fn run_turn(
     let mut sender = WebhookSender::new(gateway, &bucket.container);
     let (mut last_handled, mut retry_delay) = (None, Duration::ZERO);
     for (event, alias) in &events {
+        let rule = rules.rule_for(event);
+        worker.take(rule.is_some().into()).await;
+        if worker.is_paused() {
+            break;
+        }
         lease.counts.seen += 1;
-        if let Some(rule) = rules.rule_for(event) {
+        if let Some(rule) = rule {
             if !deliver(breaker, &rule.webhook, sender.send(rule, event, alias.as_deref())).await {
                 retry_delay = record_failure(&mut lease, event.time);
                 break;

@@ -2,7 +2,7 @@
 //! starts each midnight, and when the rules change.
 //!
 //! Every delete is conditional and none bypasses a lock, so a gateway that has lost its lease does no harm.
-//! The lease is renewed before each page of actions, so changed rules cancel the pass.
+//! The lease is renewed before each batch of actions, so changed rules and a pause of the worker stop the pass.
 //!
 //! A transition only queues a request. The metadata nodes move the data, and ignore a request that is queued already.
 
@@ -104,8 +104,13 @@ pub async fn run_turn(gateway: &Gateway, lease: JobLease) -> Result<(), TurnErro
         day: LifecycleDay::of(day),
         cursor,
     };
-    if !(pass.scan_versions().await? && pass.expire_uploads().await?) {
-        return pass.lease.release(pass.cursor.encode()).await;
+    match async { Ok(pass.scan_versions().await? && pass.expire_uploads().await?) }.await {
+        Ok(true) => {}
+        // A pause refuses the lease's renewal, but not its release. The job then need not wait for the lease to expire.
+        Ok(false) | Err(TurnError::LeaseLost) => {
+            return pass.lease.release(pass.cursor.encode()).await;
+        }
+        Err(error) => return Err(error),
     }
     let midnight = pass.day.midnight_after(pass.cursor.began, 0);
     let pause = Duration::from_micros(midnight.saturating_sub(pass.lease.safe_now()));
@@ -154,8 +159,11 @@ impl LifecyclePass<'_> {
             if next.is_none() {
                 scan.finish(&mut due);
             }
-            if !due.expired.is_empty() || self.lease.turn_is_over() {
-                self.remove(due.expired).await?;
+            if due.expired.is_empty() && self.lease.turn_is_over() {
+                self.lease.renew(self.cursor.encode()).await?;
+            }
+            while let Some(batch) = self.next_batch(&mut due.expired).await? {
+                self.remove(batch).await?;
             }
             self.queue_transitions(due.transitions).await?;
             if let Some(key) = scan.finished() {
@@ -170,11 +178,17 @@ impl LifecyclePass<'_> {
         Ok(true)
     }
 
-    async fn remove(&mut self, expired_versions: Vec<ExpiredVersion>) -> Result<(), TurnError> {
-        self.lease.renew(self.cursor.encode()).await?;
-        if expired_versions.is_empty() {
-            return Ok(());
+    /// Takes as many of the first actions as the rate allows, and renews the lease for them. `None` if none is left.
+    async fn next_batch<T>(&mut self, actions: &mut Vec<T>) -> Result<Option<Vec<T>>, TurnError> {
+        if actions.is_empty() {
+            return Ok(None);
         }
+        let count = self.gateway.workers.lifecycle.take(actions.len()).await;
+        self.lease.renew(self.cursor.encode()).await?;
+        Ok(Some(actions.drain(..count).collect()))
+    }
+
+    async fn remove(&mut self, expired_versions: Vec<ExpiredVersion>) -> Result<(), TurnError> {
         let (objects, conditions): (Vec<_>, Vec<_>) = expired_versions
             .into_iter()
             .map(|expired| ((expired.key, expired.which), expired.conditions))
@@ -243,24 +257,24 @@ impl LifecyclePass<'_> {
                 by_target.entry(target).or_default().push(request);
             }
         }
-        for (target, requests) in by_target {
-            self.lease.renew(self.cursor.encode()).await?;
-            let (Job { account, container, .. }, count) = (&self.lease.job, requests.len() as u64);
-            match self
-                .lease
-                .client
-                .change_policies(account, container, target.clone(), requests)
-                .await
-            {
-                Ok(outcomes) => outcomes
-                    .into_iter()
-                    .filter(|outcome| !matches!(outcome, Ok(change) if !change.queued))
-                    .for_each(|outcome| self.record_outcome(outcome.map(drop))),
-                // The pass continues, so that an unusable class does not keep later objects from expiring.
-                Err(error) => {
-                    self.record_failure(count, error);
-                    if self.cursor.failed_classes.len() < MAX_FAILED_CLASSES {
-                        self.cursor.failed_classes.insert(target);
+        for (target, mut requests) in by_target {
+            while let Some(batch) = self.next_batch(&mut requests).await? {
+                let Job { account, container, .. } = &self.lease.job;
+                let unqueued = (batch.len() + requests.len()) as u64;
+                let client = &self.lease.client;
+                let outcomes = client.change_policies(account, container, target.clone(), batch).await;
+                match outcomes {
+                    Ok(outcomes) => outcomes
+                        .into_iter()
+                        .filter(|outcome| !matches!(outcome, Ok(change) if !change.queued))
+                        .for_each(|outcome| self.record_outcome(outcome.map(drop))),
+                    // The pass continues, so that an unusable class does not keep later objects from expiring.
+                    Err(error) => {
+                        self.record_failure(unqueued, error);
+                        if self.cursor.failed_classes.len() < MAX_FAILED_CLASSES {
+                            self.cursor.failed_classes.insert(target);
+                        }
+                        break;
                     }
                 }
             }
@@ -298,9 +312,13 @@ impl LifecyclePass<'_> {
                 self.rules.upload_expiry(upload.object.as_str(), upload.age_start(now), self.day);
             end.is_some_and(|(end, _)| end <= now)
         });
-        if !uploads.is_empty() {
-            self.lease.renew(self.cursor.encode()).await?;
+        while let Some(batch) = self.next_batch(&mut uploads).await? {
+            self.abort(batch).await?;
         }
+        Ok(())
+    }
+
+    async fn abort(&mut self, uploads: Vec<Upload>) -> Result<(), TurnError> {
         for Upload { object, id, .. } in uploads {
             let Job { account, container, .. } = &self.lease.job;
             let aborted = self.lease.client.abort_upload(account, container, &object, id).await;

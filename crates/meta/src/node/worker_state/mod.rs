@@ -2,6 +2,7 @@
 
 pub(crate) mod census;
 pub(crate) mod damage_reports;
+mod gateways;
 pub(crate) mod last_copies;
 pub(crate) mod locks;
 pub(crate) mod losses;
@@ -12,6 +13,7 @@ pub(crate) mod target_load;
 
 use census::CensusState;
 use damage_reports::DamageInbox;
+use gateways::GatewayReports;
 use last_copies::LastCopies;
 use locks::RepairLocks;
 use losses::LossTracker;
@@ -40,6 +42,7 @@ pub(crate) struct WorkerState {
     pub(crate) census: CensusState,
     reencoding: Mutex<BTreeMap<PartitionId, ReencodeStatus>>,
     pub(crate) damage_reports: DamageInbox,
+    pub(crate) gateways: GatewayReports,
     pub(crate) suspects: SuspectVolumes,
     /// Held during a step of an examination, which checks a volume that lost a chunk against the metadata.
     pub(crate) examination_lock: tokio::sync::Mutex<()>,

@@ -323,6 +323,7 @@ impl Services {
             self.node.status()?,
             self.node.config.audit.problem(),
             self.node.vaults.recent(),
+            self.node.workers.gateways.recent(),
         );
         message.log_time_ahead = self.node.log_time_ahead();
         Ok(message)

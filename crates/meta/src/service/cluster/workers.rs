@@ -32,6 +32,40 @@ impl Services {
         Ok(v1::Empty {})
     }
 
+    pub(crate) async fn report_workers(
+        &self,
+        message: v1::ReportWorkersRequest,
+    ) -> Result<v1::ReportWorkersResponse, RequestError> {
+        // Confirm leadership: a node that is cut off would return outdated limits.
+        drop(self.node.directory().linearizable_view().await?);
+        let mut response = v1::ReportWorkersResponse::default();
+        for v1::GatewayWorker { worker: name, gateway, busy, per_second, trouble } in message.workers {
+            // A later release may have more workers.
+            let Ok(worker) = name.parse() else { continue };
+            let report = diagnosis::GatewayWorker { worker, gateway, busy, per_second, trouble };
+            self.node.workers.gateways.record(report)?;
+            let limits = v1::report_workers_response::Limits {
+                paused: self.is_paused(worker),
+                rate: self.node.registry.settings().rate_by_id(worker),
+            };
+            response.limits.insert(name, limits);
+        }
+        Ok(response)
+    }
+
+    pub(crate) fn is_paused(&self, worker: WorkerId) -> bool {
+        self.node.registry.settings().pause_by_id(worker, self.node.time()).is_some()
+    }
+
+    /// Refuses to grant or renew the lease on a job of a paused worker. So a pause binds gateways of every release.
+    pub(crate) fn check_not_paused(&self, worker: WorkerId) -> Result<(), Error> {
+        if !self.is_paused(worker) {
+            return Ok(());
+        }
+        let why = format!("worker {worker} is paused: `cairn worker set {worker} --resume` resumes it");
+        Err(Error::new(model::ErrorKind::Conflict, model::Subject::Request, why))
+    }
+
     pub(crate) async fn get_upkeep(
         &self,
         message: v1::GetUpkeepRequest,

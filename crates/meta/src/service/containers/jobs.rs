@@ -4,7 +4,7 @@ use crate::{
     consensus::partition::{Partition, RequestError},
     service::{Services, parse_container, read_failed, unexpected_result},
 };
-use model::{Error, ErrorKind, Job, JobId, Subject};
+use model::{Error, ErrorKind, Job, JobId, JobKind, JobStep, Subject};
 use proto::v1;
 use state::{Command, CommandResponse, ExpectedJob, RecordJob, read};
 use std::collections::BTreeMap;
@@ -12,15 +12,19 @@ use std::collections::BTreeMap;
 /// Maximum jobs per response.
 const MAX_PAGE: usize = 1000;
 
+fn is_listed(job: &Job, only: Option<JobKind>, partition: &Partition, clock: u64) -> bool {
+    only.is_none_or(|kind| job.kind == kind) && !is_deferred(job, partition, clock)
+}
+
 /// After a restore, lifecycle rules would act on outdated metadata.
 fn is_deferred(job: &Job, partition: &Partition, clock: u64) -> bool {
-    (job.kind == model::JobKind::Lifecycle && partition.recovery().is_some())
+    (job.kind == JobKind::Lifecycle && partition.recovery().is_some())
         || is_due_by_jump(job, partition, clock)
 }
 
 /// Whether a lifecycle pass became due or was running when the `clock` jumped ahead, to a time that may be wrong.
 fn is_due_by_jump(job: &Job, partition: &Partition, clock: u64) -> bool {
-    job.kind == model::JobKind::Lifecycle
+    job.kind == JobKind::Lifecycle
         && job.due.zip(partition.clock_jump(clock)).is_some_and(|(due, jump)| due < jump)
 }
 
@@ -55,6 +59,11 @@ impl Services {
         // Confirm leadership: a node that is cut off would never show new jobs.
         drop(self.node.directory().linearizable_view().await?);
         let (limit, mut jobs) = (MAX_PAGE.min(message.limit as usize), Vec::new());
+        let only = match message.only() {
+            v1::DocumentKind::Lifecycle => Some(JobKind::Lifecycle),
+            v1::DocumentKind::Notifications => Some(JobKind::Notifications),
+            _ => None,
+        };
         let mut may_hide_jobs = false;
         for (id, partition) in &self.node.partitions {
             let from = self.node.first_due.lock().get(id).copied().unwrap_or(0);
@@ -62,24 +71,22 @@ impl Services {
             let (due, from) =
                 read::due_jobs(&*partition.local_view(), from, now, limit).map_err(read_failed)?;
             self.node.first_due.lock().insert(*id, from);
-            may_hide_jobs |= due.len() == limit
-                && due.iter().any(|job| is_deferred(job, partition, self.node.now()));
-            jobs.extend(
-                due.into_iter().filter(|job| !is_deferred(job, partition, self.node.now())),
-            );
+            let is_listed = |job: &Job| is_listed(job, only, partition, self.node.now());
+            may_hide_jobs |= due.len() == limit && !due.iter().all(is_listed);
+            jobs.extend(due.into_iter().filter(is_listed));
             jobs.sort_by_key(|job| job.due);
             jobs.truncate(limit);
         }
-        // The caller cannot ask for a longer list, so one account must not fill this one. Nor must deferred jobs.
+        // The caller cannot ask for a longer list, so one account must not fill this one. Nor must unlisted jobs.
         if jobs.len() == MAX_PAGE || may_hide_jobs {
-            jobs = self.due_jobs_of_all_accounts().await?;
+            jobs = self.due_jobs_of_all_accounts(only).await?;
             jobs.truncate(limit);
         }
         Ok(jobs.into())
     }
 
     /// A page of due jobs with a share for each account, the oldest first. Reads all jobs: they have no index by account.
-    async fn due_jobs_of_all_accounts(&self) -> Result<Vec<Job>, RequestError> {
+    async fn due_jobs_of_all_accounts(&self, only: Option<JobKind>) -> Result<Vec<Job>, RequestError> {
         let mut jobs = Vec::new();
         for partition in self.node.partitions.values() {
             let (now, mut after) = (partition.time(self.node.now()), None);
@@ -90,7 +97,7 @@ impl Services {
                 after = Some(last.place());
                 page.retain(|job| {
                     job.due.is_some_and(|due| due <= now)
-                        && !is_deferred(job, partition, self.node.now())
+                        && is_listed(job, only, partition, self.node.now())
                 });
                 jobs.extend(page);
                 truncate_fairly(&mut jobs);
@@ -132,12 +139,16 @@ impl Services {
             let why = "the clock has jumped ahead, so lifecycle rules wait for 15 minutes";
             return Err(Error::new(ErrorKind::Conflict, Subject::Request, why).into());
         }
+        let step = JobStep::from(step);
+        if matches!(step, JobStep::Hold { lease: 1.., .. }) {
+            self.check_not_paused(kind.into())?;
+        }
         let record = RecordJob {
             container,
             kind,
             expected: ExpectedJob::from(&job),
             holder,
-            step: step.into(),
+            step,
         };
         let command = Command::RecordJob(Box::new(record));
         match self.propose(partition, &message.request_id, command).await? {

@@ -4,7 +4,10 @@ use crate::{
     consensus::partition::RequestError,
     service::{Services, parse_container, read_failed},
 };
-use model::{ChangesQuery, ContainerId, Error, ErrorKind, JobId, Subject};
+use model::{
+    ChangesQuery, ContainerId, Error, ErrorKind, JobId, ReplicationStatus, ReplicationStep, Subject,
+    WorkerId,
+};
 use proto::v1::{self, list_replications_request::Kind};
 use state::{Command, RecordReplication, SetReplication, read};
 use std::collections::BTreeMap;
@@ -13,6 +16,11 @@ use std::collections::BTreeMap;
 const MAX_PAGE: usize = 1000;
 
 impl Services {
+    fn source_message(&self, mut status: ReplicationStatus) -> v1::ReplicationStatus {
+        status.worker_paused = self.is_paused(WorkerId::Replication);
+        status.into()
+    }
+
     pub(crate) async fn show_replication(
         &self,
         message: v1::ShowReplicationRequest,
@@ -25,7 +33,7 @@ impl Services {
             read::replication(&*view, &id, partition.time(self.node.now())).map_err(read_failed)?;
         let replica = read::replica(&*view, &id).map_err(read_failed)?;
         Ok(v1::Replications {
-            sources: Vec::from_iter(source.map(Into::into)),
+            sources: Vec::from_iter(source.map(|status| self.source_message(status))),
             replicas: Vec::from_iter(replica.map(Into::into)),
             next: None,
         })
@@ -41,6 +49,8 @@ impl Services {
         drop(self.node.directory().linearizable_view().await?);
         if kind != Kind::Due {
             self.node.catch_up_data(|_| true).await?;
+        } else if self.is_paused(WorkerId::Replication) {
+            return Ok(v1::Replications::default());
         }
         let (mut sources, mut replicas) = (BTreeMap::new(), BTreeMap::new());
         for partition in self.node.data_partitions() {
@@ -58,7 +68,7 @@ impl Services {
         }
         Ok(v1::Replications {
             next: sources.keys().chain(replicas.keys()).nth(MAX_PAGE - 1).map(|id| id.0.to_vec()),
-            sources: sources.into_values().take(MAX_PAGE).map(Into::into).collect(),
+            sources: sources.into_values().take(MAX_PAGE).map(|it| self.source_message(it)).collect(),
             replicas: replicas.into_values().take(MAX_PAGE).map(Into::into).collect(),
         })
     }
@@ -66,9 +76,11 @@ impl Services {
     pub(crate) async fn set_replication(
         &self,
         message: v1::SetReplicationRequest,
+        highest_right: model::Right,
     ) -> Result<v1::StepResponse, RequestError> {
         let action = message.action.ok_or_else(|| Error::invalid("the action is missing"))?;
         let (_, _, id) = parse_container(&message.account, &message.container)?;
+        self.check_may_change_rule(&id, &action, highest_right).await?;
         let (partition, container) = self.existing_container(&id).await?;
         let incarnation = container.incarnation;
         let command = match action {
@@ -96,6 +108,10 @@ impl Services {
             limit: message.limit,
         };
         let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
+        if query.holder.is_some() {
+            // No change that follows a pause is sent.
+            self.check_not_paused(WorkerId::Replication)?;
+        }
         let changes = read::changes(&*view, &id, &query).map_err(read_failed)?;
         Ok(v1::ListChangesResponse { changes: changes.into_iter().map(Into::into).collect() })
     }
@@ -106,10 +122,19 @@ impl Services {
     ) -> Result<v1::ReplicationStatus, RequestError> {
         let (_, name, id) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&id)?;
+        let step: ReplicationStep = message.step.ok_or_else(|| Error::invalid("the step is missing"))?.try_into()?;
+        // A running job records `Connected` every second, and ends when that is refused.
+        let continues_job = matches!(
+            step,
+            ReplicationStep::Take { .. } | ReplicationStep::Renew { .. } | ReplicationStep::Connected { .. }
+        );
+        if continues_job {
+            self.check_not_paused(WorkerId::Replication)?;
+        }
         let command = Command::RecordReplication(RecordReplication {
             container: id,
             holder: JobId::try_from(&message.holder[..])?,
-            step: message.step.ok_or_else(|| Error::invalid("the step is missing"))?.try_into()?,
+            step,
         });
         self.propose(partition, &message.request_id, command).await?;
         let view = partition.linearizable_view().await?;

@@ -1,7 +1,7 @@
 //! Converts a node's status to its protobuf message.
 
 use diagnosis::{
-    NodeStatus, RepairStatus, ReplicaStatus, SearchStatus, VaultStatus, WaitingStatus,
+    GatewayWorker, NodeStatus, RepairStatus, ReplicaStatus, SearchStatus, VaultStatus, WaitingStatus,
 };
 use proto::v1::{self, node_status};
 
@@ -9,6 +9,7 @@ pub(crate) fn status_to_proto(
     status: NodeStatus,
     audit_trouble: Option<String>,
     vaults: Vec<VaultStatus>,
+    gateway_workers: Vec<GatewayWorker>,
 ) -> v1::NodeStatus {
     let disk = status.disk.map(|disk| node_status::Disk {
         free: disk.free,
@@ -29,7 +30,13 @@ pub(crate) fn status_to_proto(
         audit_trouble: audit_trouble.unwrap_or_default(),
         trouble: status.trouble.unwrap_or_default(),
         vaults: vaults.into_iter().map(vault_to_proto).collect(),
+        gateway_workers: gateway_workers.into_iter().map(worker_to_proto).collect(),
     }
+}
+
+fn worker_to_proto(report: GatewayWorker) -> v1::GatewayWorker {
+    let GatewayWorker { worker, gateway, busy, per_second, trouble } = report;
+    v1::GatewayWorker { worker: worker.to_string(), gateway, busy, per_second, trouble }
 }
 
 fn vault_to_proto(status: VaultStatus) -> v1::VaultStatus {

@@ -19,5 +19,4 @@ mod target;
 mod turn;
 mod worker;
 
-pub use schedule::run;
-pub use turn::connect;
+pub use schedule::ReplicationJobs;

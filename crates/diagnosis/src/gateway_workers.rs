@@ -1,0 +1,58 @@
+//! The workers that run in gateways. Each gateway reports their state to a metadata node.
+
+use crate::{Survey, Warning, WorkerHealth};
+use model::{Worker, WorkerId};
+
+/// The state of a worker in one gateway.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GatewayWorker {
+    /// The worker.
+    pub worker: WorkerId,
+    /// The gateway's host and first port.
+    pub gateway: String,
+    /// Whether a job is running.
+    pub busy: bool,
+    /// Recent throughput, in units of work per second.
+    pub per_second: u64,
+    /// A recent panic.
+    pub trouble: Option<String>,
+}
+
+impl GatewayWorker {
+    /// The warning of `cairn cluster health`, if there is cause for one.
+    pub fn warning(&self) -> Option<Warning> {
+        Some(Warning::GatewayWorkerFailing {
+            worker: self.worker,
+            gateway: self.gateway.clone(),
+            why: self.trouble.clone()?,
+        })
+    }
+}
+
+impl Survey {
+    /// The health of a worker over all gateways.
+    pub(crate) fn gateway_worker(&self, id: WorkerId, reports: &[GatewayWorker]) -> WorkerHealth {
+        let mut reports = reports.iter().filter(|report| report.worker == id);
+        let trouble = |report: &GatewayWorker| {
+            Some(format!("gateway {}: {}", report.gateway, report.trouble.as_ref()?))
+        };
+        WorkerHealth {
+            busy: reports.clone().any(|report| report.busy),
+            paused_until: self.settings.pause_by_id(id, self.time),
+            unit: id.unit(),
+            per_second: reports.clone().map(|report| report.per_second).sum(),
+            rate: self.settings.rate_by_id(id),
+            trouble: reports.find_map(trouble),
+            // Like the packer, these workers have no passes.
+            ..self.worker(Worker::Packs)
+        }
+    }
+
+    pub(crate) fn gateway_pauses(&self) -> impl Iterator<Item = Warning> {
+        WorkerId::IN_GATEWAYS.iter().filter_map(|&worker| {
+            let until = self.settings.pause_by_id(worker, self.time)?;
+            let seconds = until.saturating_sub(self.time) / 1_000_000;
+            Some(Warning::GatewayWorkerPaused { worker, until, seconds })
+        })
+    }
+}
