@@ -251,6 +251,7 @@ impl From<Container> for v1::Container {
             frozen: frozen_to(c.frozen),
             snapshot_of: c.snapshot_of.map(|id| id.0.to_vec()),
             role: None,
+            lost_history: Vec::new(),
         }
     }
 }

@@ -129,6 +129,58 @@ def test_an_object_changed_in_place_is_listed_and_the_others_are_rewound(store, 
     assert main.keys(bucket) == ["cut"]
 
 
+def test_a_rewind_fails_only_for_the_times_whose_versions_were_deleted(store, main, s3, bucket, now, rewind):
+    def put(key, body):
+        return s3.put_object(Bucket=bucket, Key=key, Body=body)["VersionId"]
+
+    def is_refused(to, *options):
+        error = store.cairn("bucket", "rewind", bucket, "-a", "main", "--to", to, *options, code=6)
+        return b"deleted permanently" in error and b"--accept-loss" in error
+
+    def delete(key, version):
+        s3.delete_object(Bucket=bucket, Key=key, VersionId=version)
+
+    outdated, long_ago = put("ledger", b"outdated"), now()
+    put("ledger", b"older")
+    good = put("ledger", b"good")
+    put("withdrawn", b"")
+    marker = s3.delete_object(Bucket=bucket, Key="withdrawn")["VersionId"]
+    then = now()
+    put("ledger", b"bad")
+    delete("ransom", put("ransom", b""))
+    delete("ledger", outdated)
+    assert is_refused(long_ago)
+    assert counts(rewind(then)) == {"restored": 1, "unchanged": 1} and not rewind(then)["incomplete"]
+
+    delete("withdrawn", marker)
+    assert is_refused(then)
+    delete("ledger", good)
+    assert is_refused(then, "--apply") and main.read(bucket, "ledger") == b"bad"
+    report = rewind(then, "--apply", "--accept-loss")
+    assert report["incomplete"] and main.read(bucket, "ledger") == b"older"
+    assert not rewind(report["began"], "--apply")["incomplete"] and main.read(bucket, "ledger") == b"bad"
+
+
+@pytest.mark.parametrize("way", ["purge", "empty", "keep-newest", "paused", "off"])
+def test_every_way_to_lose_a_version_stops_a_rewind(store, s3, bucket, now, way):
+    def run(action, *options, code=0):
+        return store.cairn("bucket", action, bucket, "-a", "main", *options, code=code)
+
+    if way in ("paused", "off"):
+        run("set", "--versioning", way)
+    if way == "keep-newest":
+        run("set", "--keep-newest", "1")
+    s3.put_object(Bucket=bucket, Key="a", Body=b"good")
+    then = now()
+    s3.put_object(Bucket=bucket, Key="a", Body=b"bad")
+    if way == "purge":
+        run("purge", "--keep", "1")
+    if way == "empty":
+        run("empty", "--all-versions", "--yes")
+    run("set", "--versioning", "unlimited")
+    assert b"deleted permanently" in run("rewind", "--to", then, code=6)
+
+
 def test_a_rewind_that_cannot_work_changes_nothing(store, main, s3, bucket):
     def refusal(name, to, code):
         error = store.cairn("bucket", "rewind", name, "-a", "main", "--to", to, "--apply", "--json", code=code)

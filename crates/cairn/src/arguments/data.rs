@@ -228,7 +228,8 @@ Example: cairn bucket empty photos --all-versions")]
     /// Make every object of a versioned bucket as it was at an earlier time
     ///
     /// Prints a plan, unless you add --apply. A rewind only adds versions and delete markers, so another rewind undoes
-    /// it. With --apply, exits with 1 if an object cannot be rewound.
+    /// it. With --apply, exits with 1 if an object cannot be rewound. Exits with 6 if versions of that time were deleted
+    /// permanently.
     #[command(after_help = "Example: cairn bucket rewind photos --to 2026-12-26T14:00:00Z --apply")]
     Rewind(RewindArgs),
     /// Recalculate the usage of buckets and update their account, also for deleted buckets
@@ -295,6 +296,9 @@ pub struct RewindArgs {
     /// Change the objects
     #[arg(long)]
     pub apply: bool,
+    /// Rewind although versions of that time were deleted permanently
+    #[arg(long)]
+    pub accept_loss: bool,
     /// Continue an interrupted rewind, which printed this time; objects written since then are kept
     #[arg(long, value_name = "TIME")]
     pub began: Option<String>,

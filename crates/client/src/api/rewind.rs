@@ -5,15 +5,16 @@ mod history;
 mod object;
 
 use crate::{Client, Error, builder::awaitable};
+use boxed::boxed;
 use futures::{StreamExt, stream::FuturesUnordered};
 use history::Histories;
 use model::{
-    AccountName, Container, ContainerName, DocumentKind, ErrorKind, ObjectName, Rules, Subject,
-    Versioning, clock::is_future,
+    AccountName, Container, ContainerName, ErrorKind, ObjectName, Rules, Subject,
+    Versioning, clock::is_future, level,
 };
 use object::{ObjectRewind, Outcome};
 use serde::Serialize;
-use std::time::Duration;
+use std::{ops::Range, time::Duration};
 use tokio::time::Instant;
 
 const CONCURRENT_OBJECTS: usize = 16;
@@ -25,6 +26,10 @@ const OBJECTS_PER_CHECK: u64 = 1000;
 impl Client {
     /// Plans how to make every object as it was at the time `to`, in microseconds since 1970.
     /// [`RewindContainer::apply`] carries out the plan. The container must keep all versions.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] about [`Subject::Object`], also for a plan, if the time is in the container's
+    /// [lost history](Self::lost_history), unless [`RewindContainer::accept_loss`] is set.
     pub fn rewind_container(
         &self,
         account: &AccountName,
@@ -38,11 +43,25 @@ impl Client {
             to,
             began: None,
             applies: false,
+            accepts_loss: false,
             prefix: String::new(),
             after: String::new(),
             time_limit: Duration::MAX,
             on_progress: Box::new(|_| {}),
         }
+    }
+
+    /// The periods to which a container cannot be rewound completely, because a version or a delete marker that was
+    /// current then has been deleted permanently. They are in microseconds since 1970, and in order. There are at most
+    /// eight, so some may include times at which nothing is missing.
+    #[boxed]
+    pub async fn lost_history(
+        &self,
+        account: &AccountName,
+        container: &ContainerName,
+    ) -> Result<Vec<Range<u64>>, Error> {
+        let response = self.handle(account, container).fetch().await?;
+        Ok(response.lost_history.iter().map(|period| period.start..period.end).collect())
     }
 }
 
@@ -56,6 +75,8 @@ pub struct RewindReport {
     pub began: u64,
     /// False for a plan.
     pub applied: bool,
+    /// Whether versions of that time were deleted permanently. Only [`RewindContainer::accept_loss`] allows that.
+    pub incomplete: bool,
     /// All objects that were examined, including deleted ones.
     pub scanned: u64,
     /// Objects that get an earlier version as a new one.
@@ -98,6 +119,7 @@ pub struct RewindContainer {
     to: u64,
     began: Option<u64>,
     applies: bool,
+    accepts_loss: bool,
     prefix: String,
     after: String,
     time_limit: Duration,
@@ -110,6 +132,13 @@ impl RewindContainer {
     /// Changes the objects, each on the condition that nobody else has changed it.
     pub fn apply(mut self) -> Self {
         self.applies = true;
+        self
+    }
+
+    /// Rewinds although versions of that time were deleted permanently. Their objects get an older version or a delete
+    /// marker, or stay absent.
+    pub fn accept_loss(mut self) -> Self {
+        self.accepts_loss = true;
         self
     }
 
@@ -153,6 +182,10 @@ impl RewindContainer {
         let (to, began) = (self.to, self.began.unwrap_or(last_change));
         let (applied, warnings) = (self.applies, warnings(&container, to));
         let mut report = RewindReport { to, began, applied, warnings, ..Default::default() };
+        if self.client.cluster().cached_features().level < level::LOST_HISTORY {
+            report.warn(UNRECORDED);
+        }
+        self.check_history(&mut report).await?;
         (self.on_progress)(&report);
 
         let rewind =
@@ -195,7 +228,30 @@ impl RewindContainer {
             result = result.and(outcome.map(|outcome| self.record(&mut report, outcome)));
         }
         report.failures.sort_by(|a, b| a.object.cmp(&b.object));
-        result.map(|()| report)
+        result?;
+        // Versions may have been deleted before the listing reached them.
+        self.check_history(&mut report).await?;
+        Ok(report)
+    }
+
+    async fn check_history(&self, report: &mut RewindReport) -> Result<(), Error> {
+        let lost = self.client.lost_history(&self.account, &self.container).await?;
+        if !lost.iter().any(|period| period.contains(&self.to)) {
+            return Ok(());
+        }
+        if self.accepts_loss {
+            report.incomplete = true;
+            report.warn(INCOMPLETE);
+            return Ok(());
+        }
+        let changed = if report.applied { report.restored + report.marked } else { 0 };
+        let outcome = match changed {
+            0 => "Nothing was changed".to_owned(),
+            _ => format!("That happened during the rewind, which changed {changed} of the objects"),
+        };
+        let message =
+            format!("bucket {} cannot be rewound completely: {INCOMPLETE}. {outcome}", self.container);
+        Err(model::Error::new(ErrorKind::Conflict, Subject::Object, message).into())
     }
 
     async fn checked_container(&self) -> Result<Container, Error> {
@@ -259,8 +315,13 @@ impl RewindReport {
     }
 }
 
-const MARKED: &str = "objects get a delete marker if they have no version of that time, also if that version \
-    was deleted permanently, or overwritten before versioning was on";
+const INCOMPLETE: &str = "versions of that time were deleted permanently, so some objects can \
+    only get an older version, or stay missing";
+
+const UNRECORDED: &str = "below feature level 13, permanent deletions are not recorded: an object whose \
+    version of that time was deleted gets an older version or stays missing, unnoticed";
+
+const MARKED: &str = "objects get a delete marker if they have no version of that time";
 
 const MODIFIED: &str = "some versions were changed in place since that time: if their data is intact, it is \
     restored, but with the metadata that they have now";
@@ -271,11 +332,6 @@ const CURRENT_BY_CHOICE: &str = "some objects had an older version made current,
 fn warnings(container: &Container, to: u64) -> Vec<String> {
     let all = [
         (to < container.created, "the time is before the creation of the bucket"),
-        (
-            container.documents.contains_key(&DocumentKind::Lifecycle),
-            "the bucket has lifecycle rules: an object whose version of that time was deleted \
-             permanently gets an older version, or a delete marker",
-        ),
         (
             container.lock.is_some_and(|lock| lock.default.is_some()),
             "the bucket's default retention locks the restored versions",

@@ -44,15 +44,18 @@ impl ContainerHandle {
     }
 
     pub(crate) async fn show_with_role(&self) -> Result<(Container, ContainerRole), Error> {
+        let response = self.fetch().await?;
+        let role = response.role.unwrap_or_default().into();
+        Ok((response.try_into()?, role))
+    }
+
+    pub(crate) async fn fetch(&self) -> Result<v1::Container, Error> {
         let request = v1::ContainerRequest {
             account: self.account.to_string(),
             container: self.container.to_string(),
             id: Vec::new(),
         };
         let (metadata, route) = (&self.metadata, self.route());
-        let response =
-            call!(metadata, route, Read, MetadataClient::show_container, request).await?;
-        let role = response.role.unwrap_or_default().into();
-        Ok((response.try_into()?, role))
+        call!(metadata, route, Read, MetadataClient::show_container, request).await
     }
 }

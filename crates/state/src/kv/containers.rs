@@ -3,4 +3,5 @@
 pub(crate) mod configuration;
 pub(crate) mod container;
 pub(crate) mod event;
+pub(crate) mod history;
 pub(crate) mod job;

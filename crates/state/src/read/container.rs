@@ -22,12 +22,20 @@ use model::{
     AccountName, Container, ContainerId, ContainerName, Frozen, JobId, ListQuery, Listing,
     ObjectEntry, PolicyName, Properties, Version, level,
 };
-use std::{collections::BTreeSet, ops::Bound};
+use std::{
+    collections::BTreeSet,
+    ops::{Bound, Range},
+};
 
 /// A container with its properties, or *not found*.
 pub fn show_container(view: &dyn Read, id: &ContainerId) -> Result<Container, Failure> {
     let properties = properties::read(view, &properties::container_key(id))?;
     Ok(upgraded(view, id, container::existing(view, id)?)?.to_model(*id, properties))
+}
+
+/// The periods for which permanent deletions have removed a part of a container's history, in microseconds since 1970.
+pub fn lost_history(view: &dyn Read, id: &ContainerId) -> Result<Vec<Range<u64>>, Failure> {
+    Ok(container::existing(view, id)?.lost_history.0)
 }
 
 /// A container without its properties, if it exists. Needs a single small read.

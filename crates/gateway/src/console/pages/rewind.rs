@@ -11,7 +11,10 @@ use crate::console::{
     request::UserRequest,
 };
 use askama::Template;
+use client::Error;
+use http::StatusCode;
 use jiff::{Timestamp, civil::DateTime, tz::Offset};
+use model::Subject;
 use std::time::Duration;
 
 const ROUND_DURATION: Duration = Duration::from_secs(10);
@@ -26,6 +29,7 @@ struct RewindPage {
     to: Timestamp,
     began: Timestamp,
     is_applied: bool,
+    is_incomplete: bool,
     has_changes: bool,
     counts: Markup,
     failures: Vec<(Markup, String)>,
@@ -33,6 +37,17 @@ struct RewindPage {
     warnings: Vec<String>,
     /// The link to the next round, if objects remain.
     next_round: Option<String>,
+}
+
+/// The refusal of a rewind to a time of which versions were deleted permanently.
+#[derive(Template)]
+#[template(path = "rewind_refused.html")]
+struct RefusalPage {
+    folder: Folder,
+    crumbs: Markup,
+    to: Timestamp,
+    reason: String,
+    gap_end: Option<Timestamp>,
 }
 
 /// Runs one round of the plan, or with the field `apply` of the changes.
@@ -47,7 +62,19 @@ pub async fn run(request: &UserRequest) -> HandlerResult {
     if let Some(began) = request.optional("began")? {
         rewind = rewind.began(began);
     }
-    let mut report = if request.query.has("apply") { rewind.apply() } else { rewind }.await?;
+    let accepts_loss = request.query.has("accept_loss");
+    if accepts_loss {
+        rewind = rewind.accept_loss();
+    }
+    if request.query.has("apply") {
+        rewind = rewind.apply();
+    }
+    let mut report = match rewind.await {
+        Err(Error::Conflict(refusal)) if refusal.subject == Subject::Object => {
+            return refuse(request, folder, to, &refusal.message).await;
+        }
+        report => report?,
+    };
 
     let mut fields = vec![("began", report.began.to_string())];
     for (field, count) in [
@@ -62,6 +89,7 @@ pub async fn run(request: &UserRequest) -> HandlerResult {
         fields.push((field, count.to_string()));
     }
     fields.extend(report.applied.then(|| ("apply", "yes".to_owned())));
+    fields.extend(accepts_loss.then(|| ("accept_loss", "yes".to_owned())));
     let (objects, mut counts) = (|count| format_count(count, "object"), FactList::default());
     let restored = format!("{}, {}", objects(report.restored), format_bytes(report.restored_bytes));
     counts
@@ -72,7 +100,6 @@ pub async fn run(request: &UserRequest) -> HandlerResult {
         .add_text("cannot be rewound", &objects(report.failed));
     report.failures.truncate(MAX_LISTED_FAILURES);
     let failures = report.failures.iter().map(|it| (name(it.object.as_str()), it.reason.clone()));
-    let exact = |micros| Timestamp::from_microsecond(micros as i64).unwrap_or(Timestamp::MAX);
     let after = report.continue_after.as_ref().map(|name| name.as_str());
     let page = RewindPage {
         crumbs: crumbs(folder.parent_of(&folder.prefix).breadcrumbs()),
@@ -80,6 +107,7 @@ pub async fn run(request: &UserRequest) -> HandlerResult {
         to: exact(to),
         began: exact(report.began),
         is_applied: report.applied,
+        is_incomplete: report.incomplete,
         has_changes: report.restored > 0 || report.marked > 0,
         counts: counts.markup(),
         failures: failures.collect(),
@@ -92,6 +120,22 @@ pub async fn run(request: &UserRequest) -> HandlerResult {
         folder,
     };
     reply::page(Section::Files, "Rewind", &page)
+}
+
+async fn refuse(request: &UserRequest, folder: Folder, to: u64, reason: &str) -> HandlerResult {
+    let lost = request.client().lost_history(&folder.account, &folder.container).await?;
+    let page = RefusalPage {
+        crumbs: crumbs(folder.parent_of(&folder.prefix).breadcrumbs()),
+        to: exact(to),
+        reason: sentence(reason),
+        gap_end: lost.iter().find(|period| period.contains(&to)).map(|period| exact(period.end)),
+        folder,
+    };
+    Ok(reply::page(Section::Files, "Rewind", &page)?.with_status(StatusCode::CONFLICT))
+}
+
+fn exact(micros: u64) -> Timestamp {
+    Timestamp::from_microsecond(micros as i64).unwrap_or(Timestamp::MAX)
 }
 
 /// Parses a time, in UTC unless it has an offset, as microseconds since 1970.

@@ -136,6 +136,9 @@ impl Services {
         request_id: &[u8],
         command: Command,
     ) -> Result<v1::CreatedResponse, RequestError> {
+        if !matches!(command, Command::LockContainer(LockContainer::Existing(..))) {
+            self.check_takes_buckets(account)?;
+        }
         let partition = self.node.partition_for_container(&ContainerId::of(account, name))?;
         let reply = self.propose(partition, request_id, command).await?;
         let CommandResponse::Created { created } = reply else {
@@ -174,7 +177,9 @@ impl Services {
         }
         properties::hide_private(&mut record.properties, highest_right);
         let role = state::read::container_role(&*view, &id).map_err(read_failed)?;
-        Ok(v1::Container { role: Some(role.into()), ..record.into() })
+        let lost = state::read::lost_history(&*view, &id).map_err(read_failed)?;
+        let lost_history = lost.iter().map(|it| v1::Period { start: it.start, end: it.end }).collect();
+        Ok(v1::Container { role: Some(role.into()), lost_history, ..record.into() })
     }
 
     pub(crate) async fn update_container(
@@ -182,7 +187,7 @@ impl Services {
         message: v1::UpdateContainerRequest,
         highest_right: Right,
     ) -> Result<v1::Empty, RequestError> {
-        let (_, _, id) = parse_container(&message.account, &message.container)?;
+        let (_, name, id) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&id)?;
         let policy = match message.policy {
             None => None,
@@ -196,6 +201,7 @@ impl Services {
             let present = record.map(|record| record.properties).unwrap_or_default();
             PropertyOwner::Container.narrow(&mut properties, present, highest_right);
         }
+        self.check_replica_properties(&id, &name, &properties).await?;
         let command = Command::UpdateContainer(UpdateContainer {
             container: id,
             properties,

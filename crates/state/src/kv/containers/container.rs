@@ -4,7 +4,7 @@ use crate::{
     Fatal,
     added::AddedField,
     error::ApplyError,
-    kv::{Record, RecordKey, RecordKind, get},
+    kv::{Record, RecordKey, RecordKind, containers::history::LostHistory, get},
     reason::Reason,
 };
 use kvstore::Read;
@@ -49,10 +49,14 @@ pub(crate) struct ContainerRecord {
     pub(crate) configurations: Documents,
     #[serde(skip)]
     pub(crate) role: ContainerRole,
+    #[serde(skip)]
+    pub(crate) lost_history: LostHistory,
 }
 
-/// The end of format 2, if a container has uploaded parts, bucket configurations or a role.
-type ContainerExtension = (u64, Documents, AddedField<ContainerRole>);
+/// The end of format 2, if a container has uploaded parts, bucket configurations, a role or lost history. The flag
+/// is that of the fence.
+type ContainerExtension =
+    (u64, Documents, Option<(ContainerRole, AddedField<(LostHistory, bool)>)>);
 
 /// How to read the newest version of an object if its version record is of format 1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,10 +82,12 @@ impl Record for ContainerRecord {
     const FORMAT: u8 = 2;
 
     fn encode(&self) -> postcard::Result<Vec<u8>> {
-        let extension: Option<ContainerExtension> = (self.uploading > 0
-            || !self.configurations.is_empty()
-            || self.role != ContainerRole::default())
-        .then(|| (self.uploading, self.configurations.clone(), AddedField(self.role)));
+        let has_added = self.role != ContainerRole::default() || !self.lost_history.0.is_empty();
+        let added = has_added
+            .then(|| (self.role, AddedField((self.lost_history.clone(), self.role.fenced))));
+        let has_extension = self.uploading > 0 || !self.configurations.is_empty() || has_added;
+        let extension: Option<ContainerExtension> =
+            has_extension.then(|| (self.uploading, self.configurations.clone(), added));
         match self.format1_ids {
             Some(old) => postcard::to_extend(&(self, old, self.lock, extension), vec![2]),
             None => postcard::to_extend(self, vec![1]),
@@ -95,8 +101,11 @@ impl Record for ContainerRecord {
         let ((format1_ids, lock, extension), rest) =
             postcard::take_from_bytes::<(_, _, Option<ContainerExtension>)>(bytes)?;
         (self.format1_ids, self.lock) = (Some(format1_ids), lock);
-        (self.uploading, self.configurations, AddedField(self.role)) =
-            extension.unwrap_or_default();
+        let added;
+        (self.uploading, self.configurations, added) = extension.unwrap_or_default();
+        let (role, AddedField((lost_history, fenced))) = added.unwrap_or_default();
+        self.role = ContainerRole { fenced, ..role };
+        self.lost_history = lost_history;
         Ok(rest)
     }
 }
@@ -123,13 +132,16 @@ pub(crate) fn existing(view: &dyn Read, id: &ContainerId) -> Result<ContainerRec
     Ok(read(view, id)?.ok_or_else(|| missing(id))?)
 }
 
-/// The container. Fails if it is missing or frozen.
+/// The container. Fails if it is missing, frozen or fenced.
 pub(crate) fn unfrozen(
     view: &dyn Read,
     id: &ContainerId,
     now: u64,
 ) -> Result<ContainerRecord, ApplyError> {
     let container = existing(view, id)?;
+    if container.role.fenced {
+        return Err(Reason::ContainerFenced { container: container.name }.into());
+    }
     match container.frozen {
         Frozen::Forever => Err(Reason::ContainerFrozen { container: container.name }.into()),
         frozen if frozen.at(now) => {

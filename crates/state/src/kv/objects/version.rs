@@ -15,6 +15,7 @@ use model::{
     Version, clock::is_future,
 };
 use serde::{Deserialize, Serialize};
+use std::ops::Bound;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct VersionRecord {
@@ -436,6 +437,32 @@ pub(crate) fn latest_and_has_older(
 ) -> Result<(Option<StoredRevision>, bool), Fatal> {
     let mut pairs = scan(view, &versions(container, name.as_str())).fuse();
     Ok((pairs.next().map(decode_revision).transpose()?, pairs.next().transpose()?.is_some()))
+}
+
+/// The next older revision.
+pub(crate) fn before(
+    view: &dyn Read,
+    container: &ContainerId,
+    name: &ObjectName,
+    version: Version,
+) -> Result<Option<StoredRevision>, Fatal> {
+    let from = key(container, name.as_str(), version);
+    let end = versions(container, name.as_str()).successor();
+    let mut older = view.range(Bound::Excluded(from.as_bytes()), Bound::Excluded(&end), false);
+    older.next().map(decode_revision).transpose()
+}
+
+/// The next newer revision.
+pub(crate) fn after(
+    view: &dyn Read,
+    container: &ContainerId,
+    name: &ObjectName,
+    version: Version,
+) -> Result<Option<StoredRevision>, Fatal> {
+    let from = versions(container, name.as_str());
+    let end = key(container, name.as_str(), version);
+    let mut newer = view.range(Bound::Included(from.as_bytes()), Bound::Excluded(end.as_bytes()), true);
+    newer.next().map(decode_revision).transpose()
 }
 
 /// The revision that the newest revision marks as current: itself, an older one, or none.

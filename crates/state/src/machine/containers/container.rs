@@ -16,6 +16,7 @@ use crate::{
         accounts::outbox,
         multipart::orphan_parts,
         objects::{lock, revisions},
+        sites::bucket::settings_changed,
         validate,
     },
     reason::Reason,
@@ -67,6 +68,7 @@ pub(crate) fn create(
         configurations: Default::default(),
         lock: None,
         role: Default::default(),
+        lost_history: Default::default(),
     };
     let properties = command.properties.clone();
     properties::write(&mut cx.txn, properties::container_key(&id), properties)?;
@@ -153,7 +155,9 @@ pub(crate) fn update(
     }
     container.modified = cx.latest_date(&container);
     save(cx, id, &container)?;
-    if !changes {
+    if changes {
+        settings_changed(cx, id, false)?;
+    } else {
         job::touch(cx, id)?;
     }
     Ok(CommandResponse::Done)
@@ -184,6 +188,7 @@ pub(crate) fn delete(
     let configurations: Vec<_> = container.configurations.keys().copied().collect();
     let complete = complete && job::remove_configurations(cx, id, &configurations)?;
     if complete {
+        kv::sites::update_bucket(&mut cx.txn, id, |site| *site = Default::default())?;
         remove(cx, id);
         outbox::announce_deleted(cx, &container.account, &container.name)?;
     }
@@ -260,6 +265,9 @@ pub(crate) fn set_frozen(
         if holder.is_some() && holder != job {
             return Err(Reason::FrozenByOtherJob { container: container.name.clone() }.into());
         }
+    }
+    if (container.frozen == Frozen::Forever) != (command.frozen == Frozen::Forever) {
+        settings_changed(cx, id, false)?;
     }
     container.frozen = command.frozen;
     kv::put(&mut cx.txn, container::key(id), &container)?;

@@ -81,6 +81,7 @@ pub(crate) fn create(
         configurations: Default::default(),
         lock: None,
         role: Default::default(),
+        lost_history: Default::default(),
     };
     let container = ContainerRecord {
         policy: command.policy.clone(),

@@ -8,6 +8,7 @@
 
 mod access;
 mod find;
+mod history;
 mod indexes;
 mod links;
 
@@ -304,6 +305,7 @@ impl<'a> ObjectRevisions<'a> {
             NextCurrent::Newest => None,
         };
         let null_revision = self.null(cx)?.map(|(null, _)| null).filter(|null| *null != version);
+        self.record_loss(cx, &revision)?;
         self.removed_alias.clone_from(&revision.1.foreign.id);
         self.erase(cx, revision, grace)?;
         self.upgrade_format(cx, true)?;

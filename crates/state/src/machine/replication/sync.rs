@@ -45,7 +45,10 @@ pub(crate) fn sync(
             match body {
                 Some(body) => {
                     let current = revisions.keeping_current(attributes.version);
+                    // The version returns at once, so no history is lost.
+                    let lost_history = revisions.container.lost_history.clone();
                     remove(cx, &mut revisions, attributes.version, command.delete_grace)?;
+                    revisions.container.lost_history = lost_history;
                     insert(cx, &mut revisions, attributes, body, used)?;
                     revisions.set_current(cx, current)?;
                 }

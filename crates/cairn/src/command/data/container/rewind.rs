@@ -8,9 +8,9 @@ use crate::{
     identity::now_micros,
     output::{Output, printable, words},
 };
-use client::{Client, RewindReport};
+use client::{Client, Error, RewindReport};
 use jiff::Timestamp;
-use model::AccountName;
+use model::{AccountName, Subject};
 use parking_lot::Mutex;
 use std::time::{Duration, Instant};
 
@@ -36,11 +36,25 @@ pub async fn run(
     if let Some(began) = began {
         rewind = rewind.began(began);
     }
+    if args.accept_loss {
+        rewind = rewind.accept_loss();
+        command += " --accept-loss";
+    }
     if args.apply {
         rewind = rewind.apply();
     }
     let report = match rewind.on_progress(progress(command.clone(), output)).await {
         Ok(report) => report,
+        Err(Error::Conflict(mut refusal)) if refusal.subject == Subject::Object => {
+            let lost = client.lost_history(account, &container).await.unwrap_or_default();
+            if let Some(period) = lost.iter().find(|period| period.contains(&to)) {
+                refusal.message += &format!(". The gap in its history ends at {}", exact(period.end));
+            }
+            let began = began.map(|began| format!(" --began {}", exact(began))).unwrap_or_default();
+            refusal.message +=
+                &format!(". To rewind the rest: {command} --to {}{began} --accept-loss", exact(to));
+            return Err(Error::Conflict(refusal).into());
+        }
         Err(error) => {
             let (error, name) = (error.into(), &args.container);
             return Err(session::name_missing_container(error, client, account, name).await);
@@ -69,7 +83,8 @@ fn progress(command: String, output: Output) -> impl Fn(&RewindReport) + Send + 
 
 fn text(report: &RewindReport, command: &str, is_continued: bool) -> String {
     let title = if report.applied { "Rewound to" } else { "Plan for a rewind to" };
-    let mut text = format!("{title} {}:\n", exact(report.to));
+    let limit = if report.incomplete { ", without the permanently deleted versions" } else { "" };
+    let mut text = format!("{title} {}{limit}:\n", exact(report.to));
     let bytes = format!(", {}", words::format_bytes(report.restored_bytes));
     let rows = [
         ("earlier version", report.restored, bytes.as_str()),
@@ -85,10 +100,10 @@ fn text(report: &RewindReport, command: &str, is_continued: bool) -> String {
         let (object, reason) = (printable(failure.object.as_str()), printable(&failure.reason));
         text += &format!("    {object}: {reason}\n");
     }
+    text.extend(report.warnings.iter().map(|warning| format!("note: {warning}\n")));
     if report.restored + report.marked == 0 {
         return text + "No object changes.";
     }
-    text.extend(report.warnings.iter().map(|warning| format!("note: {warning}\n")));
     let (to, began) = (exact(report.to), exact(report.began));
     match report.applied {
         true => format!("{text}Undo: {command} --to {began} --apply"),
