@@ -111,7 +111,7 @@ impl S3Call {
         }
         // Many clients send a canned ACL such as `private` with every object, so only a grant to others needs this
         // right.
-        let grants = acl::from_headers(&self.headers, owner, bucket.account())?;
+        let grants = self.upload_acl(bucket)?;
         if grants.is_some_and(|grants| acl::grants_others(&grants, &[owner, bucket.account()])) {
             self.require(bucket, "s3:PutObjectAcl", Some(key), new_object_facts)?;
         }

@@ -2,7 +2,11 @@
 
 use crate::s3::{bucket_lookup::S3Bucket, call::S3Call, error::Result};
 use client::{AccountName, Grant, Grantee, Protection};
-use s3::{Code, access::acl, settings::ObjectOwnership};
+use s3::{
+    Code,
+    access::{acl, follows_minio},
+    settings::ObjectOwnership,
+};
 
 impl S3Call {
     /// The account that will own the object that the request stores.
@@ -19,10 +23,23 @@ impl S3Call {
         }
     }
 
+    /// Whether the request follows MinIO's rules in this bucket.
+    pub fn follows_minio(&self, bucket: &S3Bucket) -> bool {
+        follows_minio(&self.context(), bucket.account(), &bucket.settings)
+    }
+
+    /// The ACL in the headers of an upload. MinIO ignores it, so its users' applications send any.
+    pub fn upload_acl(&self, bucket: &S3Bucket) -> Result<Option<Vec<Grant>>> {
+        if self.follows_minio(bucket) {
+            return Ok(None);
+        }
+        Ok(acl::from_headers(&self.headers, self.new_owner(bucket), bucket.account())?)
+    }
+
     /// The owner and ACL of the object that the request stores.
     pub async fn owner_and_acl(&self, bucket: &S3Bucket) -> Result<Protection> {
         let (owner, account) = (self.new_owner(bucket), bucket.account());
-        let grants = acl::from_headers(&self.headers, owner, account)?;
+        let grants = self.upload_acl(bucket)?;
         if let Some(grants) =
             grants.as_ref().filter(|_| !acl::grants_only_bucket_owner(&self.headers, account))
         {
@@ -48,6 +65,11 @@ impl S3Call {
             (None, true) => return Err(Code::MissingSecurityHeader.because(message).into()),
         };
         drop(body);
+        if self.follows_minio(bucket) && acl::grants_others(&grants, &[owner, bucket.account()]) {
+            let message = "Access Denied: a user who was imported from MinIO can set only private ACLs. \
+                Use a bucket policy, or detach the policy minio-rules from the user.";
+            return Err(Code::AccessDenied.because(message).into());
+        }
         bucket.settings.check_new_acl(&grants)?;
         self.check_grantees(&grants, owner).await?;
         Ok(grants)

@@ -226,6 +226,12 @@ impl S3Caller {
                 .is_some_and(|signer| !signer.policies.is_empty() || signer.defect.is_some())
     }
 
+    /// Whether one of the user's policies has the `Id` [`MINIO_RULES_ID`](super::MINIO_RULES_ID).
+    pub fn follows_minio(&self) -> bool {
+        let is_rules = |named: &IdentityPolicy| named.policy.is_minio_rules();
+        self.signer().is_some_and(|signer| signer.policies.iter().any(is_rules))
+    }
+
     /// Whether the access key or the session has a policy.
     pub fn is_narrowed(&self) -> bool {
         self.signer()

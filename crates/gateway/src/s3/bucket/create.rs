@@ -34,11 +34,15 @@ pub async fn create(call: &mut S3Call, name: &ContainerName) -> S3Result {
     };
     let access = authorize(call, call.action())?;
     s3::route::check_bucket_name(name.as_str())?;
-    let params = {
+    let mut params = {
         let config = &call.gateway.config.s3;
         let region = config.enforces_region.then_some(config.region.as_str());
         CreateBucketParams::parse(&call.headers, &body, account, region)?
     };
+    // MinIO ignores the ACL, so its users' applications send any.
+    if call.caller.follows_minio() {
+        params.acl = None;
+    }
     for action in params.actions() {
         authorize(call, action)?;
     }

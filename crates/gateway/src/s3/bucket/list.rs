@@ -12,7 +12,7 @@ use client::{AccountName, ContainerEntry};
 use futures::TryStreamExt;
 use s3::{
     Code,
-    access::AccessRequest,
+    access::{AccessRequest, decide, shows_bucket},
     listing,
     query::Query,
     route::{HealthProbe, check_bucket_name},
@@ -77,10 +77,18 @@ fn page_size(query: &Query) -> Result<Option<usize>> {
     ))
 }
 
-/// The account's containers that have valid bucket names.
+/// The account's containers that have valid bucket names. A user from MinIO who may not list them all sees those that
+/// it may list or locate, and is denied if there are none.
 async fn entries(call: &S3Call, account: &AccountName, max: usize) -> Result<Vec<ContainerEntry>> {
     let request = AccessRequest::new(call.context(), call.action(), account, None);
-    let access = ClusterAccess::authorize_s3(&call.gateway, &request, &BucketSettings::default())?;
+    let no_settings = BucketSettings::default();
+    let authorize = || ClusterAccess::authorize_s3(&call.gateway, &request, &no_settings);
+    let is_filtered = call.caller.follows_minio() && decide(&request, &no_settings).is_err();
+    let access = if is_filtered { ClusterAccess::of_gateway(&call.gateway) } else { authorize()? };
+    let is_shown = |entry: &ContainerEntry| {
+        check_bucket_name(entry.name.as_str()).is_ok()
+            && (!is_filtered || shows_bucket(request.context, account, &entry.name))
+    };
     let marker = call.query.get("continuation-token").map(listing::parse_token).transpose()?;
     let list = access.client().list_containers(account).marker(marker.unwrap_or_default());
     let mut containers = list.prefix(call.query.get("prefix").unwrap_or_default()).entries();
@@ -92,13 +100,15 @@ async fn entries(call: &S3Call, account: &AccountName, max: usize) -> Result<Vec
             call.gateway.reserve(Some(account), pages * LISTING_BYTES).await?;
         }
         match containers.try_next().await {
-            Ok(Some(entry)) if check_bucket_name(entry.name.as_str()).is_ok() => {
-                buckets.push(entry)
-            }
+            Ok(Some(entry)) if is_shown(&entry) => buckets.push(entry),
             Ok(Some(_)) => {}
             Ok(None) | Err(client::Error::NoSuchAccount(_)) => break,
             Err(error) => return Err(error.into()),
         }
+    }
+    let is_whole_list = !call.query.has("prefix") && !call.query.has("continuation-token");
+    if is_filtered && is_whole_list && buckets.is_empty() {
+        authorize()?;
     }
     Ok(buckets)
 }

@@ -137,7 +137,13 @@ async fn put_config(
 /// Rejects a configuration that conflicts with the request or with the gateway's settings.
 async fn check_config(call: &S3Call, bucket: &S3Bucket, config: &S3BucketConfig) -> Result<()> {
     match config {
-        S3BucketConfig::Policy(_) => {
+        S3BucketConfig::Policy(policy) => {
+            // MinIO ignores such a statement, so it must not begin to grant something here.
+            if call.caller.follows_minio() && policy.allows_by_name() {
+                let message = "Access Denied: a user who was imported from MinIO can allow only the principal *. \
+                    Remove the other statements, or detach the policy minio-rules from the user.";
+                return Err(Code::AccessDenied.because(message).into());
+            }
             let locks_out = call.header("x-amz-confirm-remove-self-bucket-access")?;
             if locks_out.is_some_and(|text| text.eq_ignore_ascii_case("true")) {
                 return Err(s3::Error::not_implemented("ConfirmRemoveSelfBucketAccess").into());

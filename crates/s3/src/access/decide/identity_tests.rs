@@ -376,6 +376,27 @@ fn policies_that_minio_exported_load() {
     );
 }
 
+#[test]
+fn only_the_id_of_a_policy_brings_the_rules_of_minio() {
+    let bob = |id: &str| {
+        let mut bob = principal("main:bob", Role::Member, "Allow * *");
+        let rules = [rule("Allow s3:GetObject b/${aws:userid}"), rule("Allow s3:*Version b/*")];
+        bob.policies[0].document =
+            json!({"Version": "2012-10-17", "Id": id, "Statement": rules}).to_string();
+        S3Caller::new(&bob, None, None)
+    };
+    for (id, expected) in [
+        ("minio", [false, true, false]),
+        (MINIO_POLICY_ID, [true, false, false]),
+        (MINIO_RULES_ID, [true, false, true]),
+    ] {
+        let bob = bob(id);
+        let reads_home = Call { bucket: "b", key: "bob", ..READ }.passes(&bob);
+        let deletes = Call { action: "s3:DeleteObjectVersion", bucket: "b", ..READ }.passes(&bob);
+        assert_eq!([reads_home, deletes, bob.follows_minio()], expected, "{id}");
+    }
+}
+
 const RULE: &str =
     "(Allow|Allow|Deny) !?(\\*|s3:Get\\*|s3:PutObject|iam:\\*) !?(\\*|[b*?]/?[aé*?]{0,3})";
 

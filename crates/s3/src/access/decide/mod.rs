@@ -3,6 +3,7 @@
 mod decision;
 #[cfg(test)]
 mod identity_tests;
+mod minio;
 mod service;
 #[cfg(test)]
 pub(super) mod tests;
@@ -19,9 +20,11 @@ use crate::{
     settings::BucketSettings,
 };
 use decision::{Allowance, Denial, Evaluator, Outcome, PolicySource};
+use minio::Substitute;
 use model::{Grant, Grantee, Permission, Protocol, Right};
 
 pub use decision::Decision;
+pub use minio::{follows_minio, shows_bucket};
 pub use service::{
     decide_assume, decide_not_denied, decide_service, explain_assume, explain_service,
 };
@@ -42,6 +45,9 @@ const NO_RIGHT: Denial<'_> = Denial::Rule("neither the base role nor a policy al
 /// Outside S3, the [`ApiGrant`] replaces the base role and step 4, and an Allow counts only in the caller's account.
 ///
 /// A `cairn:` action is allowed unless a policy denies it, or the [`ApiGrant`] is withheld.
+///
+/// For a caller who [follows MinIO's rules](follows_minio), step 3 ignores the Allow for everybody, and a few actions
+/// need the Allow of another action.
 ///
 /// # Errors
 /// `AccessDenied`; `MethodNotAllowed` if the policy grants another account access to the policy itself.
@@ -95,7 +101,7 @@ const SHOW_BUCKET: [&str; 6] = [
     "s3:GetBucketWebsite",
 ];
 
-fn cairn_outcome<'a>(request: &AccessRequest<'a>, settings: &BucketSettings) -> Outcome<'a> {
+fn unless_denied<'a>(request: &AccessRequest<'a>, settings: &BucketSettings) -> Outcome<'a> {
     let evaluator = Evaluator::new(AnyRequest::S3(request));
     evaluator.caller(request.context.caller, false)?;
     if let Some(policy) = bucket_policy(&request.context, settings)
@@ -113,8 +119,22 @@ fn cairn_outcome<'a>(request: &AccessRequest<'a>, settings: &BucketSettings) -> 
 
 fn outcome<'a>(request: &AccessRequest<'a>, settings: &BucketSettings) -> Outcome<'a> {
     if action::is_cairn_action(request.action) {
-        return cairn_outcome(request, settings);
+        return unless_denied(request, settings);
     }
+    let Some(substitute) = minio::substitute(request, settings) else {
+        return s3_outcome(request, settings);
+    };
+    unless_denied(request, settings)?;
+    match substitute {
+        Substitute::MainAction => Ok(Allowance::Rule("the right to upload or copy, as at MinIO")),
+        Substitute::OnBucket(action) => {
+            let AccessRequest { context, account, bucket, .. } = *request;
+            s3_outcome(&AccessRequest::new(context, action, account, bucket), settings)
+        }
+    }
+}
+
+fn s3_outcome<'a>(request: &AccessRequest<'a>, settings: &BucketSettings) -> Outcome<'a> {
     let (context, evaluator) = (&request.context, Evaluator::new(AnyRequest::S3(request)));
     // The ARN of a container named `logs/x` is that of an object in `logs`, so an Allow may not have meant it.
     let is_ambiguous = || request.bucket.is_some_and(|name| name.as_str().contains('/'));
@@ -137,8 +157,12 @@ fn outcome<'a>(request: &AccessRequest<'a>, settings: &BucketSettings) -> Outcom
     };
     let needs = action::requirements(request);
     let by_role = role_includes(needs.right).then_some(BASE_ROLE);
-    let replaces_role =
-        by_bucket.filter(|allow| is_same_account && allow.verdict > PolicyVerdict::AllowsAccount);
+    let names_caller = |verdict| match verdict {
+        // At MinIO, `*` stands for anonymous requests.
+        PolicyVerdict::AllowsEverybody => !context.caller.follows_minio(),
+        other => other == PolicyVerdict::AllowsCaller,
+    };
+    let replaces_role = by_bucket.filter(|allow| is_same_account && names_caller(allow.verdict));
     let by_policy = by_identity.or(replaces_role.map(|allow| allow.reason));
     if context.protocol != Protocol::S3 {
         return api_grant(request, settings, by_role.filter(|_| is_same_account))

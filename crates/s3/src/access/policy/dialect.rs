@@ -1,6 +1,35 @@
 //! The kinds of policy, which differ in the parts of the language that they may use.
 
+use super::json::{JsonMembers, PolicyJson};
 use std::{cell::RefCell, collections::BTreeSet};
+
+/// The `Id` of a policy whose actions and condition keys have MinIO's meaning.
+pub const MINIO_POLICY_ID: &str = "cairn:minio";
+
+/// The `Id` of such a policy that also makes its holders [follow MinIO's rules](crate::access::follows_minio).
+pub const MINIO_RULES_ID: &str = "cairn:minio-rules";
+
+/// What the `Id` of a policy marks it as.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PolicyOrigin {
+    Unmarked,
+    Minio,
+    MinioRules,
+}
+
+impl PolicyOrigin {
+    pub fn of(policy: &JsonMembers) -> Self {
+        match policy.get("Id") {
+            Some(PolicyJson::Text(id)) if id == MINIO_POLICY_ID => Self::Minio,
+            Some(PolicyJson::Text(id)) if id == MINIO_RULES_ID => Self::MinioRules,
+            _ => Self::Unmarked,
+        }
+    }
+
+    pub fn is_minio(self) -> bool {
+        self != Self::Unmarked
+    }
+}
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum PolicyKind {
@@ -35,6 +64,7 @@ pub struct PolicyNeeds {
 pub struct PolicyDialect {
     pub kind: PolicyKind,
     pub variables: bool,
+    pub origin: PolicyOrigin,
     /// The providers that a trust policy names. Their claims are condition keys.
     pub issuers: Vec<String>,
     /// Collected during parsing.

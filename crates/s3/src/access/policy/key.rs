@@ -4,6 +4,7 @@ use super::{
     dialect::{PolicyDialect, PolicyKind},
     global_key::GlobalKey,
     json::malformed,
+    minio,
 };
 use crate::{
     Result,
@@ -55,11 +56,18 @@ pub enum ConditionKey {
     ExistingTag(String),
     NewTag(String),
     NewTagKeys,
+    /// Another key, with the empty text in place of no value.
+    OrEmpty(Box<Self>),
 }
 
 impl ConditionKey {
     /// Parses a key, ignoring case except in the names of tags and claims.
     pub fn parse(text: &str, dialect: &PolicyDialect) -> Result<Self> {
+        let key = Self::parse_as_aws(text, dialect)?;
+        Ok(if dialect.origin.is_minio() { minio::condition_key(text, key) } else { key })
+    }
+
+    fn parse_as_aws(text: &str, dialect: &PolicyDialect) -> Result<Self> {
         if let Some(key) = GlobalKey::parse(text, dialect) {
             return Ok(Self::Global(key));
         }
@@ -128,11 +136,7 @@ impl ConditionKey {
             "object-lock-retain-until-date" => {
                 Self::LockValue(|request| retained_until(request).map(time::iso))
             }
-            "object-lock-remaining-retention-days" => Self::LockValue(|request| {
-                // The retention date is rounded up and the current time down, which must not add a day.
-                let remaining = retained_until(request)?.saturating_sub(request.context.now + 1);
-                Some(remaining.div_ceil(DAY_SECONDS).to_string())
-            }),
+            "object-lock-remaining-retention-days" => Self::LockValue(remaining_days),
             _ => Self::Header(
                 find_in_list(NEW_OBJECT_HEADERS, name).or(find_in_list(OTHER_HEADERS, name))?,
             ),
@@ -148,7 +152,7 @@ impl ConditionKey {
         let action_sets_values =
             !["s3:Get", "s3:List", "s3:Delete"].iter().any(|prefix| action.starts_with(*prefix));
         match self {
-            Self::Global(_) => true,
+            Self::Global(_) | Self::OrEmpty(_) => true,
             _ if !action.starts_with("s3:") => false,
             Self::ListingValue(_) => action.starts_with("s3:ListBucket"),
             Self::LocationConstraint => action == "s3:CreateBucket",
@@ -190,8 +194,10 @@ impl ConditionKey {
 
     /// Whether the key may have a value that the request does not tell.
     pub fn is_unknown(&self, request: AnyRequest<'_>) -> bool {
-        if let Self::Global(key) = self {
-            return key.is_unknown(request);
+        match self {
+            Self::Global(key) => return key.is_unknown(request),
+            Self::OrEmpty(key) => return key.is_unknown(request),
+            _ => {}
         }
         let Some(request) = request.s3() else { return false };
         let has_many_keys = request.keys != Keys::Named;
@@ -240,6 +246,7 @@ impl ConditionKey {
     pub fn values(&self, request: AnyRequest<'_>) -> Vec<String> {
         match (self, request.s3()) {
             (Self::Global(key), _) => key.values(request),
+            (Self::OrEmpty(key), _) => vec![key.values(request).pop().unwrap_or_default()],
             (_, Some(request)) => self.s3_values(request),
             (_, None) => Vec::new(),
         }
@@ -247,7 +254,7 @@ impl ConditionKey {
 
     fn s3_values(&self, request: &AccessRequest<'_>) -> Vec<String> {
         Vec::from_iter(match self {
-            Self::Global(_) => None,
+            Self::Global(_) | Self::OrEmpty(_) => None,
             Self::Precondition(read)
             | Self::LockValue(read)
             | Self::ListingValue(read)
@@ -282,7 +289,7 @@ fn find_in_list(list: &'static str, name: &str) -> Option<&'static str> {
 }
 
 /// A listing parameter. Other operations ignore it, so it must not satisfy a condition for them.
-fn listing_parameter(
+pub fn listing_parameter(
     request: &AccessRequest<'_>,
     name: &str,
     default: Option<&str>,
@@ -389,6 +396,12 @@ fn retained_until(request: &AccessRequest<'_>) -> Option<u64> {
         Some(new_lock) => Some(new_lock.retention?.until),
         None => time::parse_iso_up(&request.context.header("x-amz-object-lock-retain-until-date")?),
     }
+}
+
+pub fn remaining_days(request: &AccessRequest<'_>) -> Option<String> {
+    // The retention date is rounded up and the current time down, which must not add a day.
+    let remaining = retained_until(request)?.saturating_sub(request.context.now + 1);
+    Some(remaining.div_ceil(DAY_SECONDS).to_string())
 }
 
 fn legal_hold(request: &AccessRequest<'_>) -> Option<String> {

@@ -11,6 +11,7 @@ mod dialect;
 mod global_key;
 mod json;
 mod key;
+mod minio;
 mod network;
 mod pattern;
 mod principal;
@@ -21,12 +22,13 @@ mod tests;
 mod trust;
 
 use crate::{Result, access::request::AnyRequest, confusables};
-use dialect::{PolicyDialect, PolicyKind, PolicyNeeds};
+use dialect::{PolicyDialect, PolicyKind, PolicyNeeds, PolicyOrigin};
 use json::{PolicyJson, in_statement, malformed};
 use model::{AccountName, ContainerName};
 use statement::PolicyStatement;
 use std::collections::BTreeSet;
 
+pub use dialect::{MINIO_POLICY_ID, MINIO_RULES_ID};
 pub use network::CidrRange;
 pub(super) use pattern::PolicyEvaluation;
 pub(super) use principal::PolicyVerdict;
@@ -45,6 +47,7 @@ pub struct Policy {
     text: String,
     /// `None` if the policy denies everything.
     statements: Option<Vec<PolicyStatement>>,
+    origin: PolicyOrigin,
     pub(super) needs: PolicyNeeds,
 }
 
@@ -86,7 +89,8 @@ impl Policy {
 
     /// The stand-in for a stored policy that cannot be read.
     pub fn deny_all() -> Self {
-        Self { text: String::new(), statements: None, needs: PolicyNeeds::default() }
+        let origin = PolicyOrigin::Unmarked;
+        Self { text: String::new(), statements: None, origin, needs: PolicyNeeds::default() }
     }
 
     fn parse(text: &str, kind: PolicyKind) -> Result<Self> {
@@ -104,8 +108,9 @@ impl Policy {
             Some("2008-10-17") | None => false,
             Some(_) => return Err(malformed("Version must be 2012-10-17")),
         };
+        let origin = PolicyOrigin::of(members);
         let mut dialect =
-            PolicyDialect { kind, variables, issuers: Vec::new(), needs: Default::default() };
+            PolicyDialect { kind, variables, origin, issuers: Vec::new(), needs: Default::default() };
         if version == Some("") || members.contains_key("ID") {
             dialect.require_iam_level();
         }
@@ -120,7 +125,7 @@ impl Policy {
         let mut statements = parse_each(items, |json| PolicyStatement::parse(json, &dialect))?;
         statements.shrink_to_fit();
         let statements = Some(statements);
-        Ok(Self { text: text.to_owned(), statements, needs: dialect.needs.take() })
+        Ok(Self { text: text.to_owned(), statements, origin, needs: dialect.needs.take() })
     }
 
     /// Whether releases from before the feature level of IAM cannot read the policy, and would deny everything.
@@ -142,6 +147,16 @@ impl Policy {
     /// everything.
     pub fn names_cairn_actions(&self) -> bool {
         self.needs.cairn_actions
+    }
+
+    /// Whether the policy's actions and condition keys have MinIO's meaning.
+    pub(super) fn is_from_minio(&self) -> bool {
+        self.origin.is_minio()
+    }
+
+    /// Whether the policy's holders follow MinIO's rules.
+    pub(super) fn is_minio_rules(&self) -> bool {
+        self.origin == PolicyOrigin::MinioRules
     }
 
     /// The policy as it was sent, without a byte order mark.
@@ -202,6 +217,12 @@ impl Policy {
     /// Whether the policy allows something to callers that are restricted neither by name nor by address.
     pub fn is_public(&self) -> bool {
         self.statements.iter().flatten().any(PolicyStatement::is_public)
+    }
+
+    /// Whether an Allow has another principal than `*`.
+    pub fn allows_by_name(&self) -> bool {
+        let allows = self.statements.iter().flatten().filter(|statement| !statement.denies());
+        allows.flat_map(PolicyStatement::principals).any(|named| *named != Principal::Everybody)
     }
 
     /// Whether the policy denies anything.

@@ -7,6 +7,7 @@ use super::{
     condition::PolicyCondition,
     dialect::{PolicyDialect, PolicyKind},
     json::{JsonMembers, PolicyJson, malformed},
+    minio,
     pattern::{PolicyEvaluation, PolicyPattern, StepBudget},
     principal::{PolicyVerdict, Principal},
     resource::ResourcePattern,
@@ -93,11 +94,15 @@ impl PolicyStatement {
             json.each("Action", |text| ActionPattern::parse(text, dialect))
         })?;
         let listed_bits = actions.listed.iter().fold(0, |bits, action| bits | action.bits);
+        let mut action_bits = if actions.inverted { !listed_bits } else { listed_bits };
+        if dialect.origin.is_minio() {
+            action_bits = minio::covered_actions(action_bits, allows);
+        }
         let mut statement = Self {
             sid: sid(json).to_owned(),
             allows,
             principals,
-            action_bits: if actions.inverted { !listed_bits } else { listed_bits },
+            action_bits,
             actions,
             resources: ElementValues::all_or_none(false),
             conditions: Vec::new(),
