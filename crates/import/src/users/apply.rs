@@ -1,18 +1,26 @@
 //! Stores translated identities. A run changes only the identities that an import from the same source created.
 
 use super::{
-    policy::ALLOWS_NOTHING,
-    translation::{Key, Tally, Users, UsersReport},
+    report::{Tally, UsersReport},
+    translation::{Key, KeyLimits, Users},
 };
+use crate::rights::policy::ALLOWS_NOTHING;
 use boxed::boxed;
 use client::{Client, Error};
 use model::{
-    AccessKey, AccountName, ErrorKind, Identity, IdentityKind, IdentityName, Role, Subject,
+    AccessKey, AccessKeyDetails, AccessKeyId, AccountName, ErrorKind, Identity, IdentityKind, IdentityName, Role, Subject,
     UserName,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Users {
+    /// Enables the keys whose gains are accepted. `is_accepted` gets the text of the difference.
+    pub fn accept_gains(&mut self, is_accepted: &dyn Fn(&str) -> bool) {
+        for key in &mut self.keys {
+            key.gain.take_if(|difference| is_accepted(difference));
+        }
+    }
+
     /// Creates or updates the identities and keys, and disables the keys that the store at `source` no longer has.
     #[boxed]
     pub async fn apply(
@@ -21,41 +29,64 @@ impl Users {
         account: &AccountName,
         source: &str,
     ) -> Result<UsersReport, Error> {
-        let target = Target { client, account, description: format!("Imported from {source}") };
-        let (mut tally, UsersReport { notes, differences, .. }) = (Tally::default(), self.report());
-        (tally.report.notes, tally.report.differences) = (notes, differences);
-        let stored_keys = client.access_keys().list(None).await?;
-        let stored_keys = BTreeMap::from_iter(stored_keys.iter().map(|key| (&key.id, key)));
+        let target = Target::new(client, account, source);
+        let UsersReport { notes, differences, rights, .. } = self.report();
+        let mut tally = Tally::default();
+        tally.report = UsersReport { notes, differences, rights, ..UsersReport::default() };
+        // A key must be off before the policies that would give it more are stored.
+        let usable = self.keys.iter().filter(|key| key.is_enabled()).map(|key| &key.id);
+        let mut disabled = target.disable_keys_except(&usable.collect()).await?;
+        let stored_keys = client.access_keys().list_details(None).await?;
+        let stored_keys = BTreeMap::from_iter(stored_keys.iter().map(|it| (&it.key.id, it)));
         for identity in &self.identities {
+            let IdentityName { kind, name, .. } = &identity.name;
             let mut outcome = tally.check_complete(identity);
             if outcome.is_ok() {
-                let is_root = self.root.as_ref() == Some(&identity.name.name);
-                outcome = as_difference(target.store(identity, is_root).await)?;
+                outcome = as_difference(target.store(identity, self.root.as_ref() == Some(name)).await)?;
             }
-            tally.count(&identity.name, outcome);
+            let is_rules = *kind == IdentityKind::Policy && *name == self.rules;
+            if !is_rules || outcome.is_err() {
+                tally.count(&identity.name, outcome);
+            }
         }
         let mut imported = BTreeSet::new();
         for key in &self.keys {
             let stored = stored_keys.get(&key.id).copied();
             let is_root = self.root.as_deref() == Some(key.id.as_str());
             let mut outcome = tally.require(IdentityKind::User, &key.user);
-            if outcome.is_ok() && !(is_root && target.has_admin_key(key, stored).await?) {
-                outcome = as_difference(target.store_key(key, stored).await)?;
+            if outcome.is_ok() {
+                let notes = &mut tally.report.notes;
+                outcome = as_difference(match is_root {
+                    true => target.store_root_key(key, stored, &self.rules, notes).await,
+                    false => target.store_key(key, stored).await,
+                })?;
             }
             imported.extend(outcome.is_ok().then_some(&key.id));
             tally.count_key(key.id.as_str(), outcome);
         }
-        let own_users = target.imported_users().await?;
-        for (id, key) in stored_keys {
-            if key.enabled && own_users.contains(&key.user) && !imported.contains(id) {
-                client.access_keys().update(id, Some(false), None).await?;
-                let note =
-                    format!("disabled access key {id}, which is not among the imported keys");
-                tally.report.notes.push(note);
-            }
+        disabled.extend(target.disable_keys_except(&imported).await?);
+        for id in disabled.iter().filter(|id| !imported.contains(id)) {
+            let note = format!("disabled access key {id}, which is not among the imported keys");
+            tally.report.notes.push(note);
         }
         Ok(tally.report)
     }
+}
+
+impl Key {
+    pub(super) fn is_enabled(&self) -> bool {
+        self.enabled && self.gain.is_none()
+    }
+}
+
+/// When the first user from this source was created, in microseconds since 1970.
+pub async fn first_created(
+    client: &Client,
+    account: &AccountName,
+    source: &str,
+) -> Result<Option<u64>, Error> {
+    let users = Target::new(client, account, source).imported_users().await?;
+    Ok(users.iter().map(|user| user.created).min())
 }
 
 /// Separates the rejection of one identity or key from a failure of the whole import.
@@ -79,7 +110,11 @@ struct Target<'a> {
     description: String,
 }
 
-impl Target<'_> {
+impl<'a> Target<'a> {
+    fn new(client: &'a Client, account: &'a AccountName, source: &str) -> Self {
+        Self { client, account, description: format!("Imported from {source}") }
+    }
+
     async fn store(&self, wanted: &Identity, is_root: bool) -> Result<(), Error> {
         let name = IdentityName { account: Some(self.account.clone()), ..wanted.name.clone() };
         let (iam, users) = (self.client.iam(), self.client.users());
@@ -98,7 +133,9 @@ impl Target<'_> {
         }
         let mut identity = stored.clone().unwrap_or_else(|| Identity::new(name));
         identity.description.clone_from(&self.description);
-        (identity.groups, identity.policies) = (wanted.groups.clone(), wanted.policies.clone());
+        identity.groups.clone_from(&wanted.groups);
+        identity.policies.clone_from(&wanted.policies);
+        identity.inline_policies.extend(wanted.inline_policies.clone());
         if let Some(version) = wanted.versions.values().next() {
             identity.set_document(&version.document, version.created);
         }
@@ -116,40 +153,87 @@ impl Target<'_> {
         Ok(())
     }
 
-    async fn store_key(&self, key: &Key, stored: Option<&AccessKey>) -> Result<(), Error> {
-        let Key { id, secret, enabled, policy, .. } = key;
+    async fn store_key(&self, key: &Key, stored: Option<&AccessKeyDetails>) -> Result<(), Error> {
+        let Key { id, secret, limits: KeyLimits { policy, expires }, .. } = key;
+        let enabled = key.is_enabled();
         let keys = self.client.access_keys();
         let user = UserName::new(Some(self.account.clone()), &key.user)?;
         let stored = match stored {
-            Some(stored) if stored.user != user => {
-                return Err(taken(format!("user {} has a key with this id", stored.user)));
+            Some(stored) if stored.key.user != user => {
+                return Err(taken(format!("user {} has a key with this id", stored.key.user)));
             }
             Some(stored) => stored.clone(),
-            None if *enabled => keys.create(&user, id, secret, policy.clone()).await?,
-            // A key is created enabled, and the import may be killed before the next step.
-            None => keys.create(&user, id, secret, Some(ALLOWS_NOTHING.to_owned())).await?,
+            None => {
+                // A key is created enabled, and the import may be killed before the next step.
+                let first = if enabled { policy.clone() } else { Some(ALLOWS_NOTHING.to_owned()) };
+                keys.create_with_expiry(&user, id, secret, first, *expires).await?
+            }
         };
         if !keys.has_secret_key(id, secret).await? {
             keys.set_secret_key(&user, id, secret).await?;
         }
-        if stored.enabled != *enabled || stored.policy != *policy {
-            keys.update(id, Some(*enabled), Some(policy.clone())).await?;
+        if stored.expires != *expires {
+            keys.update_with_expiry(id, Some(enabled), Some(policy.clone()), *expires).await?;
+        } else if stored.key.enabled != enabled || stored.key.policy != *policy {
+            keys.update(id, Some(enabled), Some(policy.clone())).await?;
         }
         Ok(())
     }
 
     /// Whether an admin of the account has this very key, as after a start with MinIO's root key in the environment.
-    async fn has_admin_key(&self, key: &Key, stored: Option<&AccessKey>) -> Result<bool, Error> {
-        let Some(stored) = stored else { return Ok(false) };
+    async fn is_admin_key(&self, key: &Key, stored: &AccessKey) -> Result<bool, Error> {
         Ok(stored.user.account() == Some(self.account)
             && stored.policy.is_none()
             && self.client.users().show(&stored.user).await?.role == Role::Admin
             && self.client.access_keys().has_secret_key(&key.id, &key.secret).await?)
     }
 
-    async fn imported_users(&self) -> Result<BTreeSet<UserName>, Error> {
+    /// The key's user may be an admin from before the import, who then gets the policy `rules` too.
+    async fn store_root_key(
+        &self,
+        key: &Key,
+        stored: Option<&AccessKeyDetails>,
+        rules: &str,
+        notes: &mut Vec<String>,
+    ) -> Result<(), Error> {
+        let user = match stored {
+            Some(own) if self.is_admin_key(key, &own.key).await? => own.key.user.clone(),
+            _ => {
+                self.store_key(key, stored).await?;
+                UserName::new(Some(self.account.clone()), &key.user)?
+            }
+        };
+        let iam = self.client.iam();
+        let name = IdentityName::of_user(&user);
+        let mut identity = iam.get(&name).await?.unwrap_or_else(|| Identity::new(name));
+        if identity.policies.insert(rules.to_owned()) {
+            iam.put(&identity).await?;
+            notes.push(format!("attached {rules} to {user}, who has the key of MinIO's root"));
+        }
+        Ok(())
+    }
+
+    /// Disables the other keys of the imported users, and returns their ids.
+    async fn disable_keys_except(
+        &self,
+        kept: &BTreeSet<&AccessKeyId>,
+    ) -> Result<Vec<AccessKeyId>, Error> {
+        let users = self.imported_users().await?;
+        let users = BTreeSet::from_iter(users.iter().filter_map(|user| user.name.user_name()));
+        let keys = self.client.access_keys();
+        let mut disabled = Vec::new();
+        for key in keys.list(None).await? {
+            if key.enabled && users.contains(&key.user) && !kept.contains(&key.id) {
+                keys.update(&key.id, Some(false), None).await?;
+                disabled.push(key.id);
+            }
+        }
+        Ok(disabled)
+    }
+
+    async fn imported_users(&self) -> Result<Vec<Identity>, Error> {
         let mut users = self.client.iam().list(Some(self.account), IdentityKind::User).await?;
         users.retain(|user| user.description == self.description);
-        Ok(users.iter().filter_map(|user| user.name.user_name()).collect())
+        Ok(users)
     }
 }

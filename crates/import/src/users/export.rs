@@ -1,6 +1,9 @@
 //! Reads the ZIP archive in which MinIO exports its identities. The archive holds secrets, so no error quotes it.
 
+use crate::error::{about, at_source};
+use jiff::Timestamp;
 use model::Error;
+use provider::api::ApiError;
 use rawzip::{CompressionMethod, ZipArchive};
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::Value;
@@ -43,14 +46,48 @@ pub struct ServiceAccount {
     pub parent: String,
     pub secret_key: String,
     pub status: String,
-    pub session_policy: Option<Value>,
-    pub expiration: Option<String>,
+    session_policy: Option<Value>,
+    expiration: Option<String>,
+}
+
+impl ServiceAccount {
+    /// The key's own policy. MinIO stores an empty form for a key that inherits its user's rights.
+    pub fn policy(&self) -> Option<&Value> {
+        let inherits = |policy: &Value| policy["Version"] == "" && policy["Statement"].is_null();
+        self.session_policy.as_ref().filter(|policy| !inherits(policy))
+    }
+
+    /// Seconds since 1970. Without an expiry, MinIO writes the start of 1970 or of the year 1.
+    pub fn expires(&self) -> Result<Option<u64>, String> {
+        let Some(text) = &self.expiration else { return Ok(None) };
+        let time: Timestamp = text.parse().map_err(|_| "its expiry is not a time")?;
+        Ok(u64::try_from(time.as_second()).ok().filter(|seconds| *seconds > 0))
+    }
 }
 
 #[derive(Deserialize)]
 pub struct Attached {
     /// Names, separated by commas.
-    pub policy: String,
+    policy: String,
+}
+
+impl Attached {
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.policy.split(',').map(str::trim)
+    }
+}
+
+/// Why MinIO did not export its users, and what to do.
+pub fn export_error(error: ApiError) -> Error {
+    let subject = match error.status {
+        403 => "--users needs MinIO's root key, or admin:ExportIAM",
+        500 => {
+            "MinIO cannot export its users, as happens while a policy has NotAction. Rewrite such \
+             policies with Action, or import without --users"
+        }
+        _ => "exporting the users",
+    };
+    about(subject, at_source(error))
 }
 
 impl Export {

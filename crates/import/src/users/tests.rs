@@ -1,6 +1,6 @@
 use super::{
     export::{Files, unpack},
-    translation::{Users, translate_files},
+    translation::{Destination, Users, translate_files},
 };
 use serde_json::{Value, json};
 use std::io::Write;
@@ -13,12 +13,37 @@ fn files(tables: &Value) -> Files {
     names.map(|name| (format!("iam-assets/{name}.json"), text(name).into_bytes())).into()
 }
 
+/// An account with the buckets `OLD=NEW` from MinIO, and its own with a plain name.
+fn destination(buckets: &[&str]) -> Destination {
+    let mut destination = Destination { level: model::level::HIGHEST, ..Destination::default() };
+    for bucket in buckets {
+        match bucket.split_once('=') {
+            Some((old, new)) => drop(destination.buckets.imported.insert(old.into(), new.into())),
+            None => drop(destination.buckets.foreign.insert((*bucket).into())),
+        }
+    }
+    destination
+}
+
 fn translated(tables: Value) -> Users {
-    translate_files(&files(&tables), ("root", SECRET)).unwrap()
+    translate_files(&files(&tables), ("root", SECRET), &destination(&[])).unwrap()
+}
+
+/// The import of the user `ann`, with one statement for each effect, action and resource.
+fn import_of(statements: &[(&str, &str, &str)], buckets: &[&str]) -> Users {
+    let statement = |(effect, action, resource): &(&str, &str, &str)| {
+        json!({"Effect": effect, "Action": [action], "Resource": [format!("arn:aws:s3:::{resource}")]})
+    };
+    let tables = json!({
+        "policies": {"own": {"Statement": Vec::from_iter(statements.iter().map(statement))}},
+        "users": {"ann": user()},
+        "user_mappings": {"ann": {"policy": "own"}},
+    });
+    translate_files(&files(&tables), ("root", SECRET), &destination(buckets)).unwrap()
 }
 
 fn enabled_keys(users: &Users) -> Vec<&str> {
-    users.keys.iter().filter(|key| key.enabled).map(|key| key.id.as_str()).collect()
+    users.keys.iter().filter(|key| key.is_enabled()).map(|key| key.id.as_str()).collect()
 }
 
 fn user() -> Value {
@@ -58,7 +83,7 @@ fn a_changed_built_in_policy_gets_another_name() {
         "user_mappings": {"ann": {"policy": "readwrite"}},
     }));
     assert!(users.identities[0].document().unwrap().contains(r#"["s3:PutObject"]"#));
-    assert_eq!(Vec::from_iter(&users.identities[1].policies), ["minio-readwrite"]);
+    assert_eq!(Vec::from_iter(&users.identities[2].policies), ["minio-readwrite", "minio-rules"]);
 }
 
 #[test]
@@ -85,14 +110,55 @@ fn wildcards_do_not_reach_the_iam_api() {
 }
 
 #[test]
+fn ordinary_keys_keep_their_rights_also_in_a_renamed_bucket() {
+    let all = ("Allow", "s3:*", "*");
+    for statements in [
+        &[all][..],
+        &[all, ("Deny", "s3:*", "docs/*")],
+        &[all, ("Deny", "s3:DeleteObject", "do*"), ("Deny", "s3:GetObject", "docs")],
+        &[("Allow", "s3:*Object", "docs/${aws:userid}/*"), ("Allow", "s3:ListBucket", "docs")],
+        &[("Allow", "s3:DeleteObjectVersion", "docs/*"), ("Allow", "s3:Get*", "docs/a")],
+        &[("Allow", "s3:GetObject", "docs/${aws:PrincipalAccount}/*")],
+    ] {
+        for bucket in ["docs=docs", "docs=files"] {
+            let report = import_of(statements, &[bucket, "other=other"]).report();
+            assert_eq!((report.keys, report.differences), (2, vec![]), "{statements:?} {bucket}");
+            assert!(report.rights.is_empty(), "{statements:?} {bucket}: {:?}", report.rights);
+        }
+    }
+}
+
+#[test]
+fn a_key_that_would_gain_is_disabled_until_that_is_accepted() {
+    for (resource, bucket) in [("acme-*", "payroll=acme-payroll"), ("*", "payroll")] {
+        let mut users = import_of(&[("Allow", "s3:GetObject", resource)], &[bucket]);
+        let [difference] = &users.report().differences[..] else { panic!("{bucket}") };
+        assert!(difference.contains("ann: would gain") && difference.contains("payroll"));
+        assert_eq!(enabled_keys(&users), ["root"]);
+        users.accept_gains(&|text| text == difference);
+        assert_eq!(enabled_keys(&users), ["ann", "root"]);
+    }
+}
+
+#[test]
+fn a_loss_is_named_and_is_no_difference() {
+    let statements = [("Allow", "s3:*", "*"), ("Deny", "s3:ListBucket", "docs")];
+    let report = import_of(&statements, &["docs=docs", "other=other"]).report();
+    assert_eq!(report.notes, ["access key ann loses s3:ListBucketVersions in docs"]);
+    assert!(report.differences.is_empty());
+}
+
+#[test]
 fn the_default_password_does_not_work() {
-    let users = translate_files(&files(&json!({})), ("minioadmin", "minioadmin")).unwrap();
+    let key = ("minioadmin", "minioadmin");
+    let users = translate_files(&files(&json!({})), key, &destination(&[])).unwrap();
     assert_eq!((users.keys.len(), enabled_keys(&users).len()), (1, 0));
 }
 
 #[test]
 fn an_error_quotes_no_secret() {
-    let result = translate_files(&files(&json!({"users": {"ann": SECRET}})), ("root", SECRET));
+    let files = files(&json!({"users": {"ann": SECRET}}));
+    let result = translate_files(&files, ("root", SECRET), &destination(&[]));
     let message = result.err().unwrap().message;
     assert!(message.contains("users.json") && !message.contains(SECRET), "{message}");
 }

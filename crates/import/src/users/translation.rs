@@ -1,20 +1,35 @@
 //! Translates MinIO's export into the identities and access keys of one account.
 
 use super::{
+    comparison::KeyComparison,
     export::{self, Attached, Export, Files, MAX_EXPORT_BYTES, ServiceAccount},
-    policy,
+    report::{Tally, UsersReport},
 };
+use crate::rights::{names::BucketNames, pattern::Renames, policy};
 use jiff::Timestamp;
 use model::{
     AccessKeyId, Error, Identity, IdentityKind, IdentityName, SecretKey, iam::built_in_policy,
+    level,
 };
-use serde::Serialize;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-};
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
 
 const DEFAULT_PASSWORD: &str = "minioadmin";
+
+/// The name of [`policy::minio_rules`].
+const RULES: &str = "minio-rules";
+
+/// The policies that every MinIO has, besides those that Cairn has too. They are imported only if they are attached.
+const MINIO_POLICIES: [&str; 3] = ["consoleAdmin", "diagnostics", "tablesAdmin"];
+
+/// Where the users go.
+#[derive(Default)]
+pub struct Destination {
+    /// The buckets that their policies will meet.
+    pub buckets: BucketNames,
+    /// The cluster's feature level.
+    pub level: u32,
+}
 
 /// MinIO's identities, ready to be stored.
 #[derive(Default)]
@@ -24,7 +39,10 @@ pub struct Users {
     pub(super) keys: Vec<Key>,
     /// The name of MinIO's root user, who becomes an admin of the account.
     pub(super) root: Option<String>,
+    /// The name of the policy that every user gets.
+    pub(super) rules: String,
     pub(super) tally: Tally,
+    renames: Renames,
 }
 
 pub(super) struct Key {
@@ -32,97 +50,46 @@ pub(super) struct Key {
     pub(super) secret: SecretKey,
     pub(super) user: String,
     pub(super) enabled: bool,
-    pub(super) policy: Option<String>,
+    pub(super) limits: KeyLimits,
+    /// The difference that keeps the key disabled until it is accepted.
+    pub(super) gain: Option<String>,
 }
 
-/// What was imported, or would be.
-#[derive(Debug, Clone, Default, Serialize)]
-pub struct UsersReport {
-    /// The number of users.
-    pub users: usize,
-    /// The number of groups.
-    pub groups: usize,
-    /// The number of policies, without the built-in ones.
-    pub policies: usize,
-    /// The number of access keys.
-    pub keys: usize,
-    /// What the operator should know.
-    pub notes: Vec<String>,
-    /// What was left out, and why.
-    pub differences: Vec<String>,
-}
-
-impl fmt::Display for UsersReport {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let counts = [
-            (self.users, "user", "users"),
-            (self.groups, "group", "groups"),
-            (self.policies, "policy", "policies"),
-            (self.keys, "access key", "access keys"),
-        ];
-        let texts = counts.map(|(n, one, many)| format!("{n} {}", if n == 1 { one } else { many }));
-        f.write_str(&texts.join(", "))
-    }
-}
-
-/// Counts identities, and remembers those that were left out.
 #[derive(Default)]
-pub(super) struct Tally {
-    pub(super) report: UsersReport,
-    left_out: BTreeSet<(IdentityKind, String)>,
-}
-
-impl Tally {
-    /// Rejects an identity that lacks one of its policies or groups, because the missing one may have a Deny.
-    pub(super) fn check_complete(&self, identity: &Identity) -> Result<(), String> {
-        identity.policies.iter().try_for_each(|name| self.require(IdentityKind::Policy, name))?;
-        identity.groups.iter().try_for_each(|name| self.require(IdentityKind::Group, name))
-    }
-
-    pub(super) fn require(&self, kind: IdentityKind, name: &str) -> Result<(), String> {
-        match self.left_out.contains(&(kind, name.to_owned())) {
-            true => Err(format!("its {kind} {name} is not imported")),
-            false => Ok(()),
-        }
-    }
-
-    pub(super) fn count(&mut self, name: &IdentityName, outcome: Result<(), String>) {
-        match (outcome, name.kind) {
-            (Ok(()), IdentityKind::Policy) => self.report.policies += 1,
-            (Ok(()), IdentityKind::Group) => self.report.groups += 1,
-            (Ok(()), _) => self.report.users += 1,
-            (Err(cause), kind) => {
-                self.report.differences.push(format!("{kind} {}: {cause}", name.name));
-                self.left_out.insert((kind, name.name.clone()));
-            }
-        }
-    }
-
-    pub(super) fn count_key(&mut self, id: &str, outcome: Result<(), String>) {
-        match outcome {
-            Ok(()) => self.report.keys += 1,
-            Err(cause) => self.report.differences.push(format!("access key {id}: {cause}")),
-        }
-    }
+pub(super) struct KeyLimits {
+    pub(super) policy: Option<String>,
+    /// Seconds since 1970.
+    pub(super) expires: Option<u64>,
 }
 
 /// Translates an export. `own_key` is the id and the secret that fetched it: the root user's, if the export lacks it.
-pub fn translate(zip: &[u8], own_key: (&str, &str)) -> Result<Users, Error> {
-    translate_files(&export::unpack(zip, MAX_EXPORT_BYTES)?, own_key)
+pub fn translate(
+    zip: &[u8],
+    own_key: (&str, &str),
+    destination: &Destination,
+) -> Result<Users, Error> {
+    translate_files(&export::unpack(zip, MAX_EXPORT_BYTES)?, own_key, destination)
 }
 
 /// Like [`translate`], for the unpacked files by path.
-pub fn translate_files(files: &Files, (own_id, own_secret): (&str, &str)) -> Result<Users, Error> {
-    let (export, mut users) = (Export::parse(files)?, Users::default());
+pub fn translate_files(
+    files: &Files,
+    (own_id, own_secret): (&str, &str),
+    destination: &Destination,
+) -> Result<Users, Error> {
+    let export = Export::parse(files)?;
+    let mut users = Users { renames: destination.buckets.renames(), ..Users::default() };
     let policy_names = users.add_policies(&export);
+    users.add_rules(&export);
     // MinIO ignores the name of a policy that does not exist.
     let holder = |kind, name: &str, attached: &BTreeMap<String, Attached>| {
-        let names = attached.get(name).into_iter().flat_map(|it| it.policy.split(','));
+        let names = attached.get(name).into_iter().flat_map(Attached::names);
         let mut identity = Identity::new(IdentityName::new(None, kind, name));
-        identity.policies.extend(names.filter_map(|name| policy_names.get(name.trim()).cloned()));
+        identity.policies.extend(names.filter_map(|name| policy_names.get(name).cloned()));
         identity
     };
-    let (mut memberships, mut disabled) = (BTreeMap::<_, BTreeSet<_>>::new(), BTreeSet::new());
+    let mut memberships = BTreeMap::<_, BTreeSet<_>>::new();
+    let mut disabled = BTreeSet::new();
     for (name, group) in &export.groups {
         users.add(holder(IdentityKind::Group, name, &export.group_policies));
         for member in group.members.iter().flatten() {
@@ -138,34 +105,47 @@ pub fn translate_files(files: &Files, (own_id, own_secret): (&str, &str)) -> Res
     for (name, user) in &export.users {
         let mut identity = holder(IdentityKind::User, name, &export.user_policies);
         identity.groups = memberships.remove(name).unwrap_or_default();
-        users.add(identity);
+        users.add_user(identity);
         disabled.extend((!is_enabled(&user.status)).then_some(name));
-        users.add_key((name, &user.secret_key), name, !disabled.contains(name), Ok(None));
+        let limits = Ok(KeyLimits::default());
+        users.add_key((name, &user.secret_key), name, !disabled.contains(name), limits);
     }
     if export.users.contains_key(own_id) || export.service_accounts.contains_key(own_id) {
         users.note("the root user is imported only if the import runs with its key".to_owned());
     } else {
         users.root = Some(own_id.to_owned());
-        users.add(Identity::new(IdentityName::new(None, IdentityKind::User, own_id)));
-        users.add_key((own_id, own_secret), own_id, true, Ok(None));
+        users.add_user(Identity::new(IdentityName::new(None, IdentityKind::User, own_id)));
+        users.add_key((own_id, own_secret), own_id, true, Ok(KeyLimits::default()));
     }
     for (id, account) in &export.service_accounts {
-        let parent = &account.parent;
-        let policy = match export.users.contains_key(parent) || users.root.as_ref() == Some(parent)
-        {
-            true => users.key_policy(id, account),
-            false => {
-                Err(format!("its user {parent} is the root user, or comes from LDAP or OpenID"))
-            }
-        };
-        let enabled = is_enabled(&account.status) && !disabled.contains(parent);
-        users.add_key((id, &account.secret_key), parent, enabled, policy);
+        let enabled = is_enabled(&account.status) && !disabled.contains(&account.parent);
+        let is_known = export.users.contains_key(&account.parent);
+        users.add_service_account(id, account, is_known, enabled, destination.level);
     }
+    if destination.level < level::KEY_EXPIRY {
+        users.note(format!("gateways of release 0.3 ignore most of {RULES}: upgrade them all"));
+    }
+    users.compare(&export, &destination.buckets);
     Ok(users)
 }
 
 fn is_enabled(status: &str) -> bool {
     matches!(status, "enabled" | "on")
+}
+
+fn policy_identity(name: &str, text: String) -> Identity {
+    let mut identity = Identity::new(IdentityName::new(None, IdentityKind::Policy, name));
+    identity.set_document(&text, Timestamp::now().as_microsecond().unsigned_abs());
+    identity
+}
+
+/// A name that no policy of MinIO has.
+fn free_name(name: &str, export: &Export) -> String {
+    let mut name = name.to_owned();
+    while export.policies.contains_key(&name) {
+        name.insert_str(0, "minio-");
+    }
+    name
 }
 
 impl Users {
@@ -176,25 +156,28 @@ impl Users {
 
     /// Returns the name that each policy has in Cairn.
     fn add_policies<'a>(&mut self, export: &'a Export) -> BTreeMap<&'a str, String> {
+        let mappings = export.user_policies.values().chain(export.group_policies.values());
+        let attached = BTreeSet::from_iter(mappings.flat_map(Attached::names));
         let mut names = BTreeMap::new();
         for (old_name, json) in &export.policies {
+            if MINIO_POLICIES.contains(&old_name.as_str()) && !attached.contains(old_name.as_str()) {
+                continue;
+            }
             let text = self.translate_policy(&format!("policy {old_name}"), json);
             let mut name = old_name.clone();
             if !text.as_ref().is_ok_and(|text| policy::is_built_in(&name, text)) {
                 if built_in_policy(&name).is_some() {
-                    while export.policies.contains_key(&name) {
-                        name.insert_str(0, "minio-");
-                    }
+                    name = free_name(&name, export);
                     self.note(format!(
                         "policy {old_name} is not the built-in one, and becomes {name}"
                     ));
                 }
-                let mut identity =
-                    Identity::new(IdentityName::new(None, IdentityKind::Policy, &name));
-                let now = Timestamp::now().as_microsecond().unsigned_abs();
-                match text.map(|text| identity.add_version(text, now)) {
-                    Ok(_) => self.add(identity),
-                    Err(cause) => self.tally.count(&identity.name, Err(cause)),
+                match text {
+                    Ok(text) => self.add(policy_identity(&name, text)),
+                    Err(cause) => {
+                        let name = IdentityName::new(None, IdentityKind::Policy, &name);
+                        self.tally.count(&name, Err(cause));
+                    }
                 }
             }
             names.insert(old_name.as_str(), name);
@@ -202,27 +185,61 @@ impl Users {
         names
     }
 
-    fn translate_policy(
-        &mut self,
-        owner: &str,
-        json: &serde_json::Value,
-    ) -> Result<String, String> {
+    /// This policy is not one of MinIO's, and is not counted.
+    fn add_rules(&mut self, export: &Export) {
+        self.rules = free_name(RULES, export);
+        self.identities.push(policy_identity(&self.rules, policy::minio_rules()));
+    }
+
+    fn translate_policy(&mut self, owner: &str, json: &Value) -> Result<String, String> {
         let mut notes = Vec::new();
-        let text = policy::translate(json, &mut notes)?;
+        let text = policy::translate(json, &self.renames, &mut notes)?;
         notes.iter().for_each(|note| self.note(format!("{owner}: {note}")));
         Ok(text)
     }
 
-    fn key_policy(&mut self, id: &str, account: &ServiceAccount) -> Result<Option<String>, String> {
-        // Without an expiry, MinIO writes the start of 1970 or of the year 1.
-        let is_never = |time: &&String| time.starts_with("1970-01-01") || time.starts_with("0001-");
-        if let Some(time) = account.expiration.as_ref().filter(|time| !is_never(time)) {
-            return Err(format!("it expires at {time}, and Cairn's access keys do not expire"));
+    fn add_user(&mut self, mut user: Identity) {
+        if user.policies.len() < model::iam::MAX_ATTACHED_POLICIES {
+            user.policies.insert(self.rules.clone());
+        } else {
+            user.inline_policies.insert(self.rules.clone(), policy::minio_rules());
         }
-        // MinIO stores this empty form for a key that inherits its user's rights.
-        let inherits = |it: &&serde_json::Value| it["Version"] == "" && it["Statement"].is_null();
-        let json = account.session_policy.as_ref().filter(|json| !inherits(json));
-        json.map(|json| self.translate_policy(&format!("access key {id}"), json)).transpose()
+        self.add(user);
+    }
+
+    fn add_service_account(
+        &mut self,
+        id: &str,
+        account: &ServiceAccount,
+        has_known_user: bool,
+        enabled: bool,
+        cluster_level: u32,
+    ) {
+        let parent = &account.parent;
+        let is_of_root = self.root.as_ref() == Some(parent);
+        let now = Timestamp::now().as_second().unsigned_abs();
+        let limits = match account.expires() {
+            Ok(Some(time)) if time <= now => {
+                return self.note(format!("access key {id} has expired, and is left out"));
+            }
+            _ if !has_known_user && !is_of_root => {
+                Err(format!("its user {parent} is the root user, or comes from LDAP or OpenID"))
+            }
+            Ok(Some(_)) if cluster_level < level::KEY_EXPIRY => Err(format!(
+                "it expires, which needs feature level {}: run `cairn cluster upgrade`",
+                level::KEY_EXPIRY
+            )),
+            Err(cause) => Err(cause),
+            Ok(expires) => {
+                let json = account.policy().map(|json| match is_of_root {
+                    true => policy::without_new_actions(json),
+                    false => json.clone(),
+                });
+                let text = json.map(|json| self.translate_policy(&format!("access key {id}"), &json));
+                text.transpose().map(|policy| KeyLimits { policy, expires })
+            }
+        };
+        self.add_key((id, &account.secret_key), parent, enabled, limits);
     }
 
     fn add(&mut self, identity: Identity) {
@@ -237,19 +254,30 @@ impl Users {
         (id, secret): (&str, &str),
         user: &str,
         mut enabled: bool,
-        policy: Result<Option<String>, String>,
+        limits: Result<KeyLimits, String>,
     ) {
         if secret == DEFAULT_PASSWORD {
             enabled = false;
             self.note(format!("access key {id} has MinIO's default password, so it is disabled"));
         }
-        let outcome = self.tally.require(IdentityKind::User, user).and(policy).and_then(|policy| {
+        let outcome = self.tally.require(IdentityKind::User, user).and(limits).and_then(|limits| {
             let id = id.parse().map_err(|error: Error| error.message)?;
             let secret = secret.parse().map_err(|error: Error| error.message)?;
-            self.keys.push(Key { id, secret, user: user.to_owned(), enabled, policy });
+            self.keys.push(Key { id, secret, user: user.to_owned(), enabled, limits, gain: None });
             Ok(())
         });
         self.tally.count_key(id, outcome);
+    }
+
+    /// Reports what each enabled key gains and loses.
+    fn compare(&mut self, export: &Export, buckets: &BucketNames) {
+        let root = self.root.as_deref();
+        let mut comparison = KeyComparison::new(export, &self.identities, root, buckets);
+        for key in self.keys.iter_mut().filter(|key| key.enabled) {
+            let policy = key.limits.policy.as_deref();
+            key.gain = comparison.add(&key.id, &key.user, policy, &mut self.tally.report);
+        }
+        self.tally.report.notes.extend(comparison.losses());
     }
 
     fn note(&mut self, note: String) {

@@ -54,7 +54,7 @@ fn can_be_on_bucket(action: &str) -> bool {
 }
 
 /// An element is one value or a list.
-fn values(element: &Value) -> &[Value] {
+pub fn values(element: &Value) -> &[Value] {
     element.as_array().map_or(std::slice::from_ref(element), Vec::as_slice)
 }
 

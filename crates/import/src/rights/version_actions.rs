@@ -1,6 +1,9 @@
 //! Keeps the meaning of MinIO's policies, in which an action on an object also covers its versions.
 
-use super::bucket_arns::{statements, texts};
+use super::{
+    bucket_arns::{statements, texts},
+    pattern::matches,
+};
 use serde_json::{Map, Value};
 
 const DELETE_VERSION: &str = "s3:DeleteObjectVersion";
@@ -49,17 +52,4 @@ pub fn add_version_actions(policy: &mut Map<String, Value>) -> Vec<String> {
         }
     }
     notes
-}
-
-/// Matches a pattern with the wildcards `*` and `?` against a name of less than 64 bytes.
-fn matches(pattern: &str, name: &str) -> bool {
-    // Bit n is set if the pattern so far matches the first n bytes.
-    let ends = pattern.bytes().fold(1u64, |ends, wanted| {
-        let fits = (0..).zip(name.bytes()).filter(|(_, byte)| wanted == b'?' || wanted == *byte);
-        match wanted {
-            b'*' => ends | ends.wrapping_neg(),
-            _ => (ends & fits.map(|(at, _)| 1u64 << at).sum::<u64>()) << 1,
-        }
-    });
-    ends & (1 << name.len()) != 0
 }
