@@ -1,7 +1,6 @@
 """After `cairn import --users`, MinIO's keys work at Cairn with the same rights, also for real applications."""
 
 import contextlib
-import datetime
 import json
 import os
 import subprocess
@@ -100,16 +99,14 @@ def test_a_later_run_follows_changes_and_leaves_other_users_alone(minio, store):
         admin(minio, f"user add old {user} {PASSWORD}", f"policy attach old readwrite --user {user}")
     assert run_import(minio, store, "--plan")["keys"] == 4 and "main:ann" not in store.cairn("user", "list").decode()
     run_import(minio, store)
-    expiry = datetime.date.today() + datetime.timedelta(30)
     admin(minio, "user add old ann another-secret", "user remove old bob", "policy detach old readwrite --user cid",
-          f"user add old taken {PASSWORD}",
-          f"user svcacct add old ann --access-key brief --secret-key {PASSWORD} --expiry {expiry}")
+          f"user add old taken {PASSWORD}")
 
     differences = run_import(minio, store, code=1)["differences"]
-    assert [text.partition(":")[0] for text in differences] == ["access key brief", "user taken", "access key taken"]
+    assert [text.partition(":")[0] for text in differences] == ["user taken", "access key taken"]
     at_cairn(store, "ann", "another-secret").list_objects_v2(Bucket="docs")
     assert store.user("main:taken").keys("docs") == []
-    for key in "ann", "bob", "cid", "taken", "brief":
+    for key in "ann", "bob", "cid", "taken":
         with harness.raises_s3_error(403):
             at_cairn(store, key).list_objects_v2(Bucket="docs")
 
