@@ -37,6 +37,7 @@ def test_a_rewind_stops_at_permanently_deleted_versions(tab, server):
     tab.page.get_by_label("Time in UTC").fill(str(then))
     tab.press("Plan a rewind")
     tab.says("Cannot rewind completely")
+    tab.forgive("409")
     tab.press("Plan without those versions…", "Rewind")
     tab.says("without the permanently deleted versions")
     assert server.names(bucket) == []
