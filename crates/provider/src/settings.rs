@@ -6,7 +6,7 @@ use serde::Deserialize;
 use std::{net::IpAddr, sync::Arc};
 
 /// The credentials for a provider. They do not implement `Debug`, so that they cannot be logged.
-#[derive(Clone, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ProviderKey {
     /// The access key ID.

@@ -7,6 +7,7 @@ use super::{
 };
 use http::Method;
 use s3::xml::XmlElement;
+use serde::{Deserialize, Serialize};
 
 /// The parameters of a listing.
 #[derive(Debug, Clone, Default)]
@@ -37,14 +38,15 @@ pub struct ListMarker {
 /// A page of a listing. It may be empty and still not be the last.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ListPage {
-    /// Versions and delete markers, in the server's order: by name, and the newest first.
+    /// Versions and delete markers by name, and those of one name in the server's order. A later page may have earlier
+    /// names: SeaweedFS lists folder by folder.
     pub entries: Vec<ListEntry>,
     /// `None` in the last page.
     pub next: Option<ListMarker>,
 }
 
 /// A version or a delete marker.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListEntry {
     /// The object's name.
     pub key: String,
@@ -97,7 +99,7 @@ impl ListQuery {
     }
 }
 
-/// Parses a page of either listing, and rejects one whose names are out of order.
+/// Parses a page of either listing, and sorts it by name.
 pub fn parse_listing(xml: &[u8]) -> ApiResult<ListPage> {
     let root = XmlElement::parse_response(xml)?;
     let is_escaped = root.text_of("EncodingType")?.is_some_and(|kind| kind.trim() == "url");
@@ -106,26 +108,37 @@ pub fn parse_listing(xml: &[u8]) -> ApiResult<ListPage> {
         if !matches!(&*element.name, "Contents" | "Version" | "DeleteMarker") {
             continue;
         }
-        let entry = parse_entry(element, is_escaped)?;
-        if let Some(last) = entries.last().filter(|last| last.key > entry.key) {
-            let why =
-                format!("the listing is out of order: {:?} follows {:?}", entry.key, last.key);
-            return Err(ApiError::malformed(why));
-        }
-        entries.push(entry);
+        entries.push(parse_entry(element, is_escaped)?);
     }
-    if !root.value_of::<bool>("IsTruncated")?.ok_or_else(|| lacks("IsTruncated"))? {
-        return Ok(ListPage { entries, next: None });
-    }
+    let is_truncated = root.value_of::<bool>("IsTruncated")?.ok_or_else(|| lacks("IsTruncated"))?;
     let key = match root.text_of("NextContinuationToken")? {
         Some(token) => token.to_owned(),
-        None => decode(root.text_of("NextKeyMarker")?.unwrap_or_default(), is_escaped)?,
+        None => {
+            key_marker(root.text_of("NextKeyMarker")?.unwrap_or_default(), is_escaped, &entries)
+        }
     };
+    entries.sort_by(|a, b| a.key.cmp(&b.key));
+    if !is_truncated {
+        return Ok(ListPage { entries, next: None });
+    }
     if key.is_empty() {
         return Err(ApiError::malformed("the listing is truncated, but has no marker"));
     }
     let version = root.text_of("NextVersionIdMarker")?.unwrap_or_default().to_owned();
     Ok(ListPage { entries, next: Some(ListMarker { key, version }) })
+}
+
+/// Ceph encodes the names and not the marker, so the form that fits a listed name is taken. MinIO appends to the name.
+fn key_marker(text: &str, is_escaped: bool, listed: &[ListEntry]) -> String {
+    let Ok(decoded) = decode(text, is_escaped) else { return text.to_owned() };
+    let named = listed.iter().rev().find(|entry| entry.key == text || entry.key == decoded);
+    match (named, listed.last()) {
+        (Some(entry), _) => entry.key.clone(),
+        (None, Some(last)) if text.starts_with(&last.key) && !decoded.starts_with(&last.key) => {
+            text.to_owned()
+        }
+        _ => decoded,
+    }
 }
 
 fn parse_entry(element: &XmlElement, is_escaped: bool) -> ApiResult<ListEntry> {

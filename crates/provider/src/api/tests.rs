@@ -143,10 +143,26 @@ fn versions_and_markers_keep_their_order() {
 }
 
 #[test]
+fn a_page_is_sorted_and_its_marker_fits_its_last_name() {
+    for (last, marker, expected) in [
+        ("a%253A%2B", "a%3A+", "a%3A+"),
+        ("a%253A%2B", "a%253A%2B", "a%3A+"),
+        ("a%25FF", "a%FF", "a%FF"),
+        ("a%25", "a%25%5Bcache%5D", "a%[cache]"),
+    ] {
+        let end = format!(
+            "<IsTruncated>true</IsTruncated><NextKeyMarker>{marker}</NextKeyMarker><EncodingType>url</EncodingType>"
+        );
+        let page = page(&[&entry("Version", "z"), &entry("Version", last), &end]).unwrap();
+        assert_eq!(page.entries[1].key, "z");
+        assert_eq!(page.next.unwrap().key, expected);
+    }
+}
+
+#[test]
 fn a_doubtful_listing_is_rejected() {
-    let (a, b) = (entry("Version", "a"), entry("Version", "b"));
+    let a = entry("Version", "a");
     for (outcome, words) in [
-        (page(&[&b, &a, LAST]), "out of order"),
         (page(&[&a]), "<IsTruncated>"),
         (page(&[&a, "<IsTruncated>true</IsTruncated>"]), "no marker"),
         (page(&[&a.replace("Size", "Other"), LAST]), "<Size>"),
