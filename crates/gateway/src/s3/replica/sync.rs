@@ -173,7 +173,7 @@ impl SessionCall<'_> {
                 sync = sync.md5(true);
                 if entry.cipher.is_some() {
                     sync = sync.encrypt_with(
-                        gateway.replica_key(container, &entry.name, false).boxed().await?,
+                        gateway.replica_key(container, &entry.name, true).boxed().await?,
                     );
                 }
                 bytes.imported(entry.md5, entry.cipher.is_some())

@@ -63,7 +63,7 @@ impl SessionCall<'_> {
         let (gateway, container) = (&self.call.gateway, &self.bucket.container);
         let encryption = match &encoding {
             Encoding::Import if entry.cipher.is_some() => {
-                let key = gateway.replica_key(container, &entry.name, false).await?;
+                let key = gateway.replica_key(container, &entry.name, true).await?;
                 Some(key.generate(gateway.env.random_bytes()).sealed().clone())
             }
             Encoding::Stored(Some(key)) => {
