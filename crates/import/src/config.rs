@@ -4,6 +4,7 @@ use model::{AccountName, ContainerName, Error};
 use provider::{ProviderKey, api::EndpointConfig};
 use std::{
     collections::{BTreeMap, BTreeSet},
+    rc::Rc,
     time::Duration,
 };
 
@@ -13,6 +14,10 @@ pub struct Config {
     pub source: EndpointConfig,
     /// The credentials for the source, which also select its protocol.
     pub login: SourceLogin,
+    /// Supplies new credentials when the source rejects the old ones.
+    pub read_login: LoginReader,
+    /// Whether the import agrees to pay for its requests to the source.
+    pub requester_pays: bool,
     /// The source's region, unless its responses name another.
     pub region: String,
     /// The S3 endpoint of the cluster.
@@ -27,14 +32,23 @@ pub struct Config {
     pub users: bool,
     /// Whether an import continues in a bucket that was promoted early, which loses the changes made since.
     pub discard: bool,
+    /// Whether an import continues in finished buckets, which become read-only again.
+    pub reopen: bool,
+    /// Whether the proof reads all data on both sides.
+    pub read_data: bool,
+    /// The ids of the differences that do not keep the import from finishing.
+    pub accepted: BTreeSet<String>,
+    /// The buckets that may be more open than at the source, by either name.
+    pub public: BTreeSet<String>,
     /// How far the run goes.
     pub mode: Mode,
     /// Maximum number of concurrent transfers; at least 1.
     pub concurrency: usize,
     /// Whether the source's ETags may differ from the MD5 of the data.
     pub ignore_etags: bool,
-    /// How long to wait, in total, for MinIO's object counts to match its listings. Zero skips the check.
-    pub count_wait: Duration,
+    /// How long to wait, in total, for MinIO's object counts to match its listings. Zero skips the check. Without a
+    /// value, only a finish waits, and only for a count that is too high.
+    pub count_wait: Option<Duration>,
 }
 
 impl Config {
@@ -51,7 +65,11 @@ impl Config {
     }
 }
 
+/// Reads the current credentials; `None` if it cannot.
+pub type LoginReader = Rc<dyn Fn() -> Option<SourceLogin>>;
+
 /// The credentials for the source.
+#[derive(Clone, PartialEq, Eq)]
 pub enum SourceLogin {
     /// An S3 access key.
     S3(ProviderKey),
@@ -66,8 +84,15 @@ pub enum Mode {
     Plan,
     /// Copies, and leaves the buckets read-only.
     Copy,
-    /// Copies, compares, and makes the equal buckets writable.
+    /// Copies, compares, and makes the buckets writable if none differs.
     Finish,
     /// Like `Finish`, but makes all buckets writable.
     AcceptDifferences,
+}
+
+impl Mode {
+    /// Whether the run ends with the proof.
+    pub fn finishes(self) -> bool {
+        matches!(self, Self::Finish | Self::AcceptDifferences)
+    }
 }

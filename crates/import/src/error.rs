@@ -1,11 +1,9 @@
 //! Failures, by how much of the import they stop.
 
+use crate::retry::{Cause, is_expired};
 use model::{Error, ErrorKind, Subject};
 use provider::api::{ApiError, ApiErrorKind};
 use std::{fmt::Display, time::Duration};
-
-/// The number of times that a request, a transfer or a pass is repeated after a transient failure.
-pub const RETRIES: u32 = 4;
 
 /// Why a version was not copied or compared.
 #[derive(Debug)]
@@ -14,6 +12,8 @@ pub enum Failure {
     Changed,
     /// The transfer broke, and may succeed if repeated.
     Transient(String),
+    /// The gateway asks for fewer requests.
+    Busy(String),
     /// The version differs for this reason. The pass continues.
     Differs(String),
     /// The pass cannot continue. After `Indeterminate`, a pass in a new session may succeed.
@@ -23,9 +23,8 @@ pub enum Failure {
 impl From<ApiError> for Failure {
     fn from(error: ApiError) -> Self {
         let is_fatal = error.kind == ApiErrorKind::Unreachable
-            || error.status == 401
-            || ["NoSuchBucket", "InvalidAccessKeyId", "ExpiredToken", "RequestTimeTooSkewed"]
-                .contains(&&*error.code);
+            || is_expired(&error)
+            || ["NoSuchBucket", "RequestTimeTooSkewed"].contains(&&*error.code);
         match error.status {
             _ if is_fatal => Self::Fatal(at_source(error)),
             404 | 412 => Self::Changed,
@@ -42,7 +41,8 @@ impl From<replication::Error> for Failure {
         use replication::ErrorKind::*;
         match error.kind {
             Corrupt => Self::wrong_etag(),
-            Source | Busy => Self::broken(error),
+            Source => Self::broken(error),
+            Busy => Self::Busy(format!("the gateway is busy: {error}")),
             Locked | Rejected => Self::Differs(format!("rejected: {error}")),
             _ => Self::Fatal(at_replica(error)),
         }
@@ -50,6 +50,15 @@ impl From<replication::Error> for Failure {
 }
 
 impl Failure {
+    /// Why another attempt may succeed, if it may.
+    pub fn cause(&self) -> Option<Cause> {
+        match self {
+            Self::Transient(_) => Some(Cause::Failure),
+            Self::Busy(_) => Some(Cause::Throttle(Duration::ZERO)),
+            Self::Changed | Self::Differs(_) | Self::Fatal(_) => None,
+        }
+    }
+
     pub fn broken(cause: impl Display) -> Self {
         Self::Transient(format!("the transfer failed: {cause}"))
     }
@@ -63,7 +72,12 @@ impl Failure {
 }
 
 pub fn at_source(error: ApiError) -> Error {
-    of_request("the source", &error)
+    let mut failure = of_request("the source", &error);
+    if let (301 | 307, Some(region)) = (error.status, error.header("x-amz-bucket-region")) {
+        failure.message +=
+            &format!("; the bucket is in {region}, so import it from that region's endpoint");
+    }
+    failure
 }
 
 pub fn at_gateway(error: ApiError) -> Error {
@@ -75,6 +89,7 @@ fn of_request(server: &str, error: &ApiError) -> Error {
         401 | 403 => ErrorKind::Denied,
         404 => ErrorKind::NotFound,
         409 => ErrorKind::Conflict,
+        498 => ErrorKind::Unavailable,
         _ if error.is_transient() => ErrorKind::Unavailable,
         _ if error.kind == ApiErrorKind::Malformed => ErrorKind::Corrupt,
         _ => ErrorKind::Invalid,
@@ -105,7 +120,6 @@ pub fn new(kind: ErrorKind, message: impl Into<String>) -> Error {
     Error::new(kind, Subject::Container, message)
 }
 
-/// Waits before a retry. The pauses of all [`RETRIES`] add up to six seconds.
-pub async fn pause(retry: u32) {
-    tokio::time::sleep(Duration::from_millis(400 << retry)).await;
+pub fn about(subject: &str, error: Error) -> Error {
+    new(error.kind, format!("{subject}: {}", error.message))
 }

@@ -1,35 +1,50 @@
 //! Groups the listings of both sides by object name.
 
 use crate::{
-    error::{self, at_replica, at_source},
-    source::Bucket,
+    error::{self, at_replica},
+    order,
+    source::{Bucket, Pages, Sorted, Sorter, invalid_listing},
 };
 use model::{Error, ErrorKind};
-use provider::api::{ListEntry, ListMarker};
+use provider::api::ListEntry;
 use replication::{Entry, Position, Session};
-use std::collections::{BTreeSet, VecDeque};
+use std::{
+    collections::{BTreeSet, VecDeque},
+    io,
+};
 
 /// Maximum number of versions of one name, which are all in memory at once.
 pub const MAX_VERSIONS: usize = 250_000;
 
-/// Maximum number of pages without a new name. It ends a listing that goes in circles.
+/// Maximum number of pages without a new name.
 const MAX_PAGES_PER_NAME: u32 = 10_000;
 
 /// The versions of one name at the source.
 #[derive(Default)]
 pub struct ListedObject {
     pub name: String,
-    /// Newest first. Their times are too coarse to order them.
+    /// Newest first.
     pub versions: Vec<ListEntry>,
     /// Whether the listing contradicted itself, as it does if the object changes between two pages.
     pub has_changed: bool,
     /// Whether versions beyond [`MAX_VERSIONS`] were dropped.
     pub is_truncated: bool,
+    /// Whether the order of the listing contradicts the times.
+    pub has_doubtful_order: bool,
     ids: BTreeSet<Option<String>>,
     has_latest: bool,
 }
 
 impl ListedObject {
+    fn has(&self, entry: &ListEntry) -> bool {
+        self.ids.contains(&entry.version_id) && self.versions.contains(entry)
+    }
+
+    fn ordered(mut self) -> Self {
+        self.has_doubtful_order = !order::newest_first(&mut self.versions);
+        self
+    }
+
     fn push(&mut self, entry: ListEntry) {
         // MinIO starts the object again if the version at the end of the previous page is gone.
         if entry.is_latest && self.has_latest {
@@ -46,18 +61,23 @@ impl ListedObject {
     }
 }
 
-/// The source's listing.
-#[derive(Default)]
-pub struct SourceNames {
+/// The source's listing, in the order of the names.
+///
+/// The pages are read one by one while they are in order. Otherwise the bucket is marked and the listing fails; the next
+/// one sorts all pages first.
+pub struct SourceNames<'a> {
+    bucket: &'a Bucket,
+    pages: Pages,
     entries: VecDeque<ListEntry>,
-    marker: Option<ListMarker>,
-    is_done: bool,
+    sorted: Option<Sorted>,
 }
 
-impl SourceNames {
-    pub async fn next(&mut self, bucket: &Bucket) -> Result<Option<ListedObject>, Error> {
-        let invalid =
-            |why: &str| error::new(ErrorKind::Corrupt, format!("the source's listing {why}"));
+impl<'a> SourceNames<'a> {
+    pub fn new(bucket: &'a Bucket, page_size: Option<u32>) -> Self {
+        Self { bucket, pages: bucket.pages(page_size), entries: VecDeque::new(), sorted: None }
+    }
+
+    pub async fn next(&mut self) -> Result<Option<ListedObject>, Error> {
         let mut found: Option<ListedObject> = None;
         for _ in 0..MAX_PAGES_PER_NAME {
             while let Some(entry) = self.entries.pop_front() {
@@ -66,29 +86,49 @@ impl SourceNames {
                     ..ListedObject::default()
                 });
                 if entry.key < object.name {
-                    return Err(invalid(&format!(
-                        "is out of order: {:?} follows {:?}",
-                        entry.key, object.name
-                    )));
+                    self.bucket.is_unordered.set(true);
+                    return Err(invalid_listing("is out of order"));
                 }
                 if entry.key > object.name {
                     self.entries.push_front(entry);
-                    return Ok(found);
+                    return Ok(found.map(ListedObject::ordered));
                 }
-                object.push(entry);
+                // The pages of a listing without order may overlap.
+                let is_repeated = self.sorted.is_some() && object.has(&entry);
+                if !is_repeated {
+                    object.push(entry);
+                }
             }
-            if self.is_done {
-                return Ok(found);
+            match self.next_page().await? {
+                Some(entries) => self.entries = entries.into(),
+                None => return Ok(found.map(ListedObject::ordered)),
             }
-            let page = bucket.list(self.marker.take()).await.map_err(at_source)?;
-            *self = Self {
-                entries: page.entries.into(),
-                is_done: page.next.is_none(),
-                marker: page.next,
-            };
         }
-        Err(invalid("does not advance"))
+        Err(invalid_listing("does not advance"))
     }
+
+    async fn next_page(&mut self) -> Result<Option<Vec<ListEntry>>, Error> {
+        if self.sorted.is_none() && self.bucket.is_unordered.get() {
+            let mut sorter = Sorter::default();
+            while let Some(entries) = self.pages.next(self.bucket).await? {
+                sorter.extend(entries).map_err(sorting_failed)?;
+            }
+            self.sorted = Some(sorter.finish());
+        }
+        let Some(sorted) = &mut self.sorted else { return self.pages.next(self.bucket).await };
+        let entries: Vec<_> =
+            sorted.take(1000).collect::<io::Result<_>>().map_err(sorting_failed)?;
+        Ok((!entries.is_empty()).then_some(entries))
+    }
+}
+
+fn sorting_failed(error: io::Error) -> Error {
+    let directory = std::env::temp_dir();
+    let message = format!(
+        "cannot sort the source's listing in {}: {error}; set TMPDIR to another directory",
+        directory.display()
+    );
+    error::new(ErrorKind::Exhausted, message)
 }
 
 /// The replica's listing. It has read beyond each name that it returns, so writes to that name do not disturb it.

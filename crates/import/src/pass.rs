@@ -2,19 +2,22 @@
 //! the batches to the replica.
 
 use crate::{
-    error::{self, Failure, RETRIES, at_replica},
+    error::{Failure, at_replica},
     names::{ListedObject, MAX_VERSIONS, ReplicaNames, SourceNames},
+    order,
     plan::{self, Step, StepKind},
+    retry::Backoff,
     source::Attributes,
-    transfer::Transfers,
+    transfer::{Reading, Transfers},
+    witness::{ListingSummary, PROOF_PAGE},
 };
 use futures::{StreamExt, TryStreamExt};
 use http::Method;
 use model::{Error, ObjectName};
 use provider::api::ListEntry;
-use replication::{Action, Change, Current, Data, Entry};
+use replication::{Action, Change, Current, Data, Entry, Position};
 use s3::time::seconds;
-use std::{collections::BTreeSet, rc::Rc, time::Duration};
+use std::{cell::RefCell, collections::BTreeSet, rc::Rc, time::Duration};
 use tokio::sync::{Mutex, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
 
@@ -51,9 +54,15 @@ pub struct Pass<'a> {
     pub transfers: Transfers<'a>,
     pub depth: Depth,
     /// Names to look up even if neither side lists them.
-    pub hidden: Option<&'a BTreeSet<String>>,
+    pub hidden: &'a BTreeSet<String>,
+    /// The versions that the cluster knows to be unreadable.
+    pub lost: BTreeSet<Position>,
     pub has_locks: bool,
+    /// Whether the proof also reads the bytes that an MD5 has proved.
+    pub read_data: bool,
     pub concurrency: usize,
+    /// The source's listing as the proof has read it.
+    pub summary: RefCell<ListingSummary>,
 }
 
 impl Pass<'_> {
@@ -81,17 +90,18 @@ impl Pass<'_> {
 
     async fn walk(&self, tasks: mpsc::Sender<Task>) -> Result<(), Error> {
         let Transfers { source, session, report, .. } = &self.transfers;
-        let (mut source_names, mut replica_names) =
-            (SourceNames::default(), ReplicaNames::default());
-        let (mut next_listed, mut next_stored) =
-            (source_names.next(source).await?, replica_names.next(session).await?);
+        let is_proof = self.depth == Depth::Proof;
+        let mut source_names = SourceNames::new(source, is_proof.then_some(PROOF_PAGE));
+        let mut replica_names = ReplicaNames::default();
+        let mut next_listed = source_names.next().await?;
+        let mut next_stored = replica_names.next(session).await?;
         if next_listed.is_none() && !next_stored.is_empty() {
             let reason =
                 "the source is now empty; the copied objects are kept, in case it has lost them";
             report.borrow_mut().bucket_differs(reason.into());
             return Ok(());
         }
-        let mut hidden = self.hidden.into_iter().flatten().map(String::as_str).peekable();
+        let mut hidden = self.hidden.iter().map(String::as_str).peekable();
         let mut has_checked_rights = false;
         loop {
             let stored_name = next_stored.first().map(|entry| entry.name.as_str());
@@ -111,7 +121,10 @@ impl Pass<'_> {
             let listed = next_listed.take_if(|object| object.name == name);
             if let Some(object) = &listed {
                 report.borrow_mut().count(&object.versions);
-                next_listed = source_names.next(source).await?;
+                if is_proof {
+                    self.summary.borrow_mut().add(&object.versions);
+                }
+                next_listed = source_names.next().await?;
                 if !has_checked_rights
                     && let Some(version) = object.versions.iter().find(|version| !version.is_marker)
                 {
@@ -152,8 +165,13 @@ impl Pass<'_> {
             self.fail(
                 key,
                 None,
-                Failure::Differs(format!("only the newest {MAX_VERSIONS} versions are copied")),
+                Failure::Differs(format!("only {MAX_VERSIONS} of its versions are copied")),
             )?;
+        }
+        if listed.has_doubtful_order {
+            let reason =
+                "the order of its versions contradicts their times; the copy has the listed order";
+            self.fail(key, None, Failure::Differs(reason.into()))?;
         }
         let replica_has_one = stored.iter().any(|entry| entry.current.is_some());
         let lacks_current = !listed.versions.iter().any(|version| version.is_latest);
@@ -172,7 +190,7 @@ impl Pass<'_> {
                 match self.transfers.source.current(name.as_str()).await {
                     Err(error) => self.fail(name.as_str(), None, error.into())?,
                     Ok(Some(current)) if !current.is_marker => {
-                        self.note_change(name.as_str(), None)
+                        self.fail(name.as_str(), None, Failure::Changed)?
                     }
                     Ok(_) if replica_has_one => {
                         let change =
@@ -186,6 +204,7 @@ impl Pass<'_> {
                 Err(failure) => self.fail(name.as_str(), None, failure)?,
                 Ok(versions) => {
                     self.transfers.report.borrow_mut().count(&versions);
+                    self.summary.borrow_mut().add_times(&versions);
                     for step in plan::steps(&name, versions, stored) {
                         self.run_step(&step, &Mutex::new(()), changes).await?;
                     }
@@ -195,14 +214,22 @@ impl Pass<'_> {
         Ok(())
     }
 
-    /// The versions of an unlisted object that can be found: the current one, and those that the replica knows. MinIO
-    /// does not list `a/b` while `a` exists.
+    /// The versions of an unlisted object that can be found: those of a listing with its name as the prefix, or else
+    /// the current one and those that the replica knows. MinIO does not list `a/b` while `a` exists.
     async fn look_up(
         &self,
         name: &ObjectName,
         stored: &[Entry],
     ) -> Result<Vec<ListEntry>, Failure> {
         let source = self.transfers.source;
+        if let Some(mut versions) = source.versions_of(name.as_str()).await? {
+            if !order::newest_first(&mut versions) {
+                return Err(Failure::Differs(
+                    "the order of its versions contradicts their times".into(),
+                ));
+            }
+            return Ok(versions);
+        }
         let Some(mut current) = source.current(name.as_str()).await? else { return Ok(Vec::new()) };
         let mut versions = Vec::new();
         for known in stored.iter().filter(|entry| plan::is_imported(entry)).map(plan::as_listed) {
@@ -228,20 +255,23 @@ impl Pass<'_> {
         upload: &Mutex<()>,
         changes: &Changes,
     ) -> Result<(), Error> {
-        for retry in 0.. {
-            match self.attempt(step, upload).await {
-                Err(Failure::Transient(_)) if retry < RETRIES => error::pause(retry).await,
-                Err(failure) => {
-                    return self.fail(&step.listed.key, step.listed.version_id.as_deref(), failure);
-                }
-                Ok(None) => break,
+        let mut backoff = Backoff::default();
+        loop {
+            let failure = match self.attempt(step, upload).await {
+                Err(failure) => failure,
+                Ok(None) => return Ok(()),
                 Ok(Some(change)) => {
                     let _ = changes.send(change).await;
-                    break;
+                    return Ok(());
+                }
+            };
+            match failure.cause() {
+                Some(cause) if backoff.allows(cause) => backoff.pause(cause).await,
+                _ => {
+                    return self.fail(&step.listed.key, step.listed.version_id.as_deref(), failure);
                 }
             }
         }
-        Ok(())
     }
 
     /// Does a step, and returns the change that remains for a batch.
@@ -250,8 +280,8 @@ impl Pass<'_> {
         Step { listed, entry, kind }: &Step,
         upload: &Mutex<()>,
     ) -> Result<Option<(Change, Data)>, Failure> {
-        let (entry, replaces) = match *kind {
-            StepKind::Copy { replaces } => (entry.clone(), replaces),
+        let replaces = match *kind {
+            StepKind::Copy { replaces } => replaces,
             StepKind::Remove
                 if plan::is_imported(entry) && self.transfers.source.exists(listed).await? =>
             {
@@ -263,31 +293,50 @@ impl Pass<'_> {
                     Data::None,
                 )));
             }
-            StepKind::Compare => {
-                if let Some(updated) = self.updated(listed, entry).await? {
-                    return Ok(Some((Change::update(updated), Data::None)));
-                }
-                if self.depth < Depth::Proof
-                    || plan::is_proved(entry)
-                    || Box::pin(self.transfers.has_same_bytes(listed)).await?
-                {
-                    return Ok(None);
-                }
-                let reason = "the bytes differ, and are copied again".to_owned();
-                self.transfers.report.borrow_mut().object_differs(
-                    &listed.key,
-                    listed.version_id.as_deref(),
-                    reason,
-                );
-                (plan::new_entry(&entry.name, entry.version, listed), None)
-            }
+            StepKind::Compare => return self.compare(listed, entry, upload).await,
         };
-        let change = Box::pin(self.transfers.copy(listed, entry, replaces, upload)).await?;
+        let change = Box::pin(self.transfers.copy(listed, entry.clone(), replaces, upload)).await?;
         if change.is_none() {
             self.transfers.report.borrow_mut().copied += 1;
             self.note_change(&listed.key, listed.version_id.as_deref());
         }
         Ok(change)
+    }
+
+    /// Checks a version that the replica has, and returns the change of its attributes.
+    async fn compare(
+        &self,
+        listed: &ListEntry,
+        stored: &Entry,
+        upload: &Mutex<()>,
+    ) -> Result<Option<(Change, Data)>, Failure> {
+        let damage = if !self.lost.is_empty() && self.lost.contains(&stored.position()) {
+            "Cairn has lost the data".to_owned()
+        } else {
+            if let Some(updated) = self.updated(listed, stored).await? {
+                return Ok(Some((Change::update(updated), Data::None)));
+            }
+            let needs_reading = !plan::is_proved(stored) || (self.read_data && stored.has_data());
+            if self.depth < Depth::Proof || !needs_reading {
+                return Ok(None);
+            }
+            match Box::pin(self.transfers.compare_bytes(listed, stored)).await? {
+                Reading::Same => return Ok(None),
+                Reading::Different => "the bytes differ".to_owned(),
+                Reading::Unreadable(why) => format!("the copy cannot be read ({why})"),
+            }
+        };
+        match Box::pin(self.transfers.repair(listed, stored, upload)).await {
+            // The proof that follows covers the new copy.
+            Ok(()) if self.depth < Depth::Proof => Ok(None),
+            Ok(()) => {
+                Err(Failure::Differs(format!("{damage}; the version was copied again, so repeat")))
+            }
+            Err(Failure::Differs(why)) => Err(Failure::Differs(format!(
+                "{damage}, and the version cannot be copied again: {why}"
+            ))),
+            Err(failure) => Err(failure),
+        }
     }
 
     /// The stored entry with the source's attributes, if these differ.
@@ -302,9 +351,8 @@ impl Pass<'_> {
         let is_unchanged =
             || Attributes::listing_matches(listed, stored).unwrap_or(self.depth == Depth::Listing);
         if !listed.is_marker && (entry.modified != stored.modified || !is_unchanged()) {
-            let source = self.transfers.source;
-            let response = source.read(Method::HEAD, listed).await?;
-            entry = source.attributes(listed, &response.headers).await?.applied_to(entry);
+            let response = self.transfers.source.read(Method::HEAD, listed).await?;
+            entry = self.transfers.attributes(listed, &response).await?.applied_to(entry);
         }
         // A version stops being current through the step of its successor.
         let differs = entry != *stored || (listed.is_latest && stored.current.is_none());
@@ -314,7 +362,9 @@ impl Pass<'_> {
     async fn send(&self, mut batch: Vec<(Change, Data)>) -> Result<(), Error> {
         // The replica skips the changes that follow a failed current version.
         batch.sort_by_key(|(change, _)| change.sets_current());
-        for retry in 0..=RETRIES {
+        let mut backoff = Backoff::default();
+        loop {
+            let mut retried_for = None;
             let results = match self.transfers.session.sync(batch.clone()).await {
                 Err(error) if error.kind == replication::ErrorKind::Busy => {
                     vec![Err(error); batch.len()]
@@ -324,20 +374,22 @@ impl Pass<'_> {
             for ((change, data), result) in std::mem::take(&mut batch).into_iter().zip(results) {
                 let id = change.entry().and_then(|entry| entry.foreign_id.as_deref());
                 match result.map_err(Failure::from) {
-                    Err(Failure::Transient(_)) if retry < RETRIES => batch.push((change, data)),
-                    Err(failure) => self.fail(change.name.as_str(), id, failure)?,
+                    Err(failure) => match failure.cause() {
+                        Some(cause) if backoff.allows(cause) => {
+                            retried_for = Some(cause);
+                            batch.push((change, data));
+                        }
+                        _ => self.fail(change.name.as_str(), id, failure)?,
+                    },
                     Ok(()) => {
                         self.count(&change);
                         self.note_change(change.name.as_str(), id);
                     }
                 }
             }
-            if batch.is_empty() {
-                break;
-            }
-            error::pause(retry).await;
+            let Some(cause) = retried_for else { return Ok(()) };
+            backoff.pause(cause).await;
         }
-        Ok(())
     }
 
     fn count(&self, change: &Change) {
@@ -365,8 +417,9 @@ impl Pass<'_> {
     /// Records a failure, or returns it if it ends the pass.
     fn fail(&self, name: &str, id: Option<&str>, failure: Failure) -> Result<(), Error> {
         match failure {
-            Failure::Changed => self.note_change(name, id),
-            Failure::Transient(reason) | Failure::Differs(reason) => {
+            Failure::Changed if self.depth == Depth::Proof => self.note_change(name, id),
+            Failure::Changed => self.transfers.report.borrow_mut().leave_out(name),
+            Failure::Transient(reason) | Failure::Busy(reason) | Failure::Differs(reason) => {
                 self.transfers.report.borrow_mut().object_differs(name, id, reason)
             }
             Failure::Fatal(error) => return Err(error),

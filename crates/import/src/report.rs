@@ -2,6 +2,7 @@
 
 use crate::users::UsersReport;
 use serde::Serialize;
+use std::{collections::BTreeSet, time::Duration};
 
 /// Maximum number of differences that a report lists.
 const MAX_LISTED: usize = 10_000;
@@ -11,6 +12,8 @@ const MAX_LISTED: usize = 10_000;
 pub enum Event<'a> {
     /// The state of the bucket in progress, several times a second.
     Progress(&'a BucketReport),
+    /// Why the import waits for the source.
+    Waiting(&'a str),
     /// The result of a bucket.
     Bucket(&'a BucketReport),
     /// The result of the users.
@@ -38,7 +41,7 @@ pub enum BucketState {
     /// Unchanged.
     #[default]
     Planned,
-    /// Copied without a difference, and read-only.
+    /// Copied without a difference, and read-only. After a finish, another bucket or the users differ.
     Copied,
     /// Different from the source, and read-only.
     Different,
@@ -46,7 +49,7 @@ pub enum BucketState {
     Equal,
     /// Different from the source, and writable.
     Accepted,
-    /// Made writable by an earlier run, and not compared again.
+    /// Made writable by an earlier run. Changes at the source since then are differences.
     Finished,
 }
 
@@ -60,6 +63,13 @@ pub struct BucketReport {
     /// The current activity.
     #[serde(skip)]
     pub phase: Phase,
+    /// MinIO's count beside the listing's, and how long the run may still wait for them to match.
+    #[serde(skip)]
+    pub wait: Option<(String, Duration)>,
+    /// Whether the work on the bucket ended with an error, which is among the differences.
+    pub failed: bool,
+    /// Whether the bucket lets in anonymous requests.
+    pub public: bool,
     /// The object names at the source.
     pub objects: u64,
     /// Their versions and delete markers.
@@ -74,7 +84,9 @@ pub struct BucketReport {
     pub updated: u64,
     /// The versions that this run removed, because the source no longer has them.
     pub removed: u64,
-    /// The versions that no MD5 proves, and that were therefore read on both sides.
+    /// The versions whose data the cluster had lost or had wrong, and that this run copied again.
+    pub repaired: u64,
+    /// The versions that were read on both sides: all on request, and otherwise those that no MD5 proves.
     pub reread: u64,
     /// The number of differences.
     pub difference_count: u64,
@@ -82,6 +94,17 @@ pub struct BucketReport {
     pub differences: Vec<Difference>,
     /// Remarks that do not keep the import from finishing.
     pub notes: Vec<String>,
+    /// The number of versions that changed while a copy run read them, and that it left for the next run.
+    pub left_out_count: u64,
+    /// The names of the first 10,000 of them.
+    pub left_out: Vec<String>,
+    /// What a finish has compared.
+    pub compared: Vec<&'static str>,
+    /// What a finish has not compared.
+    pub not_compared: Vec<&'static str>,
+    /// The ids of `differences`. A repeated transfer must not report the same one twice.
+    #[serde(skip)]
+    pub(crate) ids: BTreeSet<String>,
 }
 
 /// A version or setting that is not known to be equal on both sides.
@@ -93,14 +116,59 @@ pub struct Difference {
     pub version: Option<String>,
     /// What differs.
     pub reason: String,
+    /// The same in each run that finds this difference.
+    pub id: String,
+    /// Whether the user has accepted the id.
+    pub accepted: bool,
+}
+
+/// The id of one of the users' differences.
+pub fn user_difference_id(text: &str) -> String {
+    difference_id("", None, None, text)
+}
+
+fn difference_id(bucket: &str, name: Option<&str>, version: Option<&str>, reason: &str) -> String {
+    let json = serde_json::to_vec(&(bucket, name, version, reason)).unwrap_or_default();
+    hex::encode(&blake3::hash(&json).as_bytes()[..6])
 }
 
 impl BucketReport {
+    pub(crate) fn new(bucket: impl ToString) -> Self {
+        Self { bucket: bucket.to_string(), ..Self::default() }
+    }
+
+    /// Whether a difference was not accepted.
+    pub fn differs(&self) -> bool {
+        let accepted = self.differences.iter().filter(|difference| difference.accepted).count();
+        self.difference_count > accepted as u64
+    }
+
+    pub(crate) fn accept(&mut self, ids: &BTreeSet<String>) {
+        for difference in &mut self.differences {
+            difference.accepted = ids.contains(&difference.id);
+        }
+    }
+
     /// Drops the findings of the previous pass, and keeps the counts of its work.
     pub(crate) fn begin(&mut self, phase: Phase) {
-        let Self { copied, copied_bytes, updated, removed, .. } = *self;
+        let Self { copied, copied_bytes, updated, removed, repaired, .. } = *self;
         let bucket = std::mem::take(&mut self.bucket);
-        *self = Self { bucket, phase, copied, copied_bytes, updated, removed, ..Self::default() };
+        *self = Self {
+            bucket,
+            phase,
+            copied,
+            copied_bytes,
+            updated,
+            removed,
+            repaired,
+            ..Self::default()
+        };
+    }
+
+    pub(crate) fn reset_totals(&mut self) {
+        self.objects = 0;
+        self.versions = 0;
+        self.bytes = 0;
     }
 
     pub(crate) fn count(&mut self, versions: &[provider::api::ListEntry]) {
@@ -111,21 +179,38 @@ impl BucketReport {
     }
 
     pub(crate) fn object_differs(&mut self, name: &str, version: Option<&str>, reason: String) {
-        self.add(Difference {
-            name: Some(name.to_owned()),
-            version: version.map(str::to_owned),
-            reason,
-        });
+        self.add(Some(name), version, reason);
     }
 
     pub(crate) fn bucket_differs(&mut self, reason: String) {
-        self.add(Difference { name: None, version: None, reason });
+        self.add(None, None, reason);
     }
 
-    fn add(&mut self, difference: Difference) {
+    /// The error is listed however many differences there are.
+    pub(crate) fn failed(&mut self, reason: &str) {
+        self.failed = true;
+        self.differences.truncate(MAX_LISTED - 1);
+        self.bucket_differs(reason.to_owned());
+    }
+
+    pub(crate) fn leave_out(&mut self, name: &str) {
+        self.left_out_count += 1;
+        if self.left_out.len() < MAX_LISTED {
+            self.left_out.push(name.to_owned());
+        }
+    }
+
+    fn add(&mut self, name: Option<&str>, version: Option<&str>, reason: String) {
+        let id = difference_id(&self.bucket, name, version, &reason);
+        if self.ids.contains(&id) {
+            return;
+        }
         self.difference_count += 1;
         if self.differences.len() < MAX_LISTED {
-            self.differences.push(difference);
+            self.ids.insert(id.clone());
+            let name = name.map(str::to_owned);
+            let version = version.map(str::to_owned);
+            self.differences.push(Difference { name, version, reason, id, accepted: false });
         }
     }
 }

@@ -2,14 +2,13 @@
 
 use crate::{
     report::BucketReport,
-    source::{Attributes, Bucket, Dialect, swift::INTERNAL},
+    source::{Attributes, Bucket, Dialect, documents, swift::INTERNAL},
 };
 use bytes::Bytes;
 use http::Method;
 use model::{ContainerLock, Properties, Versioning};
-use provider::api::{ApiError, ApiRequest, ApiResult, MAX_XML_BYTES};
+use provider::api::{ApiError, ApiErrorKind, ApiRequest, ApiResult, MAX_XML_BYTES};
 use s3::xml::XmlElement;
-use serde_json::Value;
 use std::cell::RefCell;
 
 /// The subresources that are copied. A replica runs no lifecycle rule. The policy comes late, because it may deny the
@@ -19,6 +18,9 @@ pub const DOCUMENTS: [&str; 7] =
 
 const SSE_S3: &str = "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>\
     <SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>";
+
+/// The note for a source with a default KMS key.
+pub const BECOMES_SSE_S3: &str = "the default encryption becomes SSE-S3, in place of SSE-KMS";
 
 /// The settings of a bucket.
 pub struct Settings {
@@ -50,7 +52,9 @@ impl Settings {
             settings.read_swift(&response, &mut report.borrow_mut())?;
         } else {
             settings.read_versioning(bucket, report).await?;
+            settings.read_lock(bucket, report).await?;
             settings.read_documents(bucket, report).await?;
+            report_unsupported(bucket, report).await;
         }
         bucket.has_versions = settings.versioning.has_ids();
         Ok(settings)
@@ -61,7 +65,11 @@ impl Settings {
         bucket: &Bucket,
         report: &RefCell<BucketReport>,
     ) -> ApiResult<()> {
-        if let Some(xml) = document(bucket, "versioning").await? {
+        let read = document(bucket, "versioning").await.map_err(|error| ApiError {
+            message: format!("{} (GetBucketVersioning)", error.message.trim_end_matches('.')),
+            ..error
+        });
+        if let Some(xml) = read? {
             let root = XmlElement::parse(&xml)?;
             self.versioning = match root
                 .named("VersioningConfiguration")?
@@ -83,12 +91,38 @@ impl Settings {
                     .bucket_differs(format!("versioning: {} is not supported", option.name));
             }
         }
-        if let Some(xml) = document(bucket, "object-lock").await? {
-            let root = XmlElement::parse(&xml)?;
-            if root.text_of("ObjectLockEnabled")? == Some("Enabled") {
-                self.lock = Some(s3::settings::lock::from_xml(&root)?);
+        Ok(())
+    }
+
+    async fn read_lock(
+        &mut self,
+        bucket: &Bucket,
+        report: &RefCell<BucketReport>,
+    ) -> ApiResult<()> {
+        let differs = |reason: String| report.borrow_mut().bucket_differs(reason);
+        let root = match document(bucket, "object-lock").await {
+            Ok(Some(xml)) => XmlElement::parse(&xml).map_err(ApiError::from),
+            Ok(None) => return Ok(()),
+            Err(error) if error.kind == ApiErrorKind::Unreachable => return Err(error),
+            Err(error) => Err(error),
+        };
+        let root = match root {
+            Ok(root) => root,
+            Err(error) => {
+                differs(format!("object-lock cannot be read: {error}"));
+                return Ok(());
             }
+        };
+        let is_off = |child: &XmlElement| {
+            child.children.is_empty() && ["", "Disabled"].contains(&child.text.trim())
+        };
+        if root.children.iter().all(is_off) {
+            return Ok(());
         }
+        self.lock = Some(s3::settings::lock::from_xml(&root).unwrap_or_else(|error| {
+            differs(format!("object-lock is copied only in part: {}", error.message));
+            documents::known_lock(root.clone())
+        }));
         Ok(())
     }
 
@@ -102,19 +136,17 @@ impl Settings {
             report.borrow_mut().bucket_differs(format!("{name} cannot be read: {error}"))
         };
         for name in DOCUMENTS {
-            match document(bucket, name).await {
+            let content = document(bucket, name).await;
+            match content.map(|content| in_cairns_form(name, content?, &note)) {
                 Ok(Some(xml))
                     if name == "encryption"
                         && String::from_utf8_lossy(&xml).contains(">aws:kms") =>
                 {
-                    note("the default encryption becomes SSE-S3, in place of SSE-KMS");
+                    note(BECOMES_SSE_S3);
                     self.documents.push((name, Some(SSE_S3.into())));
                 }
-                Ok(Some(json)) if name == "policy" && bucket.store.dialect == Dialect::Minio => {
-                    self.documents.push((name, Some(with_implied_actions(json, &note))));
-                }
                 Ok(content) => self.documents.push((name, content)),
-                Err(error) if error.is_transient() => return Err(error),
+                Err(error) if error.kind == ApiErrorKind::Unreachable => return Err(error),
                 Err(error) => unreadable(name, error),
             }
         }
@@ -191,25 +223,52 @@ impl Settings {
     }
 }
 
-/// At MinIO, a Deny on objects also covers their versions.
-fn with_implied_actions(json: Bytes, note: &dyn Fn(&str)) -> Bytes {
-    let Ok(Value::Object(mut policy)) = serde_json::from_slice(&json) else { return json };
-    if !String::from_utf8_lossy(&json).contains("\"Deny\"") {
-        return json;
+/// A document as Cairn accepts it; `None` if it sets nothing.
+fn in_cairns_form(name: &str, content: Bytes, note: &dyn Fn(&str)) -> Option<Bytes> {
+    match name {
+        "publicAccessBlock" => documents::public_access_block(content),
+        "tagging" => {
+            let mut root = XmlElement::parse(&content).unwrap_or_default();
+            if !documents::remove_system_tags(&mut root) {
+                return Some(content);
+            }
+            note("bucket tags that begin with aws: belong to AWS, and are not copied");
+            Some(documents::render("Tagging", &root))
+        }
+        _ => Some(content),
     }
-    for text in crate::users::add_version_actions(&mut policy) {
-        note(&format!("policy: {text}"));
+}
+
+/// Reports the settings in use that Cairn lacks. MinIO lacks them too.
+async fn report_unsupported(bucket: &Bucket, report: &RefCell<BucketReport>) {
+    if bucket.store.dialect == Dialect::Minio {
+        return;
     }
-    Value::Object(policy).to_string().into()
+    let requests = documents::UNSUPPORTED.map(|name| document(bucket, name));
+    for (name, content) in
+        documents::UNSUPPORTED.into_iter().zip(futures::future::join_all(requests).await)
+    {
+        // Stores reject the requests that they do not know with any status.
+        let Ok(Some(xml)) = content else { continue };
+        let root = XmlElement::parse(&xml).unwrap_or_default();
+        if documents::is_in_use(&root) {
+            report.borrow_mut().bucket_differs(format!("{name} is not supported"));
+        }
+    }
 }
 
 pub async fn encrypts_by_default(bucket: &Bucket) -> ApiResult<bool> {
+    Ok(encryption(bucket).await?.contains("<SSEAlgorithm>"))
+}
+
+/// The encryption configuration of a bucket in the cluster; empty without one.
+pub async fn encryption(bucket: &Bucket) -> ApiResult<String> {
     // A Swift container may have a name that S3 does not serve.
     if s3::route::check_bucket_name(&bucket.name).is_err() {
-        return Ok(false);
+        return Ok(String::new());
     }
     let xml = document(bucket, "encryption").await?.unwrap_or_default();
-    Ok(String::from_utf8_lossy(&xml).contains("<SSEAlgorithm>"))
+    Ok(String::from_utf8_lossy(&xml).into_owned())
 }
 
 /// A subresource of a bucket; `None` if it is not set, or if the store lacks the feature.

@@ -1,19 +1,28 @@
 //! The import's user, buckets and bucket settings in the cluster.
 
+mod records;
+
+pub use records::{CountRecord, FinishRecord};
+
 use crate::{
-    config::{Config, SourceLogin},
-    error::{self, RETRIES, at_cluster, at_gateway},
+    config::Config,
+    error::{self, at_cluster, at_gateway},
     report::BucketReport,
-    settings::Settings,
-    source::Store,
+    retry::{Backoff, Cause},
+    settings::{self, BECOMES_SSE_S3, Settings},
+    source::{Bucket, Store},
 };
 use client::Client;
 use http::Method;
 use model::{
-    AccessKeyId, AccountName, ContainerName, Error, ErrorKind, Peer, Role, SecretKey, UserKey,
-    UserName, Versioning,
+    AccessKeyId, AccountName, ContainerName, DocumentKind, Error, ErrorKind, Peer, Role, SecretKey,
+    UserKey, UserName, Versioning,
 };
-use provider::{ProviderKey, api::ApiRequest};
+use provider::{
+    ProviderKey,
+    api::{ApiErrorKind, ApiRequest},
+};
+use s3::settings::S3BucketConfig;
 use std::cell::RefCell;
 
 /// The admin that exists in the account while an import runs. Nobody learns its password or secret key.
@@ -125,17 +134,21 @@ impl<'a> Target<'a> {
     pub async fn log_in(&self, config: &Config) -> Result<Store, Error> {
         let secret = SecretKey::generate(rand::random());
         self.create_key(&secret).await.map_err(at_cluster)?;
-        let login = SourceLogin::S3(ProviderKey {
+        let key = ProviderKey {
             key_id: self.key.to_string(),
             key: secret.reveal().to_owned(),
             token: None,
-        });
-        for retry in 0..=RETRIES {
-            match Store::connect(&config.gateway, &login, "us-east-1").await {
+        };
+        let mut backoff = Backoff::default();
+        loop {
+            match Store::gateway(&config.gateway, key.clone()).await {
                 // The gateway may have cached that the user does not exist.
-                Err(error) if error.code == "InvalidAccessKeyId" => {
-                    error::pause(retry.min(2)).await
+                Err(error)
+                    if error.code == "InvalidAccessKeyId" && backoff.allows(Cause::Failure) =>
+                {
+                    backoff.pause(Cause::Failure).await
                 }
+                Err(error) if error.code == "InvalidAccessKeyId" => break,
                 other => return other.map_err(at_gateway),
             }
         }
@@ -232,6 +245,20 @@ impl<'a> Target<'a> {
         }
         let present = settings.documents.iter().filter(|(_, content)| content.is_some());
         after.extend(present.map(|(name, _)| (format!("{COPIED_DOCUMENT}{name}"), "1".into())));
+        let encryption_mark = format!("{COPIED_DOCUMENT}encryption");
+        if after.contains_key(&encryption_mark) {
+            let copy = Bucket::new(gateway.clone(), bucket.to_string(), false);
+            let current = settings::encryption(&copy).await.map_err(at_gateway)?;
+            // The import never sets a KMS key.
+            let is_operators = current.contains("<KMSMasterKeyID>")
+                || (current.contains("<SSEAlgorithm>") && !before.contains_key(&encryption_mark));
+            if is_operators {
+                after.remove(&encryption_mark);
+                let notes = &mut report.borrow_mut().notes;
+                notes.retain(|note| note != BECOMES_SSE_S3);
+                notes.push("the bucket keeps the default encryption that it has in Cairn".into());
+            }
+        }
         if after != before {
             let update = self.client.update_container(self.account, bucket);
             let update = before
@@ -251,10 +278,54 @@ impl<'a> Target<'a> {
             };
             match gateway.send(&write).await {
                 Ok(_) => {}
-                Err(error) if error.is_transient() => return Err(at_gateway(error)),
+                Err(error) if error.kind != ApiErrorKind::Rejected => {
+                    return Err(at_gateway(error));
+                }
                 Err(error) => report
                     .borrow_mut()
                     .bucket_differs(format!("{name} is rejected: {}", error.message)),
+            }
+        }
+        Ok(())
+    }
+
+    /// Reports the documents that [`Self::configure`] would find rejected, as far as that shows without a write.
+    pub async fn check_documents(
+        &self,
+        bucket: &ContainerName,
+        settings: &Settings,
+        report: &RefCell<BucketReport>,
+    ) -> Result<(), Error> {
+        let cluster = self.client.cluster();
+        let level = cluster.features().await.map_err(at_cluster)?.level;
+        let map = cluster.map().await.map_err(at_cluster)?;
+        let classes: Vec<_> = map.policies.iter().map(|policy| policy.name.clone()).collect();
+        let check = |kind: DocumentKind, content: &[u8]| -> s3::Result<()> {
+            let config = S3BucketConfig::parse(kind, content, self.account)?;
+            config.to_stored_form(self.account)?;
+            match config {
+                S3BucketConfig::Policy(policy) => policy.check_for_bucket(bucket),
+                S3BucketConfig::Lifecycle(rules) => rules.check_transitions(&classes, level),
+                _ => Ok(()),
+            }
+        };
+        for (name, content) in &settings.documents {
+            let kind = match *name {
+                "cors" => DocumentKind::Cors,
+                "website" => DocumentKind::Website,
+                "tagging" => DocumentKind::Tags,
+                "encryption" => DocumentKind::Encryption,
+                "lifecycle" => DocumentKind::Lifecycle,
+                "policy" => DocumentKind::Policy,
+                "publicAccessBlock" => DocumentKind::PublicAccess,
+                _ => continue,
+            };
+            if let Some(content) = content
+                && let Err(error) = check(kind, content)
+            {
+                report
+                    .borrow_mut()
+                    .bucket_differs(format!("{name} is rejected: {}", error.message));
             }
         }
         Ok(())
@@ -266,20 +337,19 @@ impl<'a> Target<'a> {
         bucket: &ContainerName,
         source: Peer,
         settings: &Settings,
+        record: &FinishRecord,
     ) -> Result<(), client::Error> {
         let (bytes, properties) = &settings.quotas;
         let mut update = self
             .client
             .update_container(self.account, bucket)
             .remove(STARTED)
+            .remove(records::COUNT)
+            .set(records::PROOF, record.to_string())
             .set(FINISHED, source.container.to_string());
         if bytes.is_some() {
             update = update.quota(*bytes);
         }
-        let marks = self.client.show_container(self.account, bucket).await?.properties.into_keys();
-        let marks = marks
-            .filter(|key| key.starts_with(COPIED_DOCUMENT) || key.starts_with(COPIED_PROPERTY));
-        let update = marks.fold(update, |update, key| update.remove(key));
         update.set_all(properties.clone()).await?;
         self.client.replication(self.account, bucket).promote().await.map(drop)
     }

@@ -1,10 +1,15 @@
 //! Moves the data of one version, and checks it against the source's ETag.
 
+mod repair;
+
+pub use repair::{Reading, compare_bytes};
+
 use crate::{
     error::Failure,
     plan::UNCHECKED,
     report::BucketReport,
-    source::{Bucket, Dialect, parts},
+    rights::anonymous::Exposure,
+    source::{Attributes, Bucket, Dialect, parts, swift},
 };
 use futures::{StreamExt, TryStreamExt, stream};
 use http::Method;
@@ -32,6 +37,8 @@ pub struct Transfers<'a> {
     pub ignore_etags: bool,
     /// Whether the replica has default encryption, which a session must apply itself.
     pub encrypts_all: bool,
+    /// What the replica's policy makes public, if the source had to confirm that.
+    pub exposure: Option<&'a Exposure>,
 }
 
 impl Transfers<'_> {
@@ -68,8 +75,9 @@ impl Transfers<'_> {
                 .ok()
                 .filter(|sum| !sum.composite)
         });
-        entry.md5 =
-            hex::FromHex::from_hex(&listed.etag).ok().filter(|_| self.trusts_etag(&response));
+        if self.trusts_etag(&response) && !swift::is_assembled(listed) {
+            entry.md5 = hex::FromHex::from_hex(&listed.etag).ok();
+        }
         if entry.md5.is_some() {
             entry.foreign_etag = Some(listed.etag.clone());
         }
@@ -89,12 +97,32 @@ impl Transfers<'_> {
         entry: Entry,
         response: &ApiResponse,
     ) -> Result<Entry, Failure> {
+        if let Some(exposure) = self.exposure {
+            Box::pin(exposure.check_new(self.source, listed, response)).await?;
+        }
         Ok(Entry {
             size: response.length().unwrap_or(listed.size),
             cipher: (self.encrypts_all || is_encrypted(response)).then_some(Cipher::MANAGED),
             foreign_etag: Some(format!("{UNCHECKED}{}", listed.etag)),
-            ..self.source.attributes(listed, &response.headers).await?.applied_to(entry)
+            ..self.attributes(listed, response).await?.applied_to(entry)
         })
+    }
+
+    /// Reads the attributes of a version, and reports those that cannot be copied.
+    pub async fn attributes(
+        &self,
+        listed: &ListEntry,
+        response: &ApiResponse,
+    ) -> Result<Attributes, Failure> {
+        let attributes = self.source.attributes(listed, &response.headers).await?;
+        let mut report = self.report.borrow_mut();
+        for reason in &attributes.faults {
+            report.object_differs(&listed.key, listed.version_id.as_deref(), reason.clone());
+        }
+        for feature in &attributes.unknown {
+            report.bucket_differs(format!("objects have {feature}, which Cairn does not copy"));
+        }
+        Ok(attributes)
     }
 
     /// The ETag of an encrypted version may look like an MD5 without being one.
@@ -155,34 +183,8 @@ impl Transfers<'_> {
         self.report.borrow_mut().copied_bytes += size;
         Ok(md5)
     }
-
-    /// Reads a version on both sides, and compares the bytes.
-    pub async fn has_same_bytes(&self, listed: &ListEntry) -> Result<bool, Failure> {
-        let _slot = self.slots.acquire().await;
-        let original = async { hash(self.source.read(Method::GET, listed).await?).await };
-        let copy =
-            async {
-                let response =
-                    self.target.store.send(&|| self.target.request(Method::GET, listed)).await;
-                hash(response.map_err(|error| {
-                    Failure::Differs(format!("the copy cannot be read: {error}"))
-                })?)
-                .await
-            };
-        let (original, copy) = futures::try_join!(original, copy)?;
-        self.report.borrow_mut().reread += 1;
-        Ok(original == copy)
-    }
 }
 
 fn is_encrypted(response: &ApiResponse) -> bool {
     response.header("x-amz-server-side-encryption").is_some()
-}
-
-async fn hash(mut response: ApiResponse) -> Result<blake3::Hash, Failure> {
-    let mut hasher = Box::<blake3::Hasher>::default();
-    while let Some(bytes) = response.next().await.map_err(Failure::broken)? {
-        hasher.update(&bytes);
-    }
-    Ok(hasher.finalize())
 }

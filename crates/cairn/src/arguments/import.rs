@@ -41,18 +41,34 @@ pub struct ImportArgs {
     /// Copy the last changes, prove that both sides are equal, and make the buckets writable
     #[arg(long)]
     pub finish: bool,
+    /// Also read all data on both sides, and compare it
+    #[arg(long, requires = "finish")]
+    pub read_data: bool,
+    /// Finish in spite of the difference with this id; repeatable
+    #[arg(long, value_name = "ID", requires = "finish", value_delimiter = ',')]
+    pub accept: Vec<String>,
+    /// Let this bucket be public, or open to other accounts, even if the source does not confirm that; repeatable
+    #[arg(long, value_name = "BUCKET")]
+    pub allow_public: Vec<String>,
     /// Make the buckets writable even if they differ
     #[arg(long, requires = "finish")]
     pub accept_differences: bool,
-    /// Continue in buckets that were promoted before --finish; their changes since then are lost
+    /// Continue in finished buckets, which become read-only again
+    #[arg(long, conflicts_with = "plan")]
+    pub reopen: bool,
+    /// Continue in buckets that were promoted early, or reopened after changes; those changes are lost
     #[arg(long)]
     pub discard: bool,
     /// File with objects that the source does not list, one BUCKET/NAME per line
     #[arg(long, value_name = "FILE")]
     pub also: Option<PathBuf>,
-    /// How long --finish waits for MinIO's object counts to match its listings; 0s skips the check
-    #[arg(long, value_name = "TIME", default_value = "20m")]
-    pub count_wait: TimeSpan,
+    /// How long to wait for MinIO's object counts to match its listings; 0s skips the check
+    /// [default: no wait; with --finish, 20m if a count is too high]
+    #[arg(long, value_name = "TIME")]
+    pub count_wait: Option<TimeSpan>,
+    /// Agree to pay for the requests to buckets with Requester Pays
+    #[arg(long, conflicts_with = "token_file")]
+    pub requester_pays: bool,
     /// Copy versions whose ETag is not their MD5; --finish reads them again on both sides
     #[arg(long)]
     pub ignore_etags: bool,

@@ -1,56 +1,36 @@
 //! `cairn import`.
 
+mod printer;
+
 use super::common::session;
 use crate::{
     arguments::{AccountArgs, ImportArgs},
     config::read_key,
     failure::{Exit, usage},
-    output::{
-        self, Output, printable,
-        words::{format_bytes, format_count, format_number},
-    },
+    output::{Output, printable},
 };
 use anyhow::Context;
-use import::{
-    BucketReport, BucketState, Config, Event, Mode, Phase, SourceLogin, users::UsersReport,
-};
-use indicatif::ProgressBar;
+use import::{Config, Mode, SourceLogin};
 use model::AccountName;
+use printer::Printer;
 use provider::api::EndpointConfig;
 use std::{
     cell::RefCell,
     collections::{BTreeMap, BTreeSet},
-    io,
     path::Path,
-    time::{Duration, Instant},
+    rc::Rc,
 };
-
-/// How often progress is printed without a terminal.
-const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
-
-/// Maximum number of a bucket's differences that are printed as text.
-const MAX_PRINTED: usize = 100;
 
 pub async fn run(args: ImportArgs, output: Output) -> anyhow::Result<Exit> {
     let access =
         AccountArgs { access: args.access.clone(), account: args.account.clone(), cid: false };
     let (client, account) = session::open_with_account(&access, output).await?;
     let config = config(args, account)?;
-    let printer = RefCell::new(Printer {
-        output,
-        line: None,
-        printed_at: Instant::now(),
-        buckets: 0,
-        differs: false,
-        failure: None,
-    });
+    let printer = RefCell::new(Printer::new(output, &config));
     let result = import::run(&client, &config, &|event| printer.borrow_mut().print(event)).await;
     let mut printer = printer.into_inner();
-    printer.clear();
+    printer.finish(result.is_ok());
     result?;
-    if printer.buckets == 0 {
-        output.note("note: the source shows no buckets to these credentials");
-    }
     match printer.failure {
         Some(error) => Err(error.into()),
         None if printer.differs && config.mode != Mode::AcceptDifferences => Ok(Exit::Failure),
@@ -58,12 +38,21 @@ pub async fn run(args: ImportArgs, output: Output) -> anyhow::Result<Exit> {
     }
 }
 
+fn read_login(file: &Path, is_token: bool) -> anyhow::Result<SourceLogin> {
+    Ok(match is_token {
+        true => SourceLogin::Swift(transport::read_private(file)?.trim().to_owned()),
+        false => SourceLogin::S3(read_key(file).map_err(|why| usage!("{why}"))?),
+    })
+}
+
 fn config(args: ImportArgs, account: AccountName) -> anyhow::Result<Config> {
-    let login = match args.token_file {
-        Some(file) => SourceLogin::Swift(transport::read_private(&file)?.trim().to_owned()),
-        None => SourceLogin::S3(
-            read_key(&args.key_file.unwrap_or_default()).map_err(|why| usage!("{why}"))?,
-        ),
+    let is_token = args.token_file.is_some();
+    let file = args.token_file.or(args.key_file).unwrap_or_default();
+    let login = read_login(&file, is_token)?;
+    // A pipe can be read only once, and a file is empty while it is rewritten.
+    let read_again = move || {
+        let has_content = file.metadata().is_ok_and(|found| found.is_file() && found.len() > 0);
+        if has_content { read_login(&file, is_token).ok() } else { None }
     };
     let mut buckets = Vec::new();
     for bucket in &args.bucket {
@@ -77,6 +66,8 @@ fn config(args: ImportArgs, account: AccountName) -> anyhow::Result<Config> {
     Ok(Config {
         source: endpoint(args.url, args.ca_file),
         login,
+        read_login: Rc::new(read_again),
+        requester_pays: args.requester_pays,
         region: args.region,
         gateway: endpoint(args.gateway, args.gateway_ca_file),
         account,
@@ -84,6 +75,10 @@ fn config(args: ImportArgs, account: AccountName) -> anyhow::Result<Config> {
         hidden: args.also.as_deref().map(read_hidden).transpose()?.unwrap_or_default(),
         users: args.users,
         discard: args.discard,
+        reopen: args.reopen,
+        read_data: args.read_data,
+        accepted: args.accept.into_iter().collect(),
+        public: args.allow_public.into_iter().collect(),
         mode: match (args.plan, args.finish, args.accept_differences) {
             (true, ..) => Mode::Plan,
             (_, false, _) => Mode::Copy,
@@ -92,7 +87,7 @@ fn config(args: ImportArgs, account: AccountName) -> anyhow::Result<Config> {
         },
         concurrency: args.concurrency.into(),
         ignore_etags: args.ignore_etags,
-        count_wait: args.count_wait.0,
+        count_wait: args.count_wait.map(|wait| wait.0),
     })
 }
 
@@ -107,116 +102,4 @@ fn read_hidden(file: &Path) -> anyhow::Result<BTreeMap<String, BTreeSet<String>>
         hidden.entry(bucket.to_owned()).or_default().insert(name.to_owned());
     }
     Ok(hidden)
-}
-
-/// Prints the events of an import, and remembers its outcome.
-struct Printer {
-    output: Output,
-    /// The progress line on a terminal.
-    line: Option<ProgressBar>,
-    printed_at: Instant,
-    buckets: usize,
-    differs: bool,
-    failure: Option<io::Error>,
-}
-
-impl Printer {
-    fn print(&mut self, event: Event) {
-        let result = match event {
-            Event::Progress(report) => return self.progress(report),
-            Event::Bucket(report) => {
-                self.clear();
-                self.buckets += 1;
-                self.differs |= report.difference_count > 0;
-                self.output.show(report, bucket_text)
-            }
-            Event::Users(report) => {
-                self.differs |= !report.differences.is_empty();
-                self.output.show(&BTreeMap::from([("users", report)]), |_| users_text(report))
-            }
-        };
-        self.failure = self.failure.take().or(result.err());
-    }
-
-    fn progress(&mut self, report: &BucketReport) {
-        let text = match report.phase {
-            Phase::Counting => format!("counting: {}", totals(report)),
-            Phase::Copying => format!("{} listed; {}", totals(report), copied(report)),
-            Phase::Waiting => {
-                "waiting for MinIO's count of objects to match its listing (see --count-wait)"
-                    .to_owned()
-            }
-            Phase::Comparing => format!("comparing: {}", totals(report)),
-        };
-        let text = format!("{}  {text}", printable(&report.bucket));
-        if output::stderr_is_terminal() && !self.output.json {
-            let line = self.line.get_or_insert_with(ProgressBar::new_spinner);
-            line.set_message(text);
-            line.tick();
-        } else if self.printed_at.elapsed() >= PROGRESS_INTERVAL {
-            self.printed_at = Instant::now();
-            self.output.note(&text);
-        }
-    }
-
-    fn clear(&mut self) {
-        if let Some(line) = self.line.take() {
-            line.finish_and_clear();
-        }
-    }
-}
-
-fn totals(report: &BucketReport) -> String {
-    format!("{}, {}", format_count(report.versions, "version"), format_bytes(report.bytes))
-}
-
-fn copied(report: &BucketReport) -> String {
-    let mut text =
-        format!("{} copied ({})", format_number(report.copied), format_bytes(report.copied_bytes));
-    for (count, verb) in [(report.updated, "updated"), (report.removed, "removed")] {
-        if count > 0 {
-            text += &format!(", {} {verb}", format_number(count));
-        }
-    }
-    text
-}
-
-fn bucket_text(report: &BucketReport) -> String {
-    let (totals, copied) = (totals(report), copied(report));
-    let differences = format_count(report.difference_count, "difference").to_uppercase();
-    let summary = match (report.state, report.reread) {
-        (BucketState::Planned, _) => totals,
-        (BucketState::Copied, _) => format!("{totals}; {copied}; read-only until --finish"),
-        (BucketState::Different, _) => {
-            format!("{differences}: {totals}; {copied}; stays read-only")
-        }
-        (BucketState::Equal, 0) => format!("EQUAL: {totals}; bytes proved by MD5; now writable"),
-        (BucketState::Equal, reread) => format!(
-            "EQUAL: {totals}; {} read on both sides, the others proved by MD5; now writable",
-            format_number(reread)
-        ),
-        (BucketState::Accepted, _) => format!("{differences} accepted: {totals}; now writable"),
-        (BucketState::Finished, _) => "finished by an earlier run; not compared again".to_owned(),
-    };
-    let mut lines = vec![format!("{}  {summary}", report.bucket)];
-    for difference in report.differences.iter().take(MAX_PRINTED) {
-        let fields =
-            [difference.name.as_deref(), difference.version.as_deref(), Some(&difference.reason)];
-        lines.push(fields.into_iter().flatten().collect::<Vec<_>>().join("  "));
-    }
-    if let Some(more @ 1..) = report.difference_count.checked_sub(MAX_PRINTED as u64) {
-        lines.push(format!("and {} more; --json lists up to 10,000", format_number(more)));
-    }
-    with_notes(lines, &report.notes)
-}
-
-fn users_text(report: &UsersReport) -> String {
-    let differences = report.differences.iter().map(|text| format!("DIFFERENCE: {text}"));
-    with_notes([report.to_string()].into_iter().chain(differences).collect(), &report.notes)
-}
-
-/// Indents all lines but the first.
-fn with_notes(lines: Vec<String>, notes: &[String]) -> String {
-    let lines = lines.into_iter().chain(notes.iter().map(|note| format!("note: {note}")));
-    lines.map(|line| printable(&line)).collect::<Vec<_>>().join("\n  ")
 }

@@ -12,12 +12,45 @@ use s3::{
 /// The first of the 256 code points by which gateways store the bytes of a header that are not UTF-8.
 const RAW_BYTE_BASE: u32 = 0x10_ff00;
 
+/// The beginnings of the `x-amz-` headers that are copied, or that describe the response or the storage.
+const KNOWN: [&str; 25] = [
+    "acl",
+    "archive-status",
+    "bucket-region",
+    "cf-",
+    "checksum-",
+    "content-sha256",
+    "date",
+    "decoded-content-length",
+    "delete-marker",
+    "expiration",
+    "id-",
+    "meta-",
+    "mp-parts-count",
+    "object-size",
+    "replication-status",
+    "request-",
+    "restore",
+    "sdk-",
+    "server-side-encryption",
+    "storage-class",
+    "tagging",
+    "trailer",
+    "transition-",
+    "version-id",
+    "website-redirect-location",
+];
+
 /// A version's metadata, tags, lock and expiry, in the form that a gateway stores.
 #[derive(Debug, Default)]
 pub struct Attributes {
     pub description: Description,
     pub lock: Lock,
     pub delete_at: Option<u64>,
+    /// The reasons for which this version's copy differs from it.
+    pub faults: Vec<String>,
+    /// Features that Cairn does not understand. All objects may have them, so they are differences of the bucket.
+    pub unknown: Vec<String>,
 }
 
 impl Attributes {
@@ -54,7 +87,38 @@ impl Attributes {
                 .ok_or_else(|| ApiError::malformed("the retention has an unknown mode or time"))?;
             attributes.lock.retention = Some(Retention { mode, until });
         }
+        let names = headers.keys().map(HeaderName::as_str);
+        for name in names.filter(|name| name.starts_with("x-amz-") || name.starts_with("x-goog-")) {
+            if let Some(value) = text(headers, name) {
+                attributes.check_header(name, &value);
+            }
+        }
         Ok(attributes)
+    }
+
+    /// Records a header that is not understood.
+    fn check_header(&mut self, name: &str, value: &str) {
+        let is_off = ["OFF", "false"].iter().any(|off| value.eq_ignore_ascii_case(off));
+        let is_unknown_lock = match name {
+            MODE => false,
+            UNTIL => self.lock.retention.is_none(),
+            HOLD => !is_off && !value.eq_ignore_ascii_case("ON"),
+            _ if name.starts_with("x-amz-meta-") || name.starts_with("x-goog-meta-") => false,
+            _ => !is_off && (name.starts_with("x-amz-object-lock-") || name.ends_with("-hold")),
+        };
+        if is_unknown_lock {
+            // Without it, an accepted difference would leave the version open to deletion.
+            self.lock.hold = true;
+            self.faults
+                .push(format!("{name}: {value} is not supported; the copy gets a legal hold"));
+        } else if name == "x-amz-missing-meta" {
+            self.faults.push("has metadata that the source cannot send in headers".into());
+        } else if let Some(rest) = name.strip_prefix("x-amz-")
+            && !rest.starts_with("object-lock-")
+            && !KNOWN.iter().any(|known| rest.starts_with(known))
+        {
+            self.unknown.push(format!("the header {name}"));
+        }
     }
 
     /// Whether MinIO's listing shows the attributes of `stored`. `None` if the listing has no metadata.
@@ -75,14 +139,14 @@ impl Attributes {
                 .description
                 .headers
                 .extend(expires.map(|time| (Header::Expires, time.clone())));
-            Some(attributes)
+            (attributes.faults.is_empty() && attributes.unknown.is_empty()).then_some(attributes)
         };
         Some(parse().is_some_and(|attributes| attributes.applied_to(stored.clone()) == *stored))
     }
 
     /// The entry with these attributes. The checksum and the ETag belong to the data, and stay.
     pub fn applied_to(self, entry: Entry) -> Entry {
-        let Self { mut description, lock, delete_at } = self;
+        let Self { mut description, lock, delete_at, .. } = self;
         description.checksum = entry.description.checksum;
         description.notes.etag = description.notes.etag.or(entry.description.notes.etag);
         Entry { description, lock, delete_at, ..entry }

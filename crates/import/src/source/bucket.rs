@@ -2,32 +2,109 @@
 
 use super::{
     attributes::Attributes,
+    documents,
+    pages::Pages,
     store::{Dialect, Store, http_time},
     swift,
 };
 use crate::error::Failure;
 use futures::{StreamExt, stream};
 use http::{HeaderMap, Method};
+use model::Error;
 use provider::api::{
-    ApiError, ApiRequest, ApiResponse, ApiResult, ByteStream, ListEntry, ListMarker, ListPage,
-    ListQuery,
+    ApiError, ApiRequest, ApiResponse, ApiResult, ByteStream, ListEntry, ListQuery,
 };
 use s3::settings::tags;
+use std::cell::Cell;
 
 /// A bucket, or a container of Swift.
+#[derive(Clone)]
 pub struct Bucket {
     pub store: Store,
     pub name: String,
     /// Whether versioning is or was enabled. Some stores without versioning reject all version ids.
     pub has_versions: bool,
+    /// Whether its pages are known to be out of order. SeaweedFS lists folder by folder.
+    pub is_unordered: Cell<bool>,
 }
 
 impl Bucket {
-    pub async fn list(&self, marker: Option<ListMarker>) -> ApiResult<ListPage> {
+    pub fn new(store: Store, name: String, has_versions: bool) -> Self {
+        Self { store, name, has_versions, is_unordered: Cell::new(false) }
+    }
+
+    /// The listing of all versions.
+    pub fn pages(&self, limit: Option<u32>) -> Pages {
         let metadata = self.store.dialect == Dialect::Minio;
-        let query =
-            ListQuery { versions: self.has_versions, marker, metadata, ..ListQuery::default() };
-        self.store.list(&self.name, &query).await
+        Pages::new(ListQuery {
+            versions: self.has_versions,
+            limit,
+            metadata,
+            ..ListQuery::default()
+        })
+    }
+
+    /// Runs a walk over the listing, and runs it again if the listing turns out to need sorting.
+    pub async fn in_any_order<T>(
+        &self,
+        walk: impl AsyncFn() -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        let was_unordered = self.is_unordered.get();
+        match Box::pin(walk()).await {
+            Err(_) if self.is_unordered.get() != was_unordered => Box::pin(walk()).await,
+            other => other,
+        }
+    }
+
+    /// All versions of one name, if one page with that prefix has them. SeaweedFS omits names from its whole listing of
+    /// versions that it lists with a prefix.
+    pub async fn versions_of(&self, key: &str) -> ApiResult<Option<Vec<ListEntry>>> {
+        if self.store.dialect != Dialect::S3 || !self.has_versions {
+            return Ok(None);
+        }
+        let query = ListQuery { versions: true, prefix: key.to_owned(), ..ListQuery::default() };
+        let mut page = match self.store.list(&self.name, &query).await {
+            Ok(page) => page,
+            Err(error) if error.is_transient() => return Err(error),
+            Err(_) => return Ok(None),
+        };
+        let is_complete = page.next.is_none_or(|next| next.key != key);
+        page.entries.retain(|entry| entry.key == key);
+        Ok((is_complete && !page.entries.is_empty()).then_some(page.entries))
+    }
+
+    /// Swift's count of the objects in a container without versioning.
+    pub async fn swift_count(&self) -> ApiResult<Option<u64>> {
+        if self.store.dialect != Dialect::Swift || self.has_versions {
+            return Ok(None);
+        }
+        let response =
+            self.store.send(&|| ApiRequest::object(Method::HEAD, &self.name, "")).await?;
+        Ok(response.header("x-container-object-count").and_then(|count| count.parse().ok()))
+    }
+
+    /// R2 and Google Cloud Storage unpack an object with `Content-Encoding: gzip`, unless the request accepts gzip. Only
+    /// the second request says so, because a proxy would then compress other objects.
+    async fn send_for_stored_bytes(
+        &self,
+        request: &dyn Fn() -> ApiRequest,
+        size: Option<u64>,
+    ) -> ApiResult<ApiResponse> {
+        let response = self.store.send(request).await?;
+        let has_other_size = size.is_some() && response.status == 200 && response.length() != size;
+        let may_be_unpacked = response.etag().is_none_or(|etag| etag.starts_with("W/"))
+            || response.header("x-goog-stored-content-encoding") == Some("gzip")
+            || has_other_size;
+        if self.store.dialect != Dialect::S3
+            || !may_be_unpacked
+            || response.header("content-encoding").is_some()
+        {
+            return Ok(response);
+        }
+        let packed = self.store.send(&|| request().header("accept-encoding", "gzip")).await?;
+        let is_stored_form = packed.header("content-encoding").is_some()
+            && packed.etag().is_some_and(|etag| !etag.starts_with("W/"));
+        Ok(if is_stored_form { packed } else { response })
     }
 
     /// A request for exactly this version.
@@ -49,12 +126,33 @@ impl Bucket {
         }
     }
 
+    /// Ceph lists a static large object with the MD5 of no data, and does not return its manifest. Gives such an entry
+    /// the size and the ETag of its contents.
+    pub async fn assemble(&self, version: &mut ListEntry) -> ApiResult<()> {
+        if self.store.dialect != Dialect::Swift || version.etag != swift::EMPTY_MD5 {
+            return Ok(());
+        }
+        let response = match self.store.send(&|| self.request(Method::HEAD, version)).await {
+            Ok(response) => response,
+            Err(error) if error.is_transient() => return Err(error),
+            // The transfer reports this object.
+            Err(_) => return Ok(()),
+        };
+        if swift::is_static_manifest(&response.headers) {
+            version.size = response.length().unwrap_or(version.size);
+            version.etag = response.etag().unwrap_or_default().to_owned();
+            version.storage_class = swift::ASSEMBLED.to_owned();
+        }
+        Ok(())
+    }
+
     /// Sends a GET or HEAD, and checks that the response is about the listed data.
     pub async fn read(&self, method: Method, version: &ListEntry) -> Result<ApiResponse, Failure> {
         let response = self.read_with(method, version, ("x-amz-checksum-mode", "ENABLED")).await?;
         // A listing has the size of a large object, and not of its manifest.
-        let is_manifest =
-            self.store.dialect == Dialect::Swift && swift::is_static_manifest(&response.headers);
+        let is_manifest = self.store.dialect == Dialect::Swift
+            && swift::is_static_manifest(&response.headers)
+            && !swift::is_assembled(version);
         match response.length() {
             Some(length) if length != version.size && !is_manifest => Err(Failure::Differs(
                 format!("the source lists {} bytes, but sends {length}", version.size),
@@ -90,8 +188,11 @@ impl Bucket {
         version: &ListEntry,
         (name, value): (&str, &str),
     ) -> Result<ApiResponse, Failure> {
-        let request = || self.as_stored(self.request(method.clone(), version)).header(name, value);
-        let response = self.store.send(&request).await?;
+        let request = || {
+            let request = self.request(method.clone(), version).header(name, value);
+            if swift::is_assembled(version) { request } else { self.as_stored(request) }
+        };
+        let response = self.send_for_stored_bytes(&request, Some(version.size)).await?;
         if response.etag().unwrap_or_default() == version.etag {
             Ok(response)
         } else {
@@ -105,6 +206,12 @@ impl Bucket {
         version: &ListEntry,
         headers: &HeaderMap,
     ) -> ApiResult<Attributes> {
+        if swift::is_assembled(version) {
+            let mut headers = headers.clone();
+            headers.remove("x-static-large-object");
+            headers.remove("x-object-meta-static-large-object");
+            return swift::attributes(&headers);
+        }
         if self.store.dialect == Dialect::Swift {
             return match swift::is_static_manifest(headers) {
                 true => swift::attributes(
@@ -121,8 +228,11 @@ impl Bucket {
             match self.store.send(&|| self.request(Method::GET, version).query("tagging", "")).await
             {
                 Ok(response) => {
-                    attributes.description.tags =
-                        tags::from_xml(&response.xml().await?, tags::MAX_PER_OBJECT)?
+                    let mut root = response.xml().await?;
+                    if documents::remove_system_tags(&mut root) {
+                        attributes.unknown.push("tags that begin with aws:".into());
+                    }
+                    attributes.description.tags = tags::from_xml(&root, tags::MAX_PER_OBJECT)?;
                 }
                 Err(error) if error.status == 501 || error.code.starts_with("NoSuchTagSet") => {}
                 Err(error) => return Err(error),
@@ -147,7 +257,7 @@ impl Bucket {
     /// if the store does not tell it.
     pub async fn current(&self, key: &str) -> ApiResult<Option<ListEntry>> {
         let request = || self.as_stored(ApiRequest::object(Method::HEAD, &self.name, key));
-        let (headers, is_marker) = match self.store.send(&request).await {
+        let (headers, is_marker) = match self.send_for_stored_bytes(&request, None).await {
             Ok(response) => (response.headers, false),
             Err(error) if error.header("x-amz-delete-marker") == Some("true") => {
                 (*error.headers, true)
@@ -157,7 +267,7 @@ impl Bucket {
         };
         let header = |name| headers.get(name).and_then(|value| value.to_str().ok());
         let id = header("x-amz-version-id").or(header("x-object-version-id"));
-        Ok(Some(ListEntry {
+        let mut current = ListEntry {
             key: key.to_owned(),
             version_id: id.filter(|id| *id != "null").map(str::to_owned),
             is_latest: true,
@@ -169,7 +279,11 @@ impl Bucket {
                 .unwrap_or(0),
             etag: header("etag").unwrap_or_default().trim_matches('"').to_owned(),
             ..ListEntry::default()
-        }))
+        };
+        if headers.contains_key("x-object-meta-static-large-object") {
+            self.assemble(&mut current).await?;
+        }
+        Ok(Some(current))
     }
 
     /// The attributes of a version that the key may not read. S3 omits those from its responses without an error.

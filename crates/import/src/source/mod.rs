@@ -2,11 +2,17 @@
 
 mod attributes;
 mod bucket;
+pub mod documents;
 mod minio;
+mod pages;
 pub mod parts;
+mod sorter;
 mod store;
 pub mod swift;
 
 pub use attributes::Attributes;
 pub use bucket::Bucket;
-pub use store::{Dialect, Store};
+pub use minio::ScannedCounts;
+pub use pages::{Pages, invalid_listing};
+pub use sorter::{Sorted, Sorter};
+pub use store::{Dialect, Store, http_time};

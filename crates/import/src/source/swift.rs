@@ -11,6 +11,12 @@ pub const INTERNAL: &str = "swift:";
 /// The media type of a delete marker.
 pub const MARKER_TYPE: &str = "application/x-deleted;swift_versions_deleted=1";
 
+/// The MD5 of no data.
+pub const EMPTY_MD5: &str = "d41d8cd98f00b204e9800998ecf8427e";
+
+/// Stands in [`ListEntry::storage_class`] for a static large object whose contents are copied, and not its manifest.
+pub const ASSEMBLED: &str = "assembled";
+
 /// The headers of dynamic large objects and symlinks, which the gateway stores under their names.
 const REFERENCES: [&str; 5] = [
     "x-object-manifest",
@@ -32,16 +38,16 @@ struct Row {
     is_latest: Option<bool>,
 }
 
-pub fn page(path: &str, marker: &str) -> ApiRequest {
+pub fn page(path: &str, marker: &str, limit: Option<u32>) -> ApiRequest {
     ApiRequest::new(Method::GET, path)
         .query("format", "json")
-        .query("limit", "1000")
+        .query("limit", &limit.unwrap_or(1000).to_string())
         .query("marker", marker)
 }
 
 pub fn list(container: &str, query: &ListQuery) -> ApiRequest {
-    let request =
-        page(&format!("/{container}"), query.marker.as_ref().map_or("", |marker| &marker.key));
+    let after = query.marker.as_ref().map_or("", |marker| &marker.key);
+    let request = page(&format!("/{container}"), after, query.limit);
     match (query.versions, &query.marker) {
         (false, _) => request,
         (true, None) => request.query("versions", ""),
@@ -88,6 +94,10 @@ pub fn parse_listing(json: &[u8]) -> ApiResult<ListPage> {
         version: last.version_id.clone().unwrap_or_default(),
     };
     Ok(ListPage { next: entries.last().map(marker), entries })
+}
+
+pub fn is_assembled(version: &ListEntry) -> bool {
+    version.storage_class == ASSEMBLED
 }
 
 pub fn is_static_manifest(headers: &HeaderMap) -> bool {

@@ -1,0 +1,159 @@
+//! What a run leaves for later runs in a bucket's internal properties, and the reopening of a finished bucket.
+
+use super::{FINISHED, Target};
+use crate::{
+    error::{self, at_cluster},
+    witness::Checksum,
+};
+use client::Replication;
+use futures::TryStreamExt;
+use model::{ContainerName, Error, ErrorKind, ObjectEntry, Peer, VersionPosition};
+use std::{collections::BTreeSet, fmt};
+
+/// The properties with a [`FinishRecord`] and a [`CountRecord`]. Their fields are separated by spaces.
+pub(super) const PROOF: &str = "swift:import-proof";
+pub(super) const COUNT: &str = "swift:import-count";
+
+/// Maximum number of lost versions that one pass copies again.
+const MAX_LOST: usize = 1_000_000;
+
+/// Both sides of a bucket at its finish.
+pub struct FinishRecord {
+    /// The checksum of the source's listing.
+    pub listing: String,
+    /// The time of the source's newest version, in microseconds since 1970.
+    pub newest: u64,
+    /// The [checksum](Target::checksum) of the copy; empty if it could not be listed.
+    pub copy: String,
+}
+
+impl FinishRecord {
+    fn parse(text: &str) -> Option<Self> {
+        let mut fields = text.split(' ');
+        let listing = fields.next()?.to_owned();
+        let newest = fields.next()?.parse().ok()?;
+        Some(Self { listing, newest, copy: fields.next()?.to_owned() })
+    }
+}
+
+impl fmt::Display for FinishRecord {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {} {}", self.listing, self.newest, self.copy)
+    }
+}
+
+/// The last match of MinIO's count and its listing.
+#[derive(Clone, Copy)]
+pub struct CountRecord {
+    /// Its time at the source, in seconds since 1970.
+    pub time: u64,
+    /// The versions that were removed since.
+    pub removed: u64,
+}
+
+impl CountRecord {
+    fn parse(text: &str) -> Option<Self> {
+        let (time, removed) = text.split_once(' ')?;
+        Some(Self { time: time.parse().ok()?, removed: removed.parse().ok()? })
+    }
+}
+
+impl Target<'_> {
+    pub fn replication(&self, bucket: &ContainerName) -> Replication {
+        self.client.replication(self.account, bucket)
+    }
+
+    /// The versions that the cluster knows to be unreadable.
+    pub async fn lost(&self, bucket: &ContainerName) -> Result<BTreeSet<VersionPosition>, Error> {
+        Ok(self.replication(bucket).lost(MAX_LOST).await.map_err(at_cluster)?.into_iter().collect())
+    }
+
+    /// A checksum of all versions, with the attributes that an import would overwrite.
+    pub async fn checksum(&self, bucket: &ContainerName) -> Result<String, Error> {
+        let listing = self.client.list_objects(self.account, bucket);
+        let mut entries = listing.versions(true).properties(true).tags(true).entries();
+        let mut checksum = Checksum::default();
+        while let Some(entry) = entries.try_next().await.map_err(at_cluster)? {
+            let ObjectEntry { name, version, latest, size, md5, modified, .. } = &entry;
+            let ObjectEntry { mime_type, properties, tags, lock, delete_at, .. } = &entry;
+            checksum.add((
+                name, version, latest, size, md5, modified, mime_type, properties, tags, lock,
+                delete_at,
+            ));
+        }
+        Ok(checksum.to_string())
+    }
+
+    pub async fn finish_record(
+        &self,
+        bucket: &ContainerName,
+    ) -> Result<Option<FinishRecord>, Error> {
+        Ok(self.property(bucket, PROOF).await?.as_deref().and_then(FinishRecord::parse))
+    }
+
+    pub async fn count_record(&self, bucket: &ContainerName) -> Result<Option<CountRecord>, Error> {
+        Ok(self.property(bucket, COUNT).await?.as_deref().and_then(CountRecord::parse))
+    }
+
+    pub async fn set_count_record(
+        &self,
+        bucket: &ContainerName,
+        record: CountRecord,
+    ) -> Result<(), Error> {
+        let text = format!("{} {}", record.time, record.removed);
+        self.client
+            .update_container(self.account, bucket)
+            .set(COUNT, text)
+            .await
+            .map_err(at_cluster)
+    }
+
+    async fn property(&self, bucket: &ContainerName, name: &str) -> Result<Option<String>, Error> {
+        let mut container =
+            self.client.show_container(self.account, bucket).await.map_err(at_cluster)?;
+        Ok(container.properties.remove(name))
+    }
+
+    /// Makes a finished bucket read-only again. Without `discard`, its objects must be as they were at the finish.
+    pub async fn reopen(
+        &self,
+        bucket: &ContainerName,
+        source: Peer,
+        discard: bool,
+    ) -> Result<(), Error> {
+        let replication = self.replication(bucket);
+        if replication.status().await.map_err(at_cluster)?.is_some()
+            || replication.replica().await.map_err(at_cluster)?.is_some()
+        {
+            return Err(error::new(
+                ErrorKind::Conflict,
+                "a bucket that is replicated cannot be reopened",
+            ));
+        }
+        if !discard {
+            self.check_unchanged(bucket).await?;
+        }
+        replication.accept(&self.user, true).await.map_err(at_cluster)?;
+        // An application may have written between the check and the end of writes.
+        if !discard && let Err(error) = self.check_unchanged(bucket).await {
+            replication.promote().await.map_err(at_cluster)?;
+            return Err(error);
+        }
+        self.accept(bucket, source, false).await.map_err(at_cluster)?;
+        let update =
+            self.client.update_container(self.account, bucket).remove(FINISHED).remove(PROOF);
+        update.await.map_err(at_cluster)
+    }
+
+    async fn check_unchanged(&self, bucket: &ContainerName) -> Result<(), Error> {
+        let finding = match self.finish_record(bucket).await? {
+            Some(record) if record.copy == self.checksum(bucket).await? => return Ok(()),
+            Some(record) if !record.copy.is_empty() => {
+                "objects have changed in Cairn since the finish"
+            }
+            _ => "the finish left no checksum, so changes in Cairn cannot be ruled out",
+        };
+        let advice = "--reopen --discard continues the import, and undoes those changes";
+        Err(error::new(ErrorKind::Conflict, format!("{finding}; {advice}")))
+    }
+}
