@@ -103,3 +103,12 @@ pub const ACCESS_CHECKS: u32 = 13;
 
 /// The feature level from which lost data comes back from another site, and comparisons can read data.
 pub const HEALING: u32 = 13;
+
+/// The feature level of settings for the workers that run in gateways: lifecycle, notifications and replication.
+pub const GATEWAY_WORKERS: u32 = 13;
+
+/// The feature level from which a container records the times for which permanent deletions have removed its history.
+pub const LOST_HISTORY: u32 = 13;
+
+/// The feature level of stored remotes, account mirrors and fences, and from which a replica follows its source's settings.
+pub const SITES: u32 = 13;

@@ -20,6 +20,7 @@ pub mod level;
 mod maintenance;
 mod name;
 mod policy;
+pub mod sites;
 pub mod text;
 mod trace;
 pub mod units;

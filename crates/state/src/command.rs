@@ -18,6 +18,7 @@ mod quota;
 mod reencode;
 mod replication;
 mod revision;
+mod sites;
 mod snapshot;
 mod upload;
 
@@ -58,6 +59,7 @@ pub use revision::{
     DescribeObject, ImportObject, MakeCurrent, RemoveObject, Reserved, StoreExtras, StoreObject,
     VersionPayload,
 };
+pub use sites::{SetBucketSite, SetSite, Share};
 pub use snapshot::{
     CreateSnapshot, DiscardSnapshot, DropImported, ImportBody, ImportVersion, PublishSnapshot,
 };
@@ -447,6 +449,10 @@ pub enum Command {
         /// What the job has checked since its last such command.
         check: model::DataCheck,
     },
+    /// Changes a remote, an account mirror, or an item that it shares.
+    SetSite(Box<SetSite>),
+    /// Changes a container's part in a mirror.
+    SetBucketSite(Box<SetBucketSite>),
 }
 
 impl From<Conversion> for Command {

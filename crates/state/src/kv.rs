@@ -17,6 +17,7 @@ pub(crate) mod partition;
 pub(crate) mod properties;
 pub(crate) mod replication;
 pub(crate) mod request;
+pub(crate) mod sites;
 
 use crate::{Fatal, txn::Txn};
 use key::RecordKey;
@@ -185,6 +186,14 @@ kinds! {
     DeletedKeyOrder = 0x92,
     /// Index of containers by name and age.
     NamedContainer = 0x93,
+    /// Another site or store.
+    Remote = 0x94,
+    /// An account's mirror.
+    AccountMirror = 0x95,
+    /// An identity or an access key that an account mirror shares.
+    SharedMark = 0x96,
+    /// What a container keeps about the other site.
+    BucketSite = 0x97,
 }
 
 /// A type that is stored as the value of a key.

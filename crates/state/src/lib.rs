@@ -58,6 +58,7 @@ pub use command::{
     UpdateObject, VersionKey, VersionPayload, VolumeMark, WithinQuota,
 };
 pub use command::{HealData, PutExpiringKey, SetSuspended, SuspensionTarget};
+pub use command::{SetBucketSite, SetSite, Share};
 pub use compat::format1::{VERSIONS_ENABLED, pointed_version};
 pub use digest::StateHash;
 pub use entry::{Entry, MAX_ENTRY_BYTES};

@@ -13,6 +13,7 @@ pub(crate) mod packs;
 mod reencode;
 mod replication;
 pub(crate) mod request;
+mod sites;
 pub(crate) mod validate;
 
 use crate::{
@@ -159,7 +160,8 @@ fn attempt(
     command: &Command,
 ) -> Result<Result<CommandResponse, Reason>, Fatal> {
     let before = cx.partition.clone();
-    match execute(cx, command)
+    match sites::check_not_switching(cx, command)
+        .and_then(|()| execute(cx, command))
         .and_then(|response| quota::update_usage(cx, command).map(|()| response))
     {
         Ok(response) => Ok(Ok(response)),
@@ -296,6 +298,8 @@ fn execute(cx: &mut ApplyContext, command: &Command) -> Result<CommandResponse, 
         Command::RecordReplication(command) => replication::job::record(cx, command),
         Command::SetReplica(command) => replication::replica::set(cx, command),
         Command::SyncObject(command) => replication::sync::sync(cx, command),
+        Command::SetSite(command) => sites::set(cx, command),
+        Command::SetBucketSite(command) => sites::bucket::set(cx, command),
         Command::HealData(command) => replication::heal::heal(cx, command),
         Command::VerifyData { container, incarnation } => {
             replication::data_check::request(cx, container, *incarnation)

@@ -27,6 +27,7 @@ mod repair;
 mod replication;
 mod revisions;
 mod scan;
+mod sites;
 mod status;
 mod upload;
 mod user;
@@ -46,7 +47,7 @@ pub use bucket::{bucket_configuration, claim, oldest_container};
 pub use cluster::{cluster_map, former_codes, goals, volume_by_identity, volume_starts};
 pub use container::{
     find_container, find_containers, list_objects, list_snapshot_target, policies_in_use,
-    show_container, show_snapshot_target,
+    lost_history, show_container, show_snapshot_target,
 };
 pub use expiry::{ExpiryCursor, ExpiryPage, expired, expiry_entries};
 pub use iam::{
@@ -97,6 +98,10 @@ pub use replication::{
 };
 pub use revisions::replaced_bytes;
 pub use scan::{ScanPage, scan_packs, scan_parts, scan_volume, volume_scan, volume_scans};
+pub use sites::{
+    LocalItem, account_mirror, bucket_site, check_not_fenced, is_foreign_key, is_in_account_mirror, shared_item,
+    shared_source, shared_states, sites,
+};
 pub use status::{
     PartitionSummary, clock_jump, compute_state_hash, date_at, recorded_reply, state_hash, status,
 };

@@ -708,6 +708,24 @@ reasons! {
     // Healing
     OtherData { object: ObjectName, version: Version } => Conflict, Object,
         format!("the new data does not have the hash of version {version} of object {object}");
+
+    // Sites. Released clients recognize a frozen container by the end of the message.
+    ContainerFenced { container: ContainerName } => Conflict, Container,
+        format!(
+            "bucket {container} is fenced, because another site takes its writes: write there; \
+             here it is frozen until somebody thaws it"
+        );
+    MirrorChanged => Precondition, Request,
+        "the mirror has changed meanwhile: try again";
+    AccountSwitching { account: AccountName } => Conflict, Account,
+        format!("account {account} is being switched to another site: make the change there");
+    RemoteInUse { account: AccountName } => Conflict, Request,
+        format!(
+            "the mirror of account {account} uses this remote: first run \
+             `cairn replication stop --all -a {account}`"
+        );
+    TooManySites { max: usize } => Exhausted, Request,
+        format!("a cluster can have {max} records of this kind: remove one");
 }
 
 impl Reason {

@@ -29,6 +29,13 @@ impl Peer {
         Self { container, generation, accepted }
     }
 
+    /// The [container](Self::container) in an identity. The time of creation distinguishes it from those of other clusters.
+    #[doc(hidden)]
+    pub fn container_hash(id: &crate::ContainerId, incarnation: u64, created: u64) -> Hash {
+        let [incarnation, created] = [incarnation, created].map(u64::to_be_bytes);
+        Self::named(&[&id.0[..], &incarnation, &created].concat()).container
+    }
+
     /// The identity of a bucket in a foreign store, from any bytes that name it.
     pub fn named(name: &[u8]) -> Self {
         Self::new(Hash(*blake3::hash(name).as_bytes()), 0, 0)

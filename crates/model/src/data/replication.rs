@@ -376,6 +376,8 @@ pub struct ReplicationStatus {
     pub error: Option<ReplicationFailure>,
     /// Why the job waits for an operator.
     pub paused: Option<PauseReason>,
+    /// Whether an operator has paused the worker `replication`, and with it all jobs.
+    pub worker_paused: bool,
     /// The gateway that holds the lease, until the job is due again.
     pub holder: Option<JobId>,
     /// From when the job can be leased. `None` while it is paused.
@@ -396,6 +398,10 @@ pub struct ReplicationStatus {
     pub compared: Option<Comparison>,
     /// What the last comparison that went beyond metadata has checked.
     pub data_check: Option<DataCheck>,
+    /// Whether the container takes no writes, because its target has replaced it.
+    pub fenced: bool,
+    /// The settings that the replica could not take over.
+    pub warnings: Vec<String>,
 }
 
 impl ReplicationStatus {
@@ -421,6 +427,7 @@ impl ReplicationStatus {
             confirmed: 0,
             error: None,
             paused: None,
+            worker_paused: false,
             holder: None,
             due: None,
             queued: 0,
@@ -430,6 +437,8 @@ impl ReplicationStatus {
             comparison: None,
             compared: None,
             data_check: None,
+            fenced: false,
+            warnings: Vec::new(),
         }
     }
 
@@ -461,4 +470,7 @@ pub struct ContainerRole {
     pub replica: bool,
     /// Whether it ever had a version with an alias.
     pub aliases: bool,
+    /// Whether it takes no writes, because another site does.
+    #[serde(skip)]
+    pub fenced: bool,
 }

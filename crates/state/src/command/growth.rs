@@ -50,6 +50,8 @@ impl Command {
                 | Self::RecordDataCheck { .. }
                 | Self::VerifyData { .. }
                 | Self::SetReplica(_)
+                | Self::SetSite(_)
+                | Self::SetBucketSite(_)
                 | Self::RaiseFeatureLevel { .. }
                 | Self::RegisterVolume(_)
                 | Self::OpenVolume(_)

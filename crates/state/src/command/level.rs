@@ -141,7 +141,9 @@ impl Command {
                 .max(method(command.extent.method))
                 .max(reserved(command.reserved)),
             Self::AdvanceWorker(command) => worker(command.worker),
-            Self::SetWorker(command) => command.worker.released().map_or(level::REENCODING, worker),
+            Self::SetWorker(command) => {
+                command.worker.released().map_or(command.worker.level(), worker)
+            }
             Self::OpenVolume(_)
             | Self::MarkVolume {
                 mark: VolumeMark::Pause(_) | VolumeMark::AllowGarbage | VolumeMark::Remove { .. },
@@ -159,6 +161,7 @@ impl Command {
             Self::PutAccessKey(PutAccessKey::Own { .. }) => level::QUOTAS,
             Self::PutAccessKey(PutAccessKey::Secret { .. }) => level::KEY_ROTATION,
             Self::PutExpiringKey(_) => level::KEY_EXPIRY,
+            Self::SetSite(_) | Self::SetBucketSite(_) => level::SITES,
             Self::HealData(command) => level::HEALING.max(method(command.extent.method)),
             Self::VerifyData { .. } | Self::RecordDataCheck { .. } => level::HEALING,
             Self::SetSuspended(command) => match command.target {

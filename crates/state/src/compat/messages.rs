@@ -575,6 +575,11 @@ pub(crate) fn error(reason: &Reason) -> Option<Error> {
         | Reason::AccessKeyIdReserved { .. }
         | Reason::RetentionEndedInJump { .. }
         | Reason::OtherData { .. }
+        | Reason::ContainerFenced { .. }
+        | Reason::MirrorChanged
+        | Reason::AccountSwitching { .. }
+        | Reason::RemoteInUse { .. }
+        | Reason::TooManySites { .. }
         | Reason::VersionZero => return None,
     };
     Some(Error { message, ..reason.to_error() })

@@ -16,13 +16,12 @@ pub(crate) fn generation(view: &dyn Read) -> Result<u64, Fatal> {
     Ok(get::<Recovery>(view, recovery::key().as_bytes())?.map_or(0, |recovery| recovery.era))
 }
 
-/// The identity of a container. The time of its creation distinguishes it from containers of other clusters.
+/// The identity of a container.
 pub(crate) fn identity(
     view: &dyn Read,
     (id, container): (&ContainerId, &ContainerRecord),
     accepted: u64,
 ) -> Result<Peer, Fatal> {
-    let [incarnation, created] = [container.incarnation, container.created].map(u64::to_be_bytes);
-    let hash = Peer::named(&[&id.0[..], &incarnation, &created].concat()).container;
+    let hash = Peer::container_hash(id, container.incarnation, container.created);
     Ok(Peer::new(hash, generation(view)?, accepted))
 }

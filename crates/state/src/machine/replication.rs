@@ -16,7 +16,7 @@ use crate::{
 use model::ContainerId;
 
 /// The container, even if it is frozen, in the format that can store its role.
-fn addressed(
+pub(super) fn addressed(
     cx: &ApplyContext,
     id: &ContainerId,
     incarnation: u64,

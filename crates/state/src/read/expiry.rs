@@ -34,7 +34,7 @@ pub struct ExpiryPage {
 }
 
 /// Up to `limit` versions after `after` that have expired by `clock`, earliest first. Skips versions in containers that
-/// are replicas, or frozen at `log_time`. Both times are in microseconds since 1970.
+/// are replicas, fenced, or frozen at `log_time`. Both times are in microseconds since 1970.
 pub fn expired(
     view: &dyn Read,
     after: Option<&ExpiryCursor>,
@@ -62,8 +62,9 @@ pub fn expired(
             Some(open) => *open,
             None => {
                 let found = container::read(view, &id)?;
-                let is_open =
-                    found.is_some_and(|found| !found.frozen.at(log_time) && !found.role.replica);
+                let is_open = found.is_some_and(|found| {
+                    !found.frozen.at(log_time) && !found.role.replica && !found.role.fenced
+                });
                 *open.entry(id).or_insert(is_open)
             }
         };

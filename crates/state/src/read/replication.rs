@@ -115,6 +115,8 @@ fn source_status(
         None => since,
     });
     status.date = date;
+    status.fenced = container.role.fenced;
+    status.warnings = kv::sites::bucket(view, id)?.warnings;
     status.data_check = record.data_check.as_ref().map(|(check, _)| *check);
     status.connected_date = record.connected.and_then(passed_at);
     status.compared_date = record.compared.as_ref().and_then(|last| clock.date_at(last.ended?));

@@ -10,6 +10,7 @@ mod quotas;
 mod redundancy;
 mod reencoding;
 mod replication;
+mod sites;
 mod small;
 mod tenants;
 mod uploads;

@@ -8,10 +8,10 @@ use crate::{
         self,
         containers::configuration::{self, ConfigurationRecord},
     },
-    machine::ApplyContext,
+    machine::{ApplyContext, sites::bucket::settings_changed},
     reason::Reason,
 };
-use model::MAX_DOCUMENT_BYTES;
+use model::{DocumentKind as Kind, MAX_DOCUMENT_BYTES};
 
 pub(crate) fn put(
     cx: &mut ApplyContext,
@@ -35,5 +35,10 @@ pub(crate) fn put(
         return Ok(CommandResponse::DocumentPut { complete: false });
     }
     kv::put(&mut cx.txn, kv::containers::container::key(id), &container)?;
+    let can_restrict = matches!(
+        kind,
+        Kind::Policy | Kind::PublicAccess | Kind::Ownership | Kind::Encryption | Kind::Acl
+    );
+    settings_changed(cx, id, can_restrict)?;
     Ok(CommandResponse::DocumentPut { complete: true })
 }

@@ -62,7 +62,7 @@ pub(crate) fn start(
     if container.role.replica { reschedule_lifecycle(cx, id, container) } else { Ok(()) }
 }
 
-/// Ends the running lifecycle pass. The next one is due now, but never at a replica.
+/// Ends the running lifecycle pass. The next one is due now, but never at a replica or behind a fence.
 pub(crate) fn reschedule_lifecycle(
     cx: &mut ApplyContext,
     id: &ContainerId,
@@ -70,7 +70,8 @@ pub(crate) fn reschedule_lifecycle(
 ) -> Result<(), Fatal> {
     let Some(mut record) = job::read(&cx.txn, id, JobKind::Lifecycle)? else { return Ok(()) };
     (record.job.holder, record.job.cursor, record.job.counts) = Default::default();
-    schedule(cx, id, &mut record.job, (!container.role.replica).then_some(cx.now()))?;
+    let rests = container.role.replica || container.role.fenced;
+    schedule(cx, id, &mut record.job, (!rests).then_some(cx.now()))?;
     kv::put(&mut cx.txn, job::key(id, JobKind::Lifecycle), &record)
 }
 

@@ -13,6 +13,7 @@ use crate::{
             replica::{self, ReplicaRecord},
             source,
         },
+        sites,
     },
     machine::{
         ApplyContext,
@@ -24,7 +25,8 @@ use crate::{
 };
 use model::{
     Checkpoints, ContainerId, Frozen, JobId, PauseReason, Peer, ReplicaAction, ReplicationMode,
-    UserName,
+    UserName, level,
+    sites::{Contents, Promotion},
 };
 
 pub(crate) fn set(
@@ -36,7 +38,8 @@ pub(crate) fn set(
     let progress = |complete| CommandResponse::Progress { complete };
     let response = match command.action {
         ReplicaAction::Accept { ref user, discard } => {
-            progress(accept(cx, (id, &mut container), user, discard)?)
+            let contents = if discard { Contents::Discarded } else { Contents::Sent };
+            progress(accept(cx, (id, &mut container), user, contents)?)
         }
         ReplicaAction::Open { source, discard, versioning, lock } => {
             let session = open(cx, (id, &container), source, discard)?;
@@ -59,24 +62,25 @@ pub(crate) fn set(
             orphan_parts::abort(cx, &mut container, &upload)?;
             progress(true)
         }
-        ReplicaAction::Promote => progress(promote(cx, (id, &mut container))?),
+        ReplicaAction::Promote => progress(promote(cx, (id, &mut container), false)?),
     };
     kv::put(&mut cx.txn, containers::key(id), &container)?;
     Ok(response)
 }
 
 /// Returns false if the container's queue is not removed yet.
-fn accept(
+pub(crate) fn accept(
     cx: &mut ApplyContext,
     (id, container): (&ContainerId, &mut ContainerRecord),
     user: &UserName,
-    discard: bool,
+    contents: Contents,
 ) -> Result<bool, ApplyError> {
+    let discard = contents == Contents::Discarded;
     let record = match replica::read(&cx.txn, id)?.filter(|_| !discard) {
         Some(before) if before.user == *user => before,
         Some(before) => ReplicaRecord { user: user.clone(), session: None, ..before },
         None => {
-            let source = if discard { None } else { safe_source(cx, id, container)? };
+            let source = if discard { None } else { safe_source(cx, id, container, contents)? };
             let history = source.map(|peer| peers::read(&cx.txn, id, peer)).transpose()?;
             let required = history.map_or(0, |history| history.settled);
             ReplicaRecord {
@@ -99,6 +103,11 @@ fn accept(
         container.frozen = Frozen::No;
     }
     container.role.replica = true;
+    container.role.fenced = false;
+    sites::update_bucket(&mut cx.txn, id, |site| {
+        site.promotion = None;
+        site.warnings.clear();
+    })?;
     job::reschedule_lifecycle(cx, id, container)?;
     kv::put(&mut cx.txn, replica::key(id), &record)?;
     Ok(true)
@@ -110,13 +119,14 @@ fn safe_source(
     cx: &ApplyContext,
     id: &ContainerId,
     container: &ContainerRecord,
+    contents: Contents,
 ) -> Result<Option<Peer>, ApplyError> {
     if kv::scan(&cx.txn, &version::all(id)).next().transpose()?.is_none() {
         return Ok(None);
     }
     let Queue { pending, failed } = Queue::read(&cx.txn, id)?;
     let (name, names) = (container.name.clone(), pending.length + failed.length);
-    if names > 0 {
+    if names > 0 && contents != Contents::Saved {
         return Err(Reason::UnsentChanges { container: name, names }.into());
     }
     if let Some(record) = source::read(&cx.txn, id)?
@@ -154,9 +164,10 @@ fn open(
 }
 
 /// Returns false if open uploads remain.
-fn promote(
+pub(crate) fn promote(
     cx: &mut ApplyContext,
     (id, container): (&ContainerId, &mut ContainerRecord),
+    is_drill: bool,
 ) -> Result<bool, ApplyError> {
     let record = replica::existing(&cx.txn, (id, container), None)?;
     if orphan_parts::abort_some(cx, (id, container))?.1.is_some() {
@@ -169,7 +180,15 @@ fn promote(
         })?;
     }
     cx.txn.delete(replica::key(id).into_bytes());
+    if cx.partition.feature_level >= level::SITES {
+        let source = record.source.map(|peer| peer.container);
+        sites::update_bucket(&mut cx.txn, id, |site| {
+            site.promotion = Some(Promotion { source, accepted: record.accepted, is_drill });
+            site.source = None;
+        })?;
+    }
     container.role.replica = false;
+    container.role.fenced = false;
     container.modified = super::sync::last_change(cx, container);
     container::save(cx, id, container)?;
     job::reschedule_lifecycle(cx, id, container)?;

@@ -80,6 +80,7 @@ pub(in crate::tests) fn commands_of_level(level: u32) -> Vec<Command> {
             super::healing::commands(),
             super::kms::commands(),
             super::redundancy::commands(),
+            super::sites::commands(),
             super::tenants::commands(),
         ]
         .concat(),

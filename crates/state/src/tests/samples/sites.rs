@@ -1,0 +1,53 @@
+//! The commands of feature level 13 for a second site.
+
+use crate::{Command, SetBucketSite, SetSite, Share, read, tests::objects::container};
+use model::{
+    AccountName, IdentityKind, ReplicationMode, Sealed, level,
+    sites::{AccountMirror, BucketChange, MirrorRole, Remote, SharedName},
+};
+
+/// They must come before the other samples change the user `a:t`.
+pub(super) fn commands() -> Vec<Command> {
+    let partition = super::partition_at(level::SITES);
+    let account: AccountName = "a".parse().unwrap();
+    let remote = Remote {
+        name: "b".into(),
+        url: "https://b".into(),
+        region: "r".into(),
+        mode: ReplicationMode::Mirror,
+        accounts: vec![account.clone()],
+        certificates: Some("pem".into()),
+        tags: true,
+        encrypt: true,
+        key_id: "id".into(),
+        secret: Sealed(vec![1, 2]),
+    };
+    let mut mirror = AccountMirror::new(account.clone(), "b".into(), MirrorRole::Source);
+    mirror.order = 7;
+    let name = SharedName::Identity(IdentityKind::User, "t".into());
+    let user = read::shared_item(&partition.memory, &account, &name).unwrap().unwrap();
+    let share = Share {
+        account: account.clone(),
+        order: mirror.order,
+        name,
+        expected: Some(user.digest),
+        commands: Vec::new(),
+        source: Some((user.item, user.digest)),
+    };
+    let site = |change| Command::SetSite(Box::new(change));
+    let bucket = |change| {
+        let container = container();
+        let incarnation = partition.incarnation(&container);
+        let command = SetBucketSite { container, incarnation, order: Some(7), change };
+        Command::SetBucketSite(Box::new(command))
+    };
+    vec![
+        site(SetSite::PutRemote(remote)),
+        site(SetSite::PutMirror(mirror)),
+        site(SetSite::Share(Box::new(share))),
+        bucket(BucketChange::Fence { rule: None }),
+        bucket(BucketChange::Unfence),
+        site(SetSite::DeleteMirror(account)),
+        site(SetSite::DeleteRemote("b".into())),
+    ]
+}
