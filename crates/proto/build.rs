@@ -24,6 +24,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "data_keys",
         "replicas",
         "replication",
+        "sites",
     ]
     .map(|name| format!("{root}/cairn/v1/{name}.proto"));
     println!("cargo::rerun-if-changed={root}");
@@ -59,6 +60,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
             ".cairn.v1.PutUserRequest",
             ".cairn.v1.RedeemTokenRequest",
             ".cairn.v1.RedeemTokenResponse",
+            ".cairn.v1.SetRemoteRequest",
+            ".cairn.v1.SharedRequest",
+            ".cairn.v1.SiteRecord",
             ".cairn.v1.DataKey",
             ".cairn.v1.StreamKey",
             ".cairn.v1.BackupPart",

@@ -183,12 +183,14 @@ pub use admin::{
     access_check::{AccessAnswer, AccessQuestion},
     access_key::AccessKeys,
     cluster::{Cluster, LostObject, NodeReport, problems},
+    gateway_workers::WorkerLimits,
     iam::{Iam, NamePage},
     job::Jobs,
     level::Levels,
     members::{OneTimeToken, Welcome},
     recovery::RecoveryReport,
     replication::{Replication, Replications},
+    sites::Sites,
     user::Users,
 };
 pub use api::{

@@ -204,6 +204,14 @@ pub enum Warning {
         /// The cause.
         reason: PauseReason,
     },
+    /// The users or the list of buckets of a mirrored account do not reach the other site, or a role is not carried out.
+    #[non_exhaustive]
+    AccountMirrorFailed {
+        /// The account.
+        account: AccountName,
+        /// The first cause.
+        problem: String,
+    },
 }
 
 impl Warning {
@@ -223,6 +231,7 @@ impl Warning {
         "replication_behind",
         "replication_failed",
         "replication_paused",
+        "account_mirror_failed",
     ];
 
     /// The warning about a log time that is this many microseconds ahead at a feature level, unless that is little.
@@ -230,6 +239,13 @@ impl Warning {
         let seconds = ahead / 1_000_000;
         let dates_follow_clock = feature_level >= model::level::DATES;
         (seconds >= 60).then_some(Self::LogTimeAhead { seconds, dates_follow_clock })
+    }
+
+    /// The warning about an account's mirror, if it has a problem.
+    #[doc(hidden)]
+    pub fn of_account_mirror(mirror: model::sites::AccountMirror) -> Option<Self> {
+        let problem = mirror.problems.into_iter().next()?;
+        Some(Self::AccountMirrorFailed { account: mirror.account, problem })
     }
 
     /// The name of its kind in JSON and in metrics.
@@ -254,6 +270,7 @@ impl Warning {
             Self::ReplicationBehind { .. } => "replication_behind",
             Self::ReplicationFailed { .. } => "replication_failed",
             Self::ReplicationPaused { .. } => "replication_paused",
+            Self::AccountMirrorFailed { .. } => "account_mirror_failed",
         }
     }
 }

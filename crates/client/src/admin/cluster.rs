@@ -169,6 +169,11 @@ impl Cluster {
         {
             warnings.extend(listed.sources.iter().flat_map(diagnosis::replication_warnings));
         }
+        if features.level >= level::SITES
+            && let Ok(sites) = super::sites::list(&metadata, None).await
+        {
+            warnings.extend(sites.mirrors.into_iter().filter_map(Warning::of_account_mirror));
+        }
         warnings
     }
 
@@ -261,6 +266,7 @@ impl Cluster {
                     partition: partition.id.0,
                     after,
                     counted: from_census,
+                    only_in: None,
                 };
                 let route = CallRoute::Partition(partition.id);
                 let page =

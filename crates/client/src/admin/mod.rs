@@ -3,6 +3,7 @@
 pub(crate) mod access_check;
 pub(crate) mod access_key;
 pub(crate) mod cluster;
+pub(crate) mod gateway_workers;
 pub(crate) mod goal;
 pub(crate) mod iam;
 pub(crate) mod job;
@@ -11,6 +12,7 @@ pub(crate) mod maintenance;
 pub(crate) mod members;
 pub(crate) mod recovery;
 pub(crate) mod replication;
+pub(crate) mod sites;
 pub(crate) mod survey;
 mod suspension;
 pub(crate) mod user;

@@ -218,7 +218,7 @@ impl Replication {
                 self.handle,
                 Write,
                 ReplicasClient::accept_replica,
-                AcceptReplicaRequest { request_id, user, discard }
+                AcceptReplicaRequest { request_id, user, discard, saved: false }
             )?;
             if step.complete {
                 return self.existing_replica().await;
@@ -232,6 +232,10 @@ impl Replication {
     /// [`Error::Conflict`] if the container is not a replica.
     #[boxed]
     pub async fn promote(&self) -> Result<ReplicaStatus, Error> {
+        self.promote_as(false).await
+    }
+
+    pub(crate) async fn promote_as(&self, drill: bool) -> Result<ReplicaStatus, Error> {
         let status = self.existing_replica().await?;
         loop {
             let request_id = self.handle.metadata.request_id();
@@ -239,7 +243,7 @@ impl Replication {
                 self.handle,
                 Write,
                 ReplicasClient::promote_replica,
-                PromoteReplicaRequest { request_id }
+                PromoteReplicaRequest { request_id, drill }
             )?;
             if step.complete {
                 return Ok(status);

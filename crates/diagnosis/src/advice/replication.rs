@@ -128,6 +128,11 @@ pub fn of_sites(status: &ReplicationStatus, target: &str) -> Vec<Note> {
     notes
 }
 
+pub fn account_failed(account: &AccountName, problem: &str) -> Note {
+    let step = format!("see `cairn replication status --all -a {}`", shell_word(account.as_str()));
+    note(LABEL, format!("account {account} is not mirrored whole: {problem}"), step)
+}
+
 pub fn worker_paused() -> Note {
     let step = "`cairn worker set replication --resume` resumes it".to_owned();
     note(LABEL, "an operator has paused the replication worker".to_owned(), step)

@@ -127,6 +127,9 @@ impl Warning {
             Self::ReplicationPaused { account, bucket, target, reason } => {
                 Route(account, bucket, target).paused(*reason)
             }
+            Self::AccountMirrorFailed { account, problem } => {
+                super::replication::account_failed(account, problem)
+            }
             Self::StrongerGoal { policy, failures } => note(
                 "goal",
                 format!("on this hardware, {policy} objects could {}", goal_text(*failures)),

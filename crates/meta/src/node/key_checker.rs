@@ -149,6 +149,15 @@ impl KeyChecker {
     }
 }
 
+/// Whether a hash from another cluster costs a login no more than one of this cluster.
+pub(crate) fn is_usual_hash(hash: &KeyHash) -> bool {
+    match StoredHash::parse(hash) {
+        Some(StoredHash::Generated { .. }) => true,
+        Some(StoredHash::Stretched { cost, .. }) => cost == COST,
+        None => false,
+    }
+}
+
 /// The account in a user's name, or else the name.
 pub(super) fn account_of(user: &str) -> &str {
     user.split_once(':').map_or(user, |(account, _)| account)

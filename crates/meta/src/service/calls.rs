@@ -162,7 +162,7 @@ calls! {
     replication_server::Replication:
     show_replication: ShowReplicationRequest => Replications;
     list_replications: ListReplicationsRequest => Replications;
-    set_replication: SetReplicationRequest => StepResponse;
+    set_replication: SetReplicationRequest => StepResponse with highest_right;
     list_changes: ListChangesRequest => ListChangesResponse;
     record_replication: RecordReplicationRequest => ReplicationStatus;
     show_replication_state: ShowReplicationStateRequest => ShowReplicationStateResponse;
@@ -171,7 +171,7 @@ calls! {
 calls! {
     replicas_server::Replicas:
     accept_replica: AcceptReplicaRequest => StepResponse with highest_right;
-    promote_replica: PromoteReplicaRequest => StepResponse;
+    promote_replica: PromoteReplicaRequest => StepResponse with highest_right;
     open_session: OpenSessionRequest => OpenSessionResponse;
     show_session: SessionRef => ReplicaStatus;
     update_session: UpdateSessionRequest => Empty;
@@ -180,6 +180,21 @@ calls! {
     record_data_check: RecordDataCheckRequest => Empty;
     list_version_details: ListVersionDetailsRequest => DetailsPage;
     look_up_aliases: LookUpAliasesRequest => LookUpAliasesResponse;
+}
+
+calls! {
+    sites_server::Sites:
+    list_sites: ListSitesRequest => SiteRecord;
+    set_remote: SetRemoteRequest => Empty;
+    set_account_mirror: SetAccountMirrorRequest => SetAccountMirrorResponse;
+    record_account_mirror: SetAccountMirrorRequest => SetAccountMirrorResponse;
+    list_shared: ListSharedRequest => SiteRecord;
+    export_shared: SharedRequest => SiteRecord;
+    import_shared: SharedRequest => SiteRecord;
+    mark_shared: SharedRequest => Empty;
+    show_bucket_site: ShowBucketSiteRequest => SiteRecord;
+    set_bucket_site: SetBucketSiteRequest => StepResponse;
+    unfence: UnfenceRequest => Empty;
 }
 
 calls! {
@@ -251,6 +266,7 @@ calls! {
     upkeep_server::Upkeep:
     get_upkeep: GetUpkeepRequest => UpkeepReport;
     report_vault: VaultStatus => Empty;
+    report_workers: ReportWorkersRequest => ReportWorkersResponse;
     set_worker: SetWorkerRequest => SetWorkerResponse;
     set_goal: SetGoalRequest => Empty;
     set_min_parity: SetMinParityRequest => Empty;

@@ -11,6 +11,7 @@ mod compat;
 mod containers;
 mod iam;
 pub(crate) mod objects;
+mod sites;
 
 use crate::{
     consensus::partition::{Partition, RequestError},
@@ -36,7 +37,7 @@ impl Services {
             membership_server::MembershipServer, metadata_server::MetadataServer,
             peer_server::PeerServer, recoveries_server::RecoveriesServer,
             replicas_server::ReplicasServer, replication_server::ReplicationServer,
-            upkeep_server::UpkeepServer, uploads_server::UploadsServer, users_server::UsersServer,
+            sites_server::SitesServer, upkeep_server::UpkeepServer, uploads_server::UploadsServer, users_server::UsersServer,
         };
         let services = Self { node };
         tonic::service::Routes::new(MetadataServer::new(services.clone()))
@@ -50,6 +51,7 @@ impl Services {
             .add_service(BucketsServer::new(services.clone()))
             .add_service(ReplicationServer::new(services.clone()))
             .add_service(ReplicasServer::new(services.clone()))
+            .add_service(SitesServer::new(services.clone()))
             .add_service(MembershipServer::new(services.clone()))
             .add_service(RecoveriesServer::new(services.clone()))
             .add_service(

@@ -57,6 +57,8 @@ async fn assess(node: &Node) -> Result<(Health, Vec<Warning>), Error> {
     }
     warnings.extend(node.vaults.recent().into_iter().filter_map(VaultStatus::warning));
     warnings.extend(node.workers.gateways.recent().iter().filter_map(GatewayWorker::warning));
+    let sites = read::sites(&*node.directory().local_view(), None).unwrap_or_default();
+    warnings.extend(sites.mirrors.into_iter().filter_map(Warning::of_account_mirror));
     for partition in node.partitions.values() {
         for_each_source(node, partition, |status| warnings.extend(replication_warnings(status)))
             .await

@@ -29,14 +29,14 @@ impl From<Peer> for v1::ReplicationPeer {
 }
 
 impl From<v1::ContainerRole> for ContainerRole {
-    fn from(v1::ContainerRole { rule, replica, aliases }: v1::ContainerRole) -> Self {
-        Self { rule, replica, aliases }
+    fn from(v1::ContainerRole { rule, replica, aliases, fenced }: v1::ContainerRole) -> Self {
+        Self { rule, replica, aliases, fenced }
     }
 }
 
 impl From<ContainerRole> for v1::ContainerRole {
-    fn from(ContainerRole { rule, replica, aliases }: ContainerRole) -> Self {
-        Self { rule, replica, aliases }
+    fn from(ContainerRole { rule, replica, aliases, fenced }: ContainerRole) -> Self {
+        Self { rule, replica, aliases, fenced }
     }
 }
 

@@ -245,6 +245,9 @@ impl TryFrom<v1::ReplicationStatus> for ReplicationStatus {
         status.paused = m.paused.map(pause_from).transpose()?;
         status.holder = m.holder.as_deref().map(JobId::try_from).transpose()?;
         status.due = m.due;
+        status.worker_paused = m.worker_paused;
+        status.fenced = m.fenced;
+        status.warnings = m.warnings;
         status.queued = m.queued;
         status.failed = m.failed;
         status.behind_since = m.behind_since;
@@ -289,6 +292,9 @@ impl From<ReplicationStatus> for v1::ReplicationStatus {
             paused: s.paused.map(|reason| reason as u32),
             holder: s.holder.map(|holder| holder.0.to_vec()),
             due: s.due,
+            worker_paused: s.worker_paused,
+            fenced: s.fenced,
+            warnings: s.warnings,
             queued: s.queued,
             failed: s.failed,
             behind_since: s.behind_since,

@@ -5,6 +5,7 @@ mod config;
 pub mod creation;
 mod encryption;
 pub mod lock;
+pub mod mirror;
 mod ownership;
 mod public_access;
 pub mod tags;

@@ -6,6 +6,7 @@ use super::{
     needs::{Need, Scope},
     users::login_origin,
 };
+use crate::service::sites::{describe_mirror, describe_remote};
 use audit::{AuditLog, Event, Kind, Outcome};
 use model::{Error, ErrorKind, IdentityName, Protocol, Right, UserName, Version, VersionId, Which};
 use proto::{
@@ -287,6 +288,10 @@ fn target(request: &dyn Any) -> Option<String> {
         SetWorkerRequest => m.worker.clone(),
         ChangeMembersRequest => m.nodes.join(","),
         AcceptReplicaRequest => format!("{}{}", m.user, discards(m.discard)),
+        PromoteReplicaRequest => m.drill.then(|| "drill".to_owned())?,
+        SetRemoteRequest => describe_remote(m),
+        SetAccountMirrorRequest => describe_mirror(m),
+        UnfenceRequest => format!("{}/{}", m.owner, m.bucket),
         SetReplicationRequest => match m.action.as_ref()? {
             Action::Start(rule) => format!("start {}/{}", rule.remote, rule.bucket),
             Action::Stop(_) => "stop".to_owned(),

@@ -57,6 +57,8 @@ pub(super) fn check_owner(encryption: &Encryption, account: &AccountName) -> Res
 /// Rejects a KMS key that the bucket's account cannot use, as in an operator's link or snapshot into that account.
 pub(super) fn check_readable(encryption: &Encryption, account: &AccountName) -> Result<(), Error> {
     match KeyId::of(encryption) {
+        // It keeps the changes that a site had not sent, until an operator links them back.
+        _ if account.as_str() == model::SYSTEM_ACCOUNT => Ok(()),
         KeyId::Kms { account: owner, .. } if owner != AccountNumber::of(account).get() => {
             Err(Error::invalid(format!(
                 "the data is encrypted with a KMS key of another account, so account {account} \

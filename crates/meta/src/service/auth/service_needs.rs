@@ -75,6 +75,11 @@ pub(super) fn check_request(
     if has_policies && is_cairn_action(rpc.action) && !needs.has(rpc.action) {
         user.check_not_denied(rpc.action, None, "*")?;
     }
+    if has_policies && message.is::<v1::SetAccountMirrorRequest>() {
+        let text = "a mirror copies all objects and secret keys of an account, which no policy can \
+                    limit: run this command as an operator without policies";
+        return Err(Error::new(model::ErrorKind::Denied, model::Subject::Request, text).into());
+    }
     let is_operator = claims.role.reach() >= Right::Cluster;
     let needs_allow = !is_operator && rpc.right == Right::Known && is_cairn_action(rpc.action);
     if !(needs_allow || (is_operator && has_policies)) {

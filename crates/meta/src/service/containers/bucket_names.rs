@@ -219,7 +219,7 @@ impl Services {
         (partition.feature_level() >= level::BUCKET_NAMES).then_some(partition)
     }
 
-    pub(super) fn new_request_id(&self) -> Vec<u8> {
+    pub(crate) fn new_request_id(&self) -> Vec<u8> {
         self.node.seams.random_bytes::<{ RequestId::LEN }>().to_vec()
     }
 }

@@ -16,8 +16,9 @@ impl Services {
         &self,
         message: v1::PutDocumentRequest,
     ) -> Result<v1::StepResponse, RequestError> {
-        let (_, _, id) = parse_container(&message.account, &message.container)?;
+        let (_, name, id) = parse_container(&message.account, &message.container)?;
         let kind = document_kind_from(message.kind)?;
+        self.check_replica_document(&id, &name, kind, message.document.as_deref()).await?;
         let level = confirmed_level(self.node.partition_for_container(&id)?).await?;
         check_bucket_policy(level, kind, message.document.as_deref())?;
         let command = Command::PutDocument(PutDocument {

@@ -179,7 +179,8 @@ impl Services {
         let role = state::read::container_role(&*view, &id).map_err(read_failed)?;
         let lost = state::read::lost_history(&*view, &id).map_err(read_failed)?;
         let lost_history = lost.iter().map(|it| v1::Period { start: it.start, end: it.end }).collect();
-        Ok(v1::Container { role: Some(role.into()), lost_history, ..record.into() })
+        let history_since = state::read::status(&*view).map_err(read_failed)?.dates_since;
+        Ok(v1::Container { role: Some(role.into()), lost_history, history_since, ..record.into() })
     }
 
     pub(crate) async fn update_container(

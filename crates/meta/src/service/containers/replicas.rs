@@ -9,6 +9,7 @@ use crate::{
 use model::{
     Container, ContainerId, DetailsQuery, Error, Frozen, JobId, MAX_DETAILS, ReplicaAction, Right,
     UploadId, Version,
+    sites::{BucketChange, Contents, is_site_user},
 };
 use proto::{
     convert::{peer_from, versioning_from},
@@ -38,16 +39,27 @@ impl Services {
         if container.frozen == Frozen::Forever {
             require(Right::Cluster, highest_right, "thawing a frozen bucket")?;
         }
-        let accept =
-            ReplicaAction::Accept { user: message.user.parse()?, discard: message.discard };
+        let user = message.user.parse()?;
+        self.check_may_change_role(&id, is_site_user(&user), highest_right).await?;
+        if message.saved && !message.discard {
+            let accept = BucketChange::Accept { user, contents: Contents::Saved };
+            return self.change_bucket_site(id, message.request_id, None, accept).await;
+        }
+        let accept = ReplicaAction::Accept { user, discard: message.discard };
         self.propose_steps(partition, message.request_id, command(&container, accept), None).await
     }
 
     pub(crate) async fn promote_replica(
         &self,
         message: v1::PromoteReplicaRequest,
+        highest_right: Right,
     ) -> Result<v1::StepResponse, RequestError> {
         let (_, _, id) = parse_container(&message.account, &message.container)?;
+        self.check_may_change_role(&id, false, highest_right).await?;
+        if message.drill {
+            let promote = BucketChange::Promote { is_drill: true };
+            return self.change_bucket_site(id, message.request_id, None, promote).await;
+        }
         let (partition, container) = self.existing_container(&id).await?;
         let promote = command(&container, ReplicaAction::Promote);
         self.propose_steps(partition, message.request_id, promote, None).await

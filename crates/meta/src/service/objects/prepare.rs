@@ -253,6 +253,7 @@ fn check_session(
     container: &model::Container,
     session: Option<&[u8]>,
 ) -> Result<(), state::Failure> {
+    state::read::check_not_fenced(view, &container.id)?;
     if let Some(session) = session {
         state::read::replica_session(view, &container.id, session.try_into()?)?;
     } else if state::read::container_role(view, &container.id)?.replica {

@@ -1,0 +1,104 @@
+//! The checks that keep an account's own users from undoing a mirror.
+
+use crate::{
+    consensus::partition::RequestError,
+    service::{Services, auth::properties::require, read_failed},
+};
+use model::{
+    AccountName, ContainerId, ContainerName, DocumentKind, Error, ErrorKind, Right, Subject,
+    sites::{SourceSettings, account_remote},
+};
+use proto::v1::set_replication_request::Action;
+use s3::settings::mirror;
+use state::read;
+
+fn conflict(message: String) -> RequestError {
+    Error::new(ErrorKind::Conflict, Subject::Container, message).into()
+}
+
+impl Services {
+    /// Only operators change the role of a bucket in an account mirror, or give a bucket such a role.
+    pub(crate) async fn check_may_change_role(
+        &self,
+        id: &ContainerId,
+        joins_account_mirror: bool,
+        highest_right: Right,
+    ) -> Result<(), RequestError> {
+        let view = self.node.partition_for_container(id)?.linearizable_view().await?;
+        if joins_account_mirror || read::is_in_account_mirror(&*view, id).map_err(read_failed)? {
+            require(Right::Cluster, highest_right, "changing the mirror of a whole account")?;
+        }
+        Ok(())
+    }
+
+    /// The same for a rule. An account's admin may still order a comparison, or a retry.
+    pub(crate) async fn check_may_change_rule(
+        &self,
+        id: &ContainerId,
+        action: &Action,
+        highest_right: Right,
+    ) -> Result<(), RequestError> {
+        let joins_account_mirror = match action {
+            Action::Start(rule) => account_remote(&rule.remote).is_some(),
+            Action::Stop(_) => false,
+            Action::Resume(resume) if resume.discard => false,
+            Action::Resume(_) | Action::Verify(_) | Action::VerifyData(_) => return Ok(()),
+        };
+        self.check_may_change_role(id, joins_account_mirror, highest_right).await
+    }
+
+    /// Rejects a new bucket in an account whose writes are stopped. The local replica of the directory may be a moment
+    /// behind, so a switch lists the buckets once more at its end.
+    pub(crate) fn check_takes_buckets(&self, account: &AccountName) -> Result<(), RequestError> {
+        let view = self.node.directory().local_view();
+        let mirror = read::account_mirror(&*view, account).map_err(read_failed)?;
+        if mirror.is_some_and(|mirror| mirror.role.stops_writes()) {
+            return Err(conflict(format!(
+                "account {account} is fenced, because another site takes its writes: create the \
+                 bucket there; here the account is frozen until somebody thaws it"
+            )));
+        }
+        Ok(())
+    }
+
+    async fn source_settings(&self, id: &ContainerId) -> Result<Option<SourceSettings>, RequestError> {
+        let view = self.node.partition_for_container(id)?.linearizable_view().await?;
+        Ok(read::bucket_site(&*view, id).map_err(read_failed)?.source)
+    }
+
+    /// Rejects a configuration that would make a replica more open than its source, or that its mirror would undo.
+    pub(crate) async fn check_replica_document(
+        &self,
+        id: &ContainerId,
+        name: &ContainerName,
+        kind: DocumentKind,
+        stored: Option<&[u8]>,
+    ) -> Result<(), RequestError> {
+        match self.source_settings(id).await? {
+            Some(source) if !mirror::permits(name, &source, kind, stored) => Err(follows_source(name)),
+            _ => Ok(()),
+        }
+    }
+
+    /// The same for properties.
+    pub(crate) async fn check_replica_properties(
+        &self,
+        id: &ContainerId,
+        name: &ContainerName,
+        changes: &state::PropertyChanges,
+    ) -> Result<(), RequestError> {
+        if changes.is_empty() {
+            return Ok(());
+        }
+        let Some(source) = self.source_settings(id).await? else { return Ok(()) };
+        let publishes = mirror::is_public_in_swift(&changes.set) && !source.is_public;
+        if publishes || source.container.is_some() { Err(follows_source(name)) } else { Ok(()) }
+    }
+}
+
+fn follows_source(name: &ContainerName) -> RequestError {
+    conflict(format!(
+        "bucket {name} is a replica, and follows its source in this setting: change the source, \
+         or only add restrictions here"
+    ))
+}

@@ -1,0 +1,188 @@
+//! The `Sites` service: remotes, account mirrors and fences. `shared` has the identities, and `guards` the checks that
+//! other services make for a mirror.
+
+mod guards;
+mod merge;
+mod shared;
+
+use crate::{
+    consensus::partition::RequestError,
+    service::{Services, parse_container, read_failed, unexpected_result},
+};
+use model::{
+    AccountName, AccountNumber, ContainerId, Error, ReplicationMode, SYSTEM_ACCOUNT,
+    sites::{AccountMirror, BucketChange, Remote, site_user},
+};
+use proto::v1;
+use serde::{Serialize, de::DeserializeOwned};
+use state::{Command, CommandResponse, SetBucketSite, SetSite, read};
+
+/// Maximum size of a remote, most of which is its certificates.
+const MAX_REMOTE_BYTES: usize = 32 * 1024;
+
+pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Error> {
+    match postcard::take_from_bytes(bytes) {
+        Ok((value, [])) => Ok(value),
+        _ => Err(Error::invalid("the record is malformed, or from a later release")),
+    }
+}
+
+fn respond(value: &impl Serialize) -> Result<v1::SiteRecord, RequestError> {
+    let record = postcard::to_stdvec(value).map_err(|error| Error::internal(error.to_string()))?;
+    Ok(v1::SiteRecord { record })
+}
+
+/// A request in the audit log.
+pub(super) fn describe_remote(request: &v1::SetRemoteRequest) -> String {
+    match request.remote.as_deref().and_then(|bytes| decode::<Remote>(bytes).ok()) {
+        Some(remote) => format!("remote {}: {}", request.name, remote.url),
+        None => format!("remote {}: remove", request.name),
+    }
+}
+
+/// A request in the audit log.
+pub(super) fn describe_mirror(request: &v1::SetAccountMirrorRequest) -> String {
+    let mirror = request.mirror.as_deref().and_then(|bytes| decode::<AccountMirror>(bytes).ok());
+    let Some(AccountMirror { role, remote, discards, .. }) = mirror else {
+        return format!("account {}: stop", request.name);
+    };
+    let discard = if discards { ", discard" } else { "" };
+    format!("account {}: {}, remote {remote}{discard}", request.name, role.as_str())
+}
+
+impl Services {
+    async fn set_site(
+        &self,
+        request_id: &[u8],
+        change: SetSite,
+    ) -> Result<CommandResponse, RequestError> {
+        self.propose(self.node.directory(), request_id, Command::SetSite(Box::new(change))).await
+    }
+
+    pub(crate) async fn list_sites(
+        &self,
+        message: v1::ListSitesRequest,
+    ) -> Result<v1::SiteRecord, RequestError> {
+        let invalid = || Error::invalid("the account's number is invalid");
+        let number = message.account_number.map(|it| AccountNumber::new(it).ok_or_else(invalid));
+        let number = number.transpose()?;
+        let view = self.node.directory().linearizable_view().await?;
+        respond(&read::sites(&*view, number).map_err(read_failed)?)
+    }
+
+    pub(crate) async fn set_remote(
+        &self,
+        message: v1::SetRemoteRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        let Some(bytes) = &message.remote else {
+            self.set_site(&message.request_id, SetSite::DeleteRemote(message.name)).await?;
+            return Ok(v1::Empty {});
+        };
+        if bytes.len() + message.secret.len() > MAX_REMOTE_BYTES {
+            let text = format!("a remote can have {MAX_REMOTE_BYTES} bytes: use fewer certificates");
+            return Err(Error::invalid(text).into());
+        }
+        let mut remote = Remote { name: message.name, ..decode(bytes)? };
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+        if !(1..=63).contains(&remote.name.len()) || !remote.name.bytes().all(is_allowed) {
+            let text = "the name of a remote must have 1 to 63 letters, digits, - and _";
+            return Err(Error::invalid(text).into());
+        }
+        let master = self.master_key().await?;
+        let nonce = self.node.seams.random_bytes();
+        remote.secret = master.seal(nonce, &remote.secret_context(), message.secret.as_bytes());
+        self.set_site(&message.request_id, SetSite::PutRemote(remote)).await?;
+        Ok(v1::Empty {})
+    }
+
+    pub(crate) async fn set_account_mirror(
+        &self,
+        message: v1::SetAccountMirrorRequest,
+    ) -> Result<v1::SetAccountMirrorResponse, RequestError> {
+        let account: AccountName = message.name.parse()?;
+        let Some(bytes) = &message.mirror else {
+            self.set_site(&message.request_id, SetSite::DeleteMirror(account)).await?;
+            return Ok(v1::SetAccountMirrorResponse::default());
+        };
+        let mut mirror = AccountMirror { account, ..decode(bytes)? };
+        self.check_remote(&mirror).await?;
+        mirror.problems = AccountMirror::bounded(mirror.problems);
+        mirror.notes = AccountMirror::bounded(mirror.notes);
+        mirror.refusal = AccountMirror::bounded(Vec::from_iter(mirror.refusal)).pop();
+        match self.set_site(&message.request_id, SetSite::PutMirror(mirror)).await? {
+            CommandResponse::Written { id, revision, .. } => {
+                Ok(v1::SetAccountMirrorResponse { revision, order: id })
+            }
+            other => Err(unexpected_result(other)),
+        }
+    }
+
+    pub(crate) async fn record_account_mirror(
+        &self,
+        message: v1::SetAccountMirrorRequest,
+    ) -> Result<v1::SetAccountMirrorResponse, RequestError> {
+        self.set_account_mirror(message).await
+    }
+
+    /// Rejects a mirror that gets a remote which it cannot use.
+    async fn check_remote(&self, mirror: &AccountMirror) -> Result<(), RequestError> {
+        let AccountMirror { account, remote, .. } = mirror;
+        site_user(account)?;
+        if account.as_str() == SYSTEM_ACCOUNT {
+            return Err(Error::invalid("the system account cannot be mirrored").into());
+        }
+        let view = self.node.directory().linearizable_view().await?;
+        let sites = read::sites(&*view, Some(AccountNumber::of(account))).map_err(read_failed)?;
+        let is_unchanged = sites.mirrors.iter().any(|stored| stored.remote == *remote);
+        let is_usable = |it: &Remote| it.name == *remote && it.mode == ReplicationMode::Mirror;
+        if is_unchanged || sites.remotes.iter().any(is_usable) {
+            return Ok(());
+        }
+        let text = format!(
+            "account {account} has no stored remote {remote} for a mirror: add it with \
+             `cairn remote add {remote} URL --key-file FILE -a {account}`"
+        );
+        Err(Error::invalid(text).into())
+    }
+
+    pub(crate) async fn show_bucket_site(
+        &self,
+        message: v1::ShowBucketSiteRequest,
+    ) -> Result<v1::SiteRecord, RequestError> {
+        let (_, _, id) = parse_container(&message.account, &message.container)?;
+        let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
+        respond(&read::bucket_site(&*view, &id).map_err(read_failed)?)
+    }
+
+    pub(crate) async fn set_bucket_site(
+        &self,
+        message: v1::SetBucketSiteRequest,
+    ) -> Result<v1::StepResponse, RequestError> {
+        let (_, _, id) = parse_container(&message.account, &message.container)?;
+        self.change_bucket_site(id, message.request_id, message.order, decode(&message.change)?)
+            .await
+    }
+
+    pub(crate) async fn unfence(
+        &self,
+        message: v1::UnfenceRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        let (_, _, id) = parse_container(&message.owner, &message.bucket)?;
+        self.change_bucket_site(id, message.request_id, None, BucketChange::Unfence).await?;
+        Ok(v1::Empty {})
+    }
+
+    pub(super) async fn change_bucket_site(
+        &self,
+        id: ContainerId,
+        request_id: Vec<u8>,
+        order: Option<u64>,
+        change: BucketChange,
+    ) -> Result<v1::StepResponse, RequestError> {
+        let (partition, container) = self.existing_container(&id).await?;
+        let incarnation = container.incarnation;
+        let command = SetBucketSite { container: id, incarnation, order, change };
+        self.propose_steps(partition, request_id, Command::SetBucketSite(Box::new(command)), None)
+            .await
+    }
+}

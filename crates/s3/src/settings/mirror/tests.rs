@@ -1,0 +1,106 @@
+use super::*;
+use model::{ContainerId, Frozen, Versioning, sites::ContainerSettings};
+use serde_json::json;
+
+fn replica() -> Container {
+    let account = "acme".parse().unwrap();
+    let name = "replica".parse().unwrap();
+    Container {
+        id: ContainerId::of(&account, &name),
+        account,
+        name,
+        incarnation: 1,
+        created: 0,
+        modified: 0,
+        policy: None,
+        versioning: Versioning::OFF,
+        lock: None,
+        quota: None,
+        objects: 0,
+        bytes: 0,
+        live_objects: 0,
+        live_bytes: 0,
+        uploading: 0,
+        documents: Default::default(),
+        frozen: Frozen::No,
+        snapshot_of: None,
+        properties: Properties::new(),
+    }
+}
+
+fn statement(effect: &str, path: &str) -> Value {
+    let resource = [format!("arn:aws:s3:::{path}")];
+    json!({ "Effect": effect, "Principal": "*", "Action": "s3:*", "Resource": resource })
+}
+
+fn with_policy(all: &[Value]) -> StoredConfigs {
+    let policy = statements::join(all).map(|text| Policy::parse_for_bucket(&text).unwrap());
+    let encode = |policy| S3BucketConfig::Policy(policy).to_stored_form(&replica().account);
+    policy.map(|policy| (Kind::Policy, encode(policy).unwrap().unwrap())).into_iter().collect()
+}
+
+fn source(bucket: &str, all: &[Value], is_whole: bool) -> SourceSettings {
+    let properties = Properties::new();
+    let container = ContainerSettings { properties, policy: None, quota: None, is_frozen: false };
+    SourceSettings {
+        bucket: bucket.parse().unwrap(),
+        documents: with_policy(all),
+        is_public: true,
+        container: is_whole.then_some(container),
+    }
+}
+
+/// Merges, and returns the replica's statements.
+fn apply(stored: &mut StoredConfigs, site: &mut BucketSite, source: SourceSettings) -> Vec<Value> {
+    let merged = merge(&replica(), stored, site, source).unwrap();
+    *stored = merged.documents;
+    site.source = Some(merged.source);
+    site.shared_denies = merged.shared_denies;
+    statements_of(&load(stored).unwrap())
+}
+
+#[test]
+fn a_single_bucket_follows_only_the_denies_of_its_source() {
+    let own = statement("Deny", "replica/own");
+    let mut stored = with_policy(std::slice::from_ref(&own));
+    let mut site = BucketSite::default();
+    let first = [statement("Allow", "photos/*"), statement("Deny", "photos/a")];
+    let merged = apply(&mut stored, &mut site, source("photos", &first, false));
+    assert_eq!(merged, [own.clone(), statement("Deny", "replica/a")]);
+
+    let policy = load(&stored).unwrap().policy.unwrap();
+    let binding = policy_for_source(&policy, &site, false).unwrap();
+    assert_eq!(statements::parse(Some(binding.text())), std::slice::from_ref(&own));
+    let floor = site.source.as_ref().unwrap();
+    assert!(!permits(&replica().name, floor, Kind::Policy, None));
+    assert!(permits(&replica().name, floor, Kind::Policy, Some(stored[&Kind::Policy].as_slice())));
+
+    assert_eq!(apply(&mut stored, &mut site, source("photos", &[], false)), [own]);
+}
+
+#[test]
+fn an_account_mirror_replaces_allows_and_keeps_own_denies() {
+    let own = statement("Deny", "replica/own");
+    let mut stored = with_policy(&[own.clone(), statement("Allow", "replica/own")]);
+    let mut site = BucketSite::default();
+    for path in ["replica/a", "replica/b"] {
+        let [allow, deny] = ["Allow", "Deny"].map(|effect| statement(effect, path));
+        let theirs = source("replica", &[allow.clone(), deny.clone()], true);
+        assert_eq!(apply(&mut stored, &mut site, theirs), [own.clone(), allow, deny]);
+    }
+}
+
+#[test]
+fn the_public_policy_of_a_private_sources_replica_is_blocked() {
+    let mut stored = with_policy(&[statement("Allow", "replica/*")]);
+    let private = SourceSettings { is_public: false, ..source("photos", &[], false) };
+    apply(&mut stored, &mut BucketSite::default(), private);
+    assert!(load(&stored).unwrap().public_access_block().restrict_buckets);
+}
+
+#[test]
+fn a_star_in_a_buckets_name_still_covers_the_objects() {
+    let mut deny = statement("Deny", "pho*");
+    statements::rename(&mut deny, "b");
+    assert_eq!(deny["Resource"], json!(["arn:aws:s3:::b", "arn:aws:s3:::b/*"]));
+}
