@@ -98,19 +98,9 @@ pub struct S3Config {
 }
 
 impl S3Config {
-    /// The remote of this name, if `account` may use it. The error does not reveal the remotes of other accounts.
-    pub(crate) fn remote(
-        &self,
-        name: &str,
-        account: &AccountName,
-    ) -> Result<&RemoteConfig, String> {
-        let remote = self.remotes.iter().find(|remote| remote.name == name);
-        remote.filter(|remote| remote.accounts.contains(account)).ok_or_else(|| {
-            format!(
-                "there is no remote {name} for account {account}: define it with [[s3.remote]] in \
-                 the settings of all gateways, and list the account in its `accounts`"
-            )
-        })
+    /// The remote of this name in the settings, if `account` may use it.
+    pub(crate) fn remote(&self, name: &str, account: &AccountName) -> Option<&RemoteConfig> {
+        self.remotes.iter().find(|remote| remote.name == name && remote.accounts.contains(account))
     }
 }
 

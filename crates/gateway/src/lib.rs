@@ -47,5 +47,6 @@ pub use objects::{
     gateway::Gateway,
     internal_metadata, resolve,
     shared::level::{NotReadyError, query_level},
+    sites::unsent,
 };
 pub use serve::{ListenerKind, serve, serve_tcp};

@@ -114,7 +114,7 @@ pub enum Data {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Encoding {
     /// Plaintext from a foreign store. The replica computes the hashes, checks the MD5 if one is given, and encrypts
-    /// with SSE-S3 if the entry has [`Cipher::MANAGED`].
+    /// if the entry has [`Cipher::MANAGED`]: with its default KMS key, or else with SSE-S3.
     Import,
     /// The bytes as the source stores them, with the key if they are encrypted.
     Stored(Option<TransferKey>),
@@ -136,6 +136,7 @@ impl Encoding {
             (Self::Stored(Some(TransferKey::Managed { .. })), Some(cipher)) => {
                 cipher.by == KeyHolder::Cluster
             }
+            (Self::Stored(Some(TransferKey::Kms { .. })), Some(Cipher::MANAGED)) => true,
             (Self::Stored(Some(TransferKey::Customer(sealed))), Some(cipher)) => {
                 cipher == Cipher::of(sealed)
                     && cipher.by == KeyHolder::Customer
@@ -162,6 +163,15 @@ pub enum TransferKey {
         key: [u8; 32],
         /// Whether the source uses a KMS key. The replica then uses its default KMS key, if it has one.
         is_kms: bool,
+    },
+    /// SSE-KMS, for a replica after release 0.3. It seals the key under one of its KMS keys, or rejects the version.
+    Kms {
+        /// The secret bytes.
+        key: [u8; 32],
+        /// The name of the source's KMS key. The replica uses its key of that name, unless it has chosen its own default.
+        name: String,
+        /// The source's default KMS key, by which the replica recognizes a default that it has only inherited.
+        source_default: Option<String>,
     },
 }
 

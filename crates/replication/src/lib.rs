@@ -6,6 +6,7 @@
 //!
 #![doc = include_str!("../FORMAT.md")]
 
+pub mod account;
 mod change;
 mod compare;
 mod entry;

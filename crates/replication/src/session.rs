@@ -73,6 +73,27 @@ impl Session {
         done(send(&api, post(bucket, "probe").bytes(wire::frame(&Request::Probe))).await?)
     }
 
+    /// Whether a bucket was the `replica` of this `source`, and was promoted for more than a drill.
+    pub async fn replaced(api: ApiClient, bucket: &str, source: Peer, replica: Peer) -> Result<bool> {
+        let frame = wire::frame(&Request::Replaced { source, replica });
+        match send(&api, post(bucket, "replaced").bytes(frame)).await? {
+            Reply::Replaced(is_replaced) => Ok(is_replaced),
+            _ => Err(unexpected()),
+        }
+    }
+
+    /// Has the replica take over the source's settings, and returns its warnings. Only a replica that cannot do so at
+    /// all answers with [`ErrorKind::Rejected`].
+    #[boxed]
+    pub async fn configure(&self, settings: model::sites::SourceSettings) -> Result<Vec<String>> {
+        match self.call("configure", Call::Configure(Box::new(settings))).await? {
+            Reply::Configured(warnings) => {
+                Ok(warnings.iter().map(|text| text.replace(char::is_control, " ")).collect())
+            }
+            _ => Err(unexpected()),
+        }
+    }
+
     /// The replica's identity.
     pub fn replica(&self) -> Peer {
         self.replica
@@ -318,11 +339,11 @@ impl Session {
 }
 
 /// The label names the call in access logs.
-fn post(bucket: &str, label: &str) -> ApiRequest {
+pub(crate) fn post(bucket: &str, label: &str) -> ApiRequest {
     ApiRequest::object(Method::POST, bucket, "").query("cairn-replica", label)
 }
 
-async fn send(api: &ApiClient, request: ApiRequest) -> Result<Reply> {
+pub(crate) async fn send(api: &ApiClient, request: ApiRequest) -> Result<Reply> {
     let frame = api.send(request).await?.collect(wire::MAX_FRAME_BYTES).await?;
     let (prefix, rest) = frame.split_at_checked(wire::PREFIX_BYTES).ok_or_else(unexpected)?;
     wire::rest_length(prefix).and_then(|_| wire::decode_rest(rest)).map_err(|_| unexpected())
@@ -339,7 +360,7 @@ fn lost(reply: Reply) -> Result<Vec<VersionPosition>> {
     }
 }
 
-fn unexpected() -> Error {
+pub(crate) fn unexpected() -> Error {
     Error::new(
         ErrorKind::Unavailable,
         "the target's response is damaged, or not that of a Cairn replica",

@@ -1,13 +1,14 @@
 //! The messages of the replica API, and their framing. Other releases read them, so add variants only at the end.
 
 use crate::{
+    account::{AccountCall, AccountReply, SiteState},
     change::{Change, Data, Encoding, OpenUpload, PartInfo},
     entry::{Entry, Page},
     error::{Error, ErrorKind, Result},
 };
 use model::{
     Checkpoints, ContainerLock, Hash, JobId, ObjectName, Peer, UploadId, Version, VersionPosition,
-    Versioning,
+    Versioning, sites::SourceSettings,
 };
 use serde::{Deserialize, Deserializer, Serialize, de};
 use std::fmt;
@@ -80,6 +81,15 @@ pub enum Request {
     InSession(JobId, Call),
     /// Checks that the bucket is a replica that accepts the sender.
     Probe,
+    /// A call of the other site of an account mirror. Release 0.3 rejects this request and all later ones.
+    Account(SiteState, AccountCall),
+    /// Asks whether the bucket has replaced its source.
+    Replaced {
+        /// The source's identity.
+        source: Peer,
+        /// The identity that the bucket had as its replica.
+        replica: Peer,
+    },
 }
 
 /// A call in a session.
@@ -134,6 +144,7 @@ pub enum Call {
         part: Option<u32>,
         length: u64,
     },
+    Configure(Box<SourceSettings>),
 }
 
 /// The message of a successful response.
@@ -150,6 +161,9 @@ pub enum Reply {
     Leader(u64),
     Lost(Vec<VersionPosition>),
     Data(Vec<u8>),
+    Account(AccountReply),
+    Replaced(bool),
+    Configured(Vec<String>),
 }
 
 /// Limits a batch while it is decoded, because a change can be a hundred times larger in memory than on the wire.

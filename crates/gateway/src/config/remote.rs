@@ -28,6 +28,21 @@ pub struct RemoteConfig {
 }
 
 impl RemoteConfig {
+    /// The settings of a remote that is stored in the cluster, without its certificates.
+    pub fn of_stored(remote: &model::sites::Remote, key: provider::ProviderKey) -> Self {
+        Self {
+            name: remote.name.clone(),
+            url: remote.url.clone(),
+            region: remote.region.clone(),
+            key: std::sync::Arc::new(move || Ok(key.clone())),
+            accounts: remote.accounts.clone(),
+            mode: remote.mode,
+            ca_file: None,
+            tags: remote.tags,
+            encrypt: remote.encrypt,
+        }
+    }
+
     /// Rejects settings that could never work, and plain HTTP beyond the loopback interface.
     pub fn check(&self) -> Result<(), String> {
         let endpoint = EndpointConfig { allow_http: false, ..self.endpoint() };

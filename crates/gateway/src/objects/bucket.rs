@@ -92,6 +92,24 @@ impl ClusterAccess {
         Ok(found.is_some_and(|found| found.identity.path == format!("/{path}/")))
     }
 
+    /// The wanted configurations of a container in their stored form, past the cache.
+    pub async fn stored_configs(
+        &self,
+        container: &Container,
+        is_wanted: impl Fn(DocumentKind) -> bool,
+    ) -> Result<s3::settings::mirror::StoredConfigs, client::Error> {
+        let Container { account, name, documents, .. } = container;
+        let mut configs = s3::settings::mirror::StoredConfigs::new();
+        for &kind in documents.keys() {
+            if is_wanted(kind)
+                && let Some((_, bytes)) = self.client().document(account, name, kind).await?
+            {
+                configs.insert(kind, bytes);
+            }
+        }
+        Ok(configs)
+    }
+
     /// Stores a bucket configuration, unless it conflicts with the container or its other `settings`.
     pub async fn put_bucket_config<E: From<s3::Error> + From<Error>>(
         &self,

@@ -11,7 +11,7 @@
 //! - Reading: `reader`, `readable_data`, `large`, `md5` and `listing`.
 //! - Changing: `write`, `write_context`, `delete`, `archive` and `bucket`.
 //! - Common to both: `address`, `attributes`, `encryption`, `kms` and `error`.
-//! - For replication: `transfer_key`.
+//! - For replication: `sites` and `transfer_key`.
 //! - For the command line: `resolve` and `internal_metadata`.
 //!
 //! [`ClusterAccess`]: cluster_access::ClusterAccess
@@ -40,6 +40,7 @@ mod reserve;
 pub mod resolve;
 pub mod rights;
 pub mod shared;
+pub mod sites;
 pub mod stored_data;
 mod suspension;
 mod transfer_key;

@@ -49,6 +49,21 @@ impl Gateway {
         }))
     }
 
+    /// Names the KMS key of a version for a replica that understands it, so that it cannot fall back to SSE-S3.
+    pub(crate) async fn name_kms_key(
+        &self,
+        account: &AccountName,
+        container: &ContainerName,
+        sealed: &Encryption,
+        key: [u8; 32],
+    ) -> Result<TransferKey, Error> {
+        let kms_key = self.kms_key_of(KeyId::of(sealed)).await?;
+        let name = kms_key.ok_or(Error::Unreadable("its KMS key is missing"))?.name.clone();
+        let settings = self.settings_by_name(account, Some(container)).await?;
+        let source_default = settings.default_kms_key().map(str::to_owned);
+        Ok(TransferKey::Kms { key, name, source_default })
+    }
+
     /// The sealed key that a replica stores for an entry. The format stays the source's, because the ciphertext does.
     pub(crate) async fn seal_transfer_key(
         &self,
@@ -59,6 +74,17 @@ impl Gateway {
         let (key, is_kms) = match key {
             TransferKey::Customer(sealed) => return Ok(sealed.clone()),
             TransferKey::Managed { key, is_kms } => (*key, *is_kms),
+            TransferKey::Kms { key, name, source_default } => {
+                let settings = self.settings(container).await?;
+                let is_account_mirror = self.sender().user().is_some_and(model::sites::is_site_user);
+                let name = match settings.default_kms_key() {
+                    Some(own) if !is_account_mirror && Some(own) != source_default.as_deref() => own,
+                    _ => name.as_str(),
+                };
+                let key_use = KeyUse::encrypt(&container.account, &container.name, Some(&entry.name));
+                let wrapping = Box::pin(self.newest_kms_version(name, key_use)).await?;
+                return Ok(wrapping.seal(*key, self.env.random_bytes()).sealed().clone());
+            }
         };
         let wrapping = match entry.cipher {
             Some(Cipher::MANAGED) => self.replica_key(container, &entry.name, is_kms).await?,

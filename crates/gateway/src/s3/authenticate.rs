@@ -2,9 +2,11 @@
 
 use crate::{objects::gateway::Gateway, s3::error::Result};
 use http::request::Parts;
+use replication::account::SITE_HEADER;
 use s3::{
     Code,
     access::S3Caller,
+    operation::Operation,
     query::Query,
     route::S3Route,
     signature::{self, BodyFraming, SignatureChain, UnverifiedSignature, unknown_key},
@@ -23,8 +25,28 @@ pub async fn authenticate(
 ) -> Result<(S3Caller, BodyFraming)> {
     let signature =
         signature::read(head, query, route, gateway.env.now_seconds()).map_err(count_rejection)?;
-    let (caller, chain) = verify(gateway, signature).await?;
+    let is_site = route.operation == Operation::Replica && head.headers.contains_key(SITE_HEADER);
+    let (caller, chain) = match signature {
+        Some(signature) if is_site => Box::pin(verify_site(gateway, signature)).await?,
+        signature => verify(gateway, signature).await?,
+    };
     Ok((caller, BodyFraming::of(&head.headers, chain)?))
+}
+
+/// Verifies the signature of the other site of an account mirror. Strangers do not learn which accounts have one.
+async fn verify_site(
+    gateway: &Gateway,
+    signature: UnverifiedSignature,
+) -> Result<(S3Caller, Option<SignatureChain>)> {
+    let id = signature.key().clone();
+    let unknown = || {
+        gateway.note_unknown_key(&id);
+        count_rejection(unknown_key())
+    };
+    let number = id.as_str().parse().map_err(|_: model::Error| unknown())?;
+    let key = gateway.site_key(number).await?.ok_or_else(unknown)?;
+    let chain = signature.verify_with(&key.verifier).map_err(|_| unknown())?;
+    Ok((gateway.identify_site(&key), chain))
 }
 
 /// Verifies a signature with the secret of its access key or session. Without a signature, the caller is anonymous.

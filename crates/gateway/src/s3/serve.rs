@@ -19,7 +19,7 @@ use crate::{
         call::S3Call,
         cors, dispatch,
         error::{Result, S3Error, S3Result},
-        form, health, rate_limit, response,
+        form, health, rate_limit, replica, response,
     },
 };
 use audit::{Event, Outcome};
@@ -209,7 +209,13 @@ async fn run(call: &mut S3Call, resolved_bucket: &mut Option<S3Bucket>) -> S3Res
         rate_limit::throttle_in_account(call).await?;
         return Box::pin(bucket::create::create(call, &name)).await;
     }
-    let bucket = bucket_lookup::require(&call.gateway, &call.caller, &name).await;
+    let bucket = match replica::site::account_of(call).cloned() {
+        Some(account) if call.query.get("cairn-replica") == Some(replication::account::LABEL) => {
+            return Box::pin(replica::account::serve(call, &account)).await;
+        }
+        Some(account) => Box::pin(replica::site::find_bucket(&call.gateway, &account, &name)).await,
+        None => bucket_lookup::require(&call.gateway, &call.caller, &name).await,
+    };
     let bucket = resolved_bucket.insert(bucket.map_err(|error| with_host_advice(call, error))?);
     call.expect_owner(bucket, "x-amz-expected-bucket-owner")?;
     rate_limit::throttle(call, bucket).await?;

@@ -22,3 +22,11 @@ impl CachedAccessKey {
         Self { details, verifier, identity }
     }
 }
+
+/// The key with which the other site of an account mirror signs.
+pub struct SiteKey {
+    /// The name under which that site writes.
+    pub user: client::UserName,
+    /// Verifies its signatures.
+    pub verifier: SignatureVerifier,
+}

@@ -1,6 +1,6 @@
 //! The gateway's caches of look-ups and MD5s.
 
-use crate::objects::shared::access_key::CachedAccessKey;
+use crate::objects::shared::access_key::{CachedAccessKey, SiteKey};
 use client::{
     AccessKeyId, Account, AccountName, ClusterMap, Container, ContainerId, ContainerName,
     ContentId, Documents, Properties, User, UserName, Version,
@@ -140,6 +140,8 @@ pub struct LookupCaches {
     pub policies_bind: Mutex<Option<(Instant, PoliciesBind)>>,
     /// Existing access keys.
     pub access_keys: TtlCache<AccessKeyId, Arc<CachedAccessKey>>,
+    /// The keys of account mirrors.
+    pub site_keys: TtlCache<AccountNumber, Arc<SiteKey>>,
     /// Existing KMS keys, as requests name them.
     pub kms_keys_by_name: TtlCache<(AccountName, String), Arc<KmsKey>>,
     /// Existing KMS keys, as sealed data keys name them.
@@ -194,6 +196,9 @@ impl Default for LookupCaches {
                 let policy_bytes = key.details.key.policy.as_ref().map_or(0, String::len);
                 let bytes = size_of::<CachedAccessKey>() + 2 * NAMES_BYTES + policy_bytes;
                 (AccountTag::of_account(key.details.key.user.account()), bytes)
+            }),
+            site_keys: TtlCache::new("site_keys", MIB, |_, (_, key)| {
+                (AccountTag::of_account(key.user.account()), 2 * NAMES_BYTES)
             }),
             kms_keys_by_name: TtlCache::new("kms_keys", 2 * MIB, |_, (_, key)| kms_key_charge(key)),
             kms_keys_by_number: TtlCache::new("kms_keys", 2 * MIB, |_, (_, key)| {

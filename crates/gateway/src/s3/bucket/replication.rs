@@ -38,18 +38,34 @@ pub async fn put(call: &mut S3Call, access: &ClusterAccess, bucket: &S3Bucket) -
         let ReplicationConfig { remote, bucket, .. } = &config;
         Code::InvalidRequest.because(format!("Cannot replicate to {remote}/{bucket}: {why}."))
     };
-    let remote =
-        call.gateway.config.s3.remote(&config.remote, bucket.account()).map_err(unusable)?;
-    if remote.mode == ReplicationMode::Mirror {
+    check_not_of_account(access, bucket, &config.remote).await?;
+    let remote = call.gateway.remote(&config.remote, bucket.account()).await?.map_err(unusable)?;
+    let mode = remote.config.mode;
+    if mode == ReplicationMode::Mirror {
         config.check_mirror()?;
     }
     authorize_reads(call, access, bucket).await?;
-    let api = replicate::connect(&call.gateway, remote).map_err(unusable)?;
-    let probe = tokio::time::timeout(PROBE_TIMEOUT, rejection(api, remote.mode, &config));
+    let api = call.gateway.connect(&remote).map_err(unusable)?;
+    let probe = tokio::time::timeout(PROBE_TIMEOUT, rejection(api, mode, &config));
     if let Ok(Some(why)) = probe.await {
         return Err(unusable(why).into());
     }
     access.client().replication(bucket.account(), bucket.name()).start(rule).await?;
+    Ok(())
+}
+
+/// Rejects a change of the rule that an account mirror has set, and a `new_remote` that imitates one.
+async fn check_not_of_account(
+    access: &ClusterAccess,
+    bucket: &S3Bucket,
+    new_remote: &str,
+) -> Result<()> {
+    let status = access.client().replication(bucket.account(), bucket.name()).status().await?;
+    let is_of_account = |remote: &str| model::sites::account_remote(remote).is_some();
+    if is_of_account(new_remote) || status.is_some_and(|it| is_of_account(&it.rule.remote)) {
+        let message = "Access Denied: only an operator changes the mirror of a whole account.";
+        return Err(Code::AccessDenied.because(message).into());
+    }
     Ok(())
 }
 
@@ -98,6 +114,7 @@ async fn rejection(
 /// DeleteBucketReplication. Without a rule it succeeds at any feature level.
 pub async fn delete(access: &ClusterAccess, bucket: &S3Bucket) -> Result<()> {
     if bucket.role.rule.is_some() {
+        check_not_of_account(access, bucket, "").await?;
         access.client().replication(bucket.account(), bucket.name()).stop().await?;
     }
     Ok(())

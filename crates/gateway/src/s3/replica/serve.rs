@@ -27,6 +27,8 @@ const LIST_ACTION: &str = "s3:ListBucketVersions";
 
 /// `POST /BUCKET?cairn-replica`.
 pub async fn serve(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
+    let for_source = Box::pin(super::site::as_seen_by_source(call, bucket)).await?;
+    let bucket = for_source.as_ref().unwrap_or(bucket);
     // A policy grants the action on `BUCKET/*`. Each name that is changed is checked too.
     let access = call.authorize(bucket, ACTION, "*".parse().ok().as_ref(), None)?;
     call.require(bucket, LIST_ACTION, None, None)?;
@@ -59,6 +61,12 @@ async fn run(
         }
         Request::Open(source) => return open(call, bucket, &replica, source).boxed().await,
         Request::InSession(id, message) => (id, message),
+        Request::Replaced { source, replica: former } => {
+            return super::settings::replaced(access.client(), &replica, source, former).await;
+        }
+        Request::Account(..) => {
+            return Err(ReplicaError::new(ErrorKind::Denied, "the key is not that of a mirror"));
+        }
     };
     let status = replica.session(id).status().await?;
     check_user(call, &status)?;
@@ -68,7 +76,7 @@ async fn run(
         Call::Lost | Call::Check(_) => event(LIST_ACTION, None),
         Call::Read(range) => event("s3:GetObjectVersion", Some(&range.at.name)),
         Call::Heal { at, .. } => event(ACTION, Some(&at.name)),
-        Call::Sync(_) | Call::Put(..) => event(ACTION, None),
+        Call::Sync(_) | Call::Put(..) | Call::Configure(_) => event(ACTION, None),
         Call::Upload { entry, .. } => event(ACTION, Some(&entry.name)),
         Call::PutPart { name, .. } => event(ACTION, Some(name)),
         // These are frequent, and change no object.
@@ -91,6 +99,7 @@ async fn run(
             session.put_part(name, upload, is_import, part, body).boxed()
         }
         Call::AbortUploads => session.abort_uploads().boxed(),
+        Call::Configure(settings) => session.configure(settings).boxed(),
         Call::Lost => session.lost().boxed(),
         Call::Check(ranges) => session.check(ranges).boxed(),
         Call::Read(range) => session.read_data(range).boxed(),

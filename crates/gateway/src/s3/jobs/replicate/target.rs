@@ -34,6 +34,8 @@ pub struct Source {
     pub status: ReplicationStatus,
     /// Identifies the turn's lease.
     pub holder: JobId,
+    /// The bucket's settings, if its replica cannot take them over.
+    pub unsent_settings: std::sync::OnceLock<s3::settings::BucketSettings>,
     replication: Replication,
     transfers: Semaphore,
     streams: Semaphore,
@@ -59,6 +61,7 @@ impl Source {
             container,
             status,
             holder,
+            unsent_settings: Default::default(),
             replication,
             transfers,
             streams,

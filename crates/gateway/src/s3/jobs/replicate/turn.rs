@@ -2,13 +2,15 @@
 
 use super::{
     copy,
-    mirror::Mirror,
+    mirror::{Mirror, settings},
     retries::{backoff, micros},
     target::{JobError, Source, Target},
     worker,
 };
 use crate::{config::RemoteConfig, objects::gateway::Gateway};
-use model::{FailureReason, JobId, Peer, ReplicationMode, ReplicationStatus, ReplicationStep};
+use model::{
+    FailureReason, JobId, PauseReason, Peer, ReplicationMode, ReplicationStatus, ReplicationStep,
+};
 use provider::api::ApiClient;
 use std::sync::{Arc, atomic::AtomicBool};
 use tokio::time::sleep;
@@ -31,9 +33,9 @@ pub async fn take(
 }
 
 async fn lease_and_run(mut source: Source, jobs_wait: &AtomicBool) -> Result<(), JobError> {
-    let config = &source.gateway.config.s3;
-    let tuning = config.replication;
-    if config.remote(&source.status.rule.remote, &source.account).is_err() {
+    let tuning = source.tuning();
+    let remote = source.gateway.remote(&source.status.rule.remote, &source.account).await;
+    if matches!(remote, Ok(Err(_))) {
         // Another gateway may have the remote, as while new settings are rolled out.
         sleep(3 * tuning.poll).await;
         if source.read_status().await?.due != source.status.due {
@@ -82,28 +84,33 @@ async fn renew_until_lost(source: &Source) {
 
 /// Returns the step that releases the lease.
 async fn run(source: &Arc<Source>, jobs_wait: &AtomicBool) -> Result<ReplicationStep, JobError> {
-    let (gateway, rule) = (&source.gateway, &source.status.rule);
-    let remote = gateway.config.s3.remote(&rule.remote, &source.account);
+    let gateway = &source.gateway;
+    let remote = gateway.remote(&source.status.rule.remote, &source.account).await;
+    let remote = remote.map_err(|error| JobError::retry(FailureReason::Other, &error.to_string()))?;
     let remote = remote.map_err(|why| JobError::retry(FailureReason::UnknownRemote, &why))?;
-    let api =
-        connect(gateway, remote).map_err(|why| JobError::retry(FailureReason::Other, &why))?;
+    let api = gateway.connect(&remote).map_err(|why| JobError::retry(FailureReason::Other, &why))?;
+    let throttled = api.clone().with_throttle(gateway.workers.replication.clone());
+    let outcome = send(source, &remote.config, throttled, jobs_wait).await;
+    if matches!(outcome, Err(JobError::Pause(PauseReason::Promoted))) {
+        // Before the pause, so that the question is repeated until it has an answer.
+        Box::pin(settings::fence_if_replaced(source, api)).await?;
+    }
+    outcome
+}
+
+async fn send(
+    source: &Arc<Source>,
+    remote: &RemoteConfig,
+    api: ApiClient,
+    jobs_wait: &AtomicBool,
+) -> Result<ReplicationStep, JobError> {
     let (peer, target): (_, Arc<dyn Target>) = if remote.mode == ReplicationMode::Mirror {
         let mirror = Mirror::open(source.clone(), api).await?;
         (mirror.peer(), Arc::new(mirror))
     } else {
-        let peer = Peer::named(format!("{}/{}", remote.url, rule.bucket).as_bytes());
-        (peer, copy::open(source.clone(), api, &remote).await?.into())
+        let peer = Peer::named(format!("{}/{}", remote.url, source.status.rule.bucket).as_bytes());
+        (peer, copy::open(source.clone(), api, remote).await?.into())
     };
     let connected = ReplicationStep::Connected { mode: remote.mode, peer };
     worker::run(source, target, &connected, jobs_wait).await
-}
-
-/// Creates a client for a remote, with its current key.
-pub fn connect(gateway: &Gateway, remote: &RemoteConfig) -> Result<ApiClient, String> {
-    let (config, name) = (&gateway.config.s3, &remote.name);
-    let key = (remote.key)().map_err(|why| format!("the key of remote {name}: {why}"))?;
-    let api =
-        ApiClient::new(&remote.endpoint(), config.outbound.connector(), gateway.env.clock.clone());
-    let api = api.map_err(|error| format!("remote {name}: {error}"))?;
-    Ok(api.with_key(key).in_region(&remote.region).with_stall_timeout(4 * config.replication.lease))
 }

@@ -4,6 +4,7 @@ mod compare;
 mod error;
 mod heal;
 mod plan;
+pub mod settings;
 mod transfer;
 
 use super::target::{JobError, Losses, PageResult, SendOutcome, Source, Target};
@@ -42,6 +43,8 @@ impl Mirror {
         })?;
         let (peer, checkpoints) = (session.replica(), session.checkpoints());
         source.record_leased(ReplicationStep::Opened { peer, checkpoints }).await?;
+        settings::send(&source, &session).await?;
+        settings::unfence_if_followed(&source, &session).await?;
         Ok(Self { source, session })
     }
 

@@ -1,12 +1,13 @@
 //! Applying planned changes at the replica, with the bytes as the source stores them.
 
+use super::settings;
 use crate::s3::jobs::replicate::target::{JobError, SendError, Source};
 use client::OpenObject;
 use futures::{StreamExt, TryStreamExt, future::join_all, stream};
 use model::{Encryption, FailureReason, ObjectName, ReplicationFailure, SmallBytes, UploadId};
 use replication::{
     ByteStream, Change, Data, Encoding, Entry, EntryKind, MAX_INLINE_BYTES, PartInfo, Session,
-    wire::BATCH_BYTES,
+    TransferKey, wire::BATCH_BYTES,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -87,6 +88,10 @@ impl ReplicaWriter<'_> {
             }
             let change = &step.change;
             if failures.has_stopped(&change.name) {
+                continue;
+            }
+            if let Err(error) = settings::check_grants(self.source, change.entry()) {
+                failures.add(&change.name, change.sets_current(), error)?;
                 continue;
             }
             if let Some(entry) = change.needs_data().filter(|_| step.is_large()) {
@@ -172,7 +177,13 @@ impl ReplicaWriter<'_> {
     async fn encoding(self, step: &Step) -> Result<Encoding, SendError> {
         let Source { gateway, account, container, .. } = self.source;
         let key = gateway.transfer_key(account, container, &step.change.name, step.key.as_ref());
-        let key = Box::pin(key).await;
+        let mut key = Box::pin(key).await;
+        if let Ok(Some(TransferKey::Managed { key: secret, is_kms: true })) = key
+            && let Some(sealed) = &step.key
+            && self.session.can_heal()
+        {
+            key = Box::pin(gateway.name_kms_key(account, container, sealed, secret)).await.map(Some);
+        }
         key.map(Encoding::Stored)
             .map_err(|error| unreadable(&format!("cannot open the object's key: {error}")))
     }

@@ -1,0 +1,109 @@
+//! Gives a mirrored account a replica for each bucket of its source.
+
+use super::roles::{MirroredBuckets, bucket_names, for_buckets};
+use crate::objects::gateway::Gateway;
+use client::{ContainerName, Error, ErrorKind, Hash, Versioning};
+use futures::future::try_join_all;
+use model::sites::{AccountMirror, BucketChange, Contents, SharedOutcome, is_site_user, site_user};
+use replication::account::MAX_BUCKETS;
+use std::collections::BTreeSet;
+
+/// The buckets of an account whose role is that of a replica.
+pub struct Replicas<'a> {
+    /// The gateway, for the request of the source.
+    pub gateway: &'a Gateway,
+    /// The buckets.
+    pub buckets: MirroredBuckets<'a>,
+}
+
+impl Replicas<'_> {
+    /// Makes each bucket a replica of the container with this identity.
+    pub async fn accept_all(
+        &self,
+        buckets: Vec<(ContainerName, Hash)>,
+    ) -> Result<Vec<SharedOutcome>, Error> {
+        let steps = buckets.iter().map(|(name, source)| async move {
+            match self.accept(name, *source).await {
+                Err(error) if !is_transient(&error) => {
+                    Ok(SharedOutcome::Failed(format!("bucket {name}: {error}")))
+                }
+                outcome => outcome,
+            }
+        });
+        let steps: Vec<_> = steps.collect();
+        try_join_all(steps).await
+    }
+
+    /// `Kept` stands for a replica that needed no change.
+    async fn accept(
+        &self,
+        name: &ContainerName,
+        source: Hash,
+    ) -> Result<SharedOutcome, Error> {
+        let MirroredBuckets { client, mirror } = self.buckets;
+        let AccountMirror { account, remote, discards, .. } = mirror;
+        let (_, role) = match client.show_container_with_role(account, name).await {
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                if client.show_account(account).await?.containers >= MAX_BUCKETS as u64 {
+                    let message = format!("a mirrored account can have {MAX_BUCKETS} buckets");
+                    return Ok(SharedOutcome::Failed(message));
+                }
+                client.create_container(account, name).versioning(Versioning::Suspended).await?;
+                client.show_container_with_role(account, name).await?
+            }
+            found => found?,
+        };
+        let replica = client.replication(account, name).replica().await?;
+        let replica = replica.filter(|replica| is_site_user(&replica.user));
+        let follows = |peer: Option<model::Peer>| peer.is_none_or(|peer| peer.container == source);
+        let is_replica = replica.as_ref().is_some_and(|replica| follows(replica.source));
+        if is_replica && !role.fenced {
+            return Ok(SharedOutcome::Kept(String::new()));
+        }
+        if replica.is_some() && !is_replica {
+            // Its source was deleted and created again. No session may write after its objects are counted.
+            self.buckets.change(name, BucketChange::Fence { rule: None }).await?;
+        }
+        let is_empty = client.show_container(account, name).await?.objects == 0;
+        let has_own_role = replica.is_none() && (role.replica || role.rule.is_some());
+        let contents = if is_replica || (replica.is_none() && is_empty && !has_own_role) {
+            Contents::Sent
+        } else if *discards || (replica.is_some() && is_empty) {
+            Contents::Discarded
+        } else {
+            return Ok(SharedOutcome::Failed(format!(
+                "the replica's site has another bucket {name}: delete it there, or let the source \
+                 overwrite it with `cairn replication accept --all -a {account} --from {remote} \
+                 --discard` there"
+            )));
+        };
+        self.gateway.note_change(&format!("accept bucket {name}"));
+        let accept = BucketChange::Accept { user: site_user(account)?, contents };
+        self.buckets.change(name, accept).await?;
+        self.gateway.invalidate_bucket(account, name);
+        Ok(SharedOutcome::Applied)
+    }
+
+    /// The replica of a deleted bucket keeps its objects, but no promotion brings it back.
+    pub async fn fence_deleted(&self, buckets: Vec<ContainerName>) -> Result<(), Error> {
+        let MirroredBuckets { client, mirror } = self.buckets;
+        let account = &mirror.account;
+        let theirs = BTreeSet::from_iter(buckets);
+        let mut names = bucket_names(client, account).await?;
+        names.retain(|name| !theirs.contains(name));
+        let fence = |name: ContainerName| async move {
+            let (_, role) = client.show_container_with_role(account, &name).await?;
+            let replica = client.replication(account, &name).replica().await?;
+            if role.fenced || !replica.is_some_and(|replica| is_site_user(&replica.user)) {
+                return Ok(());
+            }
+            self.buckets.change(&name, BucketChange::Fence { rule: None }).await
+        };
+        for_buckets(names, fence).await.map(drop)
+    }
+}
+
+fn is_transient(error: &Error) -> bool {
+    use ErrorKind::*;
+    matches!(error.kind(), Unavailable | Indeterminate | Precondition)
+}

@@ -1,0 +1,143 @@
+//! Brings the buckets of a mirrored account in line with the site's role. Every function can be repeated, also
+//! concurrently: a bucket rejects the changes of an earlier order.
+
+use super::unsent;
+use client::{AccountName, Client, ContainerName, Error, ErrorKind, Frozen};
+use futures::{StreamExt, TryStreamExt, stream};
+use model::{
+    ReplicaRefusal,
+    sites::{AccountMirror, BucketChange, account_remote, is_site_user, site_user},
+};
+
+/// Maximum number of buckets that are read or changed concurrently.
+pub const MAX_CONCURRENT: usize = 16;
+
+/// The names of an account's buckets, in order.
+pub async fn bucket_names(
+    client: &Client,
+    account: &AccountName,
+) -> Result<Vec<ContainerName>, Error> {
+    client.list_containers(account).entries().map_ok(|entry| entry.name).try_collect().await
+}
+
+/// Runs a step for each bucket, and returns its results. A bucket that was deleted meanwhile has none.
+pub async fn for_buckets<T, F: Future<Output = Result<T, Error>>>(
+    names: Vec<ContainerName>,
+    step: impl Fn(ContainerName) -> F,
+) -> Result<Vec<T>, Error> {
+    let steps: Vec<F> = names.into_iter().map(step).collect();
+    let results: Vec<_> = stream::iter(steps).buffered(MAX_CONCURRENT).collect().await;
+    let is_deleted = |result: &Result<T, Error>| {
+        result.as_ref().is_err_and(|error| error.kind() == ErrorKind::NotFound)
+    };
+    results.into_iter().filter(|result| !is_deleted(result)).collect()
+}
+
+/// The buckets of a mirrored account.
+#[derive(Clone, Copy)]
+pub struct MirroredBuckets<'a> {
+    /// The client for the cluster.
+    pub client: &'a Client,
+    /// The mirror, with the order to follow.
+    pub mirror: &'a AccountMirror,
+}
+
+impl MirroredBuckets<'_> {
+    /// Changes a bucket under the mirror's order.
+    pub async fn change(self, name: &ContainerName, change: BucketChange) -> Result<(), Error> {
+        let replication = self.client.replication(&self.mirror.account, name);
+        replication.change_site(Some(self.mirror.order), &change).await
+    }
+
+    /// Makes all buckets writable, except the replicas whose source was deleted.
+    pub async fn promote_all(self, is_drill: bool) -> Result<(), Error> {
+        let names = bucket_names(self.client, &self.mirror.account).await?;
+        for_buckets(names, |name| self.promote(name, is_drill)).await.map(drop)
+    }
+
+    async fn promote(self, name: ContainerName, is_drill: bool) -> Result<(), Error> {
+        let account = &self.mirror.account;
+        let (container, role) = self.client.show_container_with_role(account, &name).await?;
+        if !role.replica && role.fenced && !is_drill {
+            return self.change(&name, BucketChange::Unfence).await;
+        }
+        let replication = self.client.replication(account, &name);
+        let is_mirrored = role.replica
+            && !role.fenced
+            && replication.replica().await?.is_some_and(|replica| is_site_user(&replica.user));
+        if !is_mirrored {
+            return Ok(());
+        }
+        // The promotion removes the source's settings, so those that wait for it go first.
+        if let Some(settings) = replication.site().await?.source.and_then(|it| it.container) {
+            let is_frozen = container.frozen == Frozen::Forever;
+            if settings.quota.is_some() && container.quota.is_none() && !is_frozen {
+                self.client.update_container(account, &name).quota(settings.quota).await?;
+            }
+            if settings.is_frozen && !is_frozen {
+                self.client.freeze_container(account, &name).await?;
+            }
+        }
+        match self.change(&name, BucketChange::Promote { is_drill }).await {
+            Err(error) if error.replica_refusal() == Some(ReplicaRefusal::NotReplica) => Ok(()),
+            outcome => outcome,
+        }
+    }
+
+    /// Stops the writes to all buckets, except those with a rule or a source of their own.
+    pub async fn fence_all(self) -> Result<(), Error> {
+        let names = bucket_names(self.client, &self.mirror.account).await?;
+        for_buckets(names, |name| self.fence(name)).await.map(drop)
+    }
+
+    async fn fence(self, name: ContainerName) -> Result<(), Error> {
+        let account = &self.mirror.account;
+        let (_, role) = self.client.show_container_with_role(account, &name).await?;
+        if role.replica {
+            return Ok(());
+        }
+        let rule = self.client.replication(account, &name).status().await?;
+        if rule.is_some_and(|status| account_remote(&status.rule.remote).is_none()) {
+            return Ok(());
+        }
+        // Also a fenced bucket takes the order, so that a stalled gateway cannot lift the fence.
+        self.change(&name, BucketChange::Fence { rule: None }).await
+    }
+
+    /// Makes replicas of the buckets of a former source or a drill.
+    pub async fn rejoin_all(self) -> Result<(), Error> {
+        let names = bucket_names(self.client, &self.mirror.account).await?;
+        for_buckets(names, |name| self.rejoin(name)).await.map(drop)
+    }
+
+    async fn rejoin(self, name: ContainerName) -> Result<(), Error> {
+        let AccountMirror { account, order, discards, .. } = self.mirror;
+        let (_, role) = self.client.show_container_with_role(account, &name).await?;
+        if role.replica {
+            return Ok(());
+        }
+        let replication = self.client.replication(account, &name);
+        let site = replication.site().await?;
+        let rule = replication.status().await?;
+        let was_mirrored = match rule {
+            Some(status) => account_remote(&status.rule.remote).is_some(),
+            None => site.order > 0 && (role.fenced || site.promotion.is_some()),
+        };
+        if !was_mirrored {
+            return Ok(());
+        }
+        let user = site_user(account)?;
+        let bucket = unsent::FormerSource {
+            client: self.client,
+            account,
+            name: &name,
+            user: &user,
+            order: Some(*order),
+        };
+        if *discards {
+            return bucket.accept_discarding().await;
+        }
+        self.change(&name, BucketChange::Fence { rule: None }).await?;
+        Box::pin(bucket.accept_saving()).await.map(drop)
+    }
+}

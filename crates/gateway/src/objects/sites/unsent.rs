@@ -1,0 +1,181 @@
+//! Saves the changes that a former source has acknowledged and not sent, before it becomes a replica.
+//!
+//! They are linked into a versioned bucket of the system account, which only operators reach, and which is never
+//! mirrored. So they take no more space, and become current only if an operator copies them back.
+
+use client::{
+    AccountName, Client, ContainerId, ContainerName, ContentId, Error, ErrorKind, ObjectName,
+    SYSTEM_ACCOUNT, UserName, Versioning,
+};
+use futures::TryStreamExt;
+use model::{
+    AccountNumber, ChangesQuery, ObjectEntry, Subject,
+    sites::{BucketChange, Contents},
+};
+
+const PAGE: u32 = 100;
+
+/// A bucket that is to become a replica of its former target. It must take no writes.
+pub struct FormerSource<'a> {
+    /// A client with an operator's rights.
+    pub client: &'a Client,
+    /// The account.
+    pub account: &'a AccountName,
+    /// The bucket.
+    pub name: &'a ContainerName,
+    /// The user who is to write the replica.
+    pub user: &'a UserName,
+    /// For gateways: the order of the account's mirror.
+    pub order: Option<u64>,
+}
+
+/// The buckets of the system account with the unsent changes of an account.
+///
+/// # Errors
+/// The buckets cannot be listed.
+pub async fn saved_buckets(
+    client: &Client,
+    account: &AccountName,
+) -> Result<Vec<ContainerName>, Error> {
+    let listing = client.list_containers(&SYSTEM_ACCOUNT.parse()?).prefix(store_prefix(account));
+    match listing.entries().map_ok(|entry| entry.name).try_collect().await {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
+        names => names,
+    }
+}
+
+fn store_prefix(account: &AccountName) -> String {
+    format!("unsent-{}-", AccountNumber::of(account))
+}
+
+impl FormerSource<'_> {
+    /// Makes the bucket a replica, after saving what its new source would remove. Returns the bucket that has it.
+    ///
+    /// # Errors
+    /// A version cannot be saved. The bucket is unchanged then, and the call can be repeated.
+    pub async fn accept_saving(&self) -> Result<Option<ContainerName>, Error> {
+        if self.try_accept(Contents::Sent).await? {
+            return Ok(None);
+        }
+        let bucket = self.create_store().await?;
+        let objects = self.save_queued(&bucket).await?;
+        if objects == 0 || !self.try_accept(Contents::Saved).await? {
+            // It is unknown what the other site has.
+            self.save(&bucket, None).await?;
+            self.accept_discarding().await?;
+        }
+        Ok(Some(bucket))
+    }
+
+    pub(super) async fn accept_discarding(&self) -> Result<(), Error> {
+        self.accept(Contents::Discarded).await
+    }
+
+    /// Returns false if the bucket holds more than `contents`.
+    async fn try_accept(&self, contents: Contents) -> Result<bool, Error> {
+        match self.accept(contents).await {
+            Err(error) if error.kind() == ErrorKind::Conflict => Ok(false),
+            outcome => outcome.map(|()| true),
+        }
+    }
+
+    async fn accept(&self, contents: Contents) -> Result<(), Error> {
+        let replication = self.client.replication(self.account, self.name);
+        if self.order.is_some() {
+            let accept = BucketChange::Accept { user: self.user.clone(), contents };
+            return replication.change_site(self.order, &accept).await;
+        }
+        match contents {
+            Contents::Saved => replication.accept_saved(self.user).await,
+            _ => replication.accept(self.user, contents == Contents::Discarded).await.map(drop),
+        }
+    }
+
+    async fn create_store(&self) -> Result<ContainerName, Error> {
+        let prefix = store_prefix(self.account);
+        let store = match format!("{prefix}{}", self.name).parse::<ContainerName>() {
+            Ok(store) => store,
+            Err(_) => format!("{prefix}{}", ContainerId::of(self.account, self.name)).parse()?,
+        };
+        let system: AccountName = SYSTEM_ACCOUNT.parse()?;
+        self.client.create_account(&system).await?;
+        self.client.create_container(&system, &store).versioning(Versioning::Unlimited).await?;
+        Ok(store)
+    }
+
+    /// Returns the number of queued names. One that was deleted gets a delete marker in the store.
+    async fn save_queued(&self, store: &ContainerName) -> Result<u64, Error> {
+        let replication = self.client.replication(self.account, self.name);
+        if replication.status().await?.is_none() {
+            return Ok(0);
+        }
+        let system: AccountName = SYSTEM_ACCOUNT.parse()?;
+        let mut count = 0;
+        for failed in [false, true] {
+            let mut query = ChangesQuery { holder: None, failed, after: None, limit: PAGE };
+            loop {
+                let changes = replication.changes(&query).await?;
+                let Some(last) = changes.last() else { break };
+                query.after = Some((last.since, last.name.clone()));
+                count += changes.len() as u64;
+                for change in &changes {
+                    if !self.save(store, Some(&change.name)).await? {
+                        self.client.remove_object(&system, store, &change.name).mark_missing().await?;
+                    }
+                }
+            }
+        }
+        Ok(count)
+    }
+
+    /// Saves all versions of one name, or of all. The current ones go last, so that they are current in the store.
+    /// Returns whether there was a current one.
+    async fn save(&self, store: &ContainerName, name: Option<&ObjectName>) -> Result<bool, Error> {
+        let system: AccountName = SYSTEM_ACCOUNT.parse()?;
+        let mut has_current = false;
+        for is_current in [false, true] {
+            let listing = self.client.list_objects(self.account, self.name).versions(true);
+            let mut entries = listing.prefix(name.map_or("", ObjectName::as_str)).entries();
+            while let Some(entry) = entries.try_next().await? {
+                if name.is_some_and(|name| *name != entry.name) {
+                    break;
+                }
+                if entry.latest == is_current && !entry.marker && !entry.drained {
+                    self.link(&system, store, &entry).await?;
+                    has_current |= is_current;
+                }
+            }
+        }
+        Ok(has_current)
+    }
+
+    async fn link(
+        &self,
+        system: &AccountName,
+        store: &ContainerName,
+        entry: &ObjectEntry,
+    ) -> Result<(), Error> {
+        // With an id that depends on the data, a repeated call finds what an earlier one has saved.
+        let ObjectEntry { name, content, version, modified, latest, .. } = entry;
+        let hash = blake3::hash(format!("{name}/{content}/{version}/{modified}/{latest}").as_bytes());
+        let content = ContentId(std::array::from_fn(|index| hash.as_bytes()[index]));
+        match self.client.resolve_content(system, store, &content).await {
+            Err(error) if error.kind() == ErrorKind::NotFound => {}
+            found => return found.map(drop),
+        }
+        let link = self.client.link_object(self.account, self.name, name).version(*version);
+        match link.to(system, store, name).content(content).delete_at(None).await {
+            Ok(_) => Ok(()),
+            // It has expired meanwhile.
+            Err(Error::NoSuchObject(_)) => Ok(()),
+            Err(error) => {
+                let message = format!(
+                    "cannot save version {version} of {}/{name}: {error}; try again, or give up the \
+                     unsent changes with --discard",
+                    self.name
+                );
+                Err(model::Error::new(ErrorKind::Unavailable, Subject::Object, message).into())
+            }
+        }
+    }
+}

@@ -1,0 +1,82 @@
+//! Sends the users, access keys, groups, IAM roles and policies that differ at the replica.
+
+use super::job::{AccountJob, Result};
+use client::{ErrorKind, Hash};
+use model::{
+    IdentityKind,
+    sites::{SharedMark, SharedName, SharedOutcome, SharedState},
+};
+use replication::account::{AccountCall, MAX_ITEMS, fingerprint};
+use std::collections::BTreeMap;
+
+/// The items that the replica has not taken, each with the digest that was sent.
+pub type Refused = BTreeMap<SharedName, (Option<Hash>, SharedOutcome)>;
+
+/// Sends every item that differs, except those in `refused`, and adds to it.
+pub async fn send(job: &mut AccountJob, refused: &mut Refused) -> Result<()> {
+    let sites = job.client.sites();
+    let states = sites.shared(&job.mirror.account).await?;
+    let own: Vec<_> =
+        states.iter().filter_map(|state| Some((state.name.clone(), state.digest?))).collect();
+    let theirs = job.peer().await?.shared(fingerprint(&own)).await?;
+    let own = BTreeMap::from_iter(own);
+    let mut theirs = theirs.map_or_else(|| own.clone(), BTreeMap::from_iter);
+    refused.retain(|name, (digest, _)| own.get(name) == digest.as_ref());
+    let removed = theirs.keys().filter(|name| !own.contains_key(*name));
+    let changed = own.keys().filter(|name| theirs.get(*name) != own.get(*name));
+    let mut names: Vec<_> = removed.chain(changed).cloned().collect();
+    names.retain(|name| !refused.contains_key(name));
+    names.sort_by_key(|name| rank(name, own.contains_key(name), theirs.contains_key(name)));
+    for batch in names.chunks(MAX_ITEMS) {
+        // The checkpoint goes before the reads, so a call with older items has a lower one.
+        let peer = job.checkpoint().await?;
+        let mut changes = Vec::new();
+        for name in batch {
+            changes.push(sites.export(&job.mirror, name).await?);
+        }
+        let digests: Vec<_> =
+            changes.iter().map(|change| change.item.as_ref().map(|(_, digest)| *digest)).collect();
+        let outcomes = peer.outcomes(batch.len(), AccountCall::Share(changes)).await?;
+        for ((name, digest), outcome) in batch.iter().zip(digests).zip(outcomes) {
+            match (outcome, digest) {
+                (SharedOutcome::Applied, Some(digest)) => drop(theirs.insert(name.clone(), digest)),
+                (SharedOutcome::Applied, None) => drop(theirs.remove(name)),
+                (outcome, _) => drop(refused.insert(name.clone(), (digest, outcome))),
+            }
+        }
+    }
+    for state in states.iter().filter(|state| needs_mark(state, theirs.get(&state.name))) {
+        match sites.mark(&job.mirror, state).await {
+            // The next pass sends the newer item.
+            Err(error) if error.kind() == ErrorKind::Precondition => {}
+            outcome => outcome?,
+        }
+    }
+    Ok(())
+}
+
+/// With the marks, this site knows after a failover which of its items were shared.
+fn needs_mark(state: &SharedState, at_replica: Option<&Hash>) -> bool {
+    let wanted = state.digest.map(|digest| SharedMark { source: digest, local: digest });
+    state.digest.as_ref() == at_replica && state.mark != wanted
+}
+
+/// The order of sending: what takes rights away, then each item before those that refer to it.
+fn rank(name: &SharedName, is_at_source: bool, is_at_replica: bool) -> u8 {
+    let SharedName::Identity(kind, _) = name else {
+        return match (is_at_source, is_at_replica) {
+            (false, _) => 0,
+            (true, true) => 2,
+            (true, false) => 7,
+        };
+    };
+    match (kind, is_at_source) {
+        (IdentityKind::Group, false) => 8,
+        (IdentityKind::Policy, false) => 9,
+        (_, false) => 1,
+        (IdentityKind::Group, true) => 4,
+        (IdentityKind::User, true) => 5,
+        (IdentityKind::Role, true) => 6,
+        (_, true) => 3,
+    }
+}

@@ -1,0 +1,108 @@
+//! The work of each role.
+
+use super::{
+    job::{AccountJob, Problem, Result},
+    pass::Passes,
+    switch,
+};
+use crate::objects::gateway::Gateway;
+use model::sites::{AccountMirror, MirrorRole};
+use tokio::time::{Instant, sleep};
+
+/// The pause after a pass lasts this many times as long as the pass, up to the longest pause after an error.
+const PAUSE_FACTOR: u32 = 3;
+
+/// Follows the mirror's order until that is done, or until the job has ordered another role.
+pub async fn run(gateway: Gateway, mirror: AccountMirror) {
+    let tuning = gateway.config.s3.replication;
+    let order = mirror.order;
+    let mut job = AccountJob::new(gateway, mirror);
+    let mut passes = Passes::default();
+    let mut last_full = Instant::now();
+    loop {
+        let started = Instant::now();
+        let requested = job.mirror.requested;
+        if requested != job.mirror.served || last_full.elapsed() >= tuning.max_retry {
+            passes.start_over();
+            job.disconnect();
+            last_full = started;
+        }
+        let outcome = Box::pin(step(&mut job, &mut passes)).await;
+        let rests = job.mirror.role != MirrorRole::Source && outcome.is_ok();
+        if job.mirror.order != order || rests {
+            return;
+        }
+        let is_complete = outcome.is_ok();
+        let problems = match outcome {
+            Ok(()) => passes.problems(),
+            Err(Problem(message)) => {
+                passes.start_over();
+                job.disconnect();
+                vec![message]
+            }
+        };
+        let problems = AccountMirror::bounded(problems);
+        if let Some(problem) = problems.first().filter(|it| !job.mirror.problems.contains(it)) {
+            tracing::warn!(problem, "the account is not mirrored whole");
+        }
+        let notes = AccountMirror::bounded(passes.notes());
+        let report = |mirror: &mut AccountMirror| {
+            mirror.served = requested;
+            mirror.problems.clone_from(&problems);
+            if is_complete {
+                mirror.notes.clone_from(&notes);
+            }
+        };
+        let _ = job.update(report).await;
+        let pause = (started.elapsed() * PAUSE_FACTOR).clamp(tuning.poll, tuning.max_retry);
+        let until = Instant::now() + if job.mirror.role.is_switching() { tuning.poll } else { pause };
+        while Instant::now() < until && job.mirror.requested == requested {
+            sleep(tuning.poll).await;
+            let _ = job.update(|_| {}).await;
+        }
+    }
+}
+
+async fn step(job: &mut AccountJob, passes: &mut Passes) -> Result<()> {
+    match job.mirror.role {
+        MirrorRole::Source => return serve_as_source(job, passes).await,
+        MirrorRole::Preparing => return switch::prepare(job).await,
+        MirrorRole::Draining => return switch::drain(job).await,
+        MirrorRole::HandingOver => return switch::hand_over(job).await,
+        MirrorRole::Replica => job.buckets().rejoin_all().await?,
+        MirrorRole::Fenced => job.buckets().fence_all().await?,
+        MirrorRole::Drill => job.buckets().promote_all(true).await?,
+    }
+    job.update(|mirror| {
+        mirror.is_settled = true;
+        mirror.problems.clear();
+    })
+    .await
+}
+
+async fn serve_as_source(job: &mut AccountJob, passes: &mut Passes) -> Result<()> {
+    if !job.mirror.is_settled {
+        job.buckets().promote_all(false).await?;
+        job.update(|mirror| mirror.is_settled = true).await?;
+    }
+    let peer = match job.hello().await {
+        Ok(peer) => peer,
+        Err(problem) => {
+            job.update(|mirror| mirror.peer_role = None).await?;
+            return Err(problem);
+        }
+    };
+    if peer.replaces(&job.mirror) {
+        tracing::warn!("the other site has taken over, so the account takes no more writes");
+        return job.update(|mirror| mirror.fence(peer.term)).await;
+    }
+    if job.mirror.peer != Some(peer.cluster) {
+        passes.start_over();
+    }
+    job.update(|mirror| {
+        mirror.peer = Some(peer.cluster);
+        mirror.peer_role = peer.is_settled.then_some(peer.role);
+    })
+    .await?;
+    passes.run(job, peer).await
+}

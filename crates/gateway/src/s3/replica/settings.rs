@@ -1,0 +1,150 @@
+//! Takes over the settings of a replica's source, and answers whether the bucket has replaced that source.
+
+use super::{
+    error::{ReplicaError, Result},
+    session::SessionCall,
+    site,
+};
+use crate::objects::cluster_access::ClusterAccess;
+use client::{Client, Container, DocumentKind, KmsKeyRef, Peer, Replication};
+use model::{
+    level,
+    sites::{BucketChange, Configuration, ContainerSettings, SourceSettings},
+};
+use replication::{ErrorKind, wire::Reply};
+use s3::settings::mirror::{self, MergedSettings, RESTRICTING, StoredConfigs};
+
+/// Below that level the replica answers like release 0.3, which the source takes into account.
+async fn check_level(client: &Client) -> Result<()> {
+    if client.cluster().features().await?.level < level::SITES {
+        return Err(ReplicaError::rejected("the replica's cluster needs `cairn cluster upgrade`"));
+    }
+    Ok(())
+}
+
+/// Whether the bucket was the `replica` of this `source`, and was promoted for more than a drill.
+pub async fn replaced(
+    client: &Client,
+    bucket: &Replication,
+    source: Peer,
+    replica: Peer,
+) -> Result<Reply> {
+    check_level(client).await?;
+    Ok(Reply::Replaced(bucket.site().await?.promotion.is_some_and(|promotion| {
+        promotion.source == Some(source.container)
+            && promotion.accepted == replica.accepted
+            && !promotion.is_drill
+    })))
+}
+
+impl SessionCall<'_> {
+    /// Stores the settings that differ, the restricting ones first.
+    pub async fn configure(self, source: Box<SourceSettings>) -> Result<Reply> {
+        let access = ClusterAccess::of_gateway(&self.call.gateway);
+        check_level(access.client()).await?;
+        let outcome = self.take_over(&access, *source).await;
+        // The source must not mistake a failure for the answer of an older release, and send objects.
+        let warnings = outcome.map_err(|ReplicaError(error)| match error.kind {
+            ErrorKind::Rejected => ReplicaError::new(ErrorKind::Unavailable, error.message),
+            _ => ReplicaError(error),
+        })?;
+        Ok(Reply::Configured(warnings))
+    }
+
+    async fn take_over(
+        &self,
+        access: &ClusterAccess,
+        mut source: SourceSettings,
+    ) -> Result<Vec<String>> {
+        if site::account_of(self.call).is_none() {
+            source.container = None;
+        }
+        let client = access.client();
+        let container = client.show_container(self.bucket.account(), self.bucket.name()).await?;
+        let stored = access.stored_configs(&container, |_| true).await?;
+        let site = self.replica.site().await?;
+        let merged = mirror::merge(&container, &stored, &site, source);
+        let MergedSettings { documents, source, shared_denies, mut warnings } =
+            merged.map_err(ReplicaError::rejected)?;
+        warnings.extend(missing_kms_key(client, &container, &documents).await?);
+
+        let unchanged = Configuration::new(self.id);
+        let (restricting, others): (Vec<_>, Vec<_>) =
+            differences(&stored, &documents).partition(|(kind, _)| RESTRICTING.contains(kind));
+        let mut changes = Vec::new();
+        let is_known = site.source.as_ref() == Some(&source) && site.shared_denies == shared_denies;
+        if !is_known || !restricting.is_empty() {
+            changes.push(Configuration {
+                expected: Some(container.documents.clone()),
+                documents: restricting,
+                source: Some((source.clone(), shared_denies)),
+                ..unchanged.clone()
+            });
+        }
+        // Together they could exceed a log entry.
+        for document in others {
+            changes.push(Configuration { documents: vec![document], ..unchanged.clone() });
+        }
+        if let Some(settings) = &source.container {
+            let previous = site.source.as_ref().and_then(|previous| previous.container.as_ref());
+            let mut change = record_change(&container, settings, previous, unchanged.clone());
+            if let Some(Some(policy)) = &change.policy
+                && client.cluster().map().await?.policy(policy).is_err()
+            {
+                warnings.push(format!("the replica's site lacks the storage policy {policy}"));
+                change.policy = None;
+            }
+            changes.extend((change != unchanged).then_some(change));
+        }
+        for change in changes {
+            self.call.gateway.note_change("the settings of its source");
+            self.replica.change_site(None, &BucketChange::Configure(Box::new(change))).await?;
+            self.call.gateway.invalidate_container(&container.account, &container.name);
+        }
+        Ok(warnings)
+    }
+}
+
+fn differences(
+    stored: &StoredConfigs,
+    wanted: &StoredConfigs,
+) -> impl Iterator<Item = (DocumentKind, Option<Vec<u8>>)> {
+    let removed = stored.keys().filter(|kind| !wanted.contains_key(*kind)).map(|kind| (*kind, None));
+    let changed = wanted.iter().filter(|(kind, bytes)| stored.get(*kind) != Some(*bytes));
+    removed.chain(changed.map(|(kind, bytes)| (*kind, Some(bytes.clone()))))
+}
+
+/// The change of the container's own record. A storage policy or a quota that this site has chosen stays.
+fn record_change(
+    container: &Container,
+    source: &ContainerSettings,
+    previous: Option<&ContainerSettings>,
+    unchanged: Configuration,
+) -> Configuration {
+    let is_inherited = container.policy.is_none()
+        || previous.is_some_and(|previous| previous.policy == container.policy);
+    Configuration {
+        properties: (container.properties != source.properties).then(|| source.properties.clone()),
+        policy: (is_inherited && container.policy != source.policy).then(|| source.policy.clone()),
+        // A former source still has the quota that it gave to its replica.
+        removes_quota: container.quota.is_some() && container.quota == source.quota,
+        ..unchanged
+    }
+}
+
+async fn missing_kms_key(
+    client: &Client,
+    container: &Container,
+    documents: &StoredConfigs,
+) -> Result<Option<String>> {
+    let settings = mirror::load(documents).map_err(ReplicaError::rejected)?;
+    let Some(name) = settings.default_kms_key() else { return Ok(None) };
+    let account = &container.account;
+    let key = client.iam().kms_key(account, &KmsKeyRef::Name(name.to_owned())).await?;
+    Ok(key.is_none().then(|| {
+        format!(
+            "the replica's site lacks the KMS key for the default encryption: run \
+             `cairn kms create {account}:{name}` there"
+        )
+    }))
+}
