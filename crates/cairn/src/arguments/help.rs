@@ -7,7 +7,7 @@ const MIN_WRAPPED_LINE_LEN: usize = 80;
 /// The headings of `cairn --help`, with their commands.
 pub(super) const GROUPS: [(&str, &[&str]); 6] = [
     ("Run", &["server", "meta", "chunk", "gateway", "ready"]),
-    ("Data", &["container", "object", "account", "policy", "import", "replication"]),
+    ("Data", &["container", "object", "account", "policy", "import", "replication", "remote"]),
     ("Access", &["user", "key", "iam", "kms", "apply", "console", "secret"]),
     (
         "Operate",

@@ -17,6 +17,7 @@ mod object;
 mod ready;
 mod recovery;
 mod redundancy;
+mod remote;
 mod replication;
 mod transfer;
 mod user;
@@ -57,6 +58,7 @@ pub use recovery::{
     RestoreCommand,
 };
 pub use redundancy::{GoalArgs, RedundancyAction, RedundancyCommand};
+pub use remote::{AddRemoteArgs, RemoteAction, RemoteCommand};
 pub use replication::{ReplicationAction, ReplicationCommand, StartArgs};
 pub use transfer::{GetArgs, PutArgs, RangeArg};
 pub use user::{ConsoleCommand, UserAccess, UserAction, UserCommand, UserKeyArgs, UserSelector};
@@ -140,8 +142,10 @@ pub enum Command {
     Object(ObjectCommand),
     /// Copy buckets and users from MinIO, S3 or Swift
     Import(Box<ImportArgs>),
-    /// Keep a copy of a bucket at a second site; fail over and back
+    /// Keep a bucket or an account at a second site; fail over and back
     Replication(ReplicationCommand),
+    /// Add, list and remove the sites and stores to replicate to
+    Remote(RemoteCommand),
     /// Show cluster status and data health; finish an upgrade
     Cluster(ClusterCommand),
     /// Set the failures that objects must survive

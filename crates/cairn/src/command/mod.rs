@@ -13,6 +13,7 @@ mod kms;
 mod manual;
 mod ready;
 mod recovery;
+mod remote;
 mod replication;
 
 use crate::{
@@ -34,6 +35,7 @@ pub async fn run(command: Command, output: Output) -> anyhow::Result<Exit> {
         Command::Object(command) => return object::run(command, output).await,
         Command::Import(args) => return Box::pin(import::run(*args, output)).await,
         Command::Replication(command) => return Box::pin(replication::run(command, output)).await,
+        Command::Remote(command) => return Box::pin(remote::run(command, output)).await,
         Command::Cluster(command) => return cluster::run(command, output).await,
         Command::Redundancy(command) => return redundancy::run(command, output).await,
         Command::Volume(command) => return volume::run(command, output).await,

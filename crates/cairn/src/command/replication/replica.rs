@@ -9,14 +9,18 @@ use crate::{
     command::common::session,
     output::{printable, time, words::format_count},
 };
-use anyhow::Result;
+use anyhow::{Context, Result};
 use client::Error;
-use model::{ErrorKind, Subject, UserName};
+use gateway::unsent::FormerSource;
+use model::{ErrorKind, SYSTEM_ACCOUNT, Subject, UserName};
 
-pub async fn accept(bucket: &Bucket, user: &str, discard: bool) -> Result<()> {
+pub async fn accept(bucket: &Bucket, user: &str, discard: bool, save: bool) -> Result<()> {
     let Bucket { client, replication, account, name, output } = bucket;
     let user = user_name(account, user)?;
     check_user(bucket, &user).await?;
+    if save {
+        save_and_accept(bucket, &user).await?;
+    }
     let accepted = match replication.accept(&user, discard).await {
         Err(Error::NoSuchContainer(_)) => {
             // The source reaches the bucket through S3.
@@ -37,6 +41,24 @@ pub async fn accept(bucket: &Bucket, user: &str, discard: bool) -> Result<()> {
     output.note(
         "note: a mirror also follows deletions; compliance locks, or a copy, protect against them",
     );
+    Ok(())
+}
+
+async fn save_and_accept(bucket: &Bucket, user: &UserName) -> Result<()> {
+    let Bucket { client, account, name, output, .. } = bucket;
+    if client.show_container_with_role(account, name).await?.1.replica {
+        return Ok(());
+    }
+    // No write may come between saving and accepting, which thaws the bucket.
+    client.freeze_container(account, name).await?;
+    let source = FormerSource { client, account, name, user, order: None };
+    let saved = source.accept_saving().await.context("the bucket stays frozen")?;
+    if let Some(store) = saved {
+        let store = model::text::shell_word(store.as_str());
+        output.note(&printable(&format!(
+            "unsent changes are saved: `cairn object list {store} -a {SYSTEM_ACCOUNT} --versions`"
+        )));
+    }
     Ok(())
 }
 
@@ -63,7 +85,7 @@ async fn note_unsent(bucket: &Bucket) -> Result<()> {
     let changes = [bucket.first_changes(true).await?, bucket.first_changes(false).await?].concat();
     if !changes.is_empty() {
         bucket.output.note(&format!(
-            "Changes of {} were never sent. Save them before you pass --discard.\n\
+            "Changes of {} were never sent. Pass --save to keep them, or --discard.\n\
              {}`cairn replication status {} --names` lists all.",
             format_count(status.queued + status.failed, "object"),
             change_lines(&changes),
@@ -73,11 +95,14 @@ async fn note_unsent(bucket: &Bucket) -> Result<()> {
     Ok(())
 }
 
-pub async fn promote(bucket: &Bucket) -> Result<()> {
+pub async fn promote(bucket: &Bucket, is_drill: bool) -> Result<()> {
     let container = bucket.client.show_container(&bucket.account, &bucket.name).await?;
     let mut view = StatusView::new(&bucket.account, &bucket.name);
-    view.complete_up_to =
-        bucket.replication.promote().await?.complete_up_to.map(time::rfc3339_micros);
+    let status = match is_drill {
+        true => bucket.replication.promote_for_drill().await?,
+        false => bucket.replication.promote().await?,
+    };
+    view.complete_up_to = status.complete_up_to.map(time::rfc3339_micros);
     let mut text = format!("bucket {} is writable\n", printable(bucket.name.as_str()));
     match &view.complete_up_to {
         None => {
@@ -88,10 +113,17 @@ pub async fn promote(bucket: &Bucket) -> Result<()> {
             if container.versioning == model::Versioning::Unlimited {
                 let arguments = bucket.arguments();
                 text += &format!(
-                    "\nTo return to that moment: cairn bucket rewind {arguments} --to {time}"
+                    "\nOnly if the source was lost, and you need the state of exactly that moment: \
+                     cairn bucket rewind {arguments} --to {time}"
                 );
             }
         }
     }
-    Ok(bucket.output.show(&view, |_| text)?)
+    bucket.output.show(&view, |_| text)?;
+    if !is_drill {
+        bucket.output.note(
+            "note: the source is not fenced until it reaches this site, so keep its clients away",
+        );
+    }
+    Ok(())
 }

@@ -36,12 +36,43 @@ pub async fn start(bucket: &Bucket, args: &StartArgs) -> Result<()> {
         );
         return Err(bucket.error(ErrorKind::Conflict, &text));
     }
-    let status = bucket.replication.start(rule).await?;
+    let status = bucket.replication.start(rule).await.map_err(advise_on_denial)?;
     if let Some(old) = old.filter(|old| old.rule != status.rule).map(|old| old.rule) {
         let text = format!("{} to {}/{}", selection_text(&old), old.remote, old.bucket);
         bucket.output.note(&format!("note: replaced the rule for {}", printable(&text)));
     }
     report_contact(bucket, status, args.wait.0).await
+}
+
+/// Not even an operator may export what a policy denies.
+fn advise_on_denial(mut error: client::Error) -> client::Error {
+    if let client::Error::Denied(denial) = &mut error
+        && denial.message.contains("s3:GetObject")
+    {
+        denial.message += "; a rule reads every object, so exempt this user from the Deny in the \
+                           bucket's policy, or start the rule before you add the Deny";
+    }
+    error
+}
+
+pub async fn unfence(bucket: &Bucket) -> Result<()> {
+    let Bucket { client, replication, account, name, output } = bucket;
+    if replication.replica().await?.is_some() {
+        let text = format!("is a replica: see `cairn replication promote {}`", bucket.arguments());
+        return Err(bucket.error(ErrorKind::Conflict, &text));
+    }
+    if client.sites().mirror(account).await?.is_some_and(|mirror| mirror.role.stops_writes()) {
+        let text = format!("is fenced with its account: see `cairn replication unfence --all -a {account}`");
+        return Err(bucket.error(ErrorKind::Conflict, &text));
+    }
+    replication.unfence().await?;
+    let view = match replication.status().await? {
+        Some(status) => StatusView::of_source(&status),
+        None => StatusView::new(account, name),
+    };
+    output.show(&view, |_| format!("bucket {} takes writes", printable(name.as_str())))?;
+    output.note("note: resuming the rule fences the bucket again, unless its target is a replica");
+    Ok(())
 }
 
 pub async fn resume(bucket: &Bucket, discard: bool, wait: Duration) -> Result<()> {

@@ -4,7 +4,11 @@ use super::{
     bucket::{Bucket, activity},
     view::{ChangeView, StatusView, change_lines},
 };
-use crate::{arguments::AccountArgs, command::common::session, output::Output};
+use crate::{
+    arguments::AccountArgs,
+    command::common::session,
+    output::{Output, printable},
+};
 use anyhow::{Result, ensure};
 use client::Client;
 use model::{AccountName, ChangesQuery, ReplicationStatus};
@@ -20,7 +24,17 @@ pub async fn list(
     let all = client.list_replications((!lists_cluster).then_some(account)).await?;
     let sources = all.sources.iter().map(StatusView::of_source);
     let views: Vec<_> = sources.chain(all.replicas.iter().map(StatusView::of_replica)).collect();
-    Ok(output.list(&views, StatusView::table)?)
+    output.list(&views, StatusView::table)?;
+    if session::is_operator(client) {
+        let number = (!lists_cluster).then(|| model::AccountNumber::of(account));
+        // A policy may deny this call.
+        for mirror in client.sites().list(number).await.unwrap_or_default().mirrors {
+            for problem in &mirror.problems {
+                output.note(&printable(&format!("account {}: {problem}", mirror.account)));
+            }
+        }
+    }
+    Ok(())
 }
 
 pub async fn show(bucket: &Bucket) -> Result<()> {

@@ -35,6 +35,8 @@ pub struct StatusView {
     error: Option<String>,
     error_reason: Option<FailureReason>,
     paused: Option<PauseReason>,
+    /// Whether a source takes no writes, because its target does.
+    fenced: Option<bool>,
     /// The last contact between the two sides.
     contact: Option<String>,
     /// The end of the last comparison, and the number of objects that differed in it.
@@ -71,6 +73,7 @@ impl StatusView {
             error: status.error.as_ref().map(|error| error.message.clone()),
             error_reason: status.error.as_ref().map(|error| error.reason),
             paused: status.paused,
+            fenced: Some(status.fenced),
             contact: status.connected_date.map(rfc3339),
             verified: status.compared_date.map(rfc3339),
             differences: compared.map(|last| last.differing),
@@ -102,10 +105,14 @@ impl StatusView {
         };
         let objects = |count| format_count(count, "object");
         let [comparing, compared] = self.comparisons.clone();
+        let selection = self.selection.as_ref().map(|text| {
+            text.replace(" with deletions", " (deletions too)")
+                .replace(" without deletions", " (but no deletions)")
+        });
         let fields = [
             (self.role, Some(path)),
             ("target", self.target_text()),
-            ("replicates", self.selection.clone()),
+            ("replicates", selection),
             ("written by", self.user.clone()),
             ("state", Some(state.to_owned())),
             ("complete up to", Some(self.complete_text())),
@@ -177,7 +184,7 @@ fn comparison_text(comparison: &Comparison, status: &ReplicationStatus) -> Strin
     match comparison.initial {
         true => {
             format!(
-                "{time}: {versions}, {} differed at first",
+                "{time}: {versions}, {} queued for the first copy",
                 format_count(comparison.differing, "object")
             )
         }

@@ -1,0 +1,85 @@
+//! The state of an account's mirror, as text and JSON.
+
+use super::super::view::StatusView;
+use crate::output::{printable, time::rfc3339};
+use client::Replications;
+use model::{
+    ContainerName, SYSTEM_ACCOUNT,
+    sites::{AccountMirror, MirrorRole},
+};
+use serde::Serialize;
+
+/// An account's mirror at this site.
+#[derive(Serialize)]
+pub struct AccountView {
+    account: String,
+    role: MirrorRole,
+    /// Whether all buckets are in line with the role.
+    settled: bool,
+    remote: String,
+    /// At a source: the role of the other site; null if it does not answer.
+    remote_role: Option<MirrorRole>,
+    /// At a replica: the last contact of the source.
+    contact: Option<String>,
+    /// How long the last switch from this site stopped the writes.
+    pause_seconds: Option<f64>,
+    problems: Vec<String>,
+    notes: Vec<String>,
+    /// The buckets of the system account with changes that were never sent.
+    saved: Vec<ContainerName>,
+    /// What the command has done, or with --plan would do.
+    steps: Vec<String>,
+    buckets: Vec<StatusView>,
+}
+
+impl AccountView {
+    pub fn new(
+        mirror: &AccountMirror,
+        buckets: &Replications,
+        saved: Vec<ContainerName>,
+        steps: Vec<String>,
+    ) -> Self {
+        let sources = buckets.sources.iter().map(StatusView::of_source);
+        let is_replica = mirror.role == MirrorRole::Replica;
+        Self {
+            account: mirror.account.to_string(),
+            role: mirror.role,
+            settled: mirror.is_settled,
+            remote: mirror.remote.clone(),
+            remote_role: mirror.peer_role,
+            contact: mirror.contact.and_then(|contact| is_replica.then(|| rfc3339(contact))),
+            pause_seconds: mirror.pause.map(|micros| micros as f64 / 1e6),
+            problems: mirror.problems.clone(),
+            notes: mirror.notes.clone(),
+            saved,
+            steps,
+            buckets: sources.chain(buckets.replicas.iter().map(StatusView::of_replica)).collect(),
+        }
+    }
+
+    /// A command's steps stand in place of the table of buckets.
+    pub fn text(&self) -> String {
+        let mut lines = self.steps.clone();
+        if self.steps.is_empty() {
+            let pending = if self.settled { "" } else { " (in progress)" };
+            let remote_role = self.remote_role.map(|role| format!(" ({})", role.as_str()));
+            lines.push(format!("account         {}", self.account));
+            lines.push(format!("role            {}{pending}", self.role.as_str()));
+            lines.push(format!("remote          {}{}", self.remote, remote_role.unwrap_or_default()));
+            lines.extend(self.contact.iter().map(|contact| format!("last contact    {contact}")));
+        }
+        lines.extend(self.problems.iter().map(|problem| format!("problem: {problem}")));
+        lines.extend(self.notes.iter().map(|note| format!("note: {note}")));
+        for bucket in &self.saved {
+            let bucket = model::text::shell_word(bucket.as_str());
+            lines.push(format!(
+                "unsent changes are saved: `cairn object list {bucket} -a {SYSTEM_ACCOUNT} --versions`"
+            ));
+        }
+        let mut text: String = lines.iter().map(|line| printable(line) + "\n").collect();
+        if self.steps.is_empty() && !self.buckets.is_empty() {
+            text = text + "\n" + &StatusView::table(&self.buckets);
+        }
+        text
+    }
+}
