@@ -16,9 +16,10 @@ BUCKET = "photos"
 class Site(Store):
     """A server that keeps its addresses. Its remotes `mirror` and `copy` are the other site."""
 
-    def __init__(self, address, s3, remote):
+    def __init__(self, address, s3, remote, binary=None):
         super().__init__("--listen", address, "--s3-listen", s3)
         self.address = address
+        self.binary = binary or self.binary
         self.environment |= {"CAIRN_S3_ACCESS_KEY": ACCESS_KEY, "CAIRN_S3_SECRET_KEY": SECRET_KEY}
         self.admin = User(self, "default:s3-admin", SECRET_KEY, ACCESS_KEY, SECRET_KEY)
         self.set_remote(remote)
@@ -92,7 +93,7 @@ class Site(Store):
 
 
 @contextlib.contextmanager
-def two_sites():
+def two_sites(binaries=(None, None)):
     """The sites A and B. A has the bucket, with versioning."""
     with contextlib.ExitStack() as stack:
         def reserve():
@@ -103,7 +104,8 @@ def two_sites():
             return f"127.0.0.1:{reserved.getsockname()[1]}"
 
         first, second = reserve(), reserve()
-        a, b = (stack.enter_context(Site(reserve(), *s3)) for s3 in [(first, second), (second, first)])
+        a = stack.enter_context(Site(reserve(), first, second, binaries[0]))
+        b = stack.enter_context(Site(reserve(), second, first, binaries[1]))
         a.cairn("bucket", "create", BUCKET, "--versioning", "unlimited")
         yield a, b
     assert not a.faults() + b.faults()

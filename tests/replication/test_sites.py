@@ -87,8 +87,11 @@ def test_a_site_fails_under_load(sites, disks):
         a.start()
         b.mirror_to(a)
     else:
+        # A takes writes until it reaches B.
+        b.stop()
         a.start()
         a.put("straggler")
+        b.start()
         assert a.replication("status", "--wait", "3m", code=1)["paused"] == "promoted"
         assert "--discard" in a.accept(code=6)
         unsent = {row["name"] for row in a.rows("replication", "status", BUCKET, "--names")}

@@ -20,7 +20,7 @@ fn a_failover_and_failback_lose_unsent_changes_only_on_request() {
     site.run("replication start main --to mirror/other").assert_error(6, &["only one target"]);
     site.run("replication verify backup").assert_error(6, &["at its source"]);
 
-    site.run("replication promote backup").ok();
+    site.run("replication promote backup --drill").ok();
     site.put("backup", "new", b"after the failover");
     site.put("main", "late", b"never sent");
     site.run("replication status main --wait 90s").assert_error_with_notes(1, &["promoted"]);
