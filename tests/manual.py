@@ -6,8 +6,9 @@
 Each page gets a new `cairn server` and one shell, which runs the lines that begin with `$ `. They must succeed, or fail
 if they end with `# fails`. The shell has the operator's credentials and access key, and the store in ./cairn-data.
 
-A page with the prompts `A$ ` and `B$ ` gets two servers. A's settings are the page's first `toml` block, in which
-B is the remote `b`. B has the same settings, with the roles swapped. The shell's directory stands in for /etc/cairn.
+A page with the prompts `A$ ` and `B$ ` gets two servers, https://a.example:9000 and https://b.example:9000. A's settings
+are the page's first `toml` block, if any, in which B is the remote `b`.
+B has the same settings, with the roles swapped. The shell's directory stands in for /etc/cairn.
 """
 
 import argparse
@@ -77,6 +78,8 @@ def script(page: Path, ready: dict[str, dict[str, str]]) -> str:
             lines.append(f"export CAIRN_CREDENTIALS=~/{site}/credentials.toml")
         for name, port in PORTS.items():
             command = command.replace(f"127.0.0.1:{port}", ready[site][name].removeprefix("http://"))
+        for other in "AB" if site else "":
+            command = command.replace(f"https://{other.lower()}.example:9000", ready[other]["s3"])
         lines += [command, f"[ $? {'!=' if command.endswith('# fails') else '='} 0 ] || exit 1"]
     return "\n".join(lines)
 
@@ -106,7 +109,7 @@ def start_sites(page: Path, binary: Path, environment: dict[str, str], stack: Ex
         reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         reserved.bind(("127.0.0.1", 0))
         ports[site] = reserved.getsockname()[1]
-    example = re.findall(r"(?ms)^```toml\n(.*?)^```", page.read_text())[0]
+    example = next(iter(re.findall(r"(?ms)^```toml\n(.*?)^```", page.read_text())), "")
     for site, other in ("A", "b"), ("B", "a"):
         settings = re.sub(r'https://[^"]*', f"http://127.0.0.1:{ports[other]}", re.sub(r"\bb\b", other, example))
         Path(environment["HOME"], f".{site}.toml").write_text(settings.replace("/etc/cairn", environment["HOME"]))
