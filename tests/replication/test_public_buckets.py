@@ -73,7 +73,8 @@ def test_a_policy_that_is_rejected_or_unreadable_closes_the_bucket(stores, bucke
     stores.run.run("--bucket", bucket)
     assert is_public(stores, bucket)
     deny = {"Effect": "Deny", "Condition": {"StringEquals": {"new:key": "x"}}}
-    answer(stores, lambda request: request.path.endswith(("?policy", "?policy=")), status, policy(bucket, deny).encode())
+    body = policy(bucket, deny).encode()
+    answer(stores, lambda request: request.path.endswith(("?policy", "?policy=")), status, body)
     stores.run.run("--bucket", bucket, code=1)
     assert not is_public(stores, bucket)
     with raises_s3_error(403):

@@ -1,4 +1,4 @@
-"""After an import nobody can do more than before, and `--plan` names each loss. One MinIO and one Cairn serve all tests."""
+"""After an import nobody can do more than before, and `--plan` names each loss. The tests share their servers."""
 
 import base64
 import datetime
@@ -28,18 +28,21 @@ def policy(*statements):
 
 ALL = rule("Allow", "s3:*", "*")
 POLICIES = {
-    "app": [rule("Allow", "s3:GetObject s3:PutObject s3:DeleteObject", "docs/*"), rule("Allow", "s3:ListBucket", "docs")],
+    "app": [rule("Allow", "s3:GetObject s3:PutObject s3:DeleteObject", "docs/*"),
+            rule("Allow", "s3:ListBucket", "docs")],
     "owner": [rule("Allow", "s3:*", "do*/*")],
     "getter": [rule("Allow", "s3:Get* s3:List*", "docs docs/*")],
     "putter": [rule("Allow", "s3:Put*", "docs/*")],
-    "versions": [rule("Allow", "s3:DeleteObjectVersion s3:GetObjectVersionTagging s3:PutObjectVersionTagging", "docs/*")],
+    "versions": [rule("Allow", "s3:DeleteObjectVersion s3:GetObjectVersionTagging s3:PutObjectVersionTagging",
+                      "docs/*")],
     "home": [rule("Allow", "s3:GetObject s3:PutObject", "docs/${aws:userid}/*")],
     "not-home": [ALL, rule("Deny", "s3:GetObject s3:DeleteObject", "docs/${aws:userid}/*")],
     "not-docs": [ALL, rule("Deny", "s3:*", "docs docs/*")],
     "not-users": [ALL, rule("Deny", "s3:*", "docs/*", {"StringEquals": {"aws:principaltype": "User"}})],
     "no-list": [ALL, rule("Deny", "s3:ListBucket", "docs")],
     "no-policy": [ALL, rule("Deny", "s3:GetBucketPolicy s3:PutBucketPolicy", "*")],
-    "no-secret": [ALL, rule("Deny", "s3:GetObject", "docs/*", {"StringEquals": {"s3:ExistingObjectTag/class": "secret"}})],
+    "no-secret": [ALL, rule("Deny", "s3:GetObject", "docs/*",
+                            {"StringEquals": {"s3:ExistingObjectTag/class": "secret"}})],
     "no-tags": [ALL, rule("Deny", "s3:PutObjectTagging", "*")],
     "absent-id": [rule("Allow", "s3:GetObject s3:DeleteObject", "docs/*", {"Null": {"s3:versionid": "true"}})],
     "empty-id": [rule("Allow", "s3:DeleteObject", "docs/*", {"StringEquals": {"s3:versionid": ""}})],
@@ -209,7 +212,8 @@ def test_a_later_bucket_stays_private(moved, key):
     with raises_s3_error(403):
         s3.put_bucket_policy(Bucket=bucket, Policy=policy(named))
     s3.put_bucket_policy(Bucket=bucket, Policy=policy(named | {"Principal": "*"}))
-    assert anonymous(moved.store, f"{bucket}/k") == 200 and not works(moved.new("home").get_object, Bucket=bucket, Key="k")
+    assert anonymous(moved.store, f"{bucket}/k") == 200
+    assert not works(moved.new("home").get_object, Bucket=bucket, Key="k")
 
 
 def test_only_admins_lift_the_block_of_acls(moved):
