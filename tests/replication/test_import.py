@@ -196,11 +196,13 @@ def test_hidden_objects_are_noticed_and_kept(tmp_path, store):
                 old.put_object(Bucket=bucket, Key=key, Body=key)
             assert [one["removed"] for one in run.run().values()] == [0, 0]
 
-        def the_count_differs():
-            for report in run.run("--finish", "--count-wait", "20s", code=1).values():
-                assert "counts 3 objects, but 2 were found" in differences(report)[None]
+        def the_scanner_has_counted():
+            for report in run.run("--count-wait", "4s").values():
+                assert "counts 3 objects, but 2 were found" in str(report["notes"])
 
-        harness.eventually(the_count_differs, 600)
+        harness.eventually(the_scanner_has_counted, 600)
+        for report in run.run("--finish", "--count-wait", "4s", code=1).values():
+            assert "counts 3 objects, but 2 were found" in differences(report)[None]
         (tmp_path / "also").write_text("plain/a/unknown\nversions/a/unknown\n")
         reports = run.run("--finish", "--also", tmp_path / "also")
         assert [(one["state"], one["versions"]) for one in reports.values()] == [("equal", 3), ("equal", 4)]

@@ -74,7 +74,7 @@ def test_a_wrong_listing_removes_nothing(proxy, run, store):
     endless = b"<IsTruncated>true</IsTruncated><NextKeyMarker>%d</NextKeyMarker>"
     pages = itertools.count()
     for change, message in [
-        (lambda xml: xml.replace(b"<Key>b<", b"<Key>z<"), "out of order"),
+        (lambda xml: xml.replace(b"<Key>b<", b"<Key>z<"), "listed wrongly"),
         (lambda xml: xml.replace(b"<IsTruncated>false</IsTruncated>", endless % next(pages)), "out of order"),
         (lambda xml: xml[:len(xml) // 2], "not valid"),
         (lambda xml: xml + b" " * (9 * MIB), "not valid"),
@@ -193,7 +193,7 @@ def test_wrong_input_changes_nothing(minio, old, proxy, run, store):
     for s3 in old, user.s3:
         s3.create_bucket(Bucket="used")
     user.s3.put_object(Bucket="used", Key="mine")
-    assert "already has objects" in run.text(code=6)
+    assert "already has objects" in run.text("--bucket", "used", code=6)
     assert "bucket missing" in run.text("--bucket", "missing", code=5)
     assert "lowercase" in run.text("--bucket", "data=Data", code=2)
     assert "two buckets" in run.text("--bucket", "data", "--bucket", "used=data", code=2)
