@@ -8,9 +8,11 @@ from datetime import UTC, datetime, timedelta
 
 import boto3
 import pytest
+import requests
 import swiftclient
 from conftest import serving
 from harness import eventually, raises_s3_error
+from test_console import SAME_ORIGIN
 
 TEN_YEARS = timedelta(days=3650)
 DAY = timedelta(days=1)
@@ -235,10 +237,19 @@ def test_a_clock_that_is_ahead_ends_no_retention_and_leaves_no_token():
         create_buckets(user.s3)
         user.s3.put_object(Bucket="vault", Key="deed")
         version = str(store.json("object", "show", "vault", "deed", "-a", "main")["version"])
-        for _ in range(2):
-            restart(store, TEN_YEARS)
+        # A restart with the wrong clock, a correction, and a second, smaller error.
+        for error in (TEN_YEARS, TEN_YEARS, None, 3 * DAY, TEN_YEARS):
+            restart(store, error)
+            if not error:
+                put(store, "vault", "other", b"")
+                continue
             delete = ("object", "delete", "vault", "deed", "-a", "main", "--version", version)
             assert b"the clock may be wrong" in store.cairn(*delete, code=4)
+        assert store.json("bucket", "empty", "vault", "-a", "main", "--all-versions")["locked"] == 2
+        link = store.json("console")["link"]
         _, token = swiftclient.get_auth(store.ready["swift"] + "/auth/v1.0", user.name, user.password)
-        assert versions(restart(store), "vault") == ["deed"]
-        assert store.fetch("HEAD", store.ready["swift"] + "/v1/AUTH_main", headers={"x-auth-token": token}).status == 401
+        assert versions(restart(store), "vault") == ["deed", "other"]
+        assert not requests.post(store.ready["console"] + "/enter", {"link": link}, headers=SAME_ORIGIN,
+                                 allow_redirects=False, timeout=60).cookies
+        account = store.ready["swift"] + "/v1/AUTH_main"
+        assert store.fetch("HEAD", account, headers={"x-auth-token": token}).status == 401

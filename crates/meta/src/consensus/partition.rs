@@ -181,6 +181,12 @@ impl Partition {
         jump.is_doubted(clock).then_some(jump.to)
     }
 
+    /// Whether the node's `clock` has stepped since the last entry, whose date decides which retentions readers see.
+    pub fn has_outdated_date(&self, clock: u64) -> bool {
+        self.feature_level() >= level::DATES
+            && self.inner.replica.applied_state.time.has_stepped(clock)
+    }
+
     /// The partition's feature level, as far as this replica has applied the log.
     pub fn feature_level(&self) -> u32 {
         self.inner.replica.applied_state.level()

@@ -17,6 +17,7 @@ pub struct AppliedState {
 impl AppliedState {
     /// Updates the log time and the feature level from the replica's status.
     pub fn update(&self, status: &PartitionSummary) {
+        self.time.set_lead(status.log_time.saturating_sub(status.date));
         self.time.advance_to(status.log_time);
         self.level.fetch_max(status.feature_level, Ordering::Relaxed);
     }

@@ -18,6 +18,8 @@ const MIN_JUMP: u64 = 2 * 3600 * 1_000_000;
 #[derive(Debug, Default)]
 pub struct LogTime {
     applied: AtomicU64,
+    /// By how much the last applied entry's date was behind its log time.
+    lead: AtomicU64,
     readings: Mutex<Readings>,
 }
 
@@ -31,10 +33,11 @@ struct Readings {
 }
 
 impl Readings {
-    fn observe(&mut self, clock: u64, applied: u64, now: Instant) {
+    fn observe(&mut self, clock: u64, last_date: u64, now: Instant) {
         // A follower may have applied an entry of the wrong clock already, so its own last reading counts.
-        let expected = self.last.map_or(applied, |(then, at)| then + (now - at).as_micros() as u64);
-        if applied > 0 && clock > expected.saturating_add(MIN_JUMP) {
+        let expected =
+            self.last.map_or(last_date, |(then, at)| then + (now - at).as_micros() as u64);
+        if last_date > 0 && clock > expected.saturating_add(MIN_JUMP) {
             self.jump = Some(ClockJump { from: expected, to: clock });
         }
         self.last = Some((clock, now));
@@ -47,12 +50,28 @@ impl LogTime {
         self.applied.fetch_max(time, Ordering::Relaxed);
     }
 
+    /// Records by how much the date of the last applied command was behind its log time.
+    pub fn set_lead(&self, lead: u64) {
+        self.lead.store(lead, Ordering::Relaxed);
+    }
+
+    /// Whether the `clock` has stepped since the last command, so that the partition's date is far off.
+    pub fn has_stepped(&self, clock: u64) -> bool {
+        const MIN_STEP: u64 = 10 * 60 * 1_000_000;
+        let lead = self.next(clock).saturating_sub(clock);
+        lead.abs_diff(self.lead.load(Ordering::Relaxed)) > MIN_STEP
+    }
+
+    fn last_date(&self) -> u64 {
+        self.applied.load(Ordering::Relaxed).saturating_sub(self.lead.load(Ordering::Relaxed))
+    }
+
     /// The log time of the next command, given the node's `clock`.
     pub fn next(&self, clock: u64) -> u64 {
         let applied = self.applied.load(Ordering::Relaxed);
         let mut readings = self.readings.lock();
         let now = Instant::now();
-        readings.observe(clock, applied, now);
+        readings.observe(clock, self.last_date(), now);
         let ahead = &mut readings.ahead;
         if clock >= applied {
             *ahead = None;
@@ -71,7 +90,7 @@ impl LogTime {
     /// The last jump of the `clock`, while it is in doubt.
     pub fn clock_jump(&self, clock: u64) -> Option<ClockJump> {
         let mut readings = self.readings.lock();
-        readings.observe(clock, self.applied.load(Ordering::Relaxed), Instant::now());
+        readings.observe(clock, self.last_date(), Instant::now());
         readings.jump.filter(|jump| jump.is_doubted(clock))
     }
 }
@@ -126,6 +145,16 @@ mod tests {
         assert_eq!(restarted.clock_jump(jump.to), Some(jump));
         tokio::time::advance(Duration::from_secs(15 * 60)).await;
         assert_eq!(restarted.clock_jump(NOON + 8 * HOUR + HOUR / 4), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_jump_is_measured_from_the_last_date_while_log_time_is_ahead() {
+        let restarted = LogTime::default();
+        restarted.advance_to(NOON + 100 * HOUR);
+        restarted.set_lead(100 * HOUR);
+        let jump = ClockJump { from: NOON, to: NOON + 50 * HOUR };
+        assert_eq!(restarted.clock_jump(jump.to), Some(jump));
+        assert!(restarted.has_stepped(jump.to) && !restarted.has_stepped(NOON));
     }
 
     #[tokio::test(start_paused = true)]

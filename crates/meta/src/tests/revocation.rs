@@ -41,7 +41,7 @@ async fn an_outdated_replica_authorizes_only_status_calls_after_five_seconds() {
     bearer.set(&keys().tokens.mint(&Claims {
         user: name.clone(),
         role,
-        expires: u64::MAX,
+        expires: serving.now() / 1_000_000 + 3600,
         revision,
     }));
     let (address, deadline) = (&serving.config.address, Duration::from_secs(30));

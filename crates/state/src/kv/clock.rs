@@ -16,6 +16,8 @@ const MAX_READINGS: usize = 16;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ClockHistory {
+    /// The date at which the partition reached feature level 13.
+    pub(crate) since: Option<u64>,
     /// The dates before and after the last long interval without entries.
     gap: (u64, u64),
     /// A recent jump that a leader has reported, after which the clock may be ahead.

@@ -10,7 +10,7 @@ use crate::{
     reason::Reason,
 };
 use model::{
-    clock::{ClockJump, DOUBT_PERIOD},
+    clock::{ClockJump, DOUBT_PERIOD, is_future},
     level,
 };
 
@@ -55,13 +55,18 @@ impl ApplyContext<'_> {
         self.partition.clock.jump.filter(|jump| jump.is_doubted(self.expiry_clock()))
     }
 
-    /// The time at which a version's lock is judged. A retention that a doubted jump has passed still binds.
+    /// The time at which a version's lock is judged. While a jump is doubted, a retention that has ended since still binds.
     pub(crate) fn lock_clock(&self, record: &VersionRecord) -> u64 {
         let clock = self.expiry_clock();
-        let Some(jump) = self.clock_jump() else { return clock };
-        let is_passed_by_jump =
-            record.retention(jump.from).is_some() && record.retention(jump.to).is_none();
-        if is_passed_by_jump { jump.from } else { clock }
+        if record.retention(clock).is_some() { clock } else { self.undoubted_clock(record) }
+    }
+
+    /// The clock before a doubted jump, for a version from before it.
+    pub(crate) fn undoubted_clock(&self, record: &VersionRecord) -> u64 {
+        match self.clock_jump() {
+            Some(jump) if is_future(jump.to, record.created) => jump.from,
+            _ => self.expiry_clock(),
+        }
     }
 
     /// Whether a legal hold or a retention protects a version.
@@ -87,6 +92,7 @@ impl ApplyContext<'_> {
     /// Counts this entry's clock as right, however far log time is ahead.
     pub(super) fn accept_clock(&mut self) {
         let date = self.date();
+        self.partition.clock.since = Some(date);
         self.partition.clock.record(self.partition.log_time, date);
     }
 

@@ -18,6 +18,10 @@ use std::ops::Bound;
 pub struct PartitionSummary {
     /// Log time, in microseconds since 1970.
     pub log_time: u64,
+    /// The date at that log time.
+    pub date: u64,
+    /// The date at which the partition reached feature level 13.
+    pub dates_since: Option<u64>,
     /// The GC watermark, in milliseconds since 1970. Write ids minted before it are rejected.
     pub gc_watermark: u64,
     /// The feature level, which limits the commands and formats in use.
@@ -43,6 +47,8 @@ pub fn status(view: &dyn Read) -> Result<PartitionSummary, Failure> {
     let partition = PartitionRecord::read(view)?;
     Ok(PartitionSummary {
         log_time: partition.log_time,
+        date: partition.clock.estimate(partition.log_time),
+        dates_since: partition.clock.since,
         gc_watermark: partition.gc_watermark,
         feature_level: partition.feature_level,
         deletions: partition.deletions,

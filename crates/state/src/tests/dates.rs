@@ -179,3 +179,13 @@ fn a_retention_that_a_jump_has_passed_binds_while_the_clock_is_in_doubt() {
     partition.set_clock(jump.to + HOUR / 4);
     remove_version(&mut partition, &entry).unwrap();
 }
+
+#[test]
+fn a_jump_to_just_before_the_end_of_a_retention_ends_it_no_sooner() {
+    let mut partition = with_retention(level::DATES);
+    let entry = partition.store_dated();
+    let jump = ClockJump { from: partition.time, to: partition.time + ONE_DAY - 8 * SECOND };
+    partition.set_clock(jump.to + 20 * SECOND);
+    partition.jump = Some(jump);
+    assert_eq!(remove_version(&mut partition, &entry).unwrap_err().kind, ErrorKind::Denied);
+}

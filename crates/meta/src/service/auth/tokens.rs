@@ -51,8 +51,10 @@ impl Services {
         // This call needs no authentication, so only a valid token may reach the log.
         let view = directory.linearizable_view().await?;
         if read::recorded_reply(&*view, &request).map_err(read_failed)?.is_none() {
-            let kind =
-                read::token(&*view, &hash, directory.time(self.node.now())).map_err(read_failed)?;
+            let clock = self.node.now();
+            let has_dates = directory.feature_level() >= model::level::DATES;
+            let now = if has_dates { clock } else { directory.time(clock) };
+            let kind = read::token(&*view, &hash, now).map_err(read_failed)?;
             if message.console == (kind == TokenKind::Machine) {
                 return Err(read::invalid_token().into());
             }

@@ -31,6 +31,14 @@ pub(crate) fn voters_key() -> RecordKey {
     RecordKey::new(RecordKind::Voters)
 }
 
+impl TokenRecord {
+    /// A token that would last too long was issued by a clock that was ahead.
+    pub(crate) fn is_valid(&self, now: u64) -> bool {
+        let latest = now.saturating_add(TokenKind::MAX_SECONDS * 1_000_000);
+        now < self.expires && !model::clock::is_future(self.expires, latest)
+    }
+}
+
 pub(crate) fn tokens() -> RecordKey {
     RecordKey::new(RecordKind::Token)
 }
@@ -46,5 +54,5 @@ pub(crate) fn valid_token(
     now: u64,
 ) -> Result<Option<TokenKind>, Fatal> {
     let token: Option<TokenRecord> = get(view, token_key(hash).as_bytes())?;
-    Ok(token.filter(|token| now < token.expires).map(|token| token.kind))
+    Ok(token.filter(|token| token.is_valid(now)).map(|token| token.kind))
 }

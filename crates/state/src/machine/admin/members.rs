@@ -70,7 +70,7 @@ pub(crate) fn put_token(
     if !(1..=TokenKind::MAX_SECONDS).contains(&seconds) {
         return Err(Reason::InvalidTokenLifetime.into());
     }
-    let now = cx.now();
+    let now = cx.date();
     if drop_tokens(cx, now)? >= MAX_TOKENS {
         return Err(Reason::TooManyTokens { max: MAX_TOKENS }.into());
     }
@@ -80,18 +80,18 @@ pub(crate) fn put_token(
 }
 
 pub(crate) fn use_token(cx: &mut ApplyContext, hash: &Hash) -> Result<CommandResponse, ApplyError> {
-    let kind = members::valid_token(&cx.txn, hash, cx.now())?.ok_or(Reason::InvalidToken)?;
+    let kind = members::valid_token(&cx.txn, hash, cx.date())?.ok_or(Reason::InvalidToken)?;
     cx.txn.delete(members::token_key(hash).into_bytes());
     Ok(CommandResponse::Token(kind))
 }
 
-/// Removes the tokens that expire at or before `upto`. Returns the number of remaining tokens.
-pub(crate) fn drop_tokens(cx: &mut ApplyContext, upto: u64) -> Result<usize, Fatal> {
+/// Removes the tokens that are not valid at `now`. Returns the number of remaining tokens.
+pub(crate) fn drop_tokens(cx: &mut ApplyContext, now: u64) -> Result<usize, Fatal> {
     let mut remaining = 0;
     for (key, value) in kv::scan(&cx.txn, &members::tokens()).collect::<Result<Vec<_>, _>>()? {
-        match kv::decode::<TokenRecord>(&key, &value)?.expires <= upto {
-            true => cx.txn.delete(key),
-            false => remaining += 1,
+        match kv::decode::<TokenRecord>(&key, &value)?.is_valid(now) {
+            true => remaining += 1,
+            false => cx.txn.delete(key),
         }
     }
     Ok(remaining)

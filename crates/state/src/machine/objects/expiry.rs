@@ -43,7 +43,8 @@ pub(crate) fn expire(
         postpone_if_retained(cx, &mut revisions, *version)?;
         let expired = revisions
             .find(cx, *version)?
-            .filter(|(_, record)| record.is_expired(cx.expiry_clock()));
+            .filter(|(_, record)| record.is_expired(cx.expiry_clock()))
+            .filter(|(_, record)| record.is_expired(cx.undoubted_clock(record)));
         versions += u32::from(is_lapsed || expired.is_some() || revisions.pointer.is_some());
         if let Some(expired) = expired {
             cost += remove::removal_cost(&expired.1);

@@ -84,7 +84,11 @@ pub async fn run(
             let flush = client.flush_container(account, &name).fast(all_versions || fast);
             let result = async {
                 let Flushed { removed, markers_added, .. } = flush.outcome().await?;
-                Ok((removed, Some(context.count_locked(&name).await?), Some(markers_added)))
+                Ok((
+                    removed,
+                    Some(context.count_locked(&name, all_versions || fast).await?),
+                    Some(markers_added),
+                ))
             };
             context.report_removed(result.await, &name, &container).await?;
         }
@@ -160,8 +164,13 @@ impl MaintenanceContext<'_> {
         })?)
     }
 
-    /// How many versions of a container are locked now.
-    async fn count_locked(&self, container: &ContainerName) -> Result<u64, client::Error> {
+    /// How many versions of a container are locked now. After the removal of `all_versions`, each retention that is left
+    /// still binds, as it does after a jump of the clock.
+    async fn count_locked(
+        &self,
+        container: &ContainerName,
+        all_versions: bool,
+    ) -> Result<u64, client::Error> {
         if self.client.show_container(self.account, container).await?.lock.is_none() {
             return Ok(0);
         }
@@ -170,7 +179,9 @@ impl MaintenanceContext<'_> {
             self.client.list_objects(self.account, container).versions(true).entries();
         let mut count = 0;
         while let Some(ObjectEntry { lock, .. }) = entries.try_next().await? {
-            count += u64::from(lock.hold || lock.retention.is_some_and(|r| r.until > now));
+            count += u64::from(
+                lock.hold || lock.retention.is_some_and(|r| all_versions || r.until > now),
+            );
         }
         Ok(count)
     }
