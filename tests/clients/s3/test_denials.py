@@ -189,7 +189,15 @@ def test_a_deny_hides_the_settings_of_a_bucket_at_every_api(store, main):
     everything = {"native": 0, "tag": (True, True), "website": (True, True), "versioning": (True, True), "lock": True}
     no_native = everything | {"native": DENIED, "tag": (False, True), "website": (False, True)}
     assert seen("s3:DeleteBucket") == everything
-    assert seen("s3:GetBucketTagging") == everything | {"tag": (False, False)}
-    assert seen("s3:GetBucketWebsite") == everything | {"website": (False, False)}
+    assert seen("s3:GetBucketTagging") == no_native | {"tag": (False, False)}
+    assert seen("s3:GetBucketWebsite") == no_native | {"website": (False, False)}
     assert seen("s3:GetBucketVersioning") == no_native | {"versioning": (False, False)}
     assert seen("s3:GetBucketObjectLockConfiguration") == no_native | {"lock": False}
+
+
+def test_a_change_by_a_user_who_may_not_see_the_bucket_is_reported_as_it_ends(store, main):
+    bucket = main.bucket()
+    person = Person(store, "admin", statement("Deny", "s3:GetBucketTagging"))
+    assert person.run(f"bucket set {bucket} --property colour=red --json").returncode == 0
+    assert person.run(f"bucket unset {bucket} --all-properties").returncode == DENIED
+    assert main.swift.head_container(bucket)["x-container-meta-colour"] == "red"

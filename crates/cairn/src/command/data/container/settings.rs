@@ -232,7 +232,18 @@ async fn report_change(
     output: Output,
 ) -> anyhow::Result<()> {
     if output.json {
-        return show(client, account, container, output).await;
+        let shown = show(client, account, container, output).await;
+        let is_denied =
+            |error: &anyhow::Error| matches!(error.downcast_ref(), Some(client::Error::Denied(_)));
+        if !shown.as_ref().is_err_and(is_denied) {
+            return shown;
+        }
+        // The change is made, although the caller may not see the bucket.
+        let names = std::collections::BTreeMap::from([
+            ("account", account.as_str()),
+            ("container", container.as_str()),
+        ]);
+        return Ok(output.show(&names, |_| String::new())?);
     }
     Ok(output.show(&(), |()| format!("changed bucket {}", printable(container.as_str())))?)
 }

@@ -1,5 +1,5 @@
 //! Decides what a response shows. S3 has an action each for the tags, the ACL and the lock of a version; a native call
-//! returns them with the version, and leaves out those that a policy denies. The same holds for a bucket's properties.
+//! returns them with the version, and leaves out those that a policy denies.
 
 use super::{
     UserCall,
@@ -91,7 +91,7 @@ impl UserCall<'_> {
         };
         if let Some(container) = response.downcast_mut::<v1::Container>() {
             let bucket = self.bucket(account, name.clone(), false, MAX_AGE).await?;
-            return Ok(filter_container(&self.decider(user, account, &bucket), container)?);
+            return Ok(check_container(&self.decider(user, account, &bucket), container)?);
         }
         let Some(mut guarded) = Guarded::of(response) else { return Ok(()) };
         let scope = match self.needs.actions.first().map(|need| need.scope) {
@@ -144,17 +144,13 @@ impl UserCall<'_> {
     }
 }
 
-/// Removes the denied properties. A response cannot say that the versioning or the object lock is hidden, so a Deny of
-/// those rejects the call.
-fn filter_container(
-    decider: &BucketDecider<'_>,
-    container: &mut v1::Container,
-) -> Result<(), Error> {
-    let check = |action| decider.check(&Need::not_denied(action, Scope::Bucket));
-    check("s3:GetBucketVersioning")?;
-    check("s3:GetBucketObjectLockConfiguration")?;
-    container.properties.retain(|property| {
-        action_to_read(&property.key).is_none_or(|action| check(action).is_ok())
-    });
-    Ok(())
+/// Rejects showing a container if a policy denies one of its settings. A response cannot say that a setting is hidden,
+/// and callers act on what they see.
+fn check_container(decider: &BucketDecider<'_>, container: &v1::Container) -> Result<(), Error> {
+    let of_properties = container.properties.iter().filter_map(|it| action_to_read(&it.key));
+    let mut actions = std::collections::BTreeSet::from_iter(of_properties);
+    actions.extend(["s3:GetBucketVersioning", "s3:GetBucketObjectLockConfiguration"]);
+    actions
+        .into_iter()
+        .try_for_each(|action| decider.check(&Need::not_denied(action, Scope::Bucket)))
 }

@@ -48,11 +48,12 @@ pub(super) fn native_rule(protocol: Protocol, action: &'static str) -> Option<Na
             "GetObjectVersionTagging" | "GetObjectVersionAcl" => {
                 FilteredFrom("s3:GetObjectVersion")
             }
-            "GetBucketVersioning"
-            | "GetBucketObjectLockConfiguration"
-            | "GetBucketTagging"
-            | "GetBucketCORS"
-            | "GetBucketWebsite" => FilteredFrom("s3:GetBucketLocation"),
+            // One call shows all settings, so each needs the earlier ones too.
+            "GetBucketVersioning" => FilteredFrom("s3:GetBucketLocation"),
+            "GetBucketObjectLockConfiguration" => FilteredFrom("s3:GetBucketVersioning"),
+            "GetBucketTagging" | "GetBucketCORS" | "GetBucketWebsite" => {
+                FilteredFrom("s3:GetBucketObjectLockConfiguration")
+            }
             "GetBucketAcl" | "PutBucketAcl" => Role(Right::Manage),
             _ if is_listed(OPERATORS_ONLY, name) => Role(Right::Cluster),
             _ if is_listed(OPEN_TO_POLICIES, name) => {
@@ -95,7 +96,12 @@ pub(super) fn swift_method(action: &str) -> Option<Method> {
         "GetObject" | "GetObjectVersion" | "ListBucket" | "ListBucketVersions"
         | "ListAllMyBuckets" => Method::GET,
         "GetObjectTagging" => Method::GET,
-        "GetBucketLocation" | "GetBucketAcl" => Method::HEAD,
+        "GetBucketLocation"
+        | "GetBucketAcl"
+        | "GetBucketVersioning"
+        | "GetBucketTagging"
+        | "GetBucketWebsite"
+        | "GetBucketCORS" => Method::HEAD,
         "PutObject" | "PutObjectTagging" | "CreateBucket" | "SetStoragePolicy" => Method::PUT,
         "DeleteObject" | "DeleteObjectVersion" | "DeleteBucket" => Method::DELETE,
         "PutBucketAcl"
