@@ -150,8 +150,11 @@ impl Settings {
                 Err(error) => unreadable(name, error),
             }
         }
+        let mut unread = Vec::new();
         for name in ["notification", "replication", "acl"] {
-            let Ok(Some(xml)) = document(bucket, name).await else { continue };
+            let content = document(bucket, name).await;
+            unread.extend(content.as_ref().is_err_and(may_hide_setting).then_some(name));
+            let Ok(Some(xml)) = content else { continue };
             let root = XmlElement::parse(&xml).unwrap_or_default();
             let is_set = root
                 .all("AccessControlList")
@@ -161,6 +164,7 @@ impl Settings {
                 note(&format!("the {name} configuration is not copied"));
             }
         }
+        report_unread(&unread, report);
         if bucket.store.dialect == Dialect::Minio {
             match bucket.quota().await {
                 Ok(quota) => self.quotas.0 = quota,
@@ -245,15 +249,35 @@ async fn report_unsupported(bucket: &Bucket, report: &RefCell<BucketReport>) {
         return;
     }
     let requests = documents::UNSUPPORTED.map(|name| document(bucket, name));
+    let mut unread = Vec::new();
     for (name, content) in
         documents::UNSUPPORTED.into_iter().zip(futures::future::join_all(requests).await)
     {
+        unread.extend(content.as_ref().is_err_and(may_hide_setting).then_some(name));
         // Stores reject the requests that they do not know with any status.
         let Ok(Some(xml)) = content else { continue };
         let root = XmlElement::parse(&xml).unwrap_or_default();
         if documents::is_in_use(&root) {
             report.borrow_mut().bucket_differs(format!("{name} is not supported"));
         }
+    }
+    report_unread(&unread, report);
+}
+
+/// Whether a setting may be in use although the request for it failed.
+fn may_hide_setting(error: &ApiError) -> bool {
+    error.status == 403 || error.is_transient()
+}
+
+fn report_unread(names: &[&str], report: &RefCell<BucketReport>) {
+    const UNREAD: &str = "settings that could not be read";
+    if names.is_empty() {
+        return;
+    }
+    let mut report = report.borrow_mut();
+    report.notes.push(format!("{UNREAD}, and are not copied: {}", names.join(", ")));
+    if !report.not_compared.contains(&UNREAD) {
+        report.not_compared.push(UNREAD);
     }
 }
 

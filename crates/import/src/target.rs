@@ -9,6 +9,7 @@ use crate::{
     error::{self, at_cluster, at_gateway},
     report::BucketReport,
     retry::{Backoff, Cause},
+    rights::bucket::SWIFT_READ_ACL,
     settings::{self, BECOMES_SSE_S3, Settings},
     source::{Bucket, Store},
 };
@@ -221,6 +222,27 @@ impl<'a> Target<'a> {
             .update_container(self.account, bucket)
             .set(STARTED, source.container.to_string())
             .await
+    }
+
+    /// Fails if the bucket has a public Swift ACL that [`Self::configure`] would keep.
+    pub async fn check_read_acl(
+        &self,
+        bucket: &ContainerName,
+        settings: &Settings,
+    ) -> Result<(), Error> {
+        let stored =
+            self.client.show_container(self.account, bucket).await.map_err(at_cluster)?.properties;
+        let Some(acl) = stored.get(SWIFT_READ_ACL) else { return Ok(()) };
+        let is_replaced = settings.properties.contains_key(SWIFT_READ_ACL)
+            || stored.contains_key(&format!("{COPIED_PROPERTY}{SWIFT_READ_ACL}"));
+        let is_public =
+            acl.split(',').any(|item| item.trim().starts_with(".r") && item.contains(':'));
+        if is_public && !is_replaced {
+            let advice = format!("delete that ACL, or add --allow-public {bucket}");
+            let message = format!("its read ACL in Cairn is more open than the source; {advice}");
+            return Err(error::new(ErrorKind::Conflict, message));
+        }
+        Ok(())
     }
 
     /// Copies the documents and properties. The gateway validates the documents.

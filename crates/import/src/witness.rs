@@ -6,7 +6,7 @@ use crate::{
     report::BucketReport,
     source::{Bucket, Dialect, Pages},
 };
-use model::{Error, ObjectName};
+use model::{Error, ErrorKind, ObjectName};
 use provider::api::{ListEntry, ListQuery};
 use replication::Session;
 use serde::Serialize;
@@ -94,11 +94,12 @@ pub struct SecondListing {
 impl SecondListing {
     /// Uses the API that the passes do not use. Some stores without versioning have only one.
     pub async fn read(source: &Bucket) -> Result<Self, Error> {
-        if !source.has_versions
-            && source.store.dialect != Dialect::Swift
-            && let Ok(listing) = Self::read_with(source, true).await
-        {
-            return Ok(listing);
+        if !source.has_versions && source.store.dialect != Dialect::Swift {
+            match Self::read_with(source, true).await {
+                // The store does not know the request, and answers with 400, 405 or 501.
+                Err(error) if error.kind == ErrorKind::Invalid => {}
+                other => return other,
+            }
         }
         Self::read_with(source, false).await
     }
@@ -133,6 +134,9 @@ impl SecondListing {
         if all.count > current.count {
             let reason = "the source says that versioning is off, but lists older versions or delete markers; they are not copied";
             report.borrow_mut().bucket_differs(reason.into());
+        }
+        if !self.has_versions && !source.has_versions && source.store.dialect != Dialect::Swift {
+            report.borrow_mut().not_compared.push("older versions, which the source cannot list");
         }
         let found = report.borrow().objects;
         if let Some(counted) = source.swift_count().await.map_err(at_source)?

@@ -13,7 +13,7 @@ the buckets stay read-only. Stop the source's writers, then add --finish. Differ
 
 Examples:
   cairn import https://minio:9000 --key-file old.toml --gateway https://cairn:9000 --users
-  cairn import https://minio:9000 --key-file old.toml --gateway https://cairn:9000 --finish")]
+  cairn import https://minio:9000 --key-file old.toml --gateway https://cairn:9000 --users --finish")]
 pub struct ImportArgs {
     /// S3 endpoint of the source, or its Swift storage URL
     pub url: String,

@@ -108,7 +108,9 @@ impl Exposure {
         response: &ApiResponse,
     ) -> Result<(), Failure> {
         let encryption = response.header("x-amz-server-side-encryption").unwrap_or_default();
-        if encryption.starts_with("aws:kms") && self.probe(source, version).await? == Answer::Refused {
+        if encryption.starts_with("aws:kms")
+            && self.probe(source, version).await? == Answer::Refused
+        {
             return Err(Failure::Differs("would be public, and is not at the source".into()));
         }
         Ok(())

@@ -10,12 +10,12 @@ use super::{
 };
 use crate::{
     config::Config,
-    error::{at_gateway, at_source},
+    error::{self, at_gateway, at_source},
     source::{Bucket, Dialect, Store},
 };
 use bytes::Bytes;
 use http::Method;
-use model::{AccountName, ContainerName, DocumentKind, Error, Properties};
+use model::{AccountName, ContainerName, DocumentKind, Error, ErrorKind, Properties};
 use provider::api::{ApiErrorKind, ApiRequest, ApiResult, MAX_XML_BYTES};
 use s3::{
     access::Policy,
@@ -25,7 +25,7 @@ use serde_json::{Value, json};
 
 const POLICY: &str = "policy";
 const BLOCK: &str = "publicAccessBlock";
-const SWIFT_READ_ACL: &str = "swift:x-container-read";
+pub const SWIFT_READ_ACL: &str = "swift:x-container-read";
 
 /// The subresources that could be read at the source, with their content if they are set.
 pub type Documents = Vec<(&'static str, Option<Bytes>)>;
@@ -44,7 +44,7 @@ pub struct BucketRights<'a> {
     name: &'a ContainerName,
     dialect: Dialect,
     /// Whether the operator lets the bucket be more open than its source.
-    may_be_public: bool,
+    pub may_be_public: bool,
     policy: WantedPolicy,
     /// The source's public access block.
     block: PublicAccess,
@@ -126,7 +126,10 @@ impl<'a> BucketRights<'a> {
         let translated =
             bucket_policy::from_minio(&original, old, &names, &mut notes).and_then(|text| {
                 let account = &self.config.account;
-                Ok((bucket_policy::compare(&original, text.as_deref(), old, &names, account)?, text))
+                Ok((
+                    bucket_policy::compare(&original, text.as_deref(), old, &names, account)?,
+                    text,
+                ))
             });
         let (changes, text) = match translated {
             Ok(translated) => translated,
@@ -157,7 +160,11 @@ impl<'a> BucketRights<'a> {
         let original: Members = serde_json::from_str(parsed.text()).unwrap_or_default();
         let mut policy = original.clone();
         if self.name.as_str() != source.name {
-            bucket_policy::rename(&mut policy, &source.name, &BucketNames::of(&self.config.buckets));
+            bucket_policy::rename(
+                &mut policy,
+                &source.name,
+                &BucketNames::of(&self.config.buckets),
+            );
         }
         let config = self.config;
         let names_outsider = |statement: &Value| names_outsider(statement, &config.account);
@@ -177,7 +184,8 @@ impl<'a> BucketRights<'a> {
                 }
             }
         }
-        let text = if policy == original { parsed.text().to_owned() } else { json!(policy).to_string() };
+        let text =
+            if policy == original { parsed.text().to_owned() } else { json!(policy).to_string() };
         if !is_blocked {
             self.note_public(&mut policy);
         }
@@ -198,8 +206,30 @@ impl<'a> BucketRights<'a> {
         }
     }
 
+    /// Fails if the bucket has a policy in Cairn that none from the source replaces, and that lets outsiders in.
+    pub async fn check_kept_policy(&self, gateway: &Store) -> Result<(), Error> {
+        let name = self.name;
+        let is_kept = self.dialect == Dialect::Swift || matches!(self.policy, WantedPolicy::Absent);
+        // A Swift container may have a name that S3 does not serve.
+        let is_served = s3::route::check_bucket_name(name.as_str()).is_ok();
+        if self.may_be_public || !is_kept || !is_served {
+            return Ok(());
+        }
+        let stored = self.read(gateway, POLICY).await.map_err(at_gateway)?.unwrap_or_default();
+        let stored = String::from_utf8_lossy(&stored);
+        let is_open = Policy::parse_for_bucket(&stored)
+            .is_ok_and(|policy| policy.allows_outsiders(&self.config.account));
+        if is_open {
+            let advice = format!("delete that policy, or add --allow-public {name}");
+            let message = format!("its policy in Cairn is more open than the source; {advice}");
+            return Err(error::new(ErrorKind::Conflict, message));
+        }
+        Ok(())
+    }
+
     /// Checks the settings that were stored, and closes the bucket as far as one is missing.
     pub async fn secure(&self, gateway: &Store) -> Result<Findings, Error> {
+        self.check_kept_policy(gateway).await?;
         let mut findings = Findings::default();
         if self.dialect == Dialect::Swift {
             return Ok(findings);
@@ -222,7 +252,9 @@ impl<'a> BucketRights<'a> {
         // A policy that is not stored may have had a Deny. At MinIO, that binds only those whom no policy lets in.
         let closes = match &self.policy {
             WantedPolicy::Absent if stored != closed => return Ok(findings),
-            WantedPolicy::Text(text) if stored == *text && !is_block_missing => return Ok(findings),
+            WantedPolicy::Text(text) if stored == *text && !is_block_missing => {
+                return Ok(findings);
+            }
             WantedPolicy::Unreadable if is_private(&stored) => return Ok(findings),
             _ if self.dialect == Dialect::Minio => false,
             WantedPolicy::Absent => false,
@@ -230,7 +262,8 @@ impl<'a> BucketRights<'a> {
             WantedPolicy::Unreadable => true,
         };
         if closes {
-            let note = "only the account's admins can use the bucket, until one replaces its policy";
+            let note =
+                "only the account's admins can use the bucket, until one replaces its policy";
             findings.notes.push(note.into());
         }
         let content = closes.then(|| Bytes::from(closed));

@@ -163,7 +163,8 @@ impl Comparison<'_> {
             is_renamed || covers(&path) || covers(name) || covers(&format!("{name}/"))
         };
         let relevant = Vec::from_iter(self.minio.statements().filter(is_relevant));
-        let samples = Samples::new(&relevant, &variables, Timestamp::now().as_second().unsigned_abs());
+        let samples =
+            Samples::new(&relevant, &variables, Timestamp::now().as_second().unsigned_abs());
         let fits = |call: &&Call| match call.scope {
             Scope::Account => place.is_none(),
             _ if old.is_none() && HARMLESS.contains(&call.name.as_str()) => false,
@@ -193,10 +194,7 @@ impl Comparison<'_> {
 }
 
 /// For each pattern, whether it matches the bucket, and which objects it matches there.
-fn matched_in<'a>(
-    patterns: &'a BTreeSet<String>,
-    bucket: &str,
-) -> Vec<(bool, BTreeSet<&'a str>)> {
+fn matched_in<'a>(patterns: &'a BTreeSet<String>, bucket: &str) -> Vec<(bool, BTreeSet<&'a str>)> {
     let matched = |pattern: &'a String| {
         (pattern::matches(pattern, bucket), pattern::keys_in(pattern, bucket))
     };

@@ -74,6 +74,7 @@ impl Import<'_> {
                     .bucket_differs(format!("a second listing failed: {error}"));
             }
         }
+        Box::pin(self.check_users_are_current()).await?;
         let Passed { settings, summary, .. } = proof;
         self.report
             .borrow_mut()
@@ -133,7 +134,10 @@ impl Import<'_> {
     }
 
     async fn plan(&self, bucket: &mut SelectedBucket) -> Result<Ending, Error> {
-        let (settings, _) = self.read_settings(&mut bucket.source, &bucket.name).await?;
+        let (settings, rights) = self.read_settings(&mut bucket.source, &bucket.name).await?;
+        if bucket.existing != Existing::Missing && !rights.may_be_public {
+            self.target.check_read_acl(&bucket.name, &settings).await?;
+        }
         if settings.lock.is_some() {
             let note = "versions under a compliance lock cannot be deleted here either, not even after a trial import";
             self.report.borrow_mut().notes.push(note.into());
@@ -199,6 +203,13 @@ impl Import<'_> {
             self.target
                 .create(name, Some(gateway).filter(|_| self.source.dialect != Dialect::Swift))
                 .await?;
+        }
+        if !rights.may_be_public {
+            self.target.check_read_acl(name, &settings).await?;
+        }
+        if *existing == Existing::Empty {
+            // A bucket that is refused stays writable.
+            Box::pin(rights.check_kept_policy(gateway)).await?;
         }
         if *existing != Existing::Importing {
             let discard = *existing == Existing::Promoted;

@@ -21,13 +21,15 @@ pub const DEFAULT_WAIT: Duration = Duration::from_secs(20 * 60);
 
 const INTERVAL: Duration = Duration::from_secs(2);
 
-/// For how many seconds after a matching count the deletions since then explain a higher one.
+/// For how many seconds after a match the deletions since then explain that the same count is too high.
 const RECORD_LIFETIME: u64 = 2 * 3600;
 
 const HIDDEN: &str = "its listings omit a/b while a exists, so pass such names with --also";
 
+const UNSETTLED: &str = "MinIO's count was too high in an earlier run, and no new one has matched";
+
 /// What no run can compare at MinIO.
-pub const HIDDEN_OBJECTS: &str = "objects that MinIO hides, a/b beside a, unless --also names them";
+const HIDDEN_OBJECTS: &str = "objects that MinIO hides, a/b beside a, unless --also names them";
 
 /// The result of the check.
 pub enum CountFinding {
@@ -81,18 +83,20 @@ impl Import<'_> {
         }
         let asked = self.config.count_wait;
         let is_skipped = asked == Some(Duration::ZERO);
-        let must_match = gateway.is_some() && asked.is_some() && !is_skipped;
         let excess_differs = self.config.mode.finishes() && !is_skipped;
         let now = seconds(self.source.connected);
         let mut record = match gateway {
             Some(_) => self.target.count_record(&bucket.name).await?,
             None => None,
         };
-        record.take_if(|record| now.saturating_sub(record.time) > RECORD_LIFETIME);
+        record.take_if(|it| !it.is_too_high && now.saturating_sub(it.time) > RECORD_LIFETIME);
         if let Some(record) = &mut record {
             record.removed += self.report.borrow().removed;
         }
-        let explained = if must_match { 0 } else { record.map_or(0, |record| record.removed) };
+        // New objects can make up for hidden ones in the listing, until the scanner has seen them.
+        let earlier_excess = record.filter(|it| it.is_too_high).map(|it| it.counted);
+        let is_asked = gateway.is_some() && asked.is_some() && !is_skipped;
+        let must_match = is_asked || (earlier_excess.is_some() && excess_differs);
         let mut relisted_for = None;
         let finding = loop {
             let counts = match bucket.source.scanned_counts().await {
@@ -107,7 +111,8 @@ impl Import<'_> {
             let (excess, text) = compare(&counts, &self.report.borrow());
             let mut is_match = excess == 0 && counts.objects == self.report.borrow().objects;
             // The writers of a copy run still work. A count between two listings is as close as it can get.
-            let numbers = Some((counts.objects, counts.versions));
+            let counted = (counts.objects, counts.versions);
+            let numbers = Some(counted);
             if let Some(gateway) = gateway
                 && self.config.mode == Mode::Copy
                 && must_match
@@ -118,22 +123,38 @@ impl Import<'_> {
                 self.repeat_pass(bucket, gateway, Depth::Listing).await?;
                 is_match = compare(&counts, &self.report.borrow()).0 == 0;
             }
-            if is_match && counts.is_fresh {
-                record = Some(CountRecord { time: now, removed: 0 });
-            }
-            if is_match && (counts.is_fresh || !must_match) {
+            let is_same_excess = earlier_excess == numbers && bucket.unlisted.is_empty();
+            if is_match && counts.is_fresh && !is_same_excess {
+                record = Some(CountRecord { time: now, removed: 0, counted, is_too_high: false });
                 break CountFinding::Matches;
             }
+            // A count that has moved since the match may already have the deletions.
+            let explained = match record {
+                Some(it) if !must_match && !it.is_too_high && it.counted == counted => it.removed,
+                _ => 0,
+            };
             let is_too_high = excess > explained;
             let waits = must_match || (is_too_high && excess_differs);
             if waits && self.wait_for_count(&text).await {
                 continue;
+            }
+            if waits && is_too_high {
+                record = Some(CountRecord { time: now, removed: 0, counted, is_too_high });
             }
             break match (is_too_high, excess_differs) {
                 (true, true) => CountFinding::Differs(format!(
                     "{text}: {HIDDEN}; after deletions, --count-wait sets how long to wait for the count"
                 )),
                 (true, false) => CountFinding::Inconclusive(Some(format!("{text}: {HIDDEN}"))),
+                (false, true) if earlier_excess.is_some() => CountFinding::Differs(format!(
+                    "{UNSETTLED}: {HIDDEN}; --count-wait sets how long to wait for the count"
+                )),
+                (false, false) if earlier_excess.is_some() => {
+                    CountFinding::Inconclusive(Some(format!("{UNSETTLED}: {HIDDEN}")))
+                }
+                (false, _) if excess > 0 => CountFinding::Inconclusive(Some(format!(
+                    "{text}; deletions since the count last matched may explain that"
+                ))),
                 (false, _) => {
                     CountFinding::Inconclusive(waits.then(|| format!("{text}; the count lags")))
                 }
@@ -145,6 +166,20 @@ impl Import<'_> {
             self.target.set_count_record(&bucket.name, record).await?;
         }
         Ok(finding)
+    }
+
+    /// Follows the listing of a finished bucket, which lacks the hidden objects that were copied. So an excess is a note.
+    pub(super) async fn look_at_count(&self, bucket: &SelectedBucket) -> CountFinding {
+        if self.source.dialect != Dialect::Minio {
+            return CountFinding::None;
+        }
+        let Ok(counts) = bucket.source.scanned_counts().await else {
+            return CountFinding::Inconclusive(None);
+        };
+        let (excess, text) = compare(&counts, &self.report.borrow());
+        let note =
+            format!("{text}: its listings omit a/b while a exists; --also checks such names");
+        CountFinding::Inconclusive((excess > 0).then_some(note))
     }
 
     /// Returns false if the run's time for waiting is used up.

@@ -1,6 +1,6 @@
 //! Looks again at a bucket that an earlier run has finished. It only reads, because applications may write the bucket.
 
-use super::{Import, SelectedBucket, count::HIDDEN_OBJECTS};
+use super::{Import, SelectedBucket};
 use crate::{
     error::{Failure, at_gateway, at_source},
     names::SourceNames,
@@ -16,7 +16,7 @@ use http::Method;
 use model::Error;
 use provider::api::{ApiResult, ListEntry};
 use s3::time::seconds;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 
 const ADVICE: &str = "if the move was put off, --reopen continues the import";
 
@@ -31,6 +31,8 @@ struct Sides<'a> {
     /// `None` if release 0.3 finished the bucket.
     record: Option<FinishRecord>,
     reads_data: bool,
+    /// The number of versions that were to be read, and that Cairn lacks.
+    unread: Cell<u64>,
     report: &'a RefCell<BucketReport>,
 }
 
@@ -48,7 +50,8 @@ impl Import<'_> {
             .map(|store| Bucket::new(store.clone(), bucket.name.to_string(), source.has_versions));
         // S3 does not serve Swift's manifests and symlinks as they are stored.
         let reads_data = self.config.read_data && source.store.dialect != Dialect::Swift;
-        let sides = Sides { source, copy, record, reads_data, report: &self.report };
+        let sides =
+            Sides { source, copy, record, reads_data, unread: Cell::new(0), report: &self.report };
         let summary = source.in_any_order(async || sides.walk().await).await?;
         for name in &bucket.unlisted {
             if let Some(current) = source.current(name).await.map_err(at_source)? {
@@ -61,9 +64,16 @@ impl Import<'_> {
             if !reads_data {
                 not_compared.push("the data of finished buckets");
             }
-            if source.store.dialect == Dialect::Minio {
-                not_compared.push(HIDDEN_OBJECTS);
-            }
+        }
+        let count = Box::pin(self.look_at_count(bucket)).await;
+        count.add_to(&mut self.report.borrow_mut());
+        let unread = sides.unread.get();
+        if unread > 0 {
+            let mut report = self.report.borrow_mut();
+            report.notes.push(format!(
+                "not read: {unread} of the source's versions, which Cairn no longer has, or never got"
+            ));
+            report.not_compared.push("versions that Cairn no longer has, or never got");
         }
         let Some(record) = &sides.record else {
             let mut report = self.report.borrow_mut();
@@ -90,6 +100,7 @@ impl Import<'_> {
 impl Sides<'_> {
     async fn walk(&self) -> Result<ListingSummary, Error> {
         self.report.borrow_mut().begin(Phase::Comparing);
+        self.unread.set(0);
         let mut summary = ListingSummary::default();
         let mut names = SourceNames::new(self.source, Some(PROOF_PAGE));
         let mut batch = Vec::new();
@@ -132,7 +143,10 @@ impl Sides<'_> {
         if self.record.is_none() && copied_at.is_none_or(|time| time < listed_at) {
             differs(format!("Cairn lacks this version; {ADVICE}"));
         }
-        if self.reads_data && !version.is_marker && copied_at == Some(listed_at) {
+        let is_to_read = self.reads_data && !version.is_marker;
+        if is_to_read && copied_at != Some(listed_at) {
+            self.unread.set(self.unread.get() + 1);
+        } else if is_to_read {
             match Box::pin(compare_bytes(self.source, copy, version)).await {
                 Ok(Reading::Same) => self.report.borrow_mut().reread += 1,
                 Ok(Reading::Different) => differs("the bytes differ".into()),

@@ -36,14 +36,16 @@ impl Import<'_> {
             buckets: self.bucket_names(buckets).await?,
             level: self.client.cluster().features().await.map_err(at_cluster)?.level,
         };
-        let mut users = users::translate(&export, (&key.key_id, &key.key), &destination)?;
+        let own_key = key.token.is_none().then_some((key.key_id.as_str(), key.key.as_str()));
+        let mut users = users::translate(&export, own_key, &destination)?;
         users.accept_gains(&|text| self.config.accepted.contains(&user_difference_id(text)));
         Ok(Some(users))
     }
 
     /// Rejects a new bucket that the policies of an earlier run know by another name, and whose Denies it would escape.
     async fn check_new_names(&self, buckets: &[SelectedBucket]) -> Result<(), Error> {
-        let is_new = |it: &&SelectedBucket| matches!(it.existing, Existing::Missing | Existing::Empty);
+        let is_new =
+            |it: &&SelectedBucket| matches!(it.existing, Existing::Missing | Existing::Empty);
         let new = Vec::from_iter(buckets.iter().filter(is_new));
         if self.source.dialect != Dialect::Minio
             || new.is_empty()
@@ -63,8 +65,26 @@ impl Import<'_> {
         Ok(())
     }
 
+    /// Without `--users`, a finish would leave imported keys the rights that MinIO has taken from them since.
+    pub(super) async fn check_users_are_current(&self) -> Result<(), Error> {
+        if self.config.users {
+            return Ok(());
+        }
+        let has_users =
+            self.source.dialect == Dialect::Minio && self.users_created().await?.is_some();
+        let mut report = self.report.borrow_mut();
+        if has_users {
+            let reason = "the users that an earlier run imported may have changed: add --users";
+            report.bucket_differs(reason.into());
+        }
+        report.not_compared.push("users and their keys");
+        Ok(())
+    }
+
     async fn users_created(&self) -> Result<Option<u64>, Error> {
-        users::first_created(self.client, &self.config.account, self.url()).await.map_err(at_cluster)
+        users::first_created(self.client, &self.config.account, self.url())
+            .await
+            .map_err(at_cluster)
     }
 
     async fn bucket_names(&self, buckets: &[SelectedBucket]) -> Result<BucketNames, Error> {

@@ -42,19 +42,26 @@ impl fmt::Display for FinishRecord {
     }
 }
 
-/// The last match of MinIO's count and its listing.
+/// The last match of MinIO's count and its listing, or the last count that stayed too high.
 #[derive(Clone, Copy)]
 pub struct CountRecord {
     /// Its time at the source, in seconds since 1970.
     pub time: u64,
     /// The versions that were removed since.
     pub removed: u64,
+    /// The objects and the versions that MinIO counted.
+    pub counted: (u64, u64),
+    /// Whether the count was still too high after a wait.
+    pub is_too_high: bool,
 }
 
 impl CountRecord {
     fn parse(text: &str) -> Option<Self> {
-        let (time, removed) = text.split_once(' ')?;
-        Some(Self { time: time.parse().ok()?, removed: removed.parse().ok()? })
+        let mut numbers = text.split(' ').map(|field| field.parse::<u64>().ok());
+        let time = numbers.next()??;
+        let removed = numbers.next()??;
+        let counted = (numbers.next()??, numbers.next()??);
+        Some(Self { time, removed, counted, is_too_high: numbers.next()?? != 0 })
     }
 }
 
@@ -100,7 +107,8 @@ impl Target<'_> {
         bucket: &ContainerName,
         record: CountRecord,
     ) -> Result<(), Error> {
-        let text = format!("{} {}", record.time, record.removed);
+        let CountRecord { time, removed, counted: (objects, versions), is_too_high } = record;
+        let text = format!("{time} {removed} {objects} {versions} {}", u8::from(is_too_high));
         self.client
             .update_container(self.account, bucket)
             .set(COUNT, text)

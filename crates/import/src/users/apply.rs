@@ -8,8 +8,8 @@ use crate::rights::policy::ALLOWS_NOTHING;
 use boxed::boxed;
 use client::{Client, Error};
 use model::{
-    AccessKey, AccessKeyDetails, AccessKeyId, AccountName, ErrorKind, Identity, IdentityKind, IdentityName, Role, Subject,
-    UserName,
+    AccessKey, AccessKeyDetails, AccessKeyId, AccountName, ErrorKind, Identity, IdentityKind,
+    IdentityName, Role, Subject, UserName,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -42,7 +42,8 @@ impl Users {
             let IdentityName { kind, name, .. } = &identity.name;
             let mut outcome = tally.check_complete(identity);
             if outcome.is_ok() {
-                outcome = as_difference(target.store(identity, self.root.as_ref() == Some(name)).await)?;
+                outcome =
+                    as_difference(target.store(identity, self.root.as_ref() == Some(name)).await)?;
             }
             let is_rules = *kind == IdentityKind::Policy && *name == self.rules;
             if !is_rules || outcome.is_err() {

@@ -72,7 +72,8 @@ impl<'a> KeyComparison<'a> {
                 format!("would gain {}", describe(&changes.gains))
             }
         };
-        let difference = format!("access key {id}: {gain}; it is disabled unless --accept has this id");
+        let difference =
+            format!("access key {id}: {gain}; it is disabled unless --accept has this id");
         report.differences.push(difference.clone());
         Some(difference)
     }
@@ -123,10 +124,13 @@ impl<'a> KeyComparison<'a> {
         // Root is meant to become the admin of the whole account.
         let changes = match minio.policies.is_empty() {
             true => Ok(Changes::default()),
-            false => {
-                Comparison { minio: &minio, cairn: &cairn, translated: &translated, names: self.buckets }
-                    .run(None)
+            false => Comparison {
+                minio: &minio,
+                cairn: &cairn,
+                translated: &translated,
+                names: self.buckets,
             }
+            .run(None),
         };
         let changes = changes.map(|mut changes| {
             if minio.administers() {
@@ -197,8 +201,13 @@ fn at_cairn(
         enabled: true,
         policy: key_policy.map(str::to_owned),
     };
-    let principal =
-        Principal { identity, base_role, credential_generation: 0, cluster_generation: 0, policies };
+    let principal = Principal {
+        identity,
+        base_role,
+        credential_generation: 0,
+        cluster_generation: 0,
+        policies,
+    };
     let caller = S3Caller::new(&principal, Some(&key), None);
     Ok(AtCairn { caller, account, settings: BucketSettings::default() })
 }

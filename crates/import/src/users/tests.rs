@@ -31,9 +31,7 @@ fn translated(tables: Value) -> Users {
 
 /// The import of the user `ann`, with one statement for each effect, action and resource.
 fn import_of(statements: &[(&str, &str, &str)], buckets: &[&str]) -> Users {
-    let statement = |(effect, action, resource): &(&str, &str, &str)| {
-        json!({"Effect": effect, "Action": [action], "Resource": [format!("arn:aws:s3:::{resource}")]})
-    };
+    let statement = |(effect, action, resource): &(&str, &str, &str)| json!({"Effect": effect, "Action": [action], "Resource": [format!("arn:aws:s3:::{resource}")]});
     let tables = json!({
         "policies": {"own": {"Statement": Vec::from_iter(statements.iter().map(statement))}},
         "users": {"ann": user()},

@@ -63,18 +63,19 @@ pub(super) struct KeyLimits {
 }
 
 /// Translates an export. `own_key` is the id and the secret that fetched it: the root user's, if the export lacks it.
-pub fn translate(
+/// It is `None` for a temporary key, which no export has.
+pub fn translate<'a>(
     zip: &[u8],
-    own_key: (&str, &str),
+    own_key: impl Into<Option<(&'a str, &'a str)>>,
     destination: &Destination,
 ) -> Result<Users, Error> {
     translate_files(&export::unpack(zip, MAX_EXPORT_BYTES)?, own_key, destination)
 }
 
 /// Like [`translate`], for the unpacked files by path.
-pub fn translate_files(
+pub fn translate_files<'a>(
     files: &Files,
-    (own_id, own_secret): (&str, &str),
+    own_key: impl Into<Option<(&'a str, &'a str)>>,
     destination: &Destination,
 ) -> Result<Users, Error> {
     let export = Export::parse(files)?;
@@ -110,12 +111,16 @@ pub fn translate_files(
         let limits = Ok(KeyLimits::default());
         users.add_key((name, &user.secret_key), name, !disabled.contains(name), limits);
     }
-    if export.users.contains_key(own_id) || export.service_accounts.contains_key(own_id) {
-        users.note("the root user is imported only if the import runs with its key".to_owned());
-    } else {
+    let own_key: Option<(&str, &str)> = own_key.into();
+    if let Some((own_id, own_secret)) = own_key
+        && !export.users.contains_key(own_id)
+        && !export.service_accounts.contains_key(own_id)
+    {
         users.root = Some(own_id.to_owned());
         users.add_user(Identity::new(IdentityName::new(None, IdentityKind::User, own_id)));
         users.add_key((own_id, own_secret), own_id, true, Ok(KeyLimits::default()));
+    } else {
+        users.note("the root user is imported only if the import runs with its key".to_owned());
     }
     for (id, account) in &export.service_accounts {
         let enabled = is_enabled(&account.status) && !disabled.contains(&account.parent);
@@ -160,7 +165,8 @@ impl Users {
         let attached = BTreeSet::from_iter(mappings.flat_map(Attached::names));
         let mut names = BTreeMap::new();
         for (old_name, json) in &export.policies {
-            if MINIO_POLICIES.contains(&old_name.as_str()) && !attached.contains(old_name.as_str()) {
+            if MINIO_POLICIES.contains(&old_name.as_str()) && !attached.contains(old_name.as_str())
+            {
                 continue;
             }
             let text = self.translate_policy(&format!("policy {old_name}"), json);
@@ -235,7 +241,8 @@ impl Users {
                     true => policy::without_new_actions(json),
                     false => json.clone(),
                 });
-                let text = json.map(|json| self.translate_policy(&format!("access key {id}"), &json));
+                let text =
+                    json.map(|json| self.translate_policy(&format!("access key {id}"), &json));
                 text.transpose().map(|policy| KeyLimits { policy, expires })
             }
         };
