@@ -6,8 +6,8 @@
 Each page gets a new `cairn server` and one shell, which runs the lines that begin with `$ `. They must succeed, or fail
 if they end with `# fails`. The shell has the operator's credentials and access key, and the store in ./cairn-data.
 
-A page with the prompts `A$ ` and `B$ ` gets two servers, https://a.example:9000 and https://b.example:9000. A's settings
-are the page's first `toml` block, if any, in which B is the remote `b`.
+A page with the prompts `A$ ` and `B$ ` gets two servers, https://a.example:9000 and https://b.example:9000.
+A's settings are the page's first `toml` block, if any, in which B is the remote `b`.
 B has the same settings, with the roles swapped. The shell's directory stands in for /etc/cairn.
 """
 

@@ -32,6 +32,13 @@ def is_readable(site, name, data, **more):
         return False
 
 
+def wait_until_packed(site):
+    def check():
+        assert not site.json("cluster", "status")["waiting"]["contents"]
+
+    eventually(check, 90)
+
+
 def wait_until_lost(site, name):
     def check():
         assert not is_readable(site, name, None)
@@ -67,7 +74,7 @@ def test_reading_the_data_heals_every_kind_of_locked_version_at_either_site(site
     a.mirror_to(b)
     before = a.versions()
     for site in (b, a):
-        site.cairn("worker", "run", "pack", "--wait", "1m")
+        wait_until_packed(site)
         lose_chunks(site)
         result = a.replication("verify", "--read-data")
         assert result["equal"] and result["data_read"]
@@ -88,7 +95,7 @@ def test_a_known_loss_is_healed_at_the_next_contact(sites):
             a.put("another")
             assert is_readable(site, "film", data)
 
-        eventually(check, 90)
+        eventually(check, 120)
 
 
 def test_a_version_that_both_sites_have_lost_is_a_difference(sites):

@@ -58,7 +58,8 @@ def proxy():
 def far():
     """A store whose self-signed certificate is marked as an authority."""
     store = Store("--tls-cert", "own.pem", "--tls-key", "own.key")
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=far", "-keyout", "own.key",
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=far",
+                    "-keyout", "own.key",
                     "-out", "own.pem", "-addext", f"subjectAltName=DNS:{HOST},IP:127.0.0.1",
                     "-addext", "basicConstraints=critical,CA:TRUE"],
                    cwd=store.directory, check=True, capture_output=True)

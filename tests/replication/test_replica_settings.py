@@ -18,7 +18,8 @@ def sites():
 
 
 def set_policy(site, *statements):
-    site.admin.s3.put_bucket_policy(Bucket=BUCKET, Policy=json.dumps({"Version": "2012-10-17", "Statement": statements}))
+    policy = {"Version": "2012-10-17", "Statement": statements}
+    site.admin.s3.put_bucket_policy(Bucket=BUCKET, Policy=json.dumps(policy))
 
 
 def statement(effect, action, resource=OBJECTS):

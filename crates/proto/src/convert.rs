@@ -252,6 +252,7 @@ impl From<Container> for v1::Container {
             snapshot_of: c.snapshot_of.map(|id| id.0.to_vec()),
             role: None,
             lost_history: Vec::new(),
+            history_since: None,
         }
     }
 }

@@ -118,7 +118,10 @@ impl B2Driver {
     }
 
     /// Sends a request. Any status other than success becomes an error.
-    async fn send(&self, request: http::Result<Request<ProviderBody>>) -> Result<ApiResponse, Error> {
+    async fn send(
+        &self,
+        request: http::Result<Request<ProviderBody>>,
+    ) -> Result<ApiResponse, Error> {
         let Some(request) = request.ok().filter(|request| is_safe(request.uri())) else {
             let why = "cannot build a request: the key, or an address that the provider returned, is invalid or unsafe";
             return Err(Error::new(FailureKind::Other, why));
@@ -183,8 +186,8 @@ impl B2Driver {
             bytes: entry.content_length.unwrap_or(0),
             version: Some(entry.file_id),
         };
-        let next = next_file_name
-            .map(|key| ListMarker { key, version: next_file_id.unwrap_or_default() });
+        let next =
+            next_file_name.map(|key| ListMarker { key, version: next_file_id.unwrap_or_default() });
         Ok(ListingPage { files: files.into_iter().map(file).collect(), next })
     }
 
@@ -203,9 +206,9 @@ impl B2Driver {
             .method(method)
             .uri(url)
             .header("authorization", &session.authorization_token);
-        let request = range.into_iter().fold(request, |request, range| {
-            request.header("range", range_header(range))
-        });
+        let request = range
+            .into_iter()
+            .fold(request, |request, range| request.header("range", range_header(range)));
         self.send(request.body(full_body(""))).await
     }
 }
@@ -221,8 +224,7 @@ impl ProviderDriver for B2Driver {
         let basic = format!("Basic {}", STANDARD.encode(format!("{}:{}", key.key_id, key.key)));
         let request = Request::get(format!("{endpoint}/b2api/v4/b2_authorize_account"))
             .header("authorization", basic);
-        let mut session: B2Session =
-            parse(self.send(request.body(full_body(""))).await?).await?;
+        let mut session: B2Session = parse(self.send(request.body(full_body(""))).await?).await?;
         session.bucket_id = match session.allowed_bucket(bucket) {
             Some(id) => id,
             None => self.find_bucket(&session).await?,
@@ -253,10 +255,7 @@ impl ProviderDriver for B2Driver {
     }
 
     async fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<DownloadStream, Error> {
-        DownloadStream::new(
-            self.download(Method::GET, name, range.as_ref()).await?,
-            range.as_ref(),
-        )
+        DownloadStream::new(self.download(Method::GET, name, range.as_ref()).await?, range.as_ref())
     }
 
     async fn head(&self, name: &str) -> Result<u64, Error> {
@@ -285,8 +284,7 @@ impl ProviderDriver for B2Driver {
         limit: usize,
         marker: ListMarker,
     ) -> Result<ListingPage, Error> {
-        let from =
-            ListMarker { key: marker.key.max(after.to_owned()), ..ListMarker::default() };
+        let from = ListMarker { key: marker.key.max(after.to_owned()), ..ListMarker::default() };
         self.listing("list_file_names", prefix, from, limit).await
     }
 

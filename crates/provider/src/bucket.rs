@@ -42,7 +42,11 @@ impl fmt::Debug for ProviderBucket {
 
 impl ProviderBucket {
     /// Creates the client, without network access.
-    pub fn new(settings: ProviderSettings, read_key: KeyReader, connector: Arc<dyn Connect>) -> Self {
+    pub fn new(
+        settings: ProviderSettings,
+        read_key: KeyReader,
+        connector: Arc<dyn Connect>,
+    ) -> Self {
         let driver: Box<dyn ProviderDriver> = match &*settings.scheme {
             "b2" => Box::new(B2Driver::new(settings.clone(), connector)),
             _ => Box::new(S3Driver::new(settings.clone(), connector)),

@@ -80,8 +80,7 @@ impl Error {
         };
         Self::new(
             kind,
-            format!("the provider returned {status} {code}").trim_end().to_owned()
-                + advice,
+            format!("the provider returned {status} {code}").trim_end().to_owned() + advice,
         )
     }
 }
@@ -89,7 +88,9 @@ impl Error {
 impl From<ApiError> for Error {
     fn from(error: ApiError) -> Self {
         match error.kind {
-            ApiErrorKind::Rejected => Self::from_response(error.status, &error.code, &error.headers),
+            ApiErrorKind::Rejected => {
+                Self::from_response(error.status, &error.code, &error.headers)
+            }
             ApiErrorKind::Malformed => Self::malformed(),
             // Such as an untrusted certificate, for which retries do not help.
             ApiErrorKind::Invalid => Self::new(FailureKind::Account, error.message),

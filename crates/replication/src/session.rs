@@ -74,7 +74,12 @@ impl Session {
     }
 
     /// Whether a bucket was the `replica` of this `source`, and was promoted for more than a drill.
-    pub async fn replaced(api: ApiClient, bucket: &str, source: Peer, replica: Peer) -> Result<bool> {
+    pub async fn replaced(
+        api: ApiClient,
+        bucket: &str,
+        source: Peer,
+        replica: Peer,
+    ) -> Result<bool> {
         let frame = wire::frame(&Request::Replaced { source, replica });
         match send(&api, post(bucket, "replaced").bytes(frame)).await? {
             Reply::Replaced(is_replaced) => Ok(is_replaced),

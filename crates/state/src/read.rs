@@ -27,7 +27,6 @@ mod repair;
 mod replication;
 mod revisions;
 mod scan;
-mod sites;
 mod status;
 mod upload;
 mod user;
@@ -46,8 +45,8 @@ pub use audit::{audit_small, small_objects};
 pub use bucket::{bucket_configuration, claim, oldest_container};
 pub use cluster::{cluster_map, former_codes, goals, volume_by_identity, volume_starts};
 pub use container::{
-    find_container, find_containers, list_objects, list_snapshot_target, policies_in_use,
-    lost_history, show_container, show_snapshot_target,
+    find_container, find_containers, list_objects, list_snapshot_target, lost_history,
+    policies_in_use, show_container, show_snapshot_target,
 };
 pub use expiry::{ExpiryCursor, ExpiryPage, expired, expiry_entries};
 pub use iam::{
@@ -92,16 +91,16 @@ pub use reencode::{
     Adoptable, ExtentSource, Transition, VersionContent, adoptable, blob_extent, extent_source,
     lock_and_policy, transition, transitions, version_content,
 };
+pub use replication::sites::{
+    LocalItem, account_mirror, bucket_site, check_not_fenced, is_foreign_key, is_in_account_mirror,
+    shared_item, shared_source, shared_states, sites,
+};
 pub use replication::{
     alias, audit_replication, changes, container_role, event_alias, replica, replica_session,
     replicas, replication, replication_state, replications, resolve_alias, version_details,
 };
 pub use revisions::replaced_bytes;
 pub use scan::{ScanPage, scan_packs, scan_parts, scan_volume, volume_scan, volume_scans};
-pub use sites::{
-    LocalItem, account_mirror, bucket_site, check_not_fenced, is_foreign_key, is_in_account_mirror, shared_item,
-    shared_source, shared_states, sites,
-};
 pub use status::{
     PartitionSummary, clock_jump, compute_state_hash, date_at, recorded_reply, state_hash, status,
 };

@@ -18,7 +18,9 @@ pub fn rule(
     keep_deleted: bool,
 ) -> Result<ReplicationRule> {
     if to.contains("://") {
-        bail!("the target is REMOTE/BUCKET, not a URL: name a remote from `cairn remote list`, or an [[s3.remote]] of the gateways");
+        bail!(
+            "the target is REMOTE/BUCKET, not a URL: name a remote from `cairn remote list`, or an [[s3.remote]] of the gateways"
+        );
     }
     let (remote, bucket) = to.split_once('/').unwrap_or((to, source.as_str()));
     s3::replication::rule(remote, bucket, &Vec::from_iter(prefixes), !keep_deleted)

@@ -31,7 +31,12 @@ Examples:
         #[arg(required_unless_present = "all", conflicts_with = "all")]
         bucket: Option<OsString>,
         /// User of this cluster whose access key the source has
-        #[arg(long, value_name = "[ACCOUNT:]USER", required_unless_present = "all", conflicts_with = "all")]
+        #[arg(
+            long,
+            value_name = "[ACCOUNT:]USER",
+            required_unless_present = "all",
+            conflicts_with = "all"
+        )]
         user: Option<String>,
         /// The whole account: present and future buckets, their settings, users and keys
         #[arg(long, requires = "from")]
@@ -155,6 +160,9 @@ Example: cairn replication failover -a acme --plan")]
         /// Only a test: the source goes on taking writes
         #[arg(long)]
         drill: bool,
+        /// Fail over during a drill: its deletions and overwrites become real at both sites
+        #[arg(long, conflicts_with = "drill")]
+        keep_drill_changes: bool,
         /// Wait up to this long until all buckets are writable
         #[arg(long, value_name = "TIME", default_value = "10m")]
         wait: TimeSpan,

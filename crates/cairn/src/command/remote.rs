@@ -71,7 +71,9 @@ pub async fn run(command: RemoteCommand, output: Output) -> Result<Exit> {
         RemoteAction::Remove { name } => {
             let Some(index) = remotes.iter().position(|remote| remote.name == name) else {
                 let message = format!("there is no remote {name}: see `cairn remote list`");
-                return Err(model::Error::new(ErrorKind::NotFound, Subject::Request, message).into());
+                return Err(
+                    model::Error::new(ErrorKind::NotFound, Subject::Request, message).into()
+                );
             };
             sites.delete_remote(&name).await?;
             let view = RemoteView::of(remotes.swap_remove(index));
@@ -111,7 +113,8 @@ async fn add(
         key_id: key.key_id.clone(),
         secret: Sealed(Vec::new()),
     };
-    let config = RemoteConfig { ca_file: args.ca_file, ..RemoteConfig::of_stored(&remote, key.clone()) };
+    let config =
+        RemoteConfig { ca_file: args.ca_file, ..RemoteConfig::of_stored(&remote, key.clone()) };
     config.check().map_err(|fault| usage!("remote {}: {fault}", remote.name))?;
     sites.put_remote(&remote, &key.key).await?;
     Ok(remote)
@@ -137,7 +140,8 @@ fn read_certificates(file: &Path) -> Result<String> {
     const END: &str = "-----END CERTIFICATE-----";
     provider::api::check_ca_file(file).map_err(|error| usage!("--ca-file: {error}"))?;
     let bytes = std::fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
-    let text = model::text::decode(&bytes).unwrap_or_else(|_| String::from_utf8_lossy(&bytes).into());
+    let text =
+        model::text::decode(&bytes).unwrap_or_else(|_| String::from_utf8_lossy(&bytes).into());
     let bodies = text.split(BEGIN).skip(1).filter_map(|rest| rest.split_once(END));
     Ok(bodies.map(|(body, _)| format!("{BEGIN}{body}{END}\n")).collect())
 }

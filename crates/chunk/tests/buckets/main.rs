@@ -49,8 +49,11 @@ impl RemoteFixture {
     async fn start(&self, machine: &str) -> RemoteServer {
         let settings = ProviderSettings::new("s3://cloud", Some(&self.endpoint), None).unwrap();
         let key = || Ok(ProviderKey { key_id: "id".into(), key: "key".into(), token: None });
-        let bucket = 
-            Arc::new(ProviderBucket::new(settings, Arc::new(key), Arc::new(transport::TcpConnector)));
+        let bucket = Arc::new(ProviderBucket::new(
+            settings,
+            Arc::new(key),
+            Arc::new(transport::TcpConnector),
+        ));
         let mut config = support::config(&self.dir.path().join(machine), &["bucket"]);
         config.volumes[0].remote = Some(RemoteConfig {
             bucket,

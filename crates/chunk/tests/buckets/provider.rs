@@ -121,14 +121,16 @@ impl FakeProvider {
             false if self.rejects_listings => return error(403, "AccessDenied"),
             false => ("continuation-token", "NextContinuationToken"),
         };
-        if self.has_empty_pages && parameter(request, marker_parameter).is_none() {
-            return (
-                200,
-                format!("<List><IsTruncated>true</IsTruncated><{marker_element}>next</{marker_element}></List>").into(),
-            );
-        }
         let [prefix, after] =
             ["prefix", "start-after"].map(|name| parameter(request, name).unwrap_or_default());
+        let marker = parameter(request, marker_parameter);
+        if self.has_empty_pages && marker.is_none() {
+            return (
+                200,
+                format!("<List><IsTruncated>true</IsTruncated><{marker_element}>after:{after}</{marker_element}></List>").into(),
+            );
+        }
+        let after = marker.map_or(after, |marker| marker.replacen("after:", "", 1));
         let mut files =
             self.files.iter().filter(|(name, _)| name.starts_with(&prefix) && **name > after);
         let has_ids = match self.versions {
@@ -139,7 +141,9 @@ impl FakeProvider {
             VersionListing::NoIds => false,
         };
         let mut xml = String::new();
+        let mut last = "";
         for (name, versions) in files.by_ref().take(if lists_versions { 1000 } else { 2 }) {
+            last = name;
             for (number, (id, bytes)) in (1..).zip(versions) {
                 let (is_latest, tag) =
                     (number == versions.len(), if has_ids { "VersionId" } else { "Generation" });
@@ -156,10 +160,10 @@ impl FakeProvider {
                 }
             }
         }
-        (
-            200,
-            format!("<List><IsTruncated>{}</IsTruncated>{xml}</List>", files.next().is_some())
-                .into(),
-        )
+        let is_truncated = files.next().is_some();
+        if is_truncated {
+            xml += &format!("<{marker_element}>after:{last}</{marker_element}>");
+        }
+        (200, format!("<List><IsTruncated>{is_truncated}</IsTruncated>{xml}</List>").into())
     }
 }

@@ -7,8 +7,8 @@ use crate::{
 };
 use boxed::boxed;
 use diagnosis::{
-    DiskStatus, GatewayWorker, NodeStatus, Problem, RepairStatus, ReplicaStatus, SearchStatus, Survey,
-    VaultStatus, WaitingStatus, Warning,
+    DiskStatus, GatewayWorker, NodeStatus, Problem, RepairStatus, ReplicaStatus, SearchStatus,
+    Survey, VaultStatus, WaitingStatus, Warning,
 };
 use futures::{StreamExt, stream};
 use model::{

@@ -135,7 +135,9 @@ impl Sites {
         for _ in 0..MAX_ATTEMPTS {
             let Some(before) = self.mirror(account).await? else {
                 let message = format!("account {account} is not mirrored as a whole");
-                return Err(model::Error::new(ErrorKind::NotFound, Subject::Request, message).into());
+                return Err(
+                    model::Error::new(ErrorKind::NotFound, Subject::Request, message).into()
+                );
             };
             let mut mirror = before.clone();
             change(&mut mirror)?;
@@ -147,7 +149,9 @@ impl Sites {
                 outcome => return outcome,
             }
         }
-        Err(Error::unavailable(format!("the mirror of account {account} keeps changing: try again")))
+        Err(Error::unavailable(format!(
+            "the mirror of account {account} keeps changing: try again"
+        )))
     }
 
     /// Like [`Self::update_mirror`], but fails if the mirror no longer has the order of `known`.
@@ -159,7 +163,9 @@ impl Sites {
     ) -> Result<AccountMirror, Error> {
         let ordered = |mirror: &mut AccountMirror| {
             if mirror.order != known.order {
-                return Err(Error::unavailable("the account's mirror has got another role: try again"));
+                return Err(Error::unavailable(
+                    "the account's mirror has got another role: try again",
+                ));
             }
             change(mirror);
             Ok(())
@@ -289,7 +295,11 @@ impl Replication {
     /// For gateways: changes the container's part in a mirror, if need be under the `order` of its account's mirror.
     #[doc(hidden)]
     #[boxed]
-    pub async fn change_site(&self, order: Option<u64>, change: &BucketChange) -> Result<(), Error> {
+    pub async fn change_site(
+        &self,
+        order: Option<u64>,
+        change: &BucketChange,
+    ) -> Result<(), Error> {
         loop {
             let request_id = self.handle.metadata.request_id();
             let change = encode(change)?;

@@ -9,8 +9,8 @@ use boxed::boxed;
 use futures::{StreamExt, stream::FuturesUnordered};
 use history::Histories;
 use model::{
-    AccountName, Container, ContainerName, ErrorKind, ObjectName, Rules, Subject,
-    Versioning, clock::is_future, level,
+    AccountName, Container, ContainerName, ErrorKind, ObjectName, Rules, Subject, Versioning,
+    clock::is_future,
 };
 use object::{ObjectRewind, Outcome};
 use serde::Serialize;
@@ -182,7 +182,8 @@ impl RewindContainer {
         let (to, began) = (self.to, self.began.unwrap_or(last_change));
         let (applied, warnings) = (self.applies, warnings(&container, to));
         let mut report = RewindReport { to, began, applied, warnings, ..Default::default() };
-        if self.client.cluster().cached_features().level < level::LOST_HISTORY {
+        let recorded = self.client.handle(&self.account, &self.container).fetch().await?;
+        if recorded.history_since.is_none_or(|since| self.to < since) {
             report.warn(UNRECORDED);
         }
         self.check_history(&mut report).await?;
@@ -249,8 +250,10 @@ impl RewindContainer {
             0 => "Nothing was changed".to_owned(),
             _ => format!("That happened during the rewind, which changed {changed} of the objects"),
         };
-        let message =
-            format!("bucket {} cannot be rewound completely: {INCOMPLETE}. {outcome}", self.container);
+        let message = format!(
+            "bucket {} cannot be rewound completely: {INCOMPLETE}. {outcome}",
+            self.container
+        );
         Err(model::Error::new(ErrorKind::Conflict, Subject::Object, message).into())
     }
 
@@ -318,7 +321,7 @@ impl RewindReport {
 const INCOMPLETE: &str = "versions of that time were deleted permanently, so some objects can \
     only get an older version, or stay missing";
 
-const UNRECORDED: &str = "below feature level 13, permanent deletions are not recorded: an object whose \
+const UNRECORDED: &str = "permanent deletions were not recorded before the upgrade to feature level 13: an object whose \
     version of that time was deleted gets an older version or stays missing, unnoticed";
 
 const MARKED: &str = "objects get a delete marker if they have no version of that time";

@@ -88,7 +88,12 @@ impl fmt::Debug for OutboundNetwork {
     }
 }
 
-fn new_request(method: Method, url: &Uri, headers: HeaderMap, body: Bytes) -> Request<ProviderBody> {
+fn new_request(
+    method: Method,
+    url: &Uri,
+    headers: HeaderMap,
+    body: Bytes,
+) -> Request<ProviderBody> {
     let mut request = Request::new(provider::full_body(body));
     *request.method_mut() = method;
     *request.uri_mut() = url.clone();

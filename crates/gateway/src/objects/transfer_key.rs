@@ -76,12 +76,16 @@ impl Gateway {
             TransferKey::Managed { key, is_kms } => (*key, *is_kms),
             TransferKey::Kms { key, name, source_default } => {
                 let settings = self.settings(container).await?;
-                let is_account_mirror = self.sender().user().is_some_and(model::sites::is_site_user);
+                let is_account_mirror =
+                    self.sender().user().is_some_and(model::sites::is_site_user);
                 let name = match settings.default_kms_key() {
-                    Some(own) if !is_account_mirror && Some(own) != source_default.as_deref() => own,
+                    Some(own) if !is_account_mirror && Some(own) != source_default.as_deref() => {
+                        own
+                    }
                     _ => name.as_str(),
                 };
-                let key_use = KeyUse::encrypt(&container.account, &container.name, Some(&entry.name));
+                let key_use =
+                    KeyUse::encrypt(&container.account, &container.name, Some(&entry.name));
                 let wrapping = Box::pin(self.newest_kms_version(name, key_use)).await?;
                 return Ok(wrapping.seal(*key, self.env.random_bytes()).sealed().clone());
             }

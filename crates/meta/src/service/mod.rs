@@ -37,7 +37,8 @@ impl Services {
             membership_server::MembershipServer, metadata_server::MetadataServer,
             peer_server::PeerServer, recoveries_server::RecoveriesServer,
             replicas_server::ReplicasServer, replication_server::ReplicationServer,
-            sites_server::SitesServer, upkeep_server::UpkeepServer, uploads_server::UploadsServer, users_server::UsersServer,
+            sites_server::SitesServer, upkeep_server::UpkeepServer, uploads_server::UploadsServer,
+            users_server::UsersServer,
         };
         let services = Self { node };
         tonic::service::Routes::new(MetadataServer::new(services.clone()))

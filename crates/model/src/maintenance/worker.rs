@@ -423,7 +423,9 @@ impl WorkerChange {
                 "the rate of worker reencode must be 1 MB/s or more; pause the worker instead",
             ));
         }
-        if worker == WorkerId::Replication && matches!(self.rate, Some(Some(1..MIN_REPLICATION_RATE))) {
+        if worker == WorkerId::Replication
+            && matches!(self.rate, Some(Some(1..MIN_REPLICATION_RATE)))
+        {
             return Err(Error::invalid(
                 "the rate of worker replication must be 100 kB/s or more; pause the worker instead",
             ));

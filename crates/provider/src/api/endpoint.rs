@@ -70,8 +70,12 @@ impl EndpointConfig {
         });
         match uri {
             Some(uri) if self.allow_http || is_safe(&uri) => Ok(uri),
-            Some(_) => Err(ApiError::invalid("http:// is allowed only for localhost: use https://")),
-            None => Err(ApiError::invalid("a URL must be like https://HOST:PORT, without a user or a query")),
+            Some(_) => {
+                Err(ApiError::invalid("http:// is allowed only for localhost: use https://"))
+            }
+            None => Err(ApiError::invalid(
+                "a URL must be like https://HOST:PORT, without a user or a query",
+            )),
         }
     }
 }
@@ -142,7 +146,8 @@ impl Network {
 
     fn tls_for(&self, host: &str) -> ApiResult<(TlsConnector, ServerName<'static>)> {
         let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned());
-        let name = name.map_err(|_| ApiError::invalid(format!("{host} is not a valid host name")))?;
+        let name =
+            name.map_err(|_| ApiError::invalid(format!("{host} is not a valid host name")))?;
         if let Some(loaded) = self.tls.get() {
             return Ok((loaded.clone(), name));
         }
@@ -324,8 +329,12 @@ fn explain(server: &str, error: &io::Error) -> ApiError {
              name the file of its certificate authority, if need be in SSL_CERT_FILE"
         )),
         Some(rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType)) => {
-            ApiError::invalid(format!("{server} does not use TLS: correct the port, or use http://"))
+            ApiError::invalid(format!(
+                "{server} does not use TLS: correct the port, or use http://"
+            ))
         }
-        _ => ApiError::new(ApiErrorKind::Unreachable, format!("cannot connect to {server}: {error}")),
+        _ => {
+            ApiError::new(ApiErrorKind::Unreachable, format!("cannot connect to {server}: {error}"))
+        }
     }
 }

@@ -105,7 +105,9 @@ fn covers(entry: &str, host: &str, port: u16) -> bool {
     let name = name.trim_matches(['[', ']', '*', '.']);
     match host.parse::<IpAddr>() {
         Ok(address) => CidrRange::parse(name).is_some_and(|range| range.contains(address)),
-        Err(_) => host.strip_suffix(name).is_some_and(|rest| rest.is_empty() || rest.ends_with('.')),
+        Err(_) => {
+            host.strip_suffix(name).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
+        }
     }
 }
 
@@ -120,7 +122,8 @@ mod tests {
 
     #[test]
     fn each_scheme_has_its_proxy_and_this_machine_has_none() {
-        let variables = [("HTTPS_PROXY", "a"), ("https_proxy", "b"), ("http_proxy", ""), ("HTTP_PROXY", "c")];
+        let variables =
+            [("HTTPS_PROXY", "a"), ("https_proxy", "b"), ("http_proxy", ""), ("HTTP_PROXY", "c")];
         assert_eq!(proxy_for("https://store.test", &variables).unwrap(), "b");
         assert_eq!(proxy_for("http://store.test", &variables).unwrap(), "c");
         assert_eq!(proxy_for("http://store.test", &variables[..2]), None);

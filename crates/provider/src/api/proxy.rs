@@ -44,7 +44,8 @@ pub(super) async fn request_tunnel(
     address: &str,
     authorization: Option<&HeaderValue>,
 ) -> io::Result<u16> {
-    let mut request = format!("CONNECT {address} HTTP/1.1\r\nHost: {address}\r\nUser-Agent: cairn\r\n");
+    let mut request =
+        format!("CONNECT {address} HTTP/1.1\r\nHost: {address}\r\nUser-Agent: cairn\r\n");
     if let Some(value) = authorization.and_then(|value| value.to_str().ok()) {
         request += &format!("Proxy-Authorization: {value}\r\n");
     }
@@ -68,7 +69,9 @@ pub(super) async fn request_tunnel(
 /// The error for a proxy's status other than success.
 pub(super) fn refusal(proxy: &str, address: &str, status: u16) -> ApiError {
     let (kind, advice) = match status {
-        407 => (ApiErrorKind::Invalid, "check the user and the password in HTTPS_PROXY or HTTP_PROXY"),
+        407 => {
+            (ApiErrorKind::Invalid, "check the user and the password in HTTPS_PROXY or HTTP_PROXY")
+        }
         403 | 405 => (ApiErrorKind::Invalid, "allow it at the proxy, or add the host to NO_PROXY"),
         _ => (ApiErrorKind::Unreachable, "check the URL, or add the host to NO_PROXY"),
     };
@@ -83,7 +86,10 @@ mod tests {
     fn credentials_are_decoded_and_never_quoted() {
         let (url, authorization) = parse_url("ann:a%40b@c@proxy.test:3128/").unwrap();
         assert_eq!(url, "http://proxy.test:3128/");
-        assert_eq!(authorization.unwrap(), format!("Basic {}", BASE64_STANDARD.encode("ann:a@b@c")));
+        assert_eq!(
+            authorization.unwrap(),
+            format!("Basic {}", BASE64_STANDARD.encode("ann:a@b@c"))
+        );
         assert_eq!(parse_url("https://[::1]").unwrap().1, None);
         for text in ["socks5://ann:secret@proxy.test", "http://ann:secret", "http://ann:secret@"] {
             assert!(!parse_url(text).unwrap_err().message.contains("secret"), "{text}");

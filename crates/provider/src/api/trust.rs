@@ -32,8 +32,10 @@ pub(super) fn connector(ca_file: Option<&Path>) -> ApiResult<TlsConnector> {
     let Some(verifier) = Verifier::new(certificates) else {
         return Err(ApiError::invalid(match ca_file {
             Some(path) => format!("{} has no PEM certificate", path.display()),
-            None => "no certificate authority is known: install ca-certificates or set SSL_CERT_FILE"
-                .to_owned(),
+            None => {
+                "no certificate authority is known: install ca-certificates or set SSL_CERT_FILE"
+                    .to_owned()
+            }
         }));
     };
     connector_with(verifier)

@@ -4,10 +4,11 @@ pub(crate) mod bucket;
 
 use super::{ApplyContext, admin::cluster};
 use crate::{
-    Command, CommandResponse, PutAccessKey, SetSite, Share,
+    Command, CommandResponse, PutAccessKey, SetSite, Share, SuspensionTarget,
     error::ApplyError,
     kv::{
         self,
+        admin::access_key,
         key::RecordKey,
         sites::{self, MarkRecord, MirrorRecord, RemoteRecord},
     },
@@ -108,7 +109,7 @@ fn share(cx: &mut ApplyContext, command: &Share) -> Result<(), ApplyError> {
     Ok(())
 }
 
-/// Rejects a grant that the last pass of a switch could miss. Revocations go on: a replica keeps its own.
+/// Rejects a grant that the last pass of a switch could miss. Revocations go on until the handover.
 pub(crate) fn check_not_switching(cx: &ApplyContext, command: &Command) -> Result<(), ApplyError> {
     let account = match command {
         Command::PutUser(put) => put.name.account(),
@@ -124,7 +125,36 @@ pub(crate) fn check_not_switching(cx: &ApplyContext, command: &Command) -> Resul
     {
         return Err(Reason::AccountSwitching { account: mirror.account }.into());
     }
+    if cx.partition.feature_level >= level::SITES
+        && let Some(account) = account_of_revocation(cx, command)?
+        && let Some(mirror) = sites::mirror(&cx.txn, &account)?
+        && mirror.role == MirrorRole::HandingOver
+    {
+        return Err(Reason::AccountSwitching { account }.into());
+    }
     Ok(())
+}
+
+fn account_of_revocation(
+    cx: &ApplyContext,
+    command: &Command,
+) -> Result<Option<model::AccountName>, ApplyError> {
+    let key = match command {
+        Command::DeleteUser { name } => return Ok(name.account().cloned()),
+        Command::DeleteIdentity { name, .. } => return Ok(name.account.clone()),
+        Command::SetSuspended(set) => match &set.target {
+            SuspensionTarget::User(user) => return Ok(user.account().cloned()),
+            SuspensionTarget::Account(_) => return Ok(None),
+        },
+        Command::DeleteAccessKey(key)
+        | Command::PutAccessKey(PutAccessKey::Existing { key, .. }) => key,
+        Command::PutExpiringKey(expiring) => match &expiring.put {
+            PutAccessKey::Existing { key, .. } => key,
+            _ => return Ok(None),
+        },
+        _ => return Ok(None),
+    };
+    Ok(access_key::read(&cx.txn, &key.id)?.and_then(|record| record.user.account().cloned()))
 }
 
 fn account_of_new_secret(put: &PutAccessKey) -> Option<&model::AccountName> {

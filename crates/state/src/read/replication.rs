@@ -2,6 +2,7 @@
 
 mod audit;
 mod details;
+pub(super) mod sites;
 
 pub use audit::audit_replication;
 pub use details::version_details;

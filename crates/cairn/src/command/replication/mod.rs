@@ -58,7 +58,9 @@ async fn for_account(whole: &Account, action: ReplicationAction) -> anyhow::Resu
             let args = replica::Accept { remote: &remote, discard, plan, wait: wait.0 };
             replica::accept(whole, args).await
         }
-        Failover { plan, drill, wait } => replica::failover(whole, plan, drill, wait.0).await,
+        Failover { plan, drill, keep_drill_changes, wait } => {
+            replica::failover(whole, plan, drill, keep_drill_changes, wait.0).await
+        }
         Start(args) => source::start(whole, &args.to, args.wait.0).await,
         Resume { discard, wait, .. } => source::resume(whole, discard, wait.0).await,
         Stop { discard, .. } => source::stop(whole, discard).await,

@@ -62,7 +62,9 @@ pub async fn unfence(bucket: &Bucket) -> Result<()> {
         return Err(bucket.error(ErrorKind::Conflict, &text));
     }
     if client.sites().mirror(account).await?.is_some_and(|mirror| mirror.role.stops_writes()) {
-        let text = format!("is fenced with its account: see `cairn replication unfence --all -a {account}`");
+        let text = format!(
+            "is fenced with its account: see `cairn replication unfence --all -a {account}`"
+        );
         return Err(bucket.error(ErrorKind::Conflict, &text));
     }
     replication.unfence().await?;

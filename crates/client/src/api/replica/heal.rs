@@ -23,14 +23,15 @@ impl Replication {
     #[boxed]
     pub async fn lost(&self, limit: usize) -> Result<Vec<VersionPosition>, Error> {
         let ContainerHandle { metadata, account, container, .. } = &self.handle;
-        let slot = ContainerId::of(account, container).slot();
-        let partition = metadata.map().await?.slots.partition_of(slot).0;
+        let id = ContainerId::of(account, container);
+        let partition = metadata.map().await?.slots.partition_of(id.slot()).0;
         let route = self.handle.route();
         let mut lost = BTreeSet::new();
         for counted in [false, true] {
             let mut after = None;
             while lost.len() < limit {
-                let request = v1::ListLostObjectsRequest { partition, after, counted };
+                let only_in = Some(id.0.to_vec());
+                let request = v1::ListLostObjectsRequest { partition, after, counted, only_in };
                 let page =
                     call!(metadata, route, Read, DirectoryClient::list_lost_objects, request)
                         .await?;

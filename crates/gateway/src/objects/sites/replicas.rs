@@ -6,6 +6,7 @@ use client::{ContainerName, Error, ErrorKind, Hash, Versioning};
 use futures::future::try_join_all;
 use model::sites::{AccountMirror, BucketChange, Contents, SharedOutcome, is_site_user, site_user};
 use replication::account::MAX_BUCKETS;
+use s3::settings::mirror::NEW_REPLICA;
 use std::collections::BTreeSet;
 
 /// The buckets of an account whose role is that of a replica.
@@ -35,11 +36,7 @@ impl Replicas<'_> {
     }
 
     /// `Kept` stands for a replica that needed no change.
-    async fn accept(
-        &self,
-        name: &ContainerName,
-        source: Hash,
-    ) -> Result<SharedOutcome, Error> {
+    async fn accept(&self, name: &ContainerName, source: Hash) -> Result<SharedOutcome, Error> {
         let MirroredBuckets { client, mirror } = self.buckets;
         let AccountMirror { account, remote, discards, .. } = mirror;
         let (_, role) = match client.show_container_with_role(account, name).await {
@@ -48,7 +45,8 @@ impl Replicas<'_> {
                     let message = format!("a mirrored account can have {MAX_BUCKETS} buckets");
                     return Ok(SharedOutcome::Failed(message));
                 }
-                client.create_container(account, name).versioning(Versioning::Suspended).await?;
+                let create = client.create_container(account, name).property(NEW_REPLICA, "true");
+                create.versioning(Versioning::Suspended).await?;
                 client.show_container_with_role(account, name).await?
             }
             found => found?,

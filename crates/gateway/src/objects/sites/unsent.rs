@@ -120,7 +120,10 @@ impl FormerSource<'_> {
                 count += changes.len() as u64;
                 for change in &changes {
                     if !self.save(store, Some(&change.name)).await? {
-                        self.client.remove_object(&system, store, &change.name).mark_missing().await?;
+                        self.client
+                            .remove_object(&system, store, &change.name)
+                            .mark_missing()
+                            .await?;
                     }
                 }
             }
@@ -157,7 +160,8 @@ impl FormerSource<'_> {
     ) -> Result<(), Error> {
         // With an id that depends on the data, a repeated call finds what an earlier one has saved.
         let ObjectEntry { name, content, version, modified, latest, .. } = entry;
-        let hash = blake3::hash(format!("{name}/{content}/{version}/{modified}/{latest}").as_bytes());
+        let hash =
+            blake3::hash(format!("{name}/{content}/{version}/{modified}/{latest}").as_bytes());
         let content = ContentId(std::array::from_fn(|index| hash.as_bytes()[index]));
         match self.client.resolve_content(system, store, &content).await {
             Err(error) if error.kind() == ErrorKind::NotFound => {}

@@ -262,7 +262,8 @@ impl LifecyclePass<'_> {
                 let Job { account, container, .. } = &self.lease.job;
                 let unqueued = (batch.len() + requests.len()) as u64;
                 let client = &self.lease.client;
-                let outcomes = client.change_policies(account, container, target.clone(), batch).await;
+                let outcomes =
+                    client.change_policies(account, container, target.clone(), batch).await;
                 match outcomes {
                     Ok(outcomes) => outcomes
                         .into_iter()

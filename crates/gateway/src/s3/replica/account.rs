@@ -64,7 +64,9 @@ impl SiteCall<'_> {
     async fn run(mut self, message: AccountCall) -> Result<AccountReply> {
         let cluster = self.client.cluster().map().await?.cluster;
         if self.sender.cluster == cluster {
-            return Err(ReplicaError::rejected("the remote is this cluster itself: correct its URL"));
+            return Err(ReplicaError::rejected(
+                "the remote is this cluster itself: correct its URL",
+            ));
         }
         let has_taken_over =
             self.mirror.role == MirrorRole::Source && self.mirror.term > self.sender.term;
@@ -75,7 +77,12 @@ impl SiteCall<'_> {
                 self.admit().await?;
                 self.call.gateway.note_change("take over as the source");
                 let date = self.call.gateway.env.now_micros();
-                self.update(|mirror| mirror.take_over(date)).await?;
+                self.update(|mirror| {
+                    mirror.take_over(date);
+                    // No operator of this site has ordered the role, so its own users are not sent.
+                    mirror.overruled_term = mirror.term;
+                })
+                .await?;
                 self.promote().await?;
             }
             AccountCall::ListShared(theirs) => {

@@ -69,14 +69,18 @@ impl SessionCall<'_> {
         warnings.extend(missing_kms_key(client, &container, &documents).await?);
 
         let unchanged = Configuration::new(self.id);
-        let (restricting, others): (Vec<_>, Vec<_>) =
-            differences(&stored, &documents).partition(|(kind, _)| RESTRICTING.contains(kind));
+        // The grants change together with the restrictions, which may be all that has held them back.
+        let (restricting, others): (Vec<_>, Vec<_>) = differences(&stored, &documents)
+            .partition(|(kind, _)| *kind == DocumentKind::Acl || RESTRICTING.contains(kind));
+        let properties = source.container.as_ref().map(|settings| settings.properties.clone());
+        let properties = properties.filter(|properties| *properties != container.properties);
         let mut changes = Vec::new();
         let is_known = site.source.as_ref() == Some(&source) && site.shared_denies == shared_denies;
-        if !is_known || !restricting.is_empty() {
+        if !is_known || !restricting.is_empty() || properties.is_some() {
             changes.push(Configuration {
                 expected: Some(container.documents.clone()),
                 documents: restricting,
+                properties,
                 source: Some((source.clone(), shared_denies)),
                 ..unchanged.clone()
             });
@@ -109,7 +113,8 @@ fn differences(
     stored: &StoredConfigs,
     wanted: &StoredConfigs,
 ) -> impl Iterator<Item = (DocumentKind, Option<Vec<u8>>)> {
-    let removed = stored.keys().filter(|kind| !wanted.contains_key(*kind)).map(|kind| (*kind, None));
+    let removed =
+        stored.keys().filter(|kind| !wanted.contains_key(*kind)).map(|kind| (*kind, None));
     let changed = wanted.iter().filter(|(kind, bytes)| stored.get(*kind) != Some(*bytes));
     removed.chain(changed.map(|(kind, bytes)| (*kind, Some(bytes.clone()))))
 }
@@ -124,7 +129,6 @@ fn record_change(
     let is_inherited = container.policy.is_none()
         || previous.is_some_and(|previous| previous.policy == container.policy);
     Configuration {
-        properties: (container.properties != source.properties).then(|| source.properties.clone()),
         policy: (is_inherited && container.policy != source.policy).then(|| source.policy.clone()),
         // A former source still has the quota that it gave to its replica.
         removes_quota: container.quota.is_some() && container.quota == source.quota,

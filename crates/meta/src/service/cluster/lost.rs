@@ -86,8 +86,13 @@ impl Services {
         let mut page = v1::ListLostObjectsResponse::default();
         for (count, (blob, metachunk)) in (1..).zip(metachunks) {
             let suspect = find_suspect(&*partition.local_view(), blob, metachunk, message.counted);
-            if let Some(suspect) = suspect.map_err(read_failed)? {
-                page.objects.extend(self.unreadable_objects_of(suspect, &map).await);
+            if let Some(mut suspect) = suspect.map_err(read_failed)? {
+                if let Some(id) = &message.only_in {
+                    suspect.objects.retain(|suspect| is_in(&suspect.object, id));
+                }
+                if !suspect.objects.is_empty() {
+                    page.objects.extend(self.unreadable_objects_of(suspect, &map).await);
+                }
             }
             if count == PAGE_SIZE
                 || page.objects.len() >= PAGE_SIZE
@@ -235,4 +240,9 @@ fn describe_object(
         object: object.to_string(),
         version: version.0,
     }))
+}
+
+fn is_in(object: &Object, container_id: &[u8]) -> bool {
+    let parsed = crate::service::parse_container(&object.account, &object.container);
+    parsed.is_ok_and(|(_, _, id)| id.0 == container_id)
 }

@@ -39,7 +39,9 @@ impl Services {
         // Confirm leadership: a node that is cut off would return outdated limits.
         drop(self.node.directory().linearizable_view().await?);
         let mut response = v1::ReportWorkersResponse::default();
-        for v1::GatewayWorker { worker: name, gateway, busy, per_second, trouble } in message.workers {
+        for v1::GatewayWorker { worker: name, gateway, busy, per_second, trouble } in
+            message.workers
+        {
             // A later release may have more workers.
             let Ok(worker) = name.parse() else { continue };
             let report = diagnosis::GatewayWorker { worker, gateway, busy, per_second, trouble };
@@ -62,7 +64,8 @@ impl Services {
         if !self.is_paused(worker) {
             return Ok(());
         }
-        let why = format!("worker {worker} is paused: `cairn worker set {worker} --resume` resumes it");
+        let why =
+            format!("worker {worker} is paused: `cairn worker set {worker} --resume` resumes it");
         Err(Error::new(model::ErrorKind::Conflict, model::Subject::Request, why))
     }
 

@@ -86,7 +86,10 @@ impl Services {
     }
 
     /// A page of due jobs with a share for each account, the oldest first. Reads all jobs: they have no index by account.
-    async fn due_jobs_of_all_accounts(&self, only: Option<JobKind>) -> Result<Vec<Job>, RequestError> {
+    async fn due_jobs_of_all_accounts(
+        &self,
+        only: Option<JobKind>,
+    ) -> Result<Vec<Job>, RequestError> {
         let mut jobs = Vec::new();
         for partition in self.node.partitions.values() {
             let (now, mut after) = (partition.time(self.node.now()), None);
@@ -143,13 +146,7 @@ impl Services {
         if matches!(step, JobStep::Hold { lease: 1.., .. }) {
             self.check_not_paused(kind.into())?;
         }
-        let record = RecordJob {
-            container,
-            kind,
-            expected: ExpectedJob::from(&job),
-            holder,
-            step,
-        };
+        let record = RecordJob { container, kind, expected: ExpectedJob::from(&job), holder, step };
         let command = Command::RecordJob(Box::new(record));
         match self.propose(partition, &message.request_id, command).await? {
             CommandResponse::Job(job) => Ok((*job).into()),

@@ -81,7 +81,10 @@ impl Services {
         message: v1::CreateContainerRequest,
     ) -> Result<v1::CreatedResponse, RequestError> {
         let request_id = message.request_id.clone();
-        let new = self.new_container(message)?;
+        let mut new = self.new_container(message)?;
+        if new.properties.remove(s3::settings::mirror::NEW_REPLICA).is_none() {
+            self.check_not_replica(&new.account)?;
+        }
         let account = new.account.clone();
         let name = new.container.clone();
         self.create(&account, &name, &request_id, Command::CreateContainer(new)).await
@@ -106,6 +109,7 @@ impl Services {
                     quota,
                     properties,
                 };
+                self.check_not_replica(&owner)?;
                 LockContainer::New(self.new_container(message)?, lock)
             }
             None => LockContainer::Existing(id, lock),
@@ -178,7 +182,8 @@ impl Services {
         properties::hide_private(&mut record.properties, highest_right);
         let role = state::read::container_role(&*view, &id).map_err(read_failed)?;
         let lost = state::read::lost_history(&*view, &id).map_err(read_failed)?;
-        let lost_history = lost.iter().map(|it| v1::Period { start: it.start, end: it.end }).collect();
+        let lost_history =
+            lost.iter().map(|it| v1::Period { start: it.start, end: it.end }).collect();
         let history_since = state::read::status(&*view).map_err(read_failed)?.dates_since;
         Ok(v1::Container { role: Some(role.into()), lost_history, history_since, ..record.into() })
     }

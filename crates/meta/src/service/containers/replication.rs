@@ -5,8 +5,8 @@ use crate::{
     service::{Services, parse_container, read_failed},
 };
 use model::{
-    ChangesQuery, ContainerId, Error, ErrorKind, JobId, ReplicationStatus, ReplicationStep, Subject,
-    WorkerId,
+    ChangesQuery, ContainerId, Error, ErrorKind, JobId, ReplicationStatus, ReplicationStep,
+    Subject, WorkerId,
 };
 use proto::v1::{self, list_replications_request::Kind};
 use state::{Command, RecordReplication, SetReplication, read};
@@ -68,7 +68,11 @@ impl Services {
         }
         Ok(v1::Replications {
             next: sources.keys().chain(replicas.keys()).nth(MAX_PAGE - 1).map(|id| id.0.to_vec()),
-            sources: sources.into_values().take(MAX_PAGE).map(|it| self.source_message(it)).collect(),
+            sources: sources
+                .into_values()
+                .take(MAX_PAGE)
+                .map(|it| self.source_message(it))
+                .collect(),
             replicas: replicas.into_values().take(MAX_PAGE).map(Into::into).collect(),
         })
     }
@@ -122,11 +126,14 @@ impl Services {
     ) -> Result<v1::ReplicationStatus, RequestError> {
         let (_, name, id) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&id)?;
-        let step: ReplicationStep = message.step.ok_or_else(|| Error::invalid("the step is missing"))?.try_into()?;
+        let step: ReplicationStep =
+            message.step.ok_or_else(|| Error::invalid("the step is missing"))?.try_into()?;
         // A running job records `Connected` every second, and ends when that is refused.
         let continues_job = matches!(
             step,
-            ReplicationStep::Take { .. } | ReplicationStep::Renew { .. } | ReplicationStep::Connected { .. }
+            ReplicationStep::Take { .. }
+                | ReplicationStep::Renew { .. }
+                | ReplicationStep::Connected { .. }
         );
         if continues_job {
             self.check_not_paused(WorkerId::Replication)?;

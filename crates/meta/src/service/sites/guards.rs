@@ -6,7 +6,7 @@ use crate::{
 };
 use model::{
     AccountName, ContainerId, ContainerName, DocumentKind, Error, ErrorKind, Right, Subject,
-    sites::{SourceSettings, account_remote},
+    sites::{MirrorRole, SourceSettings, account_remote},
 };
 use proto::v1::set_replication_request::Action;
 use s3::settings::mirror;
@@ -61,7 +61,22 @@ impl Services {
         Ok(())
     }
 
-    async fn source_settings(&self, id: &ContainerId) -> Result<Option<SourceSettings>, RequestError> {
+    /// Rejects a client's new bucket at the replica's site: its objects would never reach the source.
+    pub(crate) fn check_not_replica(&self, account: &AccountName) -> Result<(), RequestError> {
+        let view = self.node.directory().local_view();
+        let mirror = read::account_mirror(&*view, account).map_err(read_failed)?;
+        if mirror.is_some_and(|mirror| mirror.role == MirrorRole::Replica) {
+            return Err(conflict(format!(
+                "account {account} is a read-only replica at this site: create the bucket at its source"
+            )));
+        }
+        Ok(())
+    }
+
+    async fn source_settings(
+        &self,
+        id: &ContainerId,
+    ) -> Result<Option<SourceSettings>, RequestError> {
         let view = self.node.partition_for_container(id)?.linearizable_view().await?;
         Ok(read::bucket_site(&*view, id).map_err(read_failed)?.source)
     }
@@ -75,7 +90,9 @@ impl Services {
         stored: Option<&[u8]>,
     ) -> Result<(), RequestError> {
         match self.source_settings(id).await? {
-            Some(source) if !mirror::permits(name, &source, kind, stored) => Err(follows_source(name)),
+            Some(source) if !mirror::permits(name, &source, kind, stored) => {
+                Err(follows_source(name))
+            }
             _ => Ok(()),
         }
     }

@@ -1,17 +1,35 @@
 //! The commands that give a replica's site an item of its source. The restrictions that were added here since the item
 //! was last shared stay; all other local changes are undone.
 
+use super::own;
 use kvstore::Read;
 use model::{
     AccessKeyId, AccountName, Error, Hash, Identity, IdentityKind, IdentityName, KeyHash, Role,
     Sealed, Suspension, UserName,
     sites::{SharedItem, SharedKey, SharedName},
 };
-use s3::{access::Policy, settings::mirror::statements::with_own_denies};
+use s3::settings::mirror::statements::{self, with_own_denies};
 use state::{
     AccessKeyRef, Command, Failure, PutAccessKey, PutExpiringKey, PutIdentity, PutUser,
     SetSuspended, Share, SuspensionTarget, read,
 };
+
+/// The inline policy with the Denies of attachments that this site has added, and that also grant.
+const OWN_DENIES: &str = "denies-of-this-site";
+
+/// The inline policy of a group whose change has failed.
+const LOCK_OUT: &str = "mirror-failed";
+
+const DENY_ALL: &str =
+    r#"{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":"*","Resource":"*"}]}"#;
+
+/// What a named policy or a group does.
+#[derive(Default)]
+struct Effects {
+    grants: bool,
+    /// Its Denies, as a policy.
+    denies: Option<String>,
+}
 
 /// One item at the replica's site.
 pub(super) struct Merge<'a> {
@@ -57,9 +75,13 @@ fn deletion(account: &AccountName, name: &SharedName) -> Command {
     }
 }
 
-/// Takes all rights from a user, an IAM role or an access key until a later change succeeds. `share` is the empty
-/// command for the item.
-pub(super) fn lock_out(share: Share, local: &SharedItem, previous: &SharedItem) -> Option<Share> {
+/// Takes all rights from an item and its holders until a later change succeeds. `share` is the empty command for the item.
+pub(super) fn lock_out(
+    share: Share,
+    local: &SharedItem,
+    previous: &SharedItem,
+    is_deletion: bool,
+) -> Option<Share> {
     match (local, previous.clone()) {
         (SharedItem::User { suspension: Some(Suspension::User), .. }, _) => None,
         (SharedItem::User { .. }, SharedItem::User { identity, role, password, .. }) => {
@@ -69,9 +91,35 @@ pub(super) fn lock_out(share: Share, local: &SharedItem, previous: &SharedItem) 
             let item = SharedItem::User { identity, role, password, suspension };
             Some(Share { commands, source: Some((item, Hash([0; Hash::LEN]))), ..share })
         }
+        // After a deletion, the only holders are those that this site has added.
+        (SharedItem::Identity(identity), SharedItem::Identity(before))
+            if matches!(identity.name.kind, IdentityKind::Group | IdentityKind::Policy)
+                && !is_deletion =>
+        {
+            deny_all(share, identity, before)
+        }
         (SharedItem::Identity(identity), _) if identity.name.kind != IdentityKind::Role => None,
         _ => Some(Share { commands: vec![deletion(&share.account, &share.name)], ..share }),
     }
+}
+
+/// Makes a group or a named policy deny everything. The Deny counts as the source's, so that the next change lifts it.
+fn deny_all(share: Share, local: &Identity, mut previous: Identity) -> Option<Share> {
+    let mut identity = local.clone();
+    if local.name.kind == IdentityKind::Group {
+        identity.inline_policies.insert(LOCK_OUT.to_owned(), DENY_ALL.to_owned());
+        previous.inline_policies.insert(LOCK_OUT.to_owned(), DENY_ALL.to_owned());
+    } else {
+        let document = with_own_denies(Some(DENY_ALL), local.document(), previous.document())?;
+        identity.versions.get_mut(&identity.default_version)?.document = document;
+        previous.versions.get_mut(&previous.default_version)?.document = DENY_ALL.to_owned();
+    }
+    if identity == *local {
+        return None;
+    }
+    let put = PutIdentity { identity, new_user: None, reserved: None };
+    let source = Some((SharedItem::Identity(previous), Hash([0; Hash::LEN])));
+    Some(Share { commands: vec![Command::PutIdentity(Box::new(put))], source, ..share })
 }
 
 impl Merge<'_> {
@@ -91,7 +139,9 @@ impl Merge<'_> {
                 self.put_user(identity, role, password, suspension.is_some())
             }
             (SharedItem::Identity(identity), ..) => Ok(vec![self.put_identity(identity, None)?]),
-            (SharedItem::Key(key), SharedName::Key(id), Some(secret)) => self.put_key(id, key, secret),
+            (SharedItem::Key(key), SharedName::Key(id), Some(secret)) => {
+                self.put_key(id, key, secret)
+            }
             _ => Err(Error::invalid("the record is malformed").into()),
         }
     }
@@ -99,15 +149,27 @@ impl Merge<'_> {
     fn put_user(
         &self,
         identity: Identity,
-        role: Role,
-        password: KeyHash,
+        mut role: Role,
+        mut password: KeyHash,
         is_suspended: bool,
     ) -> Result<Vec<Command>, Failure> {
+        if let Some(SharedItem::User { role: local_role, password: local_password, .. }) =
+            self.local
+            && let Some(SharedItem::User { role: old_role, password: old_password, .. }) =
+                self.previous
+        {
+            role = own::lower_role(role, *local_role, *old_role);
+            // A password that was reset here stays until the source sets another.
+            if password == *old_password {
+                password = local_password.clone();
+            }
+        }
         let name = UserName::new(Some(self.account.clone()), &identity.name.name)?;
         let is_suspended_here = self.local.and_then(suspension_of) == Some(Suspension::User)
             && self.previous.and_then(suspension_of).is_none();
         let new_user = self.local.is_none().then(|| password.clone());
-        let put = PutUser { name: name.clone(), role: Some(role), key: Some(password), create: false };
+        let put =
+            PutUser { name: name.clone(), role: Some(role), key: Some(password), create: false };
         Ok(vec![
             self.put_identity(identity, new_user)?,
             Command::PutUser(put),
@@ -130,8 +192,11 @@ impl Merge<'_> {
         if let (Some(local), Some(previous)) = (local, self.previous.and_then(identity_of)) {
             let ends_sessions = identity.id != previous.id
                 || identity.session_generation != previous.session_generation;
-            identity.session_generation = local.session_generation.saturating_add(ends_sessions.into());
+            identity.session_generation =
+                local.session_generation.saturating_add(ends_sessions.into());
             self.keep_own_denies(&mut identity, local, previous)?;
+            self.keep_own_attachments(&mut identity, local, previous)?;
+            own::keep_limits(&mut identity.limits, local.limits, previous.limits);
         }
         identity.id = local.map_or(0, |local| local.id);
         identity.revision = local.map_or(0, |local| local.revision);
@@ -162,7 +227,9 @@ impl Merge<'_> {
             identity.inline_policies.extend(merged.map(|text| (name.clone(), text)));
         }
         let merged = with_own_denies(identity.document(), local.document(), previous.document());
-        if let Some((version, text)) = identity.versions.get_mut(&identity.default_version).zip(merged) {
+        if let Some((version, text)) =
+            identity.versions.get_mut(&identity.default_version).zip(merged)
+        {
             version.document = text;
         }
         identity.trust_policy = with_own_denies(
@@ -170,30 +237,62 @@ impl Merge<'_> {
             local.trust_policy.as_deref(),
             previous.trust_policy.as_deref(),
         );
-        for policy in local.policies.difference(&previous.policies) {
-            if self.denies(IdentityKind::Policy, policy)? {
-                identity.policies.insert(policy.clone());
-            }
-        }
-        for group in local.groups.difference(&previous.groups) {
-            if self.denies(IdentityKind::Group, group)? {
-                identity.groups.insert(group.clone());
-            }
-        }
         Ok(())
     }
 
-    /// Whether a named policy or a group has a Deny.
-    fn denies(&self, kind: IdentityKind, name: &str) -> Result<bool, Failure> {
-        let name = IdentityName::new(Some(self.account.clone()), kind, name);
-        let Some(identity) = read::find_identity(self.view, &name)? else { return Ok(false) };
-        for policy in &identity.policies {
-            if self.denies(IdentityKind::Policy, policy)? {
-                return Ok(true);
+    /// Keeps the Denies of the policies and groups that were attached here, and leaves off the grants that were detached.
+    fn keep_own_attachments(
+        &self,
+        identity: &mut Identity,
+        local: &Identity,
+        previous: &Identity,
+    ) -> Result<(), Failure> {
+        let mut own = identity.inline_policies.remove(OWN_DENIES);
+        let kinds = [
+            (IdentityKind::Policy, &mut identity.policies, &local.policies, &previous.policies),
+            (IdentityKind::Group, &mut identity.groups, &local.groups, &previous.groups),
+        ];
+        for (kind, names, local, previous) in kinds {
+            for name in local.difference(previous) {
+                let Effects { grants, denies } = self.effects(kind, name)?;
+                if denies.is_none() || names.contains(name) {
+                    continue;
+                }
+                if grants {
+                    own = with_own_denies(own.as_deref(), denies.as_deref(), None);
+                } else {
+                    names.insert(name.clone());
+                }
+            }
+            for name in previous.difference(local) {
+                let Effects { denies, .. } = self.effects(kind, name)?;
+                if names.remove(name) {
+                    own = with_own_denies(own.as_deref(), denies.as_deref(), None);
+                }
             }
         }
-        let inline = identity.inline_policies.values().map(String::as_str);
-        Ok(inline.chain(identity.document()).any(|text| Policy::parse_stored(text).0.has_deny()))
+        identity.inline_policies.extend(own.map(|text| (OWN_DENIES.to_owned(), text)));
+        Ok(())
+    }
+
+    fn effects(&self, kind: IdentityKind, name: &str) -> Result<Effects, Failure> {
+        let name = IdentityName::new(Some(self.account.clone()), kind, name);
+        let Some(identity) = read::find_identity(self.view, &name)? else {
+            // The built-in policies grant.
+            return Ok(Effects { grants: true, denies: None });
+        };
+        let mut all = Effects::default();
+        for policy in &identity.policies {
+            let Effects { grants, denies } = self.effects(IdentityKind::Policy, policy)?;
+            all.grants |= grants;
+            all.denies = with_own_denies(all.denies.as_deref(), denies.as_deref(), None);
+        }
+        for text in identity.inline_policies.values().map(String::as_str).chain(identity.document())
+        {
+            all.grants |= !statements::parse(Some(text)).iter().all(statements::is_deny);
+            all.denies = with_own_denies(all.denies.as_deref(), Some(text), None);
+        }
+        Ok(all)
     }
 
     fn put_key(
@@ -228,7 +327,8 @@ impl Merge<'_> {
             commands.push(expire(change(false, Some(true), Some(None)), None));
         } else {
             commands.extend(self.delete());
-            let put = PutAccessKey::New { id: id.clone(), user: user.clone(), secret, policy: None };
+            let put =
+                PutAccessKey::New { id: id.clone(), user: user.clone(), secret, policy: None };
             commands.push(Command::PutAccessKey(put));
         }
         commands.extend([
@@ -258,7 +358,10 @@ fn keep_own_restrictions(key: &mut SharedKey, local: &SharedKey, previous: &Shar
         key.policy.clone_from(&local.policy);
         key.is_policy_by_user = local.is_policy_by_user;
     } else {
-        key.policy =
-            with_own_denies(key.policy.as_deref(), local.policy.as_deref(), previous.policy.as_deref());
+        key.policy = with_own_denies(
+            key.policy.as_deref(),
+            local.policy.as_deref(),
+            previous.policy.as_deref(),
+        );
     }
 }

@@ -3,6 +3,7 @@
 
 mod guards;
 mod merge;
+mod own;
 mod shared;
 
 use crate::{
@@ -79,7 +80,8 @@ impl Services {
             return Ok(v1::Empty {});
         };
         if bytes.len() + message.secret.len() > MAX_REMOTE_BYTES {
-            let text = format!("a remote can have {MAX_REMOTE_BYTES} bytes: use fewer certificates");
+            let text =
+                format!("a remote can have {MAX_REMOTE_BYTES} bytes: use fewer certificates");
             return Err(Error::invalid(text).into());
         }
         let mut remote = Remote { name: message.name, ..decode(bytes)? };

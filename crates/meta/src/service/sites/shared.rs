@@ -3,7 +3,7 @@
 use super::{
     decode,
     merge::{Merge, lock_out},
-    respond,
+    own, respond,
 };
 use crate::{
     consensus::partition::RequestError,
@@ -107,8 +107,10 @@ impl Services {
         message: v1::SharedRequest,
     ) -> Result<v1::Empty, RequestError> {
         let account: AccountName = message.account.parse()?;
-        let SharedState { name, digest, .. } = decode(&message.record)?;
-        let local = self.local_item(&account, &name).await?;
+        let SharedState { name, digest, mark } = decode(&message.record)?;
+        // No item has the digest zero, so it asks for the removal of the mark.
+        let is_removal = mark.is_some_and(|mark| mark.local == Hash([0; Hash::LEN]));
+        let local = if is_removal { None } else { self.local_item(&account, &name).await? };
         let share = Share {
             account,
             order: message.order,
@@ -130,6 +132,7 @@ impl Services {
         if let Some(outcome) = change.item.as_ref().and_then(|_| import.own_outcome()) {
             return respond(&outcome);
         }
+        let is_deletion = change.item.is_none();
         let error = match self.write_import(&message.request_id, &import, change).await {
             Ok(()) => return respond(&SharedOutcome::Applied),
             Err(RequestError::Failed(error)) if is_final(&error) => error,
@@ -137,7 +140,7 @@ impl Services {
         };
         // The change may have been a revocation, so the item must not keep its old rights.
         if let (Some(local), Some(previous)) = (&import.local, &import.previous)
-            && let Some(share) = lock_out(import.command(), &local.item, previous)
+            && let Some(share) = lock_out(import.command(), &local.item, previous, is_deletion)
         {
             self.set_site(&self.new_request_id(), SetSite::Share(Box::new(share))).await?;
         }
@@ -152,7 +155,8 @@ impl Services {
         let account = message.account.parse()?;
         let view = self.node.directory().linearizable_view().await?;
         let mirror = read::account_mirror(&*view, &account).map_err(read_failed)?;
-        let mirror = mirror.filter(|it| it.role == MirrorRole::Replica && it.order == message.order);
+        let mirror =
+            mirror.filter(|it| it.role == MirrorRole::Replica && it.order == message.order);
         let ended = || Error::invalid(format!("account {account} is no longer a replica"));
         Ok(Import {
             mirror: mirror.ok_or_else(ended)?,
@@ -188,6 +192,10 @@ impl Services {
                 None => Ok(Vec::from_iter(merge.delete())),
             }
         };
+        let source = source.map(|(item, digest)| match (&import.local, &import.previous) {
+            (Some(local), Some(previous)) => (own::for_mark(item, &local.item, previous), digest),
+            _ => (item, digest),
+        });
         let share = Share { commands: commands.map_err(read_failed)?, source, ..import.command() };
         self.set_site(request_id, SetSite::Share(Box::new(share))).await.map(drop)
     }
@@ -202,7 +210,8 @@ impl Services {
         let account = Some(import.mirror.account.clone());
         let (identity, role) = match (&import.name, item) {
             (SharedName::Key(id), SharedItem::Key(key)) => {
-                let lost = || Error::invalid("the source cannot decrypt its secret: delete the key");
+                let lost =
+                    || Error::invalid("the source cannot decrypt its secret: delete the key");
                 let secret = secret.ok_or_else(lost)?.parse()?;
                 let user = UserName::new(account, &key.user)?;
                 let master = self.master_key().await?;

@@ -114,7 +114,10 @@ impl Node {
 
     async fn status_of(&self, member: &Member) -> Option<v1::NodeStatus> {
         if member.id == self.id() {
-            return self.status().ok().map(|status| status_to_proto(status, None, Vec::new(), Vec::new()));
+            return self
+                .status()
+                .ok()
+                .map(|status| status_to_proto(status, None, Vec::new(), Vec::new()));
         }
         let mut peer = self.peers.directory(&member.address).ok()?;
         let response =

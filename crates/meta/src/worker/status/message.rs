@@ -1,7 +1,8 @@
 //! Converts a node's status to its protobuf message.
 
 use diagnosis::{
-    GatewayWorker, NodeStatus, RepairStatus, ReplicaStatus, SearchStatus, VaultStatus, WaitingStatus,
+    GatewayWorker, NodeStatus, RepairStatus, ReplicaStatus, SearchStatus, VaultStatus,
+    WaitingStatus,
 };
 use proto::v1::{self, node_status};
 

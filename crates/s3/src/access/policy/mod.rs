@@ -109,8 +109,13 @@ impl Policy {
             Some(_) => return Err(malformed("Version must be 2012-10-17")),
         };
         let origin = PolicyOrigin::of(members);
-        let mut dialect =
-            PolicyDialect { kind, variables, origin, issuers: Vec::new(), needs: Default::default() };
+        let mut dialect = PolicyDialect {
+            kind,
+            variables,
+            origin,
+            issuers: Vec::new(),
+            needs: Default::default(),
+        };
         if version == Some("") || members.contains_key("ID") {
             dialect.require_iam_level();
         }

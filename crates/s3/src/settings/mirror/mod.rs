@@ -18,6 +18,10 @@ use std::collections::{BTreeMap, BTreeSet};
 pub const RESTRICTING: [Kind; 4] =
     [Kind::Policy, Kind::PublicAccess, Kind::Ownership, Kind::Encryption];
 
+/// The property with which an account mirror creates a bucket at the replica's site. It is not stored. It guards against
+/// mistakes, and is no right: a client that sets it only gets a bucket that is not mirrored.
+pub const NEW_REPLICA: &str = "cairn-new-replica";
+
 /// A bucket's configurations in their stored form.
 pub type StoredConfigs = BTreeMap<Kind, Vec<u8>>;
 
@@ -59,7 +63,11 @@ pub fn is_public_in_swift(properties: &Properties) -> bool {
 
 /// The ids of the Denies in a bucket's policy.
 pub fn deny_ids(settings: &BucketSettings) -> BTreeSet<StatementId> {
-    statements_of(settings).iter().filter(|it| statements::is_deny(it)).map(statements::id).collect()
+    statements_of(settings)
+        .iter()
+        .filter(|it| statements::is_deny(it))
+        .map(statements::id)
+        .collect()
 }
 
 fn statements_of(settings: &BucketSettings) -> Vec<Value> {
@@ -67,7 +75,11 @@ fn statements_of(settings: &BucketSettings) -> Vec<Value> {
 }
 
 /// The statements that a replica named `bucket` gets.
-fn incoming(source: &SourceSettings, settings: &BucketSettings, bucket: &ContainerName) -> Vec<Value> {
+fn incoming(
+    source: &SourceSettings,
+    settings: &BucketSettings,
+    bucket: &ContainerName,
+) -> Vec<Value> {
     let mut all = statements_of(settings);
     all.retain(|statement| source.container.is_some() || statements::is_deny(statement));
     if source.bucket != *bucket {
@@ -88,7 +100,7 @@ pub fn merge(
     let local = load(stored).map_err(|why| format!("at the replica, {why}"))?;
     let mut theirs = load(&source.documents).map_err(|why| format!("of the source, {why}"))?;
     let previous = site.source.as_ref().and_then(|previous| load(&previous.documents).ok());
-    let previous = previous.unwrap_or_default();
+    let mut previous = previous.unwrap_or_default();
     let encode = |config: S3BucketConfig| {
         config.to_stored_form(&replica.account).map_err(|error| error.message.into_owned())
     };
@@ -100,9 +112,13 @@ pub fn merge(
         source.documents.extend(bytes.map(|bytes| (Kind::PublicAccess, bytes)));
         warnings.push("the replica has public grants of its own, which are blocked".to_owned());
     }
-    let (policy, shared_denies) = merge_policy(&local, site, &source, &theirs, &replica.name)?;
+    let (policy, mut shared_denies) = merge_policy(&local, site, &source, &theirs, &replica.name)?;
+    if is_whole {
+        keep_own_switches(&local, &mut previous, &theirs, site, &mut shared_denies);
+    }
     let encryption = merge_encryption(&local, &previous, &theirs, is_whole);
-    if encryption.as_ref().is_some_and(|config| config.by_default) && !theirs.encrypts_by_default() {
+    if encryption.as_ref().is_some_and(|config| config.by_default) && !theirs.encrypts_by_default()
+    {
         warnings.push(
             "only the replica has default encryption, so it stores unencrypted objects as they \
              are; set default encryption at the source"
@@ -130,6 +146,35 @@ pub fn merge(
     }
     source.documents.retain(|kind, _| RESTRICTING.contains(kind));
     Ok(MergedSettings { documents, source, shared_denies, warnings })
+}
+
+/// A flag of the public access block, or the disabling of ACLs, stays the replica's own while the source has it too. Each
+/// such switch gets an id in `ids`, and is taken out of the `previous` settings of the source.
+fn keep_own_switches(
+    local: &BucketSettings,
+    previous: &mut BucketSettings,
+    theirs: &BucketSettings,
+    site: &BucketSite,
+    ids: &mut BTreeSet<StatementId>,
+) {
+    let switches = |settings: &BucketSettings| {
+        let [a, b, c, d] = flags(settings.public_access_block());
+        [a, b, c, d, !settings.uses_acls()]
+    };
+    let mut inherited = switches(previous);
+    for (index, is_inherited) in inherited.iter_mut().enumerate() {
+        let id = statements::id(&Value::from(index));
+        *is_inherited &= !site.shared_denies.contains(&id);
+        if switches(local)[index] && switches(theirs)[index] && !*is_inherited {
+            ids.insert(id);
+        }
+    }
+    let [block_acls, ignore_acls, block_policy, restrict_buckets, disables_acls] = inherited;
+    previous.public_access =
+        Some(PublicAccess { block_acls, ignore_acls, block_policy, restrict_buckets });
+    if !disables_acls {
+        previous.ownership = Some(ObjectOwnership::ObjectWriter);
+    }
 }
 
 /// The block that takes the effect from a replica's own public grants, if its source is private.
@@ -160,7 +205,7 @@ fn merge_policy(
     let mut own = before.clone();
     own.retain(|statement| !site.shared_denies.contains(&statements::id(statement)));
     if source.container.is_some() {
-        own.retain(|statement| statements::is_deny(statement) && !incoming.contains(statement));
+        own.retain(statements::is_deny);
         if own.is_empty() {
             return Ok((theirs.policy.clone(), deny_ids(theirs)));
         }

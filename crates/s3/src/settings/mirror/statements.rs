@@ -74,3 +74,20 @@ pub fn with_own_denies(
     statements.extend(own);
     join(&statements)
 }
+
+/// The `source`'s policy without the Denies that were added `local`ly. As the next `previous`, it keeps them local.
+pub fn without_own_denies(
+    source: Option<&str>,
+    local: Option<&str>,
+    previous: Option<&str>,
+) -> Option<String> {
+    let local = parse(local);
+    let previous = parse(previous);
+    let mut statements = parse(source);
+    let count = statements.len();
+    statements.retain(|it| !is_deny(it) || !local.contains(it) || previous.contains(it));
+    if statements.len() == count {
+        return source.map(str::to_owned);
+    }
+    Some(join(&statements).unwrap_or_default())
+}

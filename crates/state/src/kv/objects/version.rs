@@ -461,7 +461,8 @@ pub(crate) fn after(
 ) -> Result<Option<StoredRevision>, Fatal> {
     let from = versions(container, name.as_str());
     let end = key(container, name.as_str(), version);
-    let mut newer = view.range(Bound::Included(from.as_bytes()), Bound::Excluded(end.as_bytes()), true);
+    let mut newer =
+        view.range(Bound::Included(from.as_bytes()), Bound::Excluded(end.as_bytes()), true);
     newer.next().map(decode_revision).transpose()
 }
 

@@ -8,7 +8,7 @@ use crate::{
         self,
         containers::configuration::{self, ConfigurationRecord},
     },
-    machine::{ApplyContext, sites::bucket::settings_changed},
+    machine::ApplyContext,
     reason::Reason,
 };
 use model::{DocumentKind as Kind, MAX_DOCUMENT_BYTES};
@@ -39,6 +39,6 @@ pub(crate) fn put(
         kind,
         Kind::Policy | Kind::PublicAccess | Kind::Ownership | Kind::Encryption | Kind::Acl
     );
-    settings_changed(cx, id, can_restrict)?;
+    super::job::settings_changed(cx, id, can_restrict)?;
     Ok(CommandResponse::DocumentPut { complete: true })
 }

@@ -16,7 +16,6 @@ use crate::{
         accounts::outbox,
         multipart::orphan_parts,
         objects::{lock, revisions},
-        sites::bucket::settings_changed,
         validate,
     },
     reason::Reason,
@@ -156,7 +155,7 @@ pub(crate) fn update(
     container.modified = cx.latest_date(&container);
     save(cx, id, &container)?;
     if changes {
-        settings_changed(cx, id, false)?;
+        super::job::settings_changed(cx, id, false)?;
     } else {
         job::touch(cx, id)?;
     }
@@ -267,7 +266,7 @@ pub(crate) fn set_frozen(
         }
     }
     if (container.frozen == Frozen::Forever) != (command.frozen == Frozen::Forever) {
-        settings_changed(cx, id, false)?;
+        super::job::settings_changed(cx, id, false)?;
     }
     container.frozen = command.frozen;
     kv::put(&mut cx.txn, container::key(id), &container)?;

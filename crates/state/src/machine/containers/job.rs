@@ -11,11 +11,15 @@ use crate::{
             event::{self, EventRecord},
             job::{self, JobRecord},
         },
+        replication::source,
     },
     machine::ApplyContext,
     reason::Reason,
 };
-use model::{ContainerId, DocumentKind, EventId, Job, JobCounts, JobKind, JobStep, Pass};
+use model::{
+    ContainerId, DocumentKind, EventId, Job, JobCounts, JobKind, JobStep, Pass, ReplicationMode,
+    level, sites::account_remote,
+};
 
 /// The maximum duration of a lease, in microseconds.
 pub(crate) const MAX_JOB_LEASE: u64 = 5 * 60 * 1_000_000;
@@ -243,4 +247,22 @@ fn schedule(
         cx.txn.delete(job::due_key(before, id, job.kind).into_bytes());
     }
     due.map_or(Ok(()), |due| kv::put(&mut cx.txn, job::due_key(due, id, job.kind), &IndexEntry))
+}
+
+/// Ends the turn of a mirror whose bucket's settings have changed, so that they travel before any later object. Only an
+/// account mirror carries the settings that restrict nothing.
+pub(crate) fn settings_changed(
+    cx: &mut ApplyContext,
+    id: &ContainerId,
+    can_restrict: bool,
+) -> Result<(), Fatal> {
+    if cx.partition.feature_level < level::SITES {
+        return Ok(());
+    }
+    let Some(record) = source::read(&cx.txn, id)? else { return Ok(()) };
+    let is_copy = matches!(record.target, Some((ReplicationMode::Copy, _)));
+    if account_remote(&record.remote).is_some() || (can_restrict && !is_copy) {
+        source::interrupt(&mut cx.txn, id, cx.partition.log_time)?;
+    }
+    Ok(())
 }

@@ -95,7 +95,9 @@ pub(crate) fn accept(
             }
         }
     };
-    if !source::remove(&mut cx.txn, (id, container))? {
+    let is_removed = source::remove(&mut cx.txn, (id, container))?;
+    // A saved queue that is half removed no longer shows a safe source, so the first step makes the replica.
+    if !is_removed && contents != Contents::Saved {
         return Ok(false);
     }
     // An operator may have frozen a replica to protect it from its source.
@@ -110,7 +112,7 @@ pub(crate) fn accept(
     })?;
     job::reschedule_lifecycle(cx, id, container)?;
     kv::put(&mut cx.txn, replica::key(id), &record)?;
-    Ok(true)
+    Ok(is_removed)
 }
 
 /// The only source that can mirror into a container without a loss: its own complete mirror. `None` if the container is

@@ -6,7 +6,6 @@ use crate::{
     kv::{
         self,
         containers::container::{self as containers, ContainerRecord},
-        replication::source,
         sites,
     },
     machine::{
@@ -17,8 +16,8 @@ use crate::{
     reason::Reason,
 };
 use model::{
-    ContainerId, ReplicationMode, level,
-    sites::{BucketChange, Configuration, account_remote},
+    ContainerId,
+    sites::{BucketChange, Configuration},
 };
 
 pub(crate) fn set(
@@ -91,7 +90,8 @@ fn configure(
     let mut complete = true;
     for (kind, bytes) in change.documents.clone() {
         let put = PutDocument { container: id, incarnation, kind, bytes };
-        complete &= configuration::put(cx, &put)? == CommandResponse::DocumentPut { complete: true };
+        complete &=
+            configuration::put(cx, &put)? == CommandResponse::DocumentPut { complete: true };
     }
     if change.properties.is_some() || change.policy.is_some() || change.removes_quota {
         let replace = |set| PropertyChanges { clear: true, remove: Vec::new(), set };
@@ -111,22 +111,4 @@ fn configure(
         })?;
     }
     Ok(CommandResponse::Progress { complete })
-}
-
-/// Ends the turn of a mirror whose bucket's settings have changed, so that they travel before any later object. Only an
-/// account mirror carries the settings that restrict nothing.
-pub(crate) fn settings_changed(
-    cx: &mut ApplyContext,
-    id: &ContainerId,
-    can_restrict: bool,
-) -> Result<(), Fatal> {
-    if cx.partition.feature_level < level::SITES {
-        return Ok(());
-    }
-    let Some(record) = source::read(&cx.txn, id)? else { return Ok(()) };
-    let is_copy = matches!(record.target, Some((ReplicationMode::Copy, _)));
-    if account_remote(&record.remote).is_some() || (can_restrict && !is_copy) {
-        source::interrupt(&mut cx.txn, id, cx.partition.log_time)?;
-    }
-    Ok(())
 }

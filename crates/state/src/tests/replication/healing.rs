@@ -2,6 +2,7 @@
 
 use crate::{
     Command, HealData, LockObject, VersionKey,
+    kv::objects::version,
     tests::{
         harness::{TestPartition, blob, extent},
         objects::*,
@@ -36,10 +37,15 @@ fn with_held_version() -> (TestPartition, Version) {
 fn a_locked_version_gets_new_chunks_and_keeps_its_entry() {
     let (mut partition, version) = with_held_version();
     let before = partition.head_object(Which::Current);
+    let stored_blob = |partition: &TestPartition| {
+        let record = version::exact(&partition.memory, &container(), &object(), version);
+        record.unwrap().unwrap().extents()[0].blob
+    };
+    let old_blob = stored_blob(&partition);
     partition.apply_ok(partition.build_heal(version, 100, HASH));
     let after = partition.head_object(Which::Current);
     assert_eq!(after.entry, before.entry);
-    assert_ne!(after.extents()[0].blob, before.extents()[0].blob);
+    assert_ne!(stored_blob(&partition), old_blob);
 }
 
 #[test]

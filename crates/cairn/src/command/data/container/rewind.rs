@@ -48,7 +48,8 @@ pub async fn run(
         Err(Error::Conflict(mut refusal)) if refusal.subject == Subject::Object => {
             let lost = client.lost_history(account, &container).await.unwrap_or_default();
             if let Some(period) = lost.iter().find(|period| period.contains(&to)) {
-                refusal.message += &format!(". The gap in its history ends at {}", exact(period.end));
+                refusal.message +=
+                    &format!(". The gap in its history ends at {}", exact(period.end));
             }
             let began = began.map(|began| format!(" --began {}", exact(began))).unwrap_or_default();
             refusal.message +=

@@ -42,7 +42,8 @@ pub async fn accept(account: &Account, args: Accept<'_>) -> Result<()> {
             account.client.sites().put_mirror(AccountMirror { discards: discard, ..new }).await?;
         }
         // A repeated command must not make the replica forget its source.
-        Some(mirror) if mirror.role == MirrorRole::Replica && mirror.remote == remote && !discard => {}
+        Some(mirror)
+            if mirror.role == MirrorRole::Replica && mirror.remote == remote && !discard => {}
         Some(mut mirror) => {
             if matches!(mirror.role, MirrorRole::Source | MirrorRole::HandingOver) {
                 account.order(&mirror, |mirror| mirror.set_role(MirrorRole::Fenced)).await?;
@@ -51,8 +52,17 @@ pub async fn accept(account: &Account, args: Accept<'_>) -> Result<()> {
                 mirror = account.wait(wait, |now| now.is_settled).await?;
             }
             let follow = |mirror: &mut AccountMirror| {
-                let AccountMirror { revision, holder, .. } = *mirror;
+                let AccountMirror { revision, holder, peer, term, checkpoint, .. } = *mirror;
+                let is_drill = mirror.role == MirrorRole::Drill;
+                // An interrupted end of a drill has a source, and is not settled.
+                let is_rejoining = mirror.role == MirrorRole::Replica && !mirror.is_settled;
+                let keeps_source = (is_drill || is_rejoining) && mirror.remote == remote;
                 *mirror = AccountMirror { revision, holder, discards: discard, ..new.clone() };
+                if keeps_source {
+                    mirror.peer = peer;
+                    mirror.term = term;
+                    mirror.checkpoint = checkpoint;
+                }
             };
             account.order(&mirror, follow).await?;
         }
@@ -76,7 +86,8 @@ async fn accept_plan(
     discard: bool,
 ) -> Result<Vec<String>> {
     let buckets = account.buckets().await?;
-    let mut steps = vec![format!("would make account {} a replica of remote {remote}", account.name)];
+    let mut steps =
+        vec![format!("would make account {} a replica of remote {remote}", account.name)];
     let verb = if discard { "DELETE" } else { "save" };
     if stored.is_some_and(|mirror| mirror.role != MirrorRole::Replica) {
         steps.push(format!(
@@ -92,28 +103,51 @@ async fn accept_plan(
             format_count(source.queued + source.failed, "object")
         ));
     }
-    if discard {
-        steps.push("would let the source overwrite all buckets here that have its names".to_owned());
+    if discard && stored.is_none_or(|mirror| mirror.role != MirrorRole::Drill) {
+        steps
+            .push("would let the source overwrite all buckets here that have its names".to_owned());
     }
     Ok(steps)
 }
 
-pub async fn failover(account: &Account, plan: bool, is_drill: bool, wait: Duration) -> Result<()> {
+pub async fn failover(
+    account: &Account,
+    plan: bool,
+    is_drill: bool,
+    keeps_drill_changes: bool,
+    wait: Duration,
+) -> Result<()> {
     let mirror = account.mirror().await?;
     let role = if is_drill { MirrorRole::Drill } else { MirrorRole::Source };
     // The command may be run again, also after it has ordered the role.
-    let is_ordered = mirror.role == role && (is_drill || mirror.peer_role != Some(MirrorRole::Replica));
+    let is_ordered =
+        mirror.role == role && (is_drill || mirror.peer_role != Some(MirrorRole::Replica));
     if !is_ordered && !matches!(mirror.role, MirrorRole::Replica | MirrorRole::Drill) {
         let text = format!("is {} at this site: fail over at its replica", mirror.role.as_str());
         return Err(account.conflict(&text));
     }
     let (count, mut steps) = describe_replicas(account).await?;
+    if mirror.role == MirrorRole::Drill && !is_drill {
+        let risk = "the drill's deletions and overwrites become real at both sites, and this site \
+                    lacks the source's changes since the drill began";
+        if !keeps_drill_changes {
+            let failover = account.command("failover --keep-drill-changes");
+            let text =
+                format!("is in a drill; with a failover, {risk}: to accept that, run {failover}");
+            return Err(account.conflict(&text));
+        }
+        steps.push(risk.to_owned());
+    }
     if mirror.role == MirrorRole::Replica && count == 0 && mirror.peer.is_none() {
-        return Err(account.conflict("has received nothing from its source, so it cannot take over"));
+        return Err(
+            account.conflict("has received nothing from its source, so it cannot take over")
+        );
     }
     if plan {
         steps.insert(0, format!("would make {} writable", format_count(count, "bucket")));
-        steps.extend((!is_drill).then(|| "would fence the other site once it is reachable".to_owned()));
+        steps.extend(
+            (!is_drill).then(|| "would fence the other site once it is reachable".to_owned()),
+        );
         return account.show(&mirror, steps).await;
     }
     if !is_ordered {
@@ -127,7 +161,9 @@ pub async fn failover(account: &Account, plan: bool, is_drill: bool, wait: Durat
     }
     let mut mirror = account.wait(wait, |now| now.is_settled).await?;
     if mirror.role != role {
-        return Err(account.conflict(&format!("has got the role {} meanwhile", mirror.role.as_str())));
+        return Err(
+            account.conflict(&format!("has got the role {} meanwhile", mirror.role.as_str()))
+        );
     }
     steps.insert(0, format!("account {} takes writes at this site", account.name));
     let remote = mirror.remote.clone();
@@ -157,7 +193,8 @@ async fn describe_replicas(account: &Account) -> Result<(u64, Vec<String>)> {
     let mut lines = Vec::new();
     for replica in account.buckets().await?.replicas {
         let name = &replica.container;
-        let (container, role) = account.client.show_container_with_role(&account.name, name).await?;
+        let (container, role) =
+            account.client.show_container_with_role(&account.name, name).await?;
         if role.fenced {
             lines.push(format!("bucket {name} was deleted at the source, and stays read-only"));
             continue;
@@ -168,7 +205,9 @@ async fn describe_replicas(account: &Account) -> Result<(u64, Vec<String>)> {
         }
         match replica.complete_up_to {
             Some(time) => times.push(time),
-            None => lines.push(format!("bucket {name} was never complete, and may lack any object")),
+            None => {
+                lines.push(format!("bucket {name} was never complete, and may lack any object"))
+            }
         }
     }
     if let Some(time) = times.into_iter().min().map(rfc3339_micros) {

@@ -72,9 +72,16 @@ pub async fn start(account: &Account, remote: &str, wait: Duration) -> Result<()
             let text = format!("has a mirror with remote {}: first run {stop}", mirror.remote);
             return Err(account.conflict(&text));
         }
-        Some(mirror) => account.check_source(&mirror)?,
+        Some(mirror) => {
+            account.check_source(&mirror)?;
+            // After a switch, this releases the site's own users.
+            if mirror.overruled_term == mirror.term {
+                account.order(&mirror, |mirror| mirror.overruled_term = 0).await?;
+            }
+        }
         None => {
-            let mirror = AccountMirror::new(account.name.clone(), remote.into(), MirrorRole::Source);
+            let mirror =
+                AccountMirror::new(account.name.clone(), remote.into(), MirrorRole::Source);
             account.client.sites().put_mirror(mirror).await?;
         }
     }
@@ -159,12 +166,19 @@ pub async fn status(account: &Account, wait: Option<Duration>) -> Result<()> {
     }
 }
 
-pub async fn switch(account: &Account, plan: bool, max_pause: Duration, wait: Duration) -> Result<()> {
+pub async fn switch(
+    account: &Account,
+    plan: bool,
+    max_pause: Duration,
+    wait: Duration,
+) -> Result<()> {
     let mirror = account.mirror().await?;
     if plan {
         account.check_source(&mirror)?;
         let mirror = account.run_clean_pass(wait).await?;
-        return account.show(&mirror, switch_plan(&mirror, &account.buckets().await?, max_pause)).await;
+        return account
+            .show(&mirror, switch_plan(&mirror, &account.buckets().await?, max_pause))
+            .await;
     }
     if !mirror.role.is_switching() {
         account.check_source(&mirror)?;
@@ -183,8 +197,14 @@ pub async fn switch(account: &Account, plan: bool, max_pause: Duration, wait: Du
         bail!("the switch was called off, and this site takes the writes: {why}");
     };
     let steps = vec![
-        format!("remote {} takes the writes of account {}: send the clients there", mirror.remote, account.name),
-        format!("writes were stopped for {:.1} s; this site is now the replica", pause as f64 / 1e6),
+        format!(
+            "remote {} takes the writes of account {}: send the clients there",
+            mirror.remote, account.name
+        ),
+        format!(
+            "writes were stopped for {:.1} s; this site is now the replica",
+            pause as f64 / 1e6
+        ),
     ];
     account.show(&mirror, steps).await
 }
@@ -217,7 +237,9 @@ pub async fn unfence(account: &Account, wait: Duration) -> Result<()> {
             account.client.replication(&account.name, &bucket.name).unfence().await?;
         }
         let view = serde_json::json!({ "account": account.name.as_str(), "role": "none" });
-        return Ok(account.output.show(&view, |_| format!("account {} takes writes", account.name))?);
+        return Ok(account
+            .output
+            .show(&view, |_| format!("account {} takes writes", account.name))?);
     };
     if matches!(mirror.role, MirrorRole::Replica | MirrorRole::Drill) {
         let failover = account.command("failover");

@@ -65,7 +65,11 @@ impl AccountView {
             let remote_role = self.remote_role.map(|role| format!(" ({})", role.as_str()));
             lines.push(format!("account         {}", self.account));
             lines.push(format!("role            {}{pending}", self.role.as_str()));
-            lines.push(format!("remote          {}{}", self.remote, remote_role.unwrap_or_default()));
+            lines.push(format!(
+                "remote          {}{}",
+                self.remote,
+                remote_role.unwrap_or_default()
+            ));
             lines.extend(self.contact.iter().map(|contact| format!("last contact    {contact}")));
         }
         lines.extend(self.problems.iter().map(|problem| format!("problem: {problem}")));

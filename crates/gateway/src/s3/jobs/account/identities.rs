@@ -4,10 +4,16 @@ use super::job::{AccountJob, Result};
 use client::{ErrorKind, Hash};
 use model::{
     IdentityKind,
-    sites::{SharedMark, SharedName, SharedOutcome, SharedState},
+    sites::{
+        AccountMirror, SharedChange, SharedItem, SharedMark, SharedName, SharedOutcome, SharedState,
+    },
 };
 use replication::account::{AccountCall, MAX_ITEMS, fingerprint};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Asks for the removal of a mark.
+const NO_MARK: SharedMark =
+    SharedMark { source: Hash([0; Hash::LEN]), local: Hash([0; Hash::LEN]) };
 
 /// The items that the replica has not taken, each with the digest that was sent.
 pub type Refused = BTreeMap<SharedName, (Option<Hash>, SharedOutcome)>;
@@ -27,21 +33,48 @@ pub async fn send(job: &mut AccountJob, refused: &mut Refused) -> Result<()> {
     let mut names: Vec<_> = removed.chain(changed).cloned().collect();
     names.retain(|name| !refused.contains_key(name));
     names.sort_by_key(|name| rank(name, own.contains_key(name), theirs.contains_key(name)));
+    let mut marked: BTreeSet<SharedName> = states
+        .iter()
+        .filter(|state| state.mark.is_some())
+        .map(|state| state.name.clone())
+        .collect();
     for batch in names.chunks(MAX_ITEMS) {
         // The checkpoint goes before the reads, so a call with older items has a lower one.
         let peer = job.checkpoint().await?;
         let mut changes = Vec::new();
+        let mut sent = Vec::new();
         for name in batch {
-            changes.push(sites.export(&job.mirror, name).await?);
+            let change = sites.export(&job.mirror, name).await?;
+            let digest = change.item.as_ref().map(|(_, digest)| *digest);
+            if digest.is_some() && !marked.contains(name) {
+                if is_withheld(&job.mirror, &change, refused) {
+                    refused.insert(name.clone(), (digest, withheld(&job.mirror, name)));
+                    continue;
+                }
+                // Without a mark, the item would count as this site's own after a crash and a failover.
+                let state = SharedState { name: name.clone(), digest, mark: None };
+                match sites.mark(&job.mirror, &state).await {
+                    Err(error) if error.kind() == ErrorKind::Precondition => continue,
+                    outcome => outcome?,
+                }
+                marked.insert(name.clone());
+            }
+            sent.push((name.clone(), digest));
+            changes.push(change);
         }
-        let digests: Vec<_> =
-            changes.iter().map(|change| change.item.as_ref().map(|(_, digest)| *digest)).collect();
-        let outcomes = peer.outcomes(batch.len(), AccountCall::Share(changes)).await?;
-        for ((name, digest), outcome) in batch.iter().zip(digests).zip(outcomes) {
+        let outcomes = peer.outcomes(sent.len(), AccountCall::Share(changes)).await?;
+        for ((name, digest), outcome) in sent.into_iter().zip(outcomes) {
+            if outcome != SharedOutcome::Applied && !theirs.contains_key(&name) {
+                let state = SharedState { name: name.clone(), digest, mark: Some(NO_MARK) };
+                match sites.mark(&job.mirror, &state).await {
+                    Err(error) if error.kind() == ErrorKind::Precondition => {}
+                    outcome => outcome?,
+                }
+            }
             match (outcome, digest) {
-                (SharedOutcome::Applied, Some(digest)) => drop(theirs.insert(name.clone(), digest)),
-                (SharedOutcome::Applied, None) => drop(theirs.remove(name)),
-                (outcome, _) => drop(refused.insert(name.clone(), (digest, outcome))),
+                (SharedOutcome::Applied, Some(digest)) => drop(theirs.insert(name, digest)),
+                (SharedOutcome::Applied, None) => drop(theirs.remove(&name)),
+                (outcome, _) => drop(refused.insert(name, (digest, outcome))),
             }
         }
     }
@@ -53,6 +86,30 @@ pub async fn send(job: &mut AccountJob, refused: &mut Refused) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// Whether an item without a mark is a user that this site had before the other one made it the source, or a key of such
+/// a user. Their secrets travel only on the order of an operator here.
+fn is_withheld(mirror: &AccountMirror, change: &SharedChange, refused: &Refused) -> bool {
+    if mirror.term == 0 || mirror.overruled_term != mirror.term {
+        return false;
+    }
+    match change.item.as_ref().map(|(item, _)| &**item) {
+        Some(SharedItem::User { identity, .. }) => identity.created < mirror.term,
+        Some(SharedItem::Key(key)) => {
+            let user = SharedName::Identity(IdentityKind::User, key.user.clone());
+            matches!(refused.get(&user), Some((_, SharedOutcome::Kept(_))))
+        }
+        _ => false,
+    }
+}
+
+fn withheld(mirror: &AccountMirror, name: &SharedName) -> SharedOutcome {
+    let AccountMirror { account, remote, .. } = mirror;
+    SharedOutcome::Kept(format!(
+        "{name} is this site's own, and is mirrored after `cairn replication start --all -a \
+         {account} --to {remote}`"
+    ))
 }
 
 /// With the marks, this site knows after a failover which of its items were shared.

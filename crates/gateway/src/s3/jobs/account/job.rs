@@ -65,7 +65,10 @@ impl AccountJob {
     }
 
     /// Reads and changes the mirror. Fails if it has got another order.
-    pub async fn update(&mut self, change: impl Fn(&mut AccountMirror) + Send + Sync) -> Result<()> {
+    pub async fn update(
+        &mut self,
+        change: impl Fn(&mut AccountMirror) + Send + Sync,
+    ) -> Result<()> {
         self.mirror = self.client.sites().update_ordered(&self.mirror, &change).await?;
         Ok(())
     }

@@ -84,7 +84,11 @@ impl Passes {
         Ok(())
     }
 
-    async fn send_buckets(&mut self, job: &mut AccountJob, names: Vec<ContainerName>) -> Result<()> {
+    async fn send_buckets(
+        &mut self,
+        job: &mut AccountJob,
+        names: Vec<ContainerName>,
+    ) -> Result<()> {
         let peer = job.checkpoint().await?;
         let job = &*job;
         let mut problems = Vec::new();
@@ -97,7 +101,8 @@ impl Passes {
             }
         }
         for batch in buckets.chunks(MAX_ITEMS) {
-            let wanted = batch.iter().map(|(name, identity, _)| (name.clone(), *identity)).collect();
+            let wanted =
+                batch.iter().map(|(name, identity, _)| (name.clone(), *identity)).collect();
             let outcomes = peer.outcomes(batch.len(), AccountCall::Accept(wanted)).await?;
             let mut steps = Vec::new();
             for ((name, _, rule), outcome) in batch.iter().zip(outcomes) {

@@ -55,7 +55,8 @@ pub async fn run(gateway: Gateway, mirror: AccountMirror) {
         };
         let _ = job.update(report).await;
         let pause = (started.elapsed() * PAUSE_FACTOR).clamp(tuning.poll, tuning.max_retry);
-        let until = Instant::now() + if job.mirror.role.is_switching() { tuning.poll } else { pause };
+        let until =
+            Instant::now() + if job.mirror.role.is_switching() { tuning.poll } else { pause };
         while Instant::now() < until && job.mirror.requested == requested {
             sleep(tuning.poll).await;
             let _ = job.update(|_| {}).await;
@@ -74,6 +75,10 @@ async fn step(job: &mut AccountJob, passes: &mut Passes) -> Result<()> {
         MirrorRole::Drill => job.buckets().promote_all(true).await?,
     }
     job.update(|mirror| {
+        // A replica that already knows its source has ended a drill, and gives up nothing more.
+        if !mirror.is_settled && mirror.peer.is_some() {
+            mirror.discards = false;
+        }
         mirror.is_settled = true;
         mirror.problems.clear();
     })

@@ -89,7 +89,8 @@ impl Scheduler {
         if let Some((_, job)) = watched.running.take_if(is_over) {
             job.abort();
         }
-        let rests = matches!(mirror.role, MirrorRole::Replica | MirrorRole::Fenced | MirrorRole::Drill);
+        let rests =
+            matches!(mirror.role, MirrorRole::Replica | MirrorRole::Fenced | MirrorRole::Drill);
         if rests && mirror.is_settled {
             // Nobody renews the lease meanwhile, so the first gateway that sees the next order takes it.
             if is_held {
@@ -114,7 +115,8 @@ impl Scheduler {
         };
         if watched.running.is_none() {
             let order = mirror.order;
-            let span = tracing::warn_span!("job", worker = "replication", account = %mirror.account);
+            let span =
+                tracing::warn_span!("job", worker = "replication", account = %mirror.account);
             let job = roles::run(self.gateway.clone(), mirror).instrument(span);
             watched.running = Some((order, self.jobs.spawn(job)));
         }

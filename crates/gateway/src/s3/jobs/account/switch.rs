@@ -7,7 +7,7 @@ use super::{
 };
 use crate::objects::sites::roles::{bucket_names, for_buckets};
 use client::{ContainerName, ReplicationStatus};
-use model::sites::MirrorRole;
+use model::sites::{MirrorRole, SharedOutcome};
 use replication::{ErrorKind, account::AccountCall};
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -61,8 +61,6 @@ async fn send_last_writes(job: &mut AccountJob) -> Result<()> {
         job.buckets().fence_all().await?;
         let names = full_pass(job).await?;
         wait_for(job, names, |status| status.queued == 0).await?;
-        // Users can still be locked out meanwhile.
-        identities::send(job, &mut Refused::new()).await?;
         if bucket_names(&job.client, &account).await? == before {
             return Ok(());
         }
@@ -71,17 +69,15 @@ async fn send_last_writes(job: &mut AccountJob) -> Result<()> {
 
 /// Has the other site take over. The outcome of a call without an answer is unknown, so it is repeated until one comes.
 pub async fn hand_over(job: &mut AccountJob) -> Result<()> {
+    match Box::pin(send_last_revocations(job)).await {
+        Ok(None) => {}
+        Ok(Some(refusal)) => return call_off(job, refusal).await,
+        Err(problem) => return Err(unknown_outcome(job, problem)),
+    }
     let peer = match job.peer().await?.state(AccountCall::TakeOver).await {
         Ok(peer) => peer,
         Err(error) if is_refusal(error.kind) => return call_off(job, error.into()).await,
-        Err(error) => {
-            let Problem(message) = error.into();
-            return Err(Problem(format!(
-                "it is unknown whether the other site has taken over ({message}): wait for it, or \
-                 take writes here again with `cairn replication unfence --all -a {}`",
-                job.mirror.account
-            )));
-        }
+        Err(error) => return Err(unknown_outcome(job, error.into())),
     };
     let pause = job.now().saturating_sub(job.mirror.stopped);
     job.update(|mirror| {
@@ -92,6 +88,28 @@ pub async fn hand_over(job: &mut AccountJob) -> Result<()> {
         mirror.pause = Some(pause);
     })
     .await
+}
+
+/// No identity changes in this role, so the other site gets the final state. Returns its first refusal.
+async fn send_last_revocations(job: &mut AccountJob) -> Result<Option<Problem>> {
+    let peer = job.hello().await?;
+    if peer.role != MirrorRole::Replica || !peer.is_settled {
+        return Ok(None);
+    }
+    let mut refused = Refused::new();
+    identities::send(job, &mut refused).await?;
+    Ok(refused.into_values().find_map(|(_, outcome)| match outcome {
+        SharedOutcome::Failed(why) => Some(Problem(why.replace(char::is_control, " "))),
+        _ => None,
+    }))
+}
+
+fn unknown_outcome(job: &AccountJob, Problem(message): Problem) -> Problem {
+    Problem(format!(
+        "it is unknown whether the other site has taken over ({message}): wait for it, or take \
+         writes here again with `cairn replication unfence --all -a {}`",
+        job.mirror.account
+    ))
 }
 
 fn is_refusal(kind: ErrorKind) -> bool {

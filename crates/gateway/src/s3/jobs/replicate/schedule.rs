@@ -47,7 +47,8 @@ impl JobSource for ReplicationJobs {
         let due = |job: ReplicationStatus| DueJob {
             account: job.account.clone(),
             container: job.container.clone(),
-            turn: turn::take(self.gateway.clone(), job, self.streams.clone(), jobs_wait.clone()).boxed(),
+            turn: turn::take(self.gateway.clone(), job, self.streams.clone(), jobs_wait.clone())
+                .boxed(),
         };
         jobs.into_iter().map(due).collect()
     }

@@ -86,9 +86,11 @@ async fn renew_until_lost(source: &Source) {
 async fn run(source: &Arc<Source>, jobs_wait: &AtomicBool) -> Result<ReplicationStep, JobError> {
     let gateway = &source.gateway;
     let remote = gateway.remote(&source.status.rule.remote, &source.account).await;
-    let remote = remote.map_err(|error| JobError::retry(FailureReason::Other, &error.to_string()))?;
+    let remote =
+        remote.map_err(|error| JobError::retry(FailureReason::Other, &error.to_string()))?;
     let remote = remote.map_err(|why| JobError::retry(FailureReason::UnknownRemote, &why))?;
-    let api = gateway.connect(&remote).map_err(|why| JobError::retry(FailureReason::Other, &why))?;
+    let api =
+        gateway.connect(&remote).map_err(|why| JobError::retry(FailureReason::Other, &why))?;
     let throttled = api.clone().with_throttle(gateway.workers.replication.clone());
     let outcome = send(source, &remote.config, throttled, jobs_wait).await;
     if matches!(outcome, Err(JobError::Pause(PauseReason::Promoted))) {

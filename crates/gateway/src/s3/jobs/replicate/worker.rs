@@ -6,12 +6,12 @@ use super::{
     retries::micros,
     target::{JobError, Source, Target},
 };
+use crate::config::ReplicationTuning;
 use model::{ReplicationFailure, ReplicationStatus, ReplicationStep};
 use std::sync::{
     Arc,
     atomic::{AtomicBool, Ordering},
 };
-use std::time::Duration;
 use tokio::{task::JoinSet, time::Instant};
 use tracing::Instrument;
 
@@ -31,7 +31,7 @@ pub async fn run(
     let mut comparison_failure = None;
     loop {
         queue.settle().await?;
-        healing.keep_up(tuning.idle);
+        healing.keep_up(tuning);
         let status = source.leased_status().await?;
         let (now, others_wait) = (Instant::now(), jobs_wait.load(Ordering::Relaxed));
         if now >= next_report || reported.is_some() != status.complete_up_to.is_some() {
@@ -74,23 +74,25 @@ pub async fn run(
 /// Heals a mirror's known losses beside the queue.
 struct Healing {
     target: Arc<dyn Target>,
-    task: JoinSet<()>,
+    /// The running round. It returns whether nothing stays lost.
+    task: JoinSet<bool>,
     due: Instant,
 }
 
 impl Healing {
-    /// Starts a round unless one is running, or has started within the `interval`.
-    fn keep_up(&mut self, interval: Duration) {
-        self.task.try_join_next();
+    /// Starts a round if one is due. A round reads the lost versions, so one that leaves some is repeated less often.
+    fn keep_up(&mut self, tuning: ReplicationTuning) {
+        if let Some(outcome) = self.task.try_join_next() {
+            let is_whole = matches!(outcome, Ok(true));
+            self.due = Instant::now() + if is_whole { tuning.max_retry } else { tuning.idle };
+        }
         if !self.task.is_empty() || Instant::now() < self.due || !self.target.keeps_versions() {
             return;
         }
-        self.due = Instant::now() + interval;
         let target = self.target.clone();
         let round = async move {
-            if let Err(error) = target.heal(None).await {
-                tracing::debug!(?error, "cannot list the lost versions");
-            }
+            let losses = target.heal(None).await;
+            losses.is_ok_and(|losses| losses.remaining.is_empty())
         };
         self.task.spawn(round.in_current_span());
     }

@@ -1,6 +1,6 @@
 //! The bucket that a copy writes, and what its errors mean for the job.
 
-use super::head::TargetObject;
+use super::head::{CopyOptions, TargetObject};
 use crate::s3::jobs::replicate::target::{JobError, SendError};
 use http::Method;
 use model::{FailureReason, ObjectName, ReplicationFailure};
@@ -14,10 +14,8 @@ use std::sync::atomic::AtomicBool;
 pub struct TargetBucket {
     api: ApiClient,
     name: String,
-    /// As [`RemoteConfig::tags`](crate::config::RemoteConfig::tags).
-    pub takes_tags: bool,
-    /// As [`RemoteConfig::encrypt`](crate::config::RemoteConfig::encrypt).
-    pub must_encrypt: bool,
+    /// What the remote's settings ask for.
+    pub options: CopyOptions,
     /// Whether the target has ignored a request to encrypt in this turn.
     pub ignores_encryption: AtomicBool,
 }
@@ -28,8 +26,7 @@ impl TargetBucket {
         Self {
             api: api.with_header(LOOP_HEADER, "copy"),
             name: name.to_owned(),
-            takes_tags: true,
-            must_encrypt: true,
+            options: CopyOptions { tags: true, encrypt: true },
             ignores_encryption: AtomicBool::new(false),
         }
     }

@@ -25,6 +25,15 @@ pub const TAGS: &str = "x-amz-tagging";
 /// S3's limit of user metadata. MinIO counts the prefixes too.
 const MAX_USER_BYTES: usize = 2048;
 
+/// The fields of a [`RemoteConfig`](crate::config::RemoteConfig) that select headers.
+#[derive(Clone, Copy)]
+pub struct CopyOptions {
+    /// Whether tags are sent.
+    pub tags: bool,
+    /// Whether the target must encrypt what is encrypted here.
+    pub encrypt: bool,
+}
+
 /// What the target has under a name.
 pub enum TargetObject {
     /// Nothing.
@@ -38,7 +47,7 @@ pub enum TargetObject {
 /// The headers that store a version's metadata and tags.
 pub fn headers_for(
     source: &Source,
-    bucket: &super::bucket::TargetBucket,
+    options: CopyOptions,
     object: &Object,
     storage_class: Option<&str>,
 ) -> HeaderMap {
@@ -53,9 +62,8 @@ pub fn headers_for(
             all.remove(added);
         }
     }
-    let tags =
-        if bucket.takes_tags { tags_header(&object.description.tags) } else { String::new() };
-    let encrypts = bucket.must_encrypt && object.encryption.is_some();
+    let tags = if options.tags { tags_header(&object.description.tags) } else { String::new() };
+    let encrypts = options.encrypt && object.encryption.is_some();
     let optional = [
         (TAGS, &*tags),
         (SSE_S3_HEADER, if encrypts { "AES256" } else { "" }),

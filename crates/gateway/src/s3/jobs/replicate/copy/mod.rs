@@ -51,8 +51,7 @@ pub async fn open(
         .map_err(|error| JobError::retry(FailureReason::Unsupported, &error.message))?;
     probe(api.clone(), &config).await.map_err(job_error)?;
     let mut bucket = TargetBucket::new(api, &config.bucket);
-    bucket.takes_tags = remote.tags;
-    bucket.must_encrypt = remote.encrypt;
+    bucket.options = head::CopyOptions { tags: remote.tags, encrypt: remote.encrypt };
     let with_history = if source.status.versioning.has_ids() {
         bucket.keeps_versions().await.map_err(job_error)?
     } else {

@@ -202,7 +202,7 @@ impl<'a> ObjectCopy<'a> {
         let opened = self.open(entry.version).await?;
         let tags = opened.object().description.tags.clone();
         self.put(opened).await?;
-        if self.bucket.takes_tags && !self.target.has_tags(&tags) {
+        if self.bucket.options.tags && !self.target.has_tags(&tags) {
             let request = match tags.is_empty() {
                 true => self.bucket.request(Method::DELETE, &entry.name),
                 false => {
@@ -247,7 +247,7 @@ impl<'a> ObjectCopy<'a> {
             return Err(SendError::failed(FailureReason::Rejected, text));
         }
         let class = self.rule.storage_class.as_deref();
-        let headers = headers_for(self.source, self.bucket, object, class);
+        let headers = headers_for(self.source, self.bucket.options, object, class);
         if !(self.target.has_data_of(&object.entry) && self.target.has_metadata(&headers)) {
             let sent = Box::pin(upload(self.source, self.bucket, opened.clone(), headers)).await?;
             self.target = TargetObject::stored(&object.entry, sent);

@@ -25,7 +25,8 @@ pub async fn is_equal(
         Err(client::Error::NoSuchObject(_) | client::Error::Drained(_)) => return Ok(true),
         opened => opened?,
     };
-    let headers = headers_for(source, bucket, opened.object(), rule.storage_class.as_deref());
+    let headers =
+        headers_for(source, bucket.options, opened.object(), rule.storage_class.as_deref());
     let ours = hash_of_version(&decrypted(source, opened.clone()).await?).await?;
     let request = bucket.request(Method::GET, &entry.name);
     let (target, theirs) = match bucket.send(request).await {
@@ -61,7 +62,7 @@ async fn hash_of(mut response: ApiResponse) -> Option<blake3::Hash> {
 }
 
 async fn has_tags(bucket: &TargetBucket, opened: &OpenObject) -> Result<bool, SendError> {
-    if !bucket.takes_tags {
+    if !bucket.options.tags {
         return Ok(true);
     }
     let object = opened.object();

@@ -22,6 +22,9 @@ use s3::{
 const OLD_REPLICA: &str = "the replica cannot take over the policy, the public access block, the \
     object ownership or the default encryption: upgrade its site, or set them there";
 
+const NOT_FENCED: &str = "this bucket is not fenced, because the target's site is too old to say \
+    whether it has taken over: if it has, freeze this bucket";
+
 /// Has the replica take over the settings. A later change of them ends the turn.
 pub async fn send(source: &Source, session: &Session) -> Result<(), JobError> {
     let is_whole = account_remote(&source.status.rule.remote).is_some();
@@ -30,8 +33,8 @@ pub async fn send(source: &Source, session: &Session) -> Result<(), JobError> {
         |kind: DocumentKind| is_whole || kind == DocumentKind::Acl || RESTRICTING.contains(&kind);
     let access = ClusterAccess::of_gateway(&source.gateway);
     let mut documents = access.stored_configs(&container, is_wanted).await?;
-    let settings = mirror::load(&documents)
-        .map_err(|why| JobError::retry(FailureReason::Unreadable, &why))?;
+    let settings =
+        mirror::load(&documents).map_err(|why| JobError::retry(FailureReason::Unreadable, &why))?;
     documents.retain(|kind, _| is_whole || RESTRICTING.contains(kind));
     let is_restricted = !documents.is_empty();
     let message = SourceSettings {
@@ -81,7 +84,8 @@ fn has_blocked_grants(settings: &BucketSettings, entry: &Entry) -> bool {
     if !settings.uses_acls() {
         return entry.grants.is_some() || entry.owner.is_some();
     }
-    settings.public_access_block().ignore_acls && entry.grants.as_deref().is_some_and(acl::is_public)
+    settings.public_access_block().ignore_acls
+        && entry.grants.as_deref().is_some_and(acl::is_public)
 }
 
 /// Fences the source if its own replica was promoted for more than a drill. An account's job fences a whole account.
@@ -92,9 +96,13 @@ pub async fn fence_if_replaced(source: &Source, api: ApiClient) -> Result<(), Jo
     let (Some(replica), true) = (status.peer, is_single_mirror) else { return Ok(()) };
     match Session::replaced(api, &status.rule.bucket, status.identity, replica).await {
         Ok(false) => return Ok(()),
-        // Release 0.3 knows no drills.
-        Err(error) if error.kind != ErrorKind::Rejected => return Err(error.into()),
-        _ => {}
+        Ok(true) => {}
+        // The target may be in a drill, or have a plain bucket of that name.
+        Err(error) if error.kind == ErrorKind::Rejected => {
+            let warnings = vec![NOT_FENCED.to_owned()];
+            return change(source, BucketChange::Report { warnings, shared_denies: None }).await;
+        }
+        Err(error) => return Err(error.into()),
     }
     tracing::warn!("the replica was promoted, so this bucket takes no more writes");
     change(source, BucketChange::Fence { rule: Some(status.revision) }).await

@@ -182,7 +182,8 @@ impl ReplicaWriter<'_> {
             && let Some(sealed) = &step.key
             && self.session.can_heal()
         {
-            key = Box::pin(gateway.name_kms_key(account, container, sealed, secret)).await.map(Some);
+            key =
+                Box::pin(gateway.name_kms_key(account, container, sealed, secret)).await.map(Some);
         }
         key.map(Encoding::Stored)
             .map_err(|error| unreadable(&format!("cannot open the object's key: {error}")))

@@ -1,6 +1,5 @@
 //! Remotes, account mirrors and their shared items.
 
-use super::{find_identity, find_user, list_access_keys, list_identities, user_suspension};
 use crate::{
     Failure, Fatal,
     kv::{
@@ -10,6 +9,7 @@ use crate::{
         replication::{replica, source},
         sites::{self as records, MarkRecord, MirrorRecord, RemoteRecord},
     },
+    read::{find_identity, find_user, list_access_keys, list_identities, user_suspension},
     reason::Reason,
 };
 use kvstore::Read;
