@@ -56,6 +56,10 @@ impl Replicas<'_> {
         let follows = |peer: Option<model::Peer>| peer.is_none_or(|peer| peer.container == source);
         let is_replica = replica.as_ref().is_some_and(|replica| follows(replica.source));
         if is_replica && !role.fenced {
+            // After a drill, the source must connect again to find what the drill has changed.
+            if replica.is_some_and(|replica| replica.contact.is_none()) {
+                return Ok(SharedOutcome::Applied);
+            }
             return Ok(SharedOutcome::Kept(String::new()));
         }
         if replica.is_some() && !is_replica {
