@@ -127,10 +127,10 @@ impl FakeProvider {
         if self.has_empty_pages && marker.is_none() {
             return (
                 200,
-                format!("<List><IsTruncated>true</IsTruncated><{marker_element}>after:{after}</{marker_element}></List>").into(),
+                format!("<List><IsTruncated>true</IsTruncated><{marker_element}>after-{after}</{marker_element}></List>").into(),
             );
         }
-        let after = marker.map_or(after, |marker| marker.replacen("after:", "", 1));
+        let after = marker.map_or(after, |marker| marker.replacen("after-", "", 1));
         let mut files =
             self.files.iter().filter(|(name, _)| name.starts_with(&prefix) && **name > after);
         let has_ids = match self.versions {
@@ -162,7 +162,7 @@ impl FakeProvider {
         }
         let is_truncated = files.next().is_some();
         if is_truncated {
-            xml += &format!("<{marker_element}>after:{last}</{marker_element}>");
+            xml += &format!("<{marker_element}>after-{last}</{marker_element}>");
         }
         (200, format!("<List><IsTruncated>{is_truncated}</IsTruncated>{xml}</List>").into())
     }
