@@ -197,7 +197,7 @@ async fn policies_bind(
     if settings.policy.is_none() && settings.public_access.is_none() {
         return Ok(PoliciesBind::All);
     }
-    Ok(gateway.policies_bind().await?)
+    gateway.policies_bind().await
 }
 
 impl CallerRights for SwiftRights {
