@@ -102,7 +102,8 @@ impl S3Call {
         Err(error.into())
     }
 
-    /// The error for a missing object. Only callers who may list the key learn that it is missing.
+    /// The error for a missing object. Only callers who may list the key learn that it is missing, and under MinIO's
+    /// rules those who may read it.
     async fn not_found_error(
         &self,
         bucket: &S3Bucket,
@@ -114,7 +115,8 @@ impl S3Call {
         let listing = AccessRequest { prefix: Some(address.object.as_str()), ..listing };
         let access = self.authorize_request(bucket, &listing).or_else(|failure| {
             // The denial must be identical to that for an existing object.
-            self.authorize_request(bucket, &request).and(Err(failure))
+            let access = self.authorize_request(bucket, &request)?;
+            if self.follows_minio(bucket) { Ok(access) } else { Err(failure) }
         })?;
         let S3Error(error) = error.into();
         let marker = find_delete_marker(&access, bucket, address).await?;
