@@ -72,7 +72,7 @@ impl Failure {
 }
 
 pub fn at_source(error: ApiError) -> Error {
-    let mut failure = of_request("the source", &error);
+    let mut failure = of_request("the source", "--ca-file", &error);
     if let (301 | 307, Some(region)) = (error.status, error.header("x-amz-bucket-region")) {
         failure.message +=
             &format!("; the bucket is in {region}, so import it from that region's endpoint");
@@ -81,10 +81,10 @@ pub fn at_source(error: ApiError) -> Error {
 }
 
 pub fn at_gateway(error: ApiError) -> Error {
-    of_request("the gateway", &error)
+    of_request("the gateway", "--gateway-ca-file", &error)
 }
 
-fn of_request(server: &str, error: &ApiError) -> Error {
+fn of_request(server: &str, ca_flag: &str, error: &ApiError) -> Error {
     let kind = match error.status {
         401 | 403 => ErrorKind::Denied,
         404 => ErrorKind::NotFound,
@@ -94,7 +94,11 @@ fn of_request(server: &str, error: &ApiError) -> Error {
         _ if error.kind == ApiErrorKind::Malformed => ErrorKind::Corrupt,
         _ => ErrorKind::Invalid,
     };
-    new(kind, format!("{server}: {error}"))
+    let is_untrusted = error.status == 0 && error.message.starts_with("the certificate of");
+    match is_untrusted {
+        true => new(kind, format!("{server}: {error}; {ca_flag} takes that file")),
+        false => new(kind, format!("{server}: {error}")),
+    }
 }
 
 pub fn at_replica(error: replication::Error) -> Error {

@@ -204,7 +204,7 @@ impl Pass<'_> {
                 Err(failure) => self.fail(name.as_str(), None, failure)?,
                 Ok(versions) => {
                     self.transfers.report.borrow_mut().count(&versions);
-                    self.summary.borrow_mut().add_times(&versions);
+                    self.summary.borrow_mut().add_unlisted(&versions);
                     for step in plan::steps(&name, versions, stored) {
                         self.run_step(&step, &Mutex::new(()), changes).await?;
                     }

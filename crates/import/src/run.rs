@@ -9,16 +9,17 @@ mod rights;
 use crate::{
     config::{Config, Mode},
     error::{self, at_cluster, at_source},
-    report::{BucketReport, Event, user_difference_id},
+    report::{BucketReport, Event},
     retry::SourceAccess,
     source::{Bucket, Dialect, Store},
     target::{Existing, Target, check_gateway},
-    users::Users,
 };
 use client::Client;
 use conclusion::{Ending, Outcome};
 use futures::future::LocalBoxFuture;
 use model::{ContainerName, Error, ErrorKind, Peer, level};
+use provider::ProviderKey;
+use rights::UsersOutcome;
 use std::{
     cell::{Cell, RefCell},
     collections::BTreeSet,
@@ -29,7 +30,7 @@ use std::{
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Runs an import with an operator's client. Differences are not errors: `notify` receives them with each result.
-/// The error of a bucket is its difference, and the first such error is returned after all buckets.
+/// The error of a bucket or of the users is a difference, and the first such error is returned after all buckets.
 pub fn run<'a>(
     client: &'a Client,
     config: &'a Config,
@@ -69,11 +70,12 @@ async fn connect_and_run(
         source,
         target,
         count_wait: Cell::new(config.count_wait.unwrap_or(count::DEFAULT_WAIT)),
+        has_current_users: Cell::new(false),
         report: RefCell::default(),
     };
+    let users_key = import.users_key()?;
     let (buckets, refused) = import.select_buckets().await?;
-    let users = import.read_users(&buckets).await?;
-    let result = import.run(buckets, refused, users).await;
+    let result = import.run(buckets, refused, users_key).await;
     if config.mode != Mode::Plan {
         // A key that stays behind is harmless, since its secret ends with this process.
         let _ = import.target.log_out().await;
@@ -100,6 +102,8 @@ struct Import<'a> {
     target: Target<'a>,
     /// What remains of [`Config::count_wait`].
     count_wait: Cell<Duration>,
+    /// Whether this run has imported the users, or would.
+    has_current_users: Cell<bool>,
     /// The report of the bucket in progress.
     report: RefCell<BucketReport>,
 }
@@ -190,34 +194,25 @@ impl Import<'_> {
 
     async fn run(
         &self,
-        buckets: Vec<SelectedBucket>,
-        refused: Vec<RefusedBucket>,
-        users: Option<Users>,
+        mut buckets: Vec<SelectedBucket>,
+        mut refused: Vec<RefusedBucket>,
+        users_key: Option<&ProviderKey>,
     ) -> Result<(), Error> {
         let gateway = match self.config.mode {
             Mode::Plan => None,
             _ => Some(self.target.log_in(self.config).await?),
         };
-        let mut users_differ = false;
         // Bucket policies may name the users.
-        if let Some(users) = users {
-            let report = match gateway {
-                None => users.report(),
-                Some(_) => users
-                    .apply(self.client, &self.config.account, self.url())
-                    .await
-                    .map_err(at_cluster)?,
-            };
-            let is_accepted =
-                |text: &String| self.config.accepted.contains(&user_difference_id(text));
-            users_differ = !report.differences.iter().all(is_accepted);
-            (self.notify)(Event::Users(&report));
-        }
+        let users = match users_key {
+            Some(key) => self.import_users(key, &buckets).await,
+            None => UsersOutcome::default(),
+        };
+        refused.extend(self.refuse_unprotected(&mut buckets, &users).await?);
         let mut outcomes = self.deleted_buckets(&buckets, &refused).await?;
         for (name, error) in refused {
             outcomes.push(Outcome::new(BucketReport::new(name), Err(error)));
         }
-        let mut result = Ok(());
+        let mut result = users.failure.map_or(Ok(()), Err);
         for mut bucket in buckets {
             self.report.replace(BucketReport::new(&bucket.name));
             let progress = || (self.notify)(Event::Progress(&self.report.borrow()));
@@ -233,10 +228,10 @@ impl Import<'_> {
             // Only a finish needs all results to decide on one.
             if !self.config.mode.finishes() {
                 result =
-                    result.and(self.conclude(std::mem::take(&mut outcomes), users_differ).await);
+                    result.and(self.conclude(std::mem::take(&mut outcomes), users.differs).await);
             }
         }
-        result.and(self.conclude(outcomes, users_differ).await)
+        result.and(self.conclude(outcomes, users.differs).await)
     }
 
     /// The unfinished buckets that the source no longer lists. They may be the only copy, and are kept.

@@ -2,7 +2,9 @@
 
 use crate::{
     report::BucketReport,
+    rights::policy,
     source::{Attributes, Bucket, Dialect, documents, swift::INTERNAL},
+    witness::Checksum,
 };
 use bytes::Bytes;
 use http::Method;
@@ -32,6 +34,8 @@ pub struct Settings {
     pub properties: Properties,
     /// The quotas, which could obstruct the import and are therefore set last: MinIO's, and Swift's properties.
     pub quotas: (Option<u64>, Properties),
+    /// A checksum of all these, as the source has them.
+    pub checksum: Checksum,
 }
 
 impl Settings {
@@ -43,6 +47,7 @@ impl Settings {
             documents: Vec::new(),
             properties: Properties::new(),
             quotas: Default::default(),
+            checksum: Checksum::default(),
         };
         let response = bucket
             .store
@@ -57,6 +62,11 @@ impl Settings {
             report_unsupported(bucket, report).await;
         }
         bucket.has_versions = settings.versioning.has_ids();
+        let Self { versioning, lock, properties, quotas, documents, checksum } = &mut settings;
+        checksum.add((versioning, lock, properties, quotas));
+        for (name, content) in documents {
+            checksum.add((name, content.as_deref().map(canonical)));
+        }
         Ok(settings)
     }
 
@@ -224,6 +234,20 @@ impl Settings {
             self.properties.insert(format!("{INTERNAL}{name}"), value);
         }
         Ok(())
+    }
+}
+
+/// A text that is the same for each order of a document's elements. MinIO writes tags and actions in a random one.
+fn canonical(document: &[u8]) -> String {
+    fn of_xml(element: &XmlElement) -> String {
+        let mut children = Vec::from_iter(element.children.iter().map(of_xml));
+        children.sort();
+        format!("{}{:?}({})", element.name, element.text, children.concat())
+    }
+    match (serde_json::from_slice(document), XmlElement::parse(document)) {
+        (Ok(json), _) => policy::sorted(&json).to_string(),
+        (_, Ok(root)) => of_xml(&root),
+        _ => String::from_utf8_lossy(document).into_owned(),
     }
 }
 

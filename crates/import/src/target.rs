@@ -1,5 +1,6 @@
 //! The import's user, buckets and bucket settings in the cluster.
 
+mod kept_access;
 mod records;
 
 pub use records::{CountRecord, FinishRecord};
@@ -9,7 +10,6 @@ use crate::{
     error::{self, at_cluster, at_gateway},
     report::BucketReport,
     retry::{Backoff, Cause},
-    rights::bucket::SWIFT_READ_ACL,
     settings::{self, BECOMES_SSE_S3, Settings},
     source::{Bucket, Store},
 };
@@ -31,7 +31,7 @@ const USER: &str = "cairn-import";
 
 /// The internal properties with the source of an unfinished and of a finished import.
 const STARTED: &str = "swift:import-started";
-const FINISHED: &str = "swift:import-finished";
+pub const FINISHED: &str = "swift:import-finished";
 
 /// The prefix of the internal properties that mark the documents and properties that came from the source. Only those
 /// are removed when the source lacks them; the operator's own settings stay.
@@ -222,27 +222,6 @@ impl<'a> Target<'a> {
             .update_container(self.account, bucket)
             .set(STARTED, source.container.to_string())
             .await
-    }
-
-    /// Fails if the bucket has a public Swift ACL that [`Self::configure`] would keep.
-    pub async fn check_read_acl(
-        &self,
-        bucket: &ContainerName,
-        settings: &Settings,
-    ) -> Result<(), Error> {
-        let stored =
-            self.client.show_container(self.account, bucket).await.map_err(at_cluster)?.properties;
-        let Some(acl) = stored.get(SWIFT_READ_ACL) else { return Ok(()) };
-        let is_replaced = settings.properties.contains_key(SWIFT_READ_ACL)
-            || stored.contains_key(&format!("{COPIED_PROPERTY}{SWIFT_READ_ACL}"));
-        let is_public =
-            acl.split(',').any(|item| item.trim().starts_with(".r") && item.contains(':'));
-        if is_public && !is_replaced {
-            let advice = format!("delete that ACL, or add --allow-public {bucket}");
-            let message = format!("its read ACL in Cairn is more open than the source; {advice}");
-            return Err(error::new(ErrorKind::Conflict, message));
-        }
-        Ok(())
     }
 
     /// Copies the documents and properties. The gateway validates the documents.

@@ -56,6 +56,15 @@ pub struct ListingSummary {
     pub current: Checksum,
     /// The time of the newest version, in microseconds since 1970.
     pub newest: u64,
+    /// What was found without the listing.
+    pub unlisted: Unlisted,
+}
+
+/// The numbers of objects and versions that the source has, and does not list.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Unlisted {
+    pub objects: u64,
+    pub versions: u64,
 }
 
 impl ListingSummary {
@@ -73,8 +82,14 @@ impl ListingSummary {
         self.add_times(versions);
     }
 
-    /// Adds versions that were found without the listing.
-    pub fn add_times(&mut self, versions: &[ListEntry]) {
+    /// Adds the versions of an object that was found without the listing.
+    pub fn add_unlisted(&mut self, versions: &[ListEntry]) {
+        self.unlisted.objects += u64::from(!versions.is_empty());
+        self.unlisted.versions += versions.len() as u64;
+        self.add_times(versions);
+    }
+
+    fn add_times(&mut self, versions: &[ListEntry]) {
         self.newest =
             versions.iter().map(|version| version.modified_micros).fold(self.newest, u64::max);
     }
@@ -151,8 +166,8 @@ impl SecondListing {
         if omits_versions && current.count > first.current.count {
             let count = current.count - first.current.count;
             report.borrow_mut().bucket_differs(format!(
-                "the source's listing of versions omits {count} current objects, and so may omit deleted ones; \
-                 only the current objects are checked against a second listing"
+                "the source's listing of versions omits {count} current objects, which were copied; it may also \
+                 omit the versions of deleted objects: to finish without those, add --accept with this id"
             ));
         } else if current.count != first.current.count {
             report.borrow_mut().notes.push(format!(

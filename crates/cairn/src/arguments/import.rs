@@ -9,7 +9,8 @@ use std::{ffi::OsString, path::PathBuf};
 #[derive(Debug, Args)]
 #[command(after_help = "\
 The source is only read, and can stay in use. Each run copies what has changed since the last, and
-the buckets stay read-only. Stop the source's writers, then add --finish. Differences exit with 1.
+the buckets stay read-only. Stop the source's writers, then add --finish. Differences exit with 1,
+and a bucket that fails with the code of its error.
 
 Examples:
   cairn import https://minio:9000 --key-file old.toml --gateway https://cairn:9000 --users

@@ -10,12 +10,12 @@ use super::{
 };
 use crate::{
     config::Config,
-    error::{self, at_gateway, at_source},
+    error::{at_gateway, at_source},
     source::{Bucket, Dialect, Store},
 };
 use bytes::Bytes;
 use http::Method;
-use model::{AccountName, ContainerName, DocumentKind, Error, ErrorKind, Properties};
+use model::{AccountName, ContainerName, DocumentKind, Error, Properties};
 use provider::api::{ApiErrorKind, ApiRequest, ApiResult, MAX_XML_BYTES};
 use s3::{
     access::Policy,
@@ -206,30 +206,8 @@ impl<'a> BucketRights<'a> {
         }
     }
 
-    /// Fails if the bucket has a policy in Cairn that none from the source replaces, and that lets outsiders in.
-    pub async fn check_kept_policy(&self, gateway: &Store) -> Result<(), Error> {
-        let name = self.name;
-        let is_kept = self.dialect == Dialect::Swift || matches!(self.policy, WantedPolicy::Absent);
-        // A Swift container may have a name that S3 does not serve.
-        let is_served = s3::route::check_bucket_name(name.as_str()).is_ok();
-        if self.may_be_public || !is_kept || !is_served {
-            return Ok(());
-        }
-        let stored = self.read(gateway, POLICY).await.map_err(at_gateway)?.unwrap_or_default();
-        let stored = String::from_utf8_lossy(&stored);
-        let is_open = Policy::parse_for_bucket(&stored)
-            .is_ok_and(|policy| policy.allows_outsiders(&self.config.account));
-        if is_open {
-            let advice = format!("delete that policy, or add --allow-public {name}");
-            let message = format!("its policy in Cairn is more open than the source; {advice}");
-            return Err(error::new(ErrorKind::Conflict, message));
-        }
-        Ok(())
-    }
-
     /// Checks the settings that were stored, and closes the bucket as far as one is missing.
     pub async fn secure(&self, gateway: &Store) -> Result<Findings, Error> {
-        self.check_kept_policy(gateway).await?;
         let mut findings = Findings::default();
         if self.dialect == Dialect::Swift {
             return Ok(findings);

@@ -50,7 +50,8 @@ pub fn describe(calls: &Calls) -> String {
     texts.collect::<Vec<_>>().join("; ")
 }
 
-fn some_of(names: &BTreeSet<String>) -> String {
+/// The first few names, and the number of the others.
+pub fn some_of(names: &BTreeSet<String>) -> String {
     let named = Vec::from_iter(names.iter().take(MAX_NAMED).map(String::as_str)).join(", ");
     match names.len().saturating_sub(MAX_NAMED) {
         0 => named,

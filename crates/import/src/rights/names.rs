@@ -1,6 +1,7 @@
 //! The buckets that imported policies will meet in the account, and their names at the source.
 
 use super::pattern::Renames;
+use crate::target::FINISHED;
 use client::{Client, Error};
 use futures::TryStreamExt;
 use model::{AccountName, ContainerName, Peer};
@@ -16,17 +17,21 @@ pub struct BucketNames {
     pub imported: Renames,
     /// The account's buckets with other data.
     pub foreign: BTreeSet<String>,
+    /// Whether a bucket of the source is finished, so that applications may already use the imported keys.
+    pub is_in_use: bool,
+    /// Buckets that those applications may have created. Access to them is not compared.
+    pub newer: BTreeSet<String>,
 }
 
 impl BucketNames {
     /// The buckets of this run alone.
     pub fn of(selected: &[(String, ContainerName)]) -> Self {
         let imported = selected.iter().map(|(old, new)| (old.clone(), new.to_string()));
-        Self { imported: imported.collect(), foreign: BTreeSet::new() }
+        Self { imported: imported.collect(), ..Self::default() }
     }
 
     /// Adds the buckets that earlier runs imported, the source's other buckets, and the account's own. `at_source` has
-    /// the identity of each bucket of the source. Buckets created after `users_created` may be those users' own.
+    /// the identity of each bucket of the source. `users_created` is the time of the first imported user.
     pub async fn complete(
         &mut self,
         client: &Client,
@@ -52,6 +57,7 @@ impl BucketNames {
             let marks = container.properties.iter();
             let mut marks = marks.filter(|(key, _)| key.starts_with(IMPORT_PROPERTY));
             let origin = marks.find_map(|(_, value)| origins.get(value).copied());
+            self.is_in_use |= origin.is_some() && container.properties.contains_key(FINISHED);
             let is_older = users_created.is_none_or(|time| entry.created.unwrap_or(0) < time);
             if let Some(old) = origin
                 && !self.imported.contains_key(old)
@@ -59,7 +65,12 @@ impl BucketNames {
                 self.imported.insert(old.clone(), name);
             } else if origin.is_some() || (is_older && container.objects > 0) {
                 self.foreign.insert(name);
+            } else if container.objects > 0 {
+                self.newer.insert(name);
             }
+        }
+        if !self.is_in_use {
+            self.foreign.append(&mut self.newer);
         }
         for old in at_source.keys() {
             if !self.is_taken(old) {

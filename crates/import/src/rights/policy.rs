@@ -231,7 +231,7 @@ fn items(element: Value) -> Vec<Value> {
 }
 
 /// MinIO writes its sets in random order. Sorting them lets a later import see that nothing has changed.
-fn sorted(value: &Value) -> Value {
+pub fn sorted(value: &Value) -> Value {
     match value {
         Value::Object(members) => members.iter().map(|(name, it)| (name, sorted(it))).collect(),
         Value::Array(items) => {

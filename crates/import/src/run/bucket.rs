@@ -85,6 +85,8 @@ impl Import<'_> {
             newest: newest.max(summary.newest),
             // A bucket policy may deny the listing, which only --reopen needs.
             copy: self.target.checksum(&bucket.name).await.unwrap_or_default(),
+            unlisted: summary.unlisted,
+            settings: settings.checksum.to_string(),
         };
         let mut report = self.report.borrow_mut();
         if self.config.read_data {
@@ -135,8 +137,8 @@ impl Import<'_> {
 
     async fn plan(&self, bucket: &mut SelectedBucket) -> Result<Ending, Error> {
         let (settings, rights) = self.read_settings(&mut bucket.source, &bucket.name).await?;
-        if bucket.existing != Existing::Missing && !rights.may_be_public {
-            self.target.check_read_acl(&bucket.name, &settings).await?;
+        if bucket.existing != Existing::Missing {
+            Box::pin(self.check_kept_access(&bucket.name, &settings, rights.may_be_public)).await?;
         }
         if settings.lock.is_some() {
             let note = "versions under a compliance lock cannot be deleted here either, not even after a trial import";
@@ -204,13 +206,8 @@ impl Import<'_> {
                 .create(name, Some(gateway).filter(|_| self.source.dialect != Dialect::Swift))
                 .await?;
         }
-        if !rights.may_be_public {
-            self.target.check_read_acl(name, &settings).await?;
-        }
-        if *existing == Existing::Empty {
-            // A bucket that is refused stays writable.
-            Box::pin(rights.check_kept_policy(gateway)).await?;
-        }
+        // A bucket that is refused stays writable.
+        Box::pin(self.check_kept_access(name, &settings, rights.may_be_public)).await?;
         if *existing != Existing::Importing {
             let discard = *existing == Existing::Promoted;
             self.target.accept(name, *identity, discard).await.map_err(at_cluster)?;

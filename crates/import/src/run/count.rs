@@ -12,6 +12,7 @@ use crate::{
     target::CountRecord,
 };
 use model::Error;
+use provider::api::ApiError;
 use s3::time::seconds;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -24,7 +25,9 @@ const INTERVAL: Duration = Duration::from_secs(2);
 /// For how many seconds after a match the deletions since then explain that the same count is too high.
 const RECORD_LIFETIME: u64 = 2 * 3600;
 
-const HIDDEN: &str = "its listings omit a/b while a exists, so pass such names with --also";
+const HIDDEN: &str = "its listings omit a/b while a exists, so pass such names with --also, which finds only their current versions";
+
+const AFTER_DELETIONS: &str = "after deletions, --count-wait sets how long to wait for the count";
 
 const UNSETTLED: &str = "MinIO's count was too high in an earlier run, and no new one has matched";
 
@@ -57,6 +60,15 @@ impl CountFinding {
     }
 }
 
+fn unreadable(error: &ApiError, is_needed: bool) -> CountFinding {
+    if !is_needed {
+        return CountFinding::Inconclusive(None);
+    }
+    CountFinding::Differs(format!(
+        "MinIO's count of objects cannot be read ({error}); --count-wait 0s skips this check"
+    ))
+}
+
 /// By how much the count exceeds the listing, and a sentence with the numbers.
 fn compare(counts: &ScannedCounts, report: &BucketReport) -> (u64, String) {
     let objects = counts.objects.saturating_sub(report.objects);
@@ -83,7 +95,7 @@ impl Import<'_> {
         }
         let asked = self.config.count_wait;
         let is_skipped = asked == Some(Duration::ZERO);
-        let excess_differs = self.config.mode.finishes() && !is_skipped;
+        let excess_differs = self.excess_differs();
         let now = seconds(self.source.connected);
         let mut record = match gateway {
             Some(_) => self.target.count_record(&bucket.name).await?,
@@ -101,12 +113,7 @@ impl Import<'_> {
         let finding = loop {
             let counts = match bucket.source.scanned_counts().await {
                 Ok(counts) => counts,
-                Err(error) if excess_differs => {
-                    break CountFinding::Differs(format!(
-                        "MinIO's count of objects cannot be read ({error}); --count-wait 0s skips this check"
-                    ));
-                }
-                Err(_) => break CountFinding::Inconclusive(None),
+                Err(error) => break unreadable(&error, excess_differs),
             };
             let (excess, text) = compare(&counts, &self.report.borrow());
             let mut is_match = excess == 0 && counts.objects == self.report.borrow().objects;
@@ -142,9 +149,9 @@ impl Import<'_> {
                 record = Some(CountRecord { time: now, removed: 0, counted, is_too_high });
             }
             break match (is_too_high, excess_differs) {
-                (true, true) => CountFinding::Differs(format!(
-                    "{text}: {HIDDEN}; after deletions, --count-wait sets how long to wait for the count"
-                )),
+                (true, true) => {
+                    CountFinding::Differs(format!("{text}: {HIDDEN}; {AFTER_DELETIONS}"))
+                }
                 (true, false) => CountFinding::Inconclusive(Some(format!("{text}: {HIDDEN}"))),
                 (false, true) if earlier_excess.is_some() => CountFinding::Differs(format!(
                     "{UNSETTLED}: {HIDDEN}; --count-wait sets how long to wait for the count"
@@ -168,18 +175,38 @@ impl Import<'_> {
         Ok(finding)
     }
 
-    /// Follows the listing of a finished bucket, which lacks the hidden objects that were copied. So an excess is a note.
+    /// Checks a finished bucket, whose report has the listed objects and the hidden ones that are known.
     pub(super) async fn look_at_count(&self, bucket: &SelectedBucket) -> CountFinding {
         if self.source.dialect != Dialect::Minio {
             return CountFinding::None;
         }
-        let Ok(counts) = bucket.source.scanned_counts().await else {
-            return CountFinding::Inconclusive(None);
-        };
-        let (excess, text) = compare(&counts, &self.report.borrow());
-        let note =
-            format!("{text}: its listings omit a/b while a exists; --also checks such names");
-        CountFinding::Inconclusive((excess > 0).then_some(note))
+        let excess_differs = self.excess_differs();
+        loop {
+            let counts = match bucket.source.scanned_counts().await {
+                Ok(counts) => counts,
+                Err(error) => return unreadable(&error, excess_differs),
+            };
+            let (excess, text) = compare(&counts, &self.report.borrow());
+            if excess == 0 {
+                let is_match = counts.is_fresh && counts.objects == self.report.borrow().objects;
+                return if is_match {
+                    CountFinding::Matches
+                } else {
+                    CountFinding::Inconclusive(None)
+                };
+            }
+            if !excess_differs {
+                return CountFinding::Inconclusive(Some(format!("{text}: {HIDDEN}")));
+            }
+            if !self.wait_for_count(&text).await {
+                return CountFinding::Differs(format!("{text}: {HIDDEN}; {AFTER_DELETIONS}"));
+            }
+        }
+    }
+
+    /// Whether a count that stays too high is a difference.
+    fn excess_differs(&self) -> bool {
+        self.config.mode.finishes() && self.config.count_wait != Some(Duration::ZERO)
     }
 
     /// Returns false if the run's time for waiting is used up.

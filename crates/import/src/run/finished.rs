@@ -16,7 +16,10 @@ use http::Method;
 use model::Error;
 use provider::api::{ApiResult, ListEntry};
 use s3::time::seconds;
-use std::cell::{Cell, RefCell};
+use std::{
+    cell::{Cell, RefCell},
+    collections::BTreeSet,
+};
 
 const ADVICE: &str = "if the move was put off, --reopen continues the import";
 
@@ -43,8 +46,9 @@ impl Import<'_> {
         gateway: Option<&Store>,
     ) -> Result<(), Error> {
         let record = self.target.finish_record(&bucket.name).await?;
-        // Only the listing needs the settings. Their differences were settled at the finish.
-        Settings::read(&mut bucket.source, &RefCell::default()).await.map_err(at_source)?;
+        // The differences of the settings were settled at the finish.
+        let settings =
+            Settings::read(&mut bucket.source, &RefCell::default()).await.map_err(at_source)?;
         let source = &bucket.source;
         let copy = gateway
             .map(|store| Bucket::new(store.clone(), bucket.name.to_string(), source.has_versions));
@@ -52,15 +56,25 @@ impl Import<'_> {
         let reads_data = self.config.read_data && source.store.dialect != Dialect::Swift;
         let sides =
             Sides { source, copy, record, reads_data, unread: Cell::new(0), report: &self.report };
-        let summary = source.in_any_order(async || sides.walk().await).await?;
-        for name in &bucket.unlisted {
-            if let Some(current) = source.current(name).await.map_err(at_source)? {
-                sides.check(&current).await?;
+        let (mut summary, unlisted) =
+            source.in_any_order(async || sides.walk(&bucket.unlisted).await).await?;
+        for name in unlisted {
+            if let Some(current) = source.current(&name).await.map_err(at_source)? {
+                sides.check(&current, false).await?;
+                summary.add_unlisted(&[current]);
             }
         }
         {
+            let copied = sides.record.as_ref().map(|record| record.unlisted).unwrap_or_default();
+            let mut report = self.report.borrow_mut();
+            report.objects += copied.objects.max(summary.unlisted.objects);
+            report.versions += copied.versions.max(summary.unlisted.versions);
+        }
+        {
             let not_compared = &mut self.report.borrow_mut().not_compared;
-            not_compared.push("the settings of finished buckets");
+            if sides.record.is_none() {
+                not_compared.push("the settings of finished buckets");
+            }
             if !reads_data {
                 not_compared.push("the data of finished buckets");
             }
@@ -92,13 +106,25 @@ impl Import<'_> {
                 "the source has changed since the finish, and has {count} versions now; {ADVICE}"
             ));
         }
-        report.compared.push("the listing of finished buckets with that at their finish");
+        if settings.checksum.to_string() != record.settings {
+            report.bucket_differs(format!(
+                "the source's settings have changed since the finish, or cannot be read; {ADVICE}"
+            ));
+        }
+        report
+            .compared
+            .push("the listing and settings of finished buckets with those at their finish");
         Ok(())
     }
 }
 
 impl Sides<'_> {
-    async fn walk(&self) -> Result<ListingSummary, Error> {
+    /// Also returns those of the `wanted` names that the listing lacks.
+    async fn walk(
+        &self,
+        wanted: &BTreeSet<String>,
+    ) -> Result<(ListingSummary, BTreeSet<String>), Error> {
+        let mut unlisted = wanted.clone();
         self.report.borrow_mut().begin(Phase::Comparing);
         self.unread.set(0);
         let mut summary = ListingSummary::default();
@@ -107,21 +133,22 @@ impl Sides<'_> {
         while let Some(object) = names.next().await? {
             self.report.borrow_mut().count(&object.versions);
             summary.add(&object.versions);
+            unlisted.remove(&object.name);
             batch.extend(object.versions);
             if batch.len() >= BATCH {
                 self.check_all(std::mem::take(&mut batch)).await?;
             }
         }
         self.check_all(batch).await?;
-        Ok(summary)
+        Ok((summary, unlisted))
     }
 
     async fn check_all(&self, versions: Vec<ListEntry>) -> Result<(), Error> {
-        let checks = stream::iter(&versions).map(|version| self.check(version));
+        let checks = stream::iter(&versions).map(|version| self.check(version, true));
         checks.buffer_unordered(8).try_collect().await
     }
 
-    async fn check(&self, version: &ListEntry) -> Result<(), Error> {
+    async fn check(&self, version: &ListEntry, is_listed: bool) -> Result<(), Error> {
         let differs = |reason: String| {
             self.report.borrow_mut().object_differs(
                 &version.key,
@@ -134,13 +161,14 @@ impl Sides<'_> {
             return Ok(());
         }
         let Some(copy) = &self.copy else { return Ok(()) };
-        if self.record.is_some() && !self.reads_data {
+        // Applications may have deleted or overwritten it in Cairn. Only the record shows that it was ever there.
+        let is_recorded = is_listed && self.record.is_some();
+        if is_recorded && !self.reads_data {
             return Ok(());
         }
         let copied_at = time_of_copy(copy, version).await.map_err(at_gateway)?;
         let listed_at = seconds(version.modified_micros);
-        // Applications may have deleted or overwritten it in Cairn. Only the record shows that it was ever there.
-        if self.record.is_none() && copied_at.is_none_or(|time| time < listed_at) {
+        if !is_recorded && copied_at.is_none_or(|time| time < listed_at) {
             differs(format!("Cairn lacks this version; {ADVICE}"));
         }
         let is_to_read = self.reads_data && !version.is_marker;

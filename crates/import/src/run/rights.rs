@@ -1,10 +1,10 @@
 //! The users of a run, and the rights of its buckets.
 
-use super::{Import, SelectedBucket};
+use super::{Import, RefusedBucket, SelectedBucket};
 use crate::{
-    config::SourceLogin,
-    error::{at_cluster, at_source},
-    report::user_difference_id,
+    config::{Mode, SourceLogin},
+    error::{self, at_cluster, at_source},
+    report::{Event, user_difference_id},
     rights::{
         bucket::{BucketRights, Findings},
         names::BucketNames,
@@ -12,23 +12,62 @@ use crate::{
     settings::Settings,
     source::{Bucket, Dialect},
     target::Existing,
-    users::{self, Destination, Users},
+    users::{self, Destination, UsersReport},
 };
 use http::Method;
-use model::{ContainerName, Error};
-use provider::api::ApiRequest;
+use model::{ContainerName, Error, ErrorKind};
+use provider::{ProviderKey, api::ApiRequest};
 use std::collections::BTreeMap;
 
+const UNCHANGED: &str = "a repeated --finish neither changes nor checks the users in Cairn; a run without it overwrites them";
+
+/// The result of the users.
+#[derive(Default)]
+pub(super) struct UsersOutcome {
+    /// Whether a difference was not accepted.
+    pub(super) differs: bool,
+    /// The error behind such a difference.
+    pub(super) failure: Option<Error>,
+}
+
 impl Import<'_> {
-    pub(super) async fn read_users(
+    /// The key that exports MinIO's users; `None` without `--users`.
+    pub(super) fn users_key(&self) -> Result<Option<&ProviderKey>, Error> {
+        match &self.config.login {
+            _ if !self.config.users => Ok(None),
+            SourceLogin::S3(key) if self.source.dialect == Dialect::Minio => Ok(Some(key)),
+            _ => Err(Error::invalid("--users needs a MinIO as the source")),
+        }
+    }
+
+    /// Imports or plans the users, and reports them. A failure is their difference, and stops no bucket.
+    pub(super) async fn import_users(
         &self,
+        key: &ProviderKey,
         buckets: &[SelectedBucket],
-    ) -> Result<Option<Users>, Error> {
-        let key = match &self.config.login {
-            _ if !self.config.users => return self.check_new_names(buckets).await.map(|()| None),
-            SourceLogin::S3(key) if self.source.dialect == Dialect::Minio => key,
-            _ => return Err(Error::invalid("--users needs a MinIO as the source")),
+    ) -> UsersOutcome {
+        let (report, failure) = match Box::pin(self.store_users(key, buckets)).await {
+            Ok(report) => (report, None),
+            Err(error) => {
+                let differences = vec![format!("importing the users failed: {}", error.message)];
+                (UsersReport { differences, ..UsersReport::default() }, Some(error))
+            }
         };
+        self.has_current_users.set(failure.is_none());
+        (self.notify)(Event::Users(&report));
+        let differs = !report.differences.iter().all(|text| self.is_accepted(text));
+        UsersOutcome { differs, failure: if differs { failure } else { None } }
+    }
+
+    fn is_accepted(&self, difference: &str) -> bool {
+        self.config.accepted.contains(&user_difference_id(difference))
+    }
+
+    async fn store_users(
+        &self,
+        key: &ProviderKey,
+        buckets: &[SelectedBucket],
+    ) -> Result<UsersReport, Error> {
         let request = || ApiRequest::new(Method::GET, users::EXPORT_PATH);
         let export = self.source.fetch(&request, users::MAX_EXPORT_BYTES).await;
         let export = export.map_err(users::export_error)?;
@@ -38,42 +77,71 @@ impl Import<'_> {
         };
         let own_key = key.token.is_none().then_some((key.key_id.as_str(), key.key.as_str()));
         let mut users = users::translate(&export, own_key, &destination)?;
-        users.accept_gains(&|text| self.config.accepted.contains(&user_difference_id(text)));
-        Ok(Some(users))
-    }
-
-    /// Rejects a new bucket that the policies of an earlier run know by another name, and whose Denies it would escape.
-    async fn check_new_names(&self, buckets: &[SelectedBucket]) -> Result<(), Error> {
-        let is_new =
-            |it: &&SelectedBucket| matches!(it.existing, Existing::Missing | Existing::Empty);
-        let new = Vec::from_iter(buckets.iter().filter(is_new));
-        if self.source.dialect != Dialect::Minio
-            || new.is_empty()
-            || self.users_created().await?.is_none()
-        {
-            return Ok(());
-        }
-        let known = self.bucket_names(&[]).await?;
-        for SelectedBucket { source, name, .. } in new {
-            let known_name = known.new_name(&source.name);
-            if known_name != name.as_str() {
-                return Err(Error::invalid(format!(
-                    "the policies of the imported users know bucket {name} as {known_name}: add --users"
-                )));
+        users.accept_gains(&|text| self.is_accepted(text));
+        if destination.buckets.is_in_use && self.users_created().await?.is_some() {
+            let enables_key = users.keep_revocations(self.client).await.map_err(at_cluster)?;
+            let is_repeated_finish = self.config.mode.finishes()
+                && !self.config.reopen
+                && buckets.iter().all(|bucket| bucket.existing == Existing::Finished);
+            if is_repeated_finish && !enables_key {
+                users.note(UNCHANGED.into());
+                return Ok(users.report());
             }
         }
-        Ok(())
+        if self.config.mode == Mode::Plan {
+            return Ok(users.report());
+        }
+        users.apply(self.client, &self.config.account, self.url()).await.map_err(at_cluster)
+    }
+
+    /// Refuses each new bucket that could escape a Deny of the users from an earlier run: their policies know it by
+    /// another name, or could not be brought up to date.
+    pub(super) async fn refuse_unprotected(
+        &self,
+        buckets: &mut Vec<SelectedBucket>,
+        users: &UsersOutcome,
+    ) -> Result<Vec<RefusedBucket>, Error> {
+        let is_new =
+            |it: &SelectedBucket| matches!(it.existing, Existing::Missing | Existing::Empty);
+        let mut refused = Vec::new();
+        if self.has_current_users.get()
+            || self.source.dialect != Dialect::Minio
+            || !buckets.iter().any(is_new)
+            || self.users_created().await?.is_none()
+        {
+            return Ok(refused);
+        }
+        let known = self.bucket_names(&[]).await?;
+        buckets.retain(|bucket| {
+            let name = &bucket.name;
+            let known_name = known.new_name(&bucket.source.name);
+            let message = if !is_new(bucket) {
+                return true;
+            } else if users.failure.is_some() {
+                "the users of an earlier run may have too many rights in this new bucket: repeat when \
+                 the users can be imported"
+                    .to_owned()
+            } else if known_name != name.as_str() {
+                format!("the policies of the imported users know bucket {name} as {known_name}: add --users")
+            } else {
+                return true;
+            };
+            refused.push((name.to_string(), Error::invalid(message)));
+            false
+        });
+        Ok(refused)
     }
 
     /// Without `--users`, a finish would leave imported keys the rights that MinIO has taken from them since.
     pub(super) async fn check_users_are_current(&self) -> Result<(), Error> {
-        if self.config.users {
+        if self.has_current_users.get() {
             return Ok(());
         }
-        let has_users =
-            self.source.dialect == Dialect::Minio && self.users_created().await?.is_some();
+        let are_forgotten = !self.config.users
+            && self.source.dialect == Dialect::Minio
+            && self.users_created().await?.is_some();
         let mut report = self.report.borrow_mut();
-        if has_users {
+        if are_forgotten {
             let reason = "the users that an earlier run imported may have changed: add --users";
             report.bucket_differs(reason.into());
         }
@@ -90,6 +158,8 @@ impl Import<'_> {
     async fn bucket_names(&self, buckets: &[SelectedBucket]) -> Result<BucketNames, Error> {
         let selected = buckets.iter().map(|it| (it.source.name.clone(), it.name.clone()));
         let mut names = BucketNames::of(&Vec::from_iter(selected));
+        names.is_in_use = !self.config.reopen
+            && buckets.iter().any(|bucket| bucket.existing == Existing::Finished);
         let mut all = match self.source.buckets().await {
             Err(error) if error.status == 403 => Vec::new(),
             listed => listed.map_err(at_source)?,
@@ -115,6 +185,30 @@ impl Import<'_> {
         let rights = Box::pin(rights).await?;
         self.add_findings(&rights.findings);
         Ok((settings, rights))
+    }
+
+    /// Names the settings in Cairn that make a bucket more open than its source, and fails unless they may.
+    pub(super) async fn check_kept_access(
+        &self,
+        name: &ContainerName,
+        settings: &Settings,
+        may_be_public: bool,
+    ) -> Result<(), Error> {
+        let kept = self.target.kept_access(name, settings, self.source.dialect).await?;
+        let mut report = self.report.borrow_mut();
+        report.public |= kept.iter().any(|access| access.is_public);
+        if !kept.is_empty() && !may_be_public {
+            let settings = Vec::from_iter(kept.iter().map(|access| access.setting)).join(" and ");
+            let message = format!(
+                "it is more open in Cairn than at the source: remove its {settings}, or add --allow-public {name}"
+            );
+            return Err(error::new(ErrorKind::Conflict, message));
+        }
+        for access in kept {
+            let scope = if access.is_public { "public" } else { "open to other accounts" };
+            report.notes.push(format!("{scope}: it keeps its {} in Cairn", access.setting));
+        }
+        Ok(())
     }
 
     pub(super) fn add_findings(&self, findings: &Findings) {

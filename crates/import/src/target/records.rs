@@ -3,11 +3,12 @@
 use super::{FINISHED, Target};
 use crate::{
     error::{self, at_cluster},
-    witness::Checksum,
+    rights::bucket::SWIFT_READ_ACL,
+    witness::{Checksum, Unlisted},
 };
 use client::Replication;
 use futures::TryStreamExt;
-use model::{ContainerName, Error, ErrorKind, ObjectEntry, Peer, VersionPosition};
+use model::{ContainerName, DocumentKind, Error, ErrorKind, ObjectEntry, Peer, VersionPosition};
 use std::{collections::BTreeSet, fmt};
 
 /// The properties with a [`FinishRecord`] and a [`CountRecord`]. Their fields are separated by spaces.
@@ -25,6 +26,10 @@ pub struct FinishRecord {
     pub newest: u64,
     /// The [checksum](Target::checksum) of the copy; empty if it could not be listed.
     pub copy: String,
+    /// What was copied although the source does not list it.
+    pub unlisted: Unlisted,
+    /// The checksum of the source's settings.
+    pub settings: String,
 }
 
 impl FinishRecord {
@@ -32,13 +37,19 @@ impl FinishRecord {
         let mut fields = text.split(' ');
         let listing = fields.next()?.to_owned();
         let newest = fields.next()?.parse().ok()?;
-        Some(Self { listing, newest, copy: fields.next()?.to_owned() })
+        let copy = fields.next()?.to_owned();
+        let objects = fields.next()?.parse().ok()?;
+        let versions = fields.next()?.parse().ok()?;
+        let settings = fields.next()?.to_owned();
+        Some(Self { listing, newest, copy, unlisted: Unlisted { objects, versions }, settings })
     }
 }
 
 impl fmt::Display for FinishRecord {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {} {}", self.listing, self.newest, self.copy)
+        let Self { listing, newest, copy, unlisted: Unlisted { objects, versions }, settings } =
+            self;
+        write!(f, "{listing} {newest} {copy} {objects} {versions} {settings}")
     }
 }
 
@@ -75,7 +86,7 @@ impl Target<'_> {
         Ok(self.replication(bucket).lost(MAX_LOST).await.map_err(at_cluster)?.into_iter().collect())
     }
 
-    /// A checksum of all versions, with the attributes that an import would overwrite.
+    /// A checksum of all versions, and of the attributes and settings that an import would overwrite.
     pub async fn checksum(&self, bucket: &ContainerName) -> Result<String, Error> {
         let listing = self.client.list_objects(self.account, bucket);
         let mut entries = listing.versions(true).properties(true).tags(true).entries();
@@ -88,6 +99,11 @@ impl Target<'_> {
                 delete_at,
             ));
         }
+        let mut container =
+            self.client.show_container(self.account, bucket).await.map_err(at_cluster)?;
+        let kept = [DocumentKind::Acl, DocumentKind::Ownership, DocumentKind::Notifications];
+        container.documents.retain(|kind, _| !kept.contains(kind));
+        checksum.add((container.documents, container.properties.get(SWIFT_READ_ACL)));
         Ok(checksum.to_string())
     }
 
@@ -122,7 +138,7 @@ impl Target<'_> {
         Ok(container.properties.remove(name))
     }
 
-    /// Makes a finished bucket read-only again. Without `discard`, its objects must be as they were at the finish.
+    /// Makes a finished bucket read-only again. Without `discard`, it must be as it was at the finish.
     pub async fn reopen(
         &self,
         bucket: &ContainerName,
@@ -157,7 +173,7 @@ impl Target<'_> {
         let finding = match self.finish_record(bucket).await? {
             Some(record) if record.copy == self.checksum(bucket).await? => return Ok(()),
             Some(record) if !record.copy.is_empty() => {
-                "objects have changed in Cairn since the finish"
+                "objects or settings have changed in Cairn since the finish"
             }
             _ => "the finish left no checksum, so changes in Cairn cannot be ruled out",
         };

@@ -85,9 +85,11 @@ impl Transfers<'_> {
     /// A compliance lock forbids a new write. The replica accepts bytes that have the hash which it has recorded.
     async fn heal(&self, listed: &ListEntry, stored: &Entry) -> Result<(), Failure> {
         if stored.cipher.is_some() {
-            return Err(Failure::Differs(
-                "it is encrypted and under a compliance lock, so import the bucket under another name".into(),
-            ));
+            return Err(Failure::Differs(format!(
+                "it is encrypted and under a compliance lock, so import the bucket again with \
+                     --bucket {}=NEW, or give this version up with --accept",
+                self.source.name
+            )));
         }
         if !self.session.can_heal() {
             return Err(Failure::Differs(

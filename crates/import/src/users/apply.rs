@@ -17,8 +17,32 @@ impl Users {
     /// Enables the keys whose gains are accepted. `is_accepted` gets the text of the difference.
     pub fn accept_gains(&mut self, is_accepted: &dyn Fn(&str) -> bool) {
         for key in &mut self.keys {
-            key.gain.take_if(|difference| is_accepted(difference));
+            key.is_accepted = key.gain.take_if(|difference| is_accepted(difference)).is_some();
         }
+    }
+
+    /// Keeps the keys disabled that Cairn lacks or has disabled, because after the move an admin may have revoked them.
+    /// Returns whether an accepted gain enables such a key all the same.
+    pub(crate) async fn keep_revocations(&mut self, client: &Client) -> Result<bool, Error> {
+        let stored = client.access_keys().list(None).await?;
+        let enabled = BTreeSet::from_iter(stored.iter().filter(|it| it.enabled).map(|it| &it.id));
+        let mut enables_key = false;
+        for key in &mut self.keys {
+            let id = &key.id;
+            if !key.is_enabled() || enabled.contains(id) {
+                continue;
+            }
+            if key.is_accepted {
+                enables_key = true;
+                continue;
+            }
+            self.tally.report.notes.push(format!(
+                "access key {id} is missing or disabled in Cairn, and no run enables it after a finish; \
+                 `cairn key set {id} --enable` does"
+            ));
+            key.enabled = false;
+        }
+        Ok(enables_key)
     }
 
     /// Creates or updates the identities and keys, and disables the keys that the store at `source` no longer has.
@@ -61,6 +85,10 @@ impl Users {
                     true => target.store_root_key(key, stored, &self.rules, notes).await,
                     false => target.store_key(key, stored).await,
                 })?;
+            }
+            let was_disabled = stored.is_some_and(|stored| !stored.key.enabled);
+            if outcome.is_ok() && was_disabled && key.is_enabled() && !is_root {
+                tally.report.notes.push(format!("enabled access key {}", key.id));
             }
             imported.extend(outcome.is_ok().then_some(&key.id));
             tally.count_key(key.id.as_str(), outcome);

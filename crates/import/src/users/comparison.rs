@@ -184,7 +184,7 @@ impl<'a> KeyComparison<'a> {
 }
 
 /// The caller that a gateway will see. No translated policy depends on the name of the account.
-fn at_cairn(
+pub fn at_cairn(
     id: &AccessKeyId,
     user: &Identity,
     base_role: Role,

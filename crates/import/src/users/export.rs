@@ -83,7 +83,7 @@ pub fn export_error(error: ApiError) -> Error {
         403 => "--users needs MinIO's root key, or admin:ExportIAM",
         500 => {
             "MinIO cannot export its users, as happens while a policy has NotAction. Rewrite such \
-             policies with Action, or import without --users"
+             policies with Action"
         }
         _ => "exporting the users",
     };
@@ -135,7 +135,6 @@ pub fn unpack(zip: &[u8], mut bytes_left: usize) -> Result<Files, Error> {
 
 fn unreadable(cause: &str) -> Error {
     Error::invalid(format!(
-        "cannot read MinIO's export of its users: {cause}. Import without --users, and declare the \
-         users with `cairn apply FILE`"
+        "cannot read MinIO's export of its users: {cause}. Declare the users with `cairn apply FILE`"
     ))
 }

@@ -5,7 +5,7 @@ use super::{
     export::{self, Attached, Export, Files, MAX_EXPORT_BYTES, ServiceAccount},
     report::{Tally, UsersReport},
 };
-use crate::rights::{names::BucketNames, pattern::Renames, policy};
+use crate::rights::{compare::some_of, names::BucketNames, pattern::Renames, policy};
 use jiff::Timestamp;
 use model::{
     AccessKeyId, Error, Identity, IdentityKind, IdentityName, SecretKey, iam::built_in_policy,
@@ -16,8 +16,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 const DEFAULT_PASSWORD: &str = "minioadmin";
 
-/// The name of [`policy::minio_rules`].
-const RULES: &str = "minio-rules";
+/// The name of the policy with [MinIO's rules](super::minio_rules).
+pub const RULES: &str = "minio-rules";
 
 /// The policies that every MinIO has, besides those that Cairn has too. They are imported only if they are attached.
 const MINIO_POLICIES: [&str; 3] = ["consoleAdmin", "diagnostics", "tablesAdmin"];
@@ -53,6 +53,8 @@ pub(super) struct Key {
     pub(super) limits: KeyLimits,
     /// The difference that keeps the key disabled until it is accepted.
     pub(super) gain: Option<String>,
+    /// Whether the operator has accepted such a difference.
+    pub(super) is_accepted: bool,
 }
 
 #[derive(Default)]
@@ -270,7 +272,16 @@ impl Users {
         let outcome = self.tally.require(IdentityKind::User, user).and(limits).and_then(|limits| {
             let id = id.parse().map_err(|error: Error| error.message)?;
             let secret = secret.parse().map_err(|error: Error| error.message)?;
-            self.keys.push(Key { id, secret, user: user.to_owned(), enabled, limits, gain: None });
+            let user = user.to_owned();
+            self.keys.push(Key {
+                id,
+                secret,
+                user,
+                enabled,
+                limits,
+                gain: None,
+                is_accepted: false,
+            });
             Ok(())
         });
         self.tally.count_key(id, outcome);
@@ -285,9 +296,15 @@ impl Users {
             key.gain = comparison.add(&key.id, &key.user, policy, &mut self.tally.report);
         }
         self.tally.report.notes.extend(comparison.losses());
+        if !buckets.newer.is_empty() {
+            let names = some_of(&buckets.newer);
+            self.note(format!(
+                "access to buckets that are newer than the users is not compared: {names}"
+            ));
+        }
     }
 
-    fn note(&mut self, note: String) {
+    pub(crate) fn note(&mut self, note: String) {
         self.tally.report.notes.push(note);
     }
 }

@@ -228,7 +228,7 @@ fn summary(report: &BucketReport, config: &Config) -> String {
             "finished by an earlier run".to_owned()
         }
         BucketState::Finished if report.difference_count == 0 => {
-            "finished by an earlier run; the source has nothing newer".to_owned()
+            "finished by an earlier run; the source lists nothing newer".to_owned()
         }
         BucketState::Finished => {
             format!("{differences}: finished by an earlier run; stays writable")
