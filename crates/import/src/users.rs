@@ -5,17 +5,16 @@
 mod apply;
 mod comparison;
 mod export;
+mod policy_file;
 mod report;
 #[cfg(test)]
 mod tests;
 mod translation;
 
-pub use crate::rights::{
-    bucket_arns::add_bucket_arns, compare::Changes, names::BucketNames,
-    version_actions::add_version_actions,
-};
+pub use crate::rights::{compare::Changes, names::BucketNames, policy::minio_rules};
 pub(crate) use apply::first_created;
 pub(crate) use export::export_error;
 pub use export::{EXPORT_PATH, MAX_EXPORT_BYTES};
+pub use policy_file::{TranslatedPolicy, is_built_in, translate_policy};
 pub use report::UsersReport;
-pub use translation::{Destination, Users, translate, translate_files};
+pub use translation::{Destination, RULES, Users, translate, translate_files};
