@@ -9,7 +9,7 @@ use client::{
 };
 use futures::TryStreamExt;
 use model::{
-    AccountNumber, ChangesQuery, ObjectEntry, Subject,
+    AccountNumber, ChangesQuery, ObjectEntry, PauseReason, Subject,
     sites::{BucketChange, Contents},
 };
 
@@ -27,6 +27,25 @@ pub struct FormerSource<'a> {
     pub user: &'a UserName,
     /// For gateways: the order of the account's mirror.
     pub order: Option<u64>,
+}
+
+/// The versions that could not be saved. They stop no others, so that `--discard` gives up only them.
+#[derive(Default)]
+struct Unsaved {
+    count: u64,
+    first: Option<String>,
+}
+
+impl Unsaved {
+    fn check(&self) -> Result<(), Error> {
+        let Some(first) = &self.first else { return Ok(()) };
+        let message = format!(
+            "cannot save {} of a bucket's versions; the others are saved: bring back any volumes that \
+             are down, or give up what is not saved with --discard; the first is {first}",
+            self.count
+        );
+        Err(model::Error::new(ErrorKind::Unavailable, Subject::Object, message).into())
+    }
 }
 
 /// The buckets of the system account with the unsent changes of an account.
@@ -58,13 +77,30 @@ impl FormerSource<'_> {
             return Ok(None);
         }
         let bucket = self.create_store().await?;
-        let objects = self.save_queued(&bucket).await?;
-        if objects == 0 || !self.try_accept(Contents::Saved).await? {
-            // It is unknown what the other site has.
-            self.save(&bucket, None).await?;
-            self.accept_discarding().await?;
+        let mut unsaved = Unsaved::default();
+        let objects = self.save_queued(&bucket, &mut unsaved).await?;
+        if objects > 0 && self.has_whole_queue().await? {
+            unsaved.check()?;
+            if self.try_accept(Contents::Saved).await? {
+                return Ok(Some(bucket));
+            }
         }
+        // It is unknown what the other site has.
+        let mut unsaved = Unsaved::default();
+        self.save(&bucket, None, &mut unsaved).await?;
+        unsaved.check()?;
+        self.accept_discarding().await?;
         Ok(Some(bucket))
+    }
+
+    /// Whether the queue has every name that the former target lacks. The store checks that again.
+    async fn has_whole_queue(&self) -> Result<bool, Error> {
+        let status = self.client.replication(self.account, self.name).status().await?;
+        Ok(status.is_some_and(|status| {
+            status.mode == Some(model::ReplicationMode::Mirror)
+                && matches!(status.paused, None | Some(PauseReason::Promoted))
+                && status.comparison.is_none_or(|running| !running.initial)
+        }))
     }
 
     pub(super) async fn accept_discarding(&self) -> Result<(), Error> {
@@ -104,7 +140,11 @@ impl FormerSource<'_> {
     }
 
     /// Returns the number of queued names. One that was deleted gets a delete marker in the store.
-    async fn save_queued(&self, store: &ContainerName) -> Result<u64, Error> {
+    async fn save_queued(
+        &self,
+        store: &ContainerName,
+        unsaved: &mut Unsaved,
+    ) -> Result<u64, Error> {
         let replication = self.client.replication(self.account, self.name);
         if replication.status().await?.is_none() {
             return Ok(0);
@@ -119,7 +159,7 @@ impl FormerSource<'_> {
                 query.after = Some((last.since, last.name.clone()));
                 count += changes.len() as u64;
                 for change in &changes {
-                    if !self.save(store, Some(&change.name)).await? {
+                    if !self.save(store, Some(&change.name), unsaved).await? {
                         self.client
                             .remove_object(&system, store, &change.name)
                             .mark_missing()
@@ -133,7 +173,12 @@ impl FormerSource<'_> {
 
     /// Saves all versions of one name, or of all. The current ones go last, so that they are current in the store.
     /// Returns whether there was a current one.
-    async fn save(&self, store: &ContainerName, name: Option<&ObjectName>) -> Result<bool, Error> {
+    async fn save(
+        &self,
+        store: &ContainerName,
+        name: Option<&ObjectName>,
+        unsaved: &mut Unsaved,
+    ) -> Result<bool, Error> {
         let system: AccountName = SYSTEM_ACCOUNT.parse()?;
         let mut has_current = false;
         for is_current in [false, true] {
@@ -144,7 +189,12 @@ impl FormerSource<'_> {
                     break;
                 }
                 if entry.latest == is_current && !entry.marker && !entry.drained {
-                    self.link(&system, store, &entry).await?;
+                    if let Err(error) = self.link(&system, store, &entry).await {
+                        let ObjectEntry { name, version, .. } = &entry;
+                        let cause = format!("version {version} of {}/{name}: {error}", self.name);
+                        unsaved.count += 1;
+                        unsaved.first.get_or_insert(cause);
+                    }
                     has_current |= is_current;
                 }
             }
@@ -172,14 +222,7 @@ impl FormerSource<'_> {
             Ok(_) => Ok(()),
             // It has expired meanwhile.
             Err(Error::NoSuchObject(_)) => Ok(()),
-            Err(error) => {
-                let message = format!(
-                    "cannot save version {version} of {}/{name}: {error}; try again, or give up the \
-                     unsent changes with --discard",
-                    self.name
-                );
-                Err(model::Error::new(ErrorKind::Unavailable, Subject::Object, message).into())
-            }
+            Err(error) => Err(error),
         }
     }
 }

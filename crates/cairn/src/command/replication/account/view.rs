@@ -74,10 +74,12 @@ impl AccountView {
         }
         lines.extend(self.problems.iter().map(|problem| format!("problem: {problem}")));
         lines.extend(self.notes.iter().map(|note| format!("note: {note}")));
+        let is_saving = self.role == MirrorRole::Replica && !self.settled;
+        let state = if is_saving { "are NOT all saved yet" } else { "are saved" };
         for bucket in &self.saved {
             let bucket = model::text::shell_word(bucket.as_str());
             lines.push(format!(
-                "unsent changes are saved: `cairn object list {bucket} -a {SYSTEM_ACCOUNT} --versions`"
+                "unsent changes {state}: `cairn object list {bucket} -a {SYSTEM_ACCOUNT} --versions`"
             ));
         }
         let mut text: String = lines.iter().map(|line| printable(line) + "\n").collect();
