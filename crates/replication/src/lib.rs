@@ -11,6 +11,7 @@ mod change;
 mod compare;
 mod entry;
 mod error;
+mod locks;
 mod planner;
 mod session;
 pub mod wire;
@@ -19,11 +20,12 @@ pub use change::{Action, Change, Data, Encoding, MAX_REMOVALS, OpenUpload, PartI
 pub use compare::{Difference, RangeDigest, differences, digest};
 pub use entry::{Cipher, Current, Entry, EntryKind, Page};
 pub use error::{ERROR_HEADER, Error, ErrorKind, Result};
+pub use locks::ReplicaLocks;
 pub use model::VersionPosition as Position;
 pub use planner::Planner;
 pub use provider::api::ByteStream;
 pub use session::Session;
-pub use wire::{MAX_INLINE_BYTES, Open};
+pub use wire::{HELD_SETTINGS, MAX_INLINE_BYTES, Open};
 
 #[cfg(test)]
 mod tests;

@@ -4,8 +4,9 @@ use crate::{
     change::{Action, Change, MAX_REMOVALS},
     compare::{Pair, pairs},
     entry::{Entry, Page},
+    locks::{self, ReplicaLocks},
 };
-use model::{LockMode, Version};
+use model::Version;
 
 /// Plans one object, a page of versions at a time, newest first.
 ///
@@ -19,9 +20,15 @@ pub struct Planner {
     has_current: bool,
     /// The change that ends the replica's current version. It waits for the source's current version, or the last page.
     ending: Option<Change>,
+    locks: Option<ReplicaLocks>,
 }
 
 impl Planner {
+    /// With `locks`, no change is planned that a compliance lock of the replica would reject for a long time.
+    pub fn new(locks: Option<ReplicaLocks>) -> Self {
+        Self { locks, ..Self::default() }
+    }
+
     /// The next pages must start below this version; the first ones start at the newest.
     pub fn below(&self) -> Option<Version> {
         self.below
@@ -51,18 +58,18 @@ impl Planner {
         for page in [&mut source, &mut replica] {
             page.entries.retain(|entry| Some(entry.version) >= self.below);
         }
+        if let Some(locks) = self.locks {
+            locks.adopt(&mut source.entries, &replica.entries);
+        }
         let (mut changes, mut surplus) = (Vec::new(), Vec::new());
         for pair in pairs(&source.entries, &replica.entries) {
             match pair {
                 Pair::Source(entry) => changes.push(Change::write(entry.clone())),
                 Pair::Both(entry, stored) => {
                     changes.extend(correction(entry, stored));
-                    if stored.current.is_some() {
-                        let name = stored.name.clone();
-                        self.ending =
-                            Some(Change { name, remove: Vec::new(), action: Action::ClearCurrent });
-                    }
+                    self.keep(stored);
                 }
+                Pair::Replica(stored) if self.is_locked(stored) => self.keep(stored),
                 Pair::Replica(stored) => surplus.push(stored),
             }
         }
@@ -92,6 +99,18 @@ impl Planner {
         changes.extend(free.chunks(MAX_REMOVALS).chain(locked.chunks(1)).map(removal));
         changes
     }
+
+    fn is_locked(&self, stored: &Entry) -> bool {
+        self.locks.is_some_and(|locks| locks.retention(stored).is_some())
+    }
+
+    /// A version that stays at the replica ceases to be current, unless it is the source's current version.
+    fn keep(&mut self, stored: &Entry) {
+        if stored.current.is_some() {
+            let name = stored.name.clone();
+            self.ending = Some(Change { name, remove: Vec::new(), action: Action::ClearCurrent });
+        }
+    }
 }
 
 /// The change that makes a stored entry match the source's, except for ceasing to be current.
@@ -106,7 +125,7 @@ fn correction(entry: &Entry, stored: &Entry) -> Option<Change> {
 
 /// Only the replica's clock can tell whether a compliance retention has ended. Other locks yield to a session.
 fn may_be_locked(entry: &Entry) -> bool {
-    entry.lock.retention.is_some_and(|retention| retention.mode == LockMode::Compliance)
+    locks::compliance(entry).is_some()
 }
 
 fn removal(entries: &[&Entry]) -> Change {

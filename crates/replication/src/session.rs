@@ -90,8 +90,13 @@ impl Session {
     /// Has the replica take over the source's settings, and returns its warnings. Only a replica that cannot do so at
     /// all answers with [`ErrorKind::Rejected`].
     #[boxed]
-    pub async fn configure(&self, settings: model::sites::SourceSettings) -> Result<Vec<String>> {
-        match self.call("configure", Call::Configure(Box::new(settings))).await? {
+    pub async fn configure(
+        &self,
+        settings: model::sites::SourceSettings,
+        is_behind: bool,
+    ) -> Result<Vec<String>> {
+        let settings = Box::new(settings);
+        match self.call("configure", Call::Configure { settings, is_behind }).await? {
             Reply::Configured(warnings) => {
                 Ok(warnings.iter().map(|text| text.replace(char::is_control, " ")).collect())
             }

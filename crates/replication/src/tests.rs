@@ -123,6 +123,35 @@ fn a_locked_version_is_removed_alone_and_last() {
 }
 
 #[test]
+fn a_lock_that_only_the_replica_has_stays_without_being_current() {
+    let locks = ReplicaLocks { now: 0 };
+    let lock = |mut entry: Entry, until| {
+        entry.lock.retention = Some(Retention { mode: LockMode::Compliance, until });
+        entry
+    };
+    let plan = |source: &[Entry], replica: &[Entry]| {
+        Planner::new(Some(locks)).next(page(source, None, 9), page(replica, None, 9))
+    };
+    let unsent = [lock(current(2), 9999), entry(1)];
+    assert_eq!(plan(&[current(1)], &unsent), [Change::update(current(1))]);
+    let changes = plan(&[entry(1)], &unsent);
+    assert!(matches!(&changes[..], [Change { action: Action::ClearCurrent, .. }]));
+    assert_eq!(plan(&[current(1)], &[lock(current(1), 9999)]), []);
+    // The source may have deleted this one by a clock that is ahead.
+    assert_eq!(plan(&[], &[lock(entry(1), 9)])[0].remove, [Version(1)]);
+
+    for (stored, keeps_unlocked, kept) in [
+        (lock(entry(1), 9999), false, 1),
+        (lock(current(1), 9999), true, 0),
+        (lock(entry(1), 9), true, 1),
+        (lock(entry(1), 9), false, 0),
+        (entry(1), true, 0),
+    ] {
+        assert_eq!(locks.set_aside(&mut [], &mut vec![stored], keeps_unlocked), kept);
+    }
+}
+
+#[test]
 fn a_current_version_beyond_the_replicas_page_is_not_planned_yet() {
     let (source, replica) = ([entry(3), current(1)], [current(3), entry(2), entry(1)]);
     let mut planner = Planner::default();

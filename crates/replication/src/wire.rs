@@ -144,8 +144,16 @@ pub enum Call {
         part: Option<u32>,
         length: u64,
     },
-    Configure(Box<SourceSettings>),
+    Configure {
+        settings: Box<SourceSettings>,
+        /// Whether the replica may lack changes of objects that are older than the settings.
+        is_behind: bool,
+    },
 }
+
+/// The warning of a replica that has taken over only the restrictions in its source's settings, because it is behind.
+pub const HELD_SETTINGS: &str = "settings that grant more access take effect at the replica once \
+    it has all earlier changes of objects, also the failed ones";
 
 /// The message of a successful response.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -59,7 +59,9 @@ pub async fn wait(bucket: &Bucket, timeout: Duration) -> Result<()> {
 /// Whether the target has all changes up to and including `time`.
 pub fn has_caught_up(status: &ReplicationStatus, time: u64) -> bool {
     let is_idle = status.connected.is_some() && status.queued + status.failed == 0;
-    status.complete_up_to.is_some_and(|up_to| up_to > time || is_idle)
+    let lacks_settings =
+        status.warnings.iter().any(|warning| warning == replication::HELD_SETTINGS);
+    !lacks_settings && status.complete_up_to.is_some_and(|up_to| up_to > time || is_idle)
 }
 
 pub async fn names(bucket: &Bucket) -> Result<()> {

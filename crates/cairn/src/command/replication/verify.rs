@@ -30,7 +30,7 @@ struct VerdictView {
     /// Objects that were not compared, because they were queued or had failed.
     left_out: u64,
     failed: u64,
-    /// Objects that only the target of a copy has.
+    /// Objects that only the target of a copy has, or of which only the replica of an account has a compliance lock.
     extra: u64,
     /// Whether the data of all compared versions was read on both sides.
     data_read: bool,
@@ -112,7 +112,14 @@ impl VerdictView {
             text += &format!("; {} left out", format_count(self.left_out, "unsent object"));
         }
         if self.extra > 0 {
-            text += &format!("; {} only at the target", format_count(self.extra, "object"));
+            let objects = format_count(self.extra, "object");
+            text += &match self.mode {
+                Some(ReplicationMode::Mirror) => format!(
+                    "; the replica also keeps older versions or longer retentions of {objects}, \
+                     because of its compliance locks"
+                ),
+                _ => format!("; {objects} only at the target"),
+            };
         }
         text.extend(self.names.iter().map(|name| format!("\n  {}", printable(name.as_str()))));
         if let more @ 1.. = self.differences.saturating_sub(self.names.len() as u64) {
@@ -120,7 +127,7 @@ impl VerdictView {
         }
         if self.differences > 0 {
             text += "\nThese objects differ, or a site cannot read them. They are being sent again: repeat the command to \
-                 confirm the repair.";
+                 confirm the repair. If they remain, run `cairn cluster lost` at both sites.";
         }
         if self.failed > 0 {
             let failed = format_count(self.failed, "object");

@@ -1,8 +1,11 @@
 //! Gives a mirrored account a replica for each bucket of its source.
 
-use super::roles::{MirroredBuckets, bucket_names, for_buckets};
-use crate::objects::gateway::Gateway;
-use client::{ContainerName, Error, ErrorKind, Hash, Versioning};
+use super::{
+    grants,
+    roles::{MirroredBuckets, bucket_names, for_buckets},
+};
+use crate::objects::{cluster_access::ClusterAccess, gateway::Gateway};
+use client::{AccountName, ContainerName, Error, ErrorKind, Frozen, Hash, Peer, Versioning};
 use futures::future::try_join_all;
 use model::sites::{AccountMirror, BucketChange, Contents, SharedOutcome, is_site_user, site_user};
 use replication::account::MAX_BUCKETS;
@@ -53,7 +56,7 @@ impl Replicas<'_> {
         };
         let replica = client.replication(account, name).replica().await?;
         let replica = replica.filter(|replica| is_site_user(&replica.user));
-        let follows = |peer: Option<model::Peer>| peer.is_none_or(|peer| peer.container == source);
+        let follows = |peer: Option<Peer>| peer.is_none_or(|peer| peer.container == source);
         let is_replica = replica.as_ref().is_some_and(|replica| follows(replica.source));
         if is_replica && !role.fenced {
             // After a drill, the source must connect again to find what the drill has changed.
@@ -62,9 +65,12 @@ impl Replicas<'_> {
             }
             return Ok(SharedOutcome::Kept(String::new()));
         }
-        if replica.is_some() && !is_replica {
+        if let Some(replica) = &replica
+            && !is_replica
+            && !role.fenced
+        {
             // Its source was deleted and created again. No session may write after its objects are counted.
-            self.buckets.change(name, BucketChange::Fence { rule: None }).await?;
+            self.retire(name, replica.source).await?;
         }
         let is_empty = client.show_container(account, name).await?.objects == 0;
         let has_own_role = replica.is_none() && (role.replica || role.rule.is_some());
@@ -74,8 +80,8 @@ impl Replicas<'_> {
             Contents::Discarded
         } else {
             return Ok(SharedOutcome::Failed(format!(
-                "the replica's site has another bucket {name}: delete it there, or let the source \
-                 overwrite it with `cairn replication accept --all -a {account} --from {remote} \
+                "the replica's site has another bucket {name}: delete it there (a replica after \
+                 `cairn replication promote`), or let the source overwrite it with `cairn replication accept --all -a {account} --from {remote} \
                  --discard` there"
             )));
         };
@@ -86,8 +92,12 @@ impl Replicas<'_> {
         Ok(SharedOutcome::Applied)
     }
 
-    /// The replica of a deleted bucket keeps its objects, but no promotion brings it back.
-    pub async fn fence_deleted(&self, buckets: Vec<ContainerName>) -> Result<(), Error> {
+    /// The replica of a deleted bucket keeps its objects, but no promotion of the account brings it back. Returns the
+    /// names of all such replicas.
+    pub async fn fence_deleted(
+        &self,
+        buckets: Vec<ContainerName>,
+    ) -> Result<Vec<ContainerName>, Error> {
         let MirroredBuckets { client, mirror } = self.buckets;
         let account = &mirror.account;
         let theirs = BTreeSet::from_iter(buckets);
@@ -96,13 +106,47 @@ impl Replicas<'_> {
         let fence = |name: ContainerName| async move {
             let (_, role) = client.show_container_with_role(account, &name).await?;
             let replica = client.replication(account, &name).replica().await?;
-            if role.fenced || !replica.is_some_and(|replica| is_site_user(&replica.user)) {
-                return Ok(());
+            let Some(replica) = replica.filter(|replica| is_site_user(&replica.user)) else {
+                return Ok(None);
+            };
+            if !role.fenced {
+                self.retire(&name, replica.source).await?;
             }
-            self.buckets.change(&name, BucketChange::Fence { rule: None }).await
+            Ok(Some(name))
         };
-        for_buckets(names, fence).await.map(drop)
+        Ok(for_buckets(names, fence).await?.into_iter().flatten().collect())
     }
+
+    /// Closes and fences a replica. The deletion of its `source` has dropped the queue, with any revocation in it.
+    async fn retire(&self, name: &ContainerName, source: Option<Peer>) -> Result<(), Error> {
+        let MirroredBuckets { client, mirror } = self.buckets;
+        let container = client.show_container(&mirror.account, name).await?;
+        // An operator freezes a replica to keep it as it is.
+        if container.objects > 0 && container.frozen != Frozen::Forever {
+            self.gateway.note_change(&format!("close bucket {name}"));
+            let access = ClusterAccess::of_gateway(self.gateway);
+            let peer = source.unwrap_or_else(|| Peer::named(b""));
+            Box::pin(grants::close(&access, &container, peer)).await?;
+            if source.is_none() {
+                // The replica is to have no source again.
+                let user = site_user(&mirror.account)?;
+                let accept = BucketChange::Accept { user, contents: Contents::Discarded };
+                self.buckets.change(name, accept).await?;
+            }
+        }
+        self.buckets.change(name, BucketChange::Fence { rule: None }).await?;
+        self.gateway.invalidate_container(&mirror.account, name);
+        Ok(())
+    }
+}
+
+/// The note on a replica whose source is gone.
+pub fn note_without_source(account: &AccountName, name: &ContainerName) -> String {
+    let bucket = model::text::shell_word(name.as_str());
+    format!(
+        "bucket {name} is only at this site, and is read-only until `cairn replication promote \
+         {bucket} -a {account}`"
+    )
 }
 
 fn is_transient(error: &Error) -> bool {

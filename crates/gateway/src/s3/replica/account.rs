@@ -8,7 +8,10 @@ use crate::{
     objects::{
         audit_trail::event_on,
         cluster_access::ClusterAccess,
-        sites::{replicas::Replicas, roles::MirroredBuckets},
+        sites::{
+            replicas::{Replicas, note_without_source},
+            roles::MirroredBuckets,
+        },
     },
     s3::{
         call::S3Call,
@@ -102,9 +105,15 @@ impl SiteCall<'_> {
             AccountCall::Finish { buckets, properties } => {
                 check_count(buckets.len(), MAX_BUCKETS)?;
                 self.admit().await?;
-                self.replicas().fence_deleted(buckets).await?;
+                let deleted = self.replicas().fence_deleted(buckets).await?;
+                let note = |name| note_without_source(&self.mirror.account, name);
+                let notes = AccountMirror::bounded(deleted.iter().map(note).collect());
                 self.set_properties(properties).await?;
-                self.update(|mirror| mirror.discards = false).await?;
+                self.update(|mirror| {
+                    mirror.discards = false;
+                    mirror.notes.clone_from(&notes);
+                })
+                .await?;
             }
         }
         Ok(AccountReply::State(SiteState::of(cluster, &self.mirror)))

@@ -76,7 +76,7 @@ async fn run(
         Call::Lost | Call::Check(_) => event(LIST_ACTION, None),
         Call::Read(range) => event("s3:GetObjectVersion", Some(&range.at.name)),
         Call::Heal { at, .. } => event(ACTION, Some(&at.name)),
-        Call::Sync(_) | Call::Put(..) | Call::Configure(_) => event(ACTION, None),
+        Call::Sync(_) | Call::Put(..) | Call::Configure { .. } => event(ACTION, None),
         Call::Upload { entry, .. } => event(ACTION, Some(&entry.name)),
         Call::PutPart { name, .. } => event(ACTION, Some(name)),
         // These are frequent, and change no object.
@@ -99,7 +99,7 @@ async fn run(
             session.put_part(name, upload, is_import, part, body).boxed()
         }
         Call::AbortUploads => session.abort_uploads().boxed(),
-        Call::Configure(settings) => session.configure(settings).boxed(),
+        Call::Configure { settings, is_behind } => session.configure(settings, is_behind).boxed(),
         Call::Lost => session.lost().boxed(),
         Call::Check(ranges) => session.check(ranges).boxed(),
         Call::Read(range) => session.read_data(range).boxed(),

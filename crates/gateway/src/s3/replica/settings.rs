@@ -2,16 +2,17 @@
 
 use super::{
     error::{ReplicaError, Result},
+    held_settings,
     session::SessionCall,
     site,
 };
-use crate::objects::cluster_access::ClusterAccess;
+use crate::objects::{cluster_access::ClusterAccess, sites::grants};
 use client::{Client, Container, DocumentKind, KmsKeyRef, Peer, Replication};
 use model::{
     level,
     sites::{BucketChange, Configuration, ContainerSettings, SourceSettings},
 };
-use replication::{ErrorKind, wire::Reply};
+use replication::{ErrorKind, HELD_SETTINGS, wire::Reply};
 use s3::settings::mirror::{self, MergedSettings, RESTRICTING, StoredConfigs};
 
 /// Below that level the replica answers like release 0.3, which the source takes into account.
@@ -38,11 +39,11 @@ pub async fn replaced(
 }
 
 impl SessionCall<'_> {
-    /// Stores the settings that differ, the restricting ones first.
-    pub async fn configure(self, source: Box<SourceSettings>) -> Result<Reply> {
+    /// Stores the settings that differ, the restricting ones first. A replica that `is_behind` becomes no more open.
+    pub async fn configure(self, source: Box<SourceSettings>, is_behind: bool) -> Result<Reply> {
         let access = ClusterAccess::of_gateway(&self.call.gateway);
         check_level(access.client()).await?;
-        let outcome = self.take_over(&access, *source).await;
+        let outcome = self.take_over(&access, *source, is_behind).await;
         // The source must not mistake a failure for the answer of an older release, and send objects.
         let warnings = outcome.map_err(|ReplicaError(error)| match error.kind {
             ErrorKind::Rejected => ReplicaError::new(ErrorKind::Unavailable, error.message),
@@ -55,6 +56,7 @@ impl SessionCall<'_> {
         &self,
         access: &ClusterAccess,
         mut source: SourceSettings,
+        is_behind: bool,
     ) -> Result<Vec<String>> {
         if site::account_of(self.call).is_none() {
             source.container = None;
@@ -63,10 +65,23 @@ impl SessionCall<'_> {
         let container = client.show_container(self.bucket.account(), self.bucket.name()).await?;
         let stored = access.stored_configs(&container, |_| true).await?;
         let site = self.replica.site().await?;
+        let mut spared = Vec::new();
+        if source.container.is_some() {
+            spared = grants::spare_own_identities(client, &container.account, &mut source).await?;
+        }
+        let mut is_held = false;
+        if is_behind && container.objects > 0 {
+            let held = held_settings::without_openings(&container, &stored, &site, &source);
+            let held = held.map_err(ReplicaError::rejected)?;
+            is_held = held != source;
+            source = held;
+        }
         let merged = mirror::merge(&container, &stored, &site, source);
         let MergedSettings { documents, source, shared_denies, mut warnings } =
             merged.map_err(ReplicaError::rejected)?;
+        warnings.extend(is_held.then(|| HELD_SETTINGS.to_owned()));
         warnings.extend(missing_kms_key(client, &container, &documents).await?);
+        warnings.extend(spared);
 
         let unchanged = Configuration::new(self.id);
         // The grants change together with the restrictions, which may be all that has held them back.

@@ -8,7 +8,7 @@ use super::{
 use crate::objects::sites::roles::{bucket_names, for_buckets};
 use client::{ContainerName, ReplicationStatus};
 use model::sites::{MirrorRole, SharedOutcome};
-use replication::{ErrorKind, account::AccountCall};
+use replication::{ErrorKind, HELD_SETTINGS, account::AccountCall};
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
@@ -156,7 +156,8 @@ async fn wait_for(
                 )));
             };
             let is_initial = status.comparison.as_ref().is_some_and(|running| running.initial);
-            if status.connected.is_none() || is_initial || !is_ready(&status) {
+            let lacks_settings = status.warnings.iter().any(|warning| warning == HELD_SETTINGS);
+            if status.connected.is_none() || is_initial || lacks_settings || !is_ready(&status) {
                 waiting.push(name);
             }
         }

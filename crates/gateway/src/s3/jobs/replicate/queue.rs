@@ -130,7 +130,9 @@ impl<'a> QueueSender<'a> {
         for batch in changes.chunks(self.batch_size) {
             let (target, sender, batch) =
                 (self.target.clone(), self.sender.clone(), batch.to_vec());
+            let slot = self.source.batch_slot(batch.len());
             let send = async move {
+                let _slot = slot.await;
                 let mut outcomes = target.send(batch);
                 while outcomes.next().await.is_some_and(|outcome| sender.send(outcome).is_ok()) {}
             };
@@ -140,12 +142,18 @@ impl<'a> QueueSender<'a> {
 
     /// Pauses, so that changes gather into a batch. If enough of them wait already, the end of a batch ends the pause.
     pub async fn wait(&mut self) -> Result<(), JobError> {
-        let pause = self.source.tuning().poll / 10;
+        let poll = self.source.tuning().poll;
+        let slowdown = self.source.slowdown();
+        let pause = if self.is_idle() { poll / 4 * slowdown } else { poll / 10 };
         let mut panicked = false;
         if self.is_backlogged && !self.batches.is_empty() {
             panicked = matches!(timeout(pause, self.batches.join_next()).await, Ok(Some(Err(_))));
         } else {
             sleep(pause).await;
+            if slowdown > 1 && !self.is_idle() {
+                let ended = timeout(poll / 4 * slowdown, self.batches.join_next()).await;
+                panicked = matches!(ended, Ok(Some(Err(_))));
+            }
         }
         while let Some(ended) = self.batches.try_join_next() {
             panicked |= ended.is_err();
@@ -157,8 +165,8 @@ impl<'a> QueueSender<'a> {
         }
     }
 
-    /// Records the outcomes that have arrived. Fails if one of them ends the turn.
-    pub async fn settle(&mut self) -> Result<(), JobError> {
+    /// Records the outcomes that have arrived, and returns whether a name was sent. Fails if an outcome ends the turn.
+    pub async fn settle(&mut self) -> Result<bool, JobError> {
         let (mut settled, mut result) = (Vec::new(), Ok(()));
         while let Ok((change, sent)) = self.outcomes.try_recv() {
             self.in_flight.remove(&change.name);
@@ -184,15 +192,14 @@ impl<'a> QueueSender<'a> {
             }
             settled.push(change.outcome(failure));
         }
-        if settled.iter().any(|outcome| outcome.failure.is_none())
-            && let Err(error) = self.target.checkpoint().await
-        {
+        let has_sent = settled.iter().any(|outcome| outcome.failure.is_none());
+        if has_sent && let Err(error) = self.target.checkpoint().await {
             settled.retain(|outcome| outcome.failure.is_some());
             result = result.and(Err(error));
         }
         for outcomes in settled.chunks(MAX_STEP_NAMES) {
             self.source.record(ReplicationStep::Settle(outcomes.to_vec())).await?;
         }
-        result
+        result.map(|()| has_sent)
     }
 }

@@ -1,6 +1,6 @@
 //! Finding the replication jobs that are due.
 
-use super::turn;
+use super::{target::SharedBudgets, turn};
 use crate::{
     objects::{cluster_access::ClusterAccess, gateway::Gateway},
     s3::jobs::schedule::{DueJob, JobSource},
@@ -20,21 +20,31 @@ use transport::Budget;
 /// it. If they took their memory from that budget, a slow target would delay the writers.
 const MEMORY_PER_STREAM: u64 = 16 << 20;
 
+/// Maximum number of names that all jobs together are sending. A name may hold the data of a small object.
+const MAX_NAMES: u64 = 6400;
+
 /// The jobs of the worker `replication`.
 pub struct ReplicationJobs {
     gateway: Gateway,
-    streams: Budget,
+    shared: SharedBudgets,
 }
 
 impl ReplicationJobs {
     pub fn new(gateway: &Gateway) -> Self {
         let streams = (gateway.config.memory.capacity() / MEMORY_PER_STREAM).max(4);
-        Self { gateway: gateway.clone(), streams: Budget::new(streams) }
+        let shared = SharedBudgets {
+            streams: Budget::new(streams),
+            names: Budget::new(MAX_NAMES),
+            jobs: Arc::default(),
+        };
+        Self { gateway: gateway.clone(), shared }
     }
 }
 
 impl JobSource for ReplicationJobs {
-    const SLOTS: u32 = 16;
+    /// A job without a slot waits for a whole turn of another, and then needs a new session. So the busy buckets of a
+    /// usual account all get one, and the budgets bound the memory.
+    const SLOTS: u32 = 128;
 
     async fn due(&mut self, jobs_wait: &Arc<AtomicBool>) -> Vec<DueJob> {
         let api = ClusterAccess::of_gateway(&self.gateway).client().jobs();
@@ -47,7 +57,7 @@ impl JobSource for ReplicationJobs {
         let due = |job: ReplicationStatus| DueJob {
             account: job.account.clone(),
             container: job.container.clone(),
-            turn: turn::take(self.gateway.clone(), job, self.streams.clone(), jobs_wait.clone())
+            turn: turn::take(self.gateway.clone(), job, self.shared.clone(), jobs_wait.clone())
                 .boxed(),
         };
         jobs.into_iter().map(due).collect()

@@ -9,16 +9,35 @@ use futures::{FutureExt, future::BoxFuture, stream::BoxStream};
 use model::{
     AccountName, Change, ChangesQuery, ContainerName, DetailsPage, DetailsQuery, FailureReason,
     JobId, ObjectName, PauseReason, ReplicationFailure, ReplicationStatus, ReplicationStep,
-    VersionPosition,
+    VersionPosition, sites::account_remote,
 };
-use replication::wire::{DataRange, MAX_BATCH, MAX_CHECK_BYTES};
-use std::time::Duration;
+use parking_lot::Mutex;
+use replication::{
+    ReplicaLocks,
+    wire::{DataRange, MAX_BATCH, MAX_CHECK_BYTES},
+};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use tokio::sync::Semaphore;
-use transport::{AccountTag, Budget, Tenant};
+use transport::{AccountTag, Budget, Permit, Tenant};
 
 /// Maximum number of objects that one job transfers concurrently, and of large ones among them.
 const MAX_TRANSFERS: usize = 32;
 const MAX_STREAMS: usize = 16;
+
+/// For each so many running jobs, all of them look for changes and report less often, up to [`MAX_SLOWDOWN`] times.
+const JOBS_PER_SLOWDOWN: usize = 16;
+const MAX_SLOWDOWN: usize = 4;
+
+/// What all jobs of a gateway share, so that their memory does not grow with their number.
+#[derive(Clone)]
+pub struct SharedBudgets {
+    /// The large objects that are being streamed.
+    pub streams: Budget,
+    /// The names that are being sent.
+    pub names: Budget,
+    /// Each running job has a clone, so its count is about their number.
+    pub jobs: Arc<()>,
+}
 
 /// The container that a job replicates, during one turn.
 pub struct Source {
@@ -36,19 +55,22 @@ pub struct Source {
     pub holder: JobId,
     /// The bucket's settings, if its replica cannot take them over.
     pub unsent_settings: std::sync::OnceLock<s3::settings::BucketSettings>,
+    /// The versions that the replica has lost, and that cannot be healed. They are sent again once a comparison has queued
+    /// their names, so the replica has to trust this site no more than for their first transfer.
+    pub lost_without_hash: Mutex<BTreeSet<VersionPosition>>,
     replication: Replication,
     transfers: Semaphore,
     streams: Semaphore,
-    gateway_streams: Budget,
+    shared: SharedBudgets,
 }
 
 impl Source {
-    /// Describes a leased job. All jobs of a gateway share `gateway_streams`.
+    /// Describes a leased job.
     pub fn new(
         gateway: Gateway,
         status: ReplicationStatus,
         holder: JobId,
-        gateway_streams: Budget,
+        shared: SharedBudgets,
     ) -> Self {
         let (account, container) = (status.account.clone(), status.container.clone());
         let (transfers, streams) = (Semaphore::new(MAX_TRANSFERS), Semaphore::new(MAX_STREAMS));
@@ -62,16 +84,23 @@ impl Source {
             status,
             holder,
             unsent_settings: Default::default(),
+            lost_without_hash: Mutex::default(),
             replication,
             transfers,
             streams,
-            gateway_streams,
+            shared,
         }
     }
 
     /// The job's intervals and page size.
     pub fn tuning(&self) -> ReplicationTuning {
         self.gateway.config.s3.replication
+    }
+
+    /// The factor of the job's pauses. Without it, the polls of many jobs would take the time that their transfers need.
+    pub fn slowdown(&self) -> u32 {
+        let jobs = Arc::strong_count(&self.shared.jobs);
+        (1 + jobs / JOBS_PER_SLOWDOWN).min(MAX_SLOWDOWN) as u32
     }
 
     /// Reads the current status.
@@ -145,8 +174,24 @@ impl Source {
     /// Waits for the permit to stream a large object, whose buffers take some MiB.
     pub async fn stream_slot(&self) -> impl Send {
         let own = self.streams.acquire().await;
-        let tenant = Tenant::account(AccountTag::of(self.account.as_str()));
-        (own, self.gateway_streams.acquire(tenant, 1, Duration::MAX).await)
+        (own, self.shared.streams.acquire(self.tenant(), 1, Duration::MAX).await)
+    }
+
+    /// Waits for the permit to send a batch of names.
+    pub fn batch_slot(&self, names: usize) -> BoxFuture<'static, Option<Permit>> {
+        let budget = self.shared.names.clone();
+        let tenant = self.tenant();
+        async move { budget.acquire(tenant, names as u64, Duration::MAX).await }.boxed()
+    }
+
+    fn tenant(&self) -> Tenant {
+        Tenant::account(AccountTag::of(self.account.as_str()))
+    }
+
+    /// The locks that the replica may keep. The mirror of a single bucket reports them as failures.
+    pub fn replica_locks(&self) -> Option<ReplicaLocks> {
+        let now = self.gateway.env.now_micros() / 1_000_000;
+        account_remote(&self.status.rule.remote).is_some().then_some(ReplicaLocks { now })
     }
 }
 
@@ -186,6 +231,14 @@ pub trait Target: Send + Sync {
         async { Ok(()) }.boxed()
     }
 
+    /// Sends the settings that the target has held back, if the status shows that it has the earlier changes of objects.
+    fn release_settings<'a>(
+        &'a self,
+        _status: &'a ReplicationStatus,
+    ) -> BoxFuture<'a, Result<(), JobError>> {
+        async { Ok(()) }.boxed()
+    }
+
     /// Records and reports a new [checkpoint](model::Checkpoints). Must succeed before sent names are settled.
     fn checkpoint(&self) -> BoxFuture<'_, Result<(), JobError>> {
         async { Ok(()) }.boxed()
@@ -205,7 +258,7 @@ pub type SendOutcome = (Change, Result<(), SendError>);
 pub struct PageResult {
     /// The number of versions that were compared.
     pub versions: u64,
-    /// The number of objects that only the target of a copy has.
+    /// The number of objects that only the target of a copy has, or of which only a replica has a lock.
     pub extra: u64,
     /// The names to queue.
     pub differing: Vec<ObjectName>,

@@ -4,7 +4,7 @@ use super::{
     copy,
     mirror::{Mirror, settings},
     retries::{backoff, micros},
-    target::{JobError, Source, Target},
+    target::{JobError, SharedBudgets, Source, Target},
     worker,
 };
 use crate::{config::RemoteConfig, objects::gateway::Gateway};
@@ -14,17 +14,16 @@ use model::{
 use provider::api::ApiClient;
 use std::sync::{Arc, atomic::AtomicBool};
 use tokio::time::sleep;
-use transport::Budget;
 
 /// Leases a due job, and runs it until it is idle or fails. While `jobs_wait` is set, it also yields after some time.
 pub async fn take(
     gateway: Gateway,
     job: ReplicationStatus,
-    streams: Budget,
+    shared: SharedBudgets,
     jobs_wait: Arc<AtomicBool>,
 ) {
     let (tuning, holder) = (gateway.config.s3.replication, JobId(gateway.env.random_bytes()));
-    let source = Source::new(gateway, job, holder, streams);
+    let source = Source::new(gateway, job, holder, shared);
     if let Err(JobError::Retry(failure)) = Box::pin(lease_and_run(source, &jobs_wait)).await {
         tracing::warn!(error = failure.message, "cannot record a step of a replication job");
         // The job may still be due.

@@ -30,13 +30,17 @@ pub async fn run(
     let mut healing = Healing { target: target.clone(), task: JoinSet::new(), due: began };
     let mut comparison_failure = None;
     loop {
-        queue.settle().await?;
+        // The checkpoint of a sent name is a report too. A copy has no checkpoints.
+        if queue.settle().await? && target.keeps_versions() {
+            next_report = Instant::now() + tuning.poll * source.slowdown();
+        }
         healing.keep_up(tuning);
         let status = source.leased_status().await?;
+        target.release_settings(&status).await?;
         let (now, others_wait) = (Instant::now(), jobs_wait.load(Ordering::Relaxed));
         if now >= next_report || reported.is_some() != status.complete_up_to.is_some() {
             reported = report(source, &*target, connected).await?;
-            next_report = Instant::now() + tuning.poll;
+            next_report = Instant::now() + tuning.poll * source.slowdown();
         }
         if !others_wait {
             yield_at = yield_at.max(now);
@@ -51,7 +55,7 @@ pub async fn run(
         }
         if has_work || !healing.task.is_empty() {
             // The next change probably follows soon, and then needs no new session and connections.
-            linger_until = Instant::now() + 2 * tuning.poll;
+            linger_until = Instant::now() + 2 * tuning.poll * source.slowdown();
         } else {
             let is_complete = status.queued + status.failed == 0 && status.comparison.is_none();
             if is_complete && now >= next_clean_up {

@@ -93,6 +93,10 @@ impl ReplicaWriter<'_> {
         let object = stored.open(at).await?;
         let entry = &object.object().entry;
         if entry.parts.is_none() && entry.hash.is_none() {
+            let mut lost = self.source.lost_without_hash.lock();
+            if site == Site::Replica && lost.len() < MAX_BATCH {
+                lost.insert(at.clone());
+            }
             let why =
                 "a version that was appended to or truncated has no hash to check the data with";
             return Err(SendError::failed(FailureReason::Unsupported, why));

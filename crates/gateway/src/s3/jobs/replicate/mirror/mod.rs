@@ -13,6 +13,7 @@ use model::{
     Change, DetailsPage, FailureReason, Peer, ReplicationMode, ReplicationStatus, ReplicationStep,
     VersionPosition,
 };
+use parking_lot::Mutex;
 use provider::api::ApiClient;
 use replication::{ErrorKind, Open, Session};
 use s3::replication::ReplicationConfig;
@@ -23,6 +24,8 @@ use transfer::ReplicaWriter;
 pub struct Mirror {
     source: Arc<Source>,
     session: Session,
+    /// Set while the replica holds back settings: the date up to which it must be complete first.
+    held_until: Mutex<Option<u64>>,
 }
 
 impl Mirror {
@@ -43,9 +46,9 @@ impl Mirror {
         })?;
         let (peer, checkpoints) = (session.replica(), session.checkpoints());
         source.record_leased(ReplicationStep::Opened { peer, checkpoints }).await?;
-        settings::send(&source, &session).await?;
+        let held_until = Mutex::new(settings::send(&source, &session, false).await?);
         settings::unfence_if_followed(&source, &session).await?;
-        Ok(Self { source, session })
+        Ok(Self { source, session, held_until })
     }
 
     fn writer(&self) -> ReplicaWriter<'_> {
@@ -68,7 +71,7 @@ impl Target for Mirror {
         after: Option<&'a VersionPosition>,
         page: &'a DetailsPage,
     ) -> BoxFuture<'a, Result<PageResult, JobError>> {
-        compare::compare(&self.session, after, page, self.source.tuning().page).err_into().boxed()
+        compare::compare(&self.source, &self.session, after, page).boxed()
     }
 
     fn read_data<'a>(
@@ -97,13 +100,33 @@ impl Target for Mirror {
         let mut comparisons = status.comparison.iter().chain(&status.compared);
         let is_disproved = comparisons.any(|it| !it.initial && it.differing > 0);
         let earlier = self.session.complete_up_to().filter(|_| !is_disproved);
-        let complete_up_to = status.complete_up_to.min(status.connected_date).or(earlier);
+        let complete_up_to = match *self.held_until.lock() {
+            Some(_) => earlier,
+            None => status.complete_up_to.min(status.connected_date).or(earlier),
+        };
         let progress = self.session.progress(complete_up_to, status.connected.unwrap_or(0));
         let to_job_error = |error: replication::Error| match error.kind {
             ErrorKind::StaleSession => JobError::Reconnect,
             _ => error.into(),
         };
         progress.map_err(to_job_error).boxed()
+    }
+
+    fn release_settings<'a>(
+        &'a self,
+        status: &'a ReplicationStatus,
+    ) -> BoxFuture<'a, Result<(), JobError>> {
+        let has_caught_up = self.held_until.lock().is_some_and(|date| {
+            status.behind_since.is_none() || status.complete_up_to.is_some_and(|up_to| up_to > date)
+        });
+        async move {
+            if has_caught_up {
+                settings::send(&self.source, &self.session, true).await?;
+                *self.held_until.lock() = None;
+            }
+            Ok(())
+        }
+        .boxed()
     }
 
     fn checkpoint(&self) -> BoxFuture<'_, Result<(), JobError>> {

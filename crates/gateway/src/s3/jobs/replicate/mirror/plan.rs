@@ -10,8 +10,8 @@ use futures::{
     stream::{self, BoxStream},
 };
 use model::{
-    Change, DetailsPage, DetailsQuery, FailureReason, MAX_STEP_NAMES, ObjectName, Version,
-    VersionDetails, VersionPosition,
+    Change, ContentId, DetailsPage, DetailsQuery, FailureReason, MAX_STEP_NAMES, ObjectName,
+    Version, VersionDetails, VersionPosition,
 };
 use replication::{Entry, Page, Planner};
 
@@ -36,6 +36,7 @@ pub fn send(writer: ReplicaWriter<'_>, mut changes: Vec<Change>) -> BoxStream<'_
             Some(result) => result,
             None => Box::pin(send_alone(writer, &change.name)).await,
         };
+        writer.source.lost_without_hash.lock().retain(|at| at.name != change.name);
         (change, result)
     };
     batches.flatten().map(finish).buffer_unordered(MAX_STEP_NAMES).boxed()
@@ -61,8 +62,8 @@ async fn send_together(
         let versions;
         (versions, rest) =
             rest.split_at(rest.partition_point(|details| details.entry.name == *name));
-        let mut planner = Planner::default();
-        let planned = plan(&mut planner, versions, false, stored);
+        let mut planner = Planner::new(writer.source.replica_locks());
+        let planned = plan(writer.source, &mut planner, versions, false, stored);
         let is_small = planner.is_done() && !planned.iter().any(Step::is_large);
         batched.push(is_small.then_some(name));
         if is_small {
@@ -78,7 +79,8 @@ async fn send_together(
 async fn send_alone(writer: ReplicaWriter<'_>, name: &ObjectName) -> Result<(), SendError> {
     let ReplicaWriter { source, session } = writer;
     let _slot = source.stream_slot().await;
-    let (mut planner, mut failures) = (Planner::default(), Failures::default());
+    let mut planner = Planner::new(source.replica_locks());
+    let mut failures = Failures::default();
     while !planner.is_done() && !failures.has_stopped(name) {
         let below = planner.below();
         let page = versions_of(source, name, below, false).await?;
@@ -91,7 +93,8 @@ async fn send_alone(writer: ReplicaWriter<'_>, name: &ObjectName) -> Result<(), 
         }
         let mut stored =
             session.versions(vec![(name.clone(), below)], source.tuning().page).await?;
-        let steps = plan(&mut planner, &page.versions, page.next.is_some(), stored.remove(0));
+        let truncated = page.next.is_some();
+        let steps = plan(source, &mut planner, &page.versions, truncated, stored.remove(0));
         writer.apply(steps, &mut failures).await?;
     }
     failures.result_of(name)
@@ -117,11 +120,18 @@ async fn versions_of(
 }
 
 fn plan(
+    source: &Source,
     planner: &mut Planner,
     versions: &[VersionDetails],
     truncated: bool,
-    stored: Page,
+    mut stored: Page,
 ) -> Vec<Step> {
+    for entry in stored.entries.iter_mut().filter(|entry| entry.hash.is_none()) {
+        // With other data in its entry, the version is written again.
+        if source.lost_without_hash.lock().contains(&entry.position()) {
+            entry.content = ContentId([0; ContentId::LEN]);
+        }
+    }
     let entries = versions.iter().map(Entry::from).collect();
     let step = |change: replication::Change| {
         let details = change.needs_data().and_then(|entry| {

@@ -1,4 +1,4 @@
-//! Sends a source's settings before its objects, and fences a source that its replica has replaced.
+//! Sends a source's restrictions before its objects and its grants after them, and fences a source that its replica has replaced.
 
 use crate::{
     objects::cluster_access::ClusterAccess,
@@ -10,7 +10,7 @@ use model::{
     sites::{AccountMirror, BucketChange, ContainerSettings, SourceSettings, account_remote},
 };
 use provider::api::ApiClient;
-use replication::{Entry, ErrorKind, Session};
+use replication::{Entry, ErrorKind, HELD_SETTINGS, Session};
 use s3::{
     access::acl,
     settings::{
@@ -26,7 +26,14 @@ const NOT_FENCED: &str = "this bucket is not fenced, because the target's site i
     whether it has taken over: if it has, freeze this bucket";
 
 /// Has the replica take over the settings. A later change of them ends the turn.
-pub async fn send(source: &Source, session: &Session) -> Result<(), JobError> {
+///
+/// Unless the replica `has_caught_up`, it may hold back the settings that grant more. Then the result is the date up to
+/// which it must be complete before they are sent again.
+pub async fn send(
+    source: &Source,
+    session: &Session,
+    has_caught_up: bool,
+) -> Result<Option<u64>, JobError> {
     let is_whole = account_remote(&source.status.rule.remote).is_some();
     let container = source.client.show_container(&source.account, &source.container).await?;
     let is_wanted =
@@ -49,7 +56,11 @@ pub async fn send(source: &Source, session: &Session) -> Result<(), JobError> {
         }),
     };
     let denies = is_whole.then(|| mirror::deny_ids(&settings));
-    let warnings = match session.configure(message).await {
+    // Read after the settings, so that every earlier change of an object is in the queue.
+    let status = source.leased_status().await?;
+    let is_new_replica = status.peer != Some(session.replica());
+    let is_behind = !has_caught_up && (is_new_replica || status.behind_since.is_some());
+    let warnings = match session.configure(message, is_behind).await {
         Ok(warnings) => AccountMirror::bounded(warnings),
         Err(error) if error.kind == ErrorKind::Rejected && !is_whole => {
             source.unsent_settings.get_or_init(|| settings);
@@ -63,10 +74,11 @@ pub async fn send(source: &Source, session: &Session) -> Result<(), JobError> {
         Some(denies) if denies != replication.site().await?.shared_denies => Some(denies),
         _ => None,
     };
-    if warnings != source.status.warnings || shared_denies.is_some() {
+    let is_held = is_behind && warnings.iter().any(|warning| warning == HELD_SETTINGS);
+    if warnings != status.warnings || shared_denies.is_some() {
         change(source, BucketChange::Report { warnings, shared_denies }).await?;
     }
-    Ok(())
+    Ok(is_held.then_some(status.date))
 }
 
 /// Rejects a version whose ACL or owner has no effect at the source, but might have one at the replica.
