@@ -2,7 +2,7 @@
 //! concurrently: a bucket rejects the changes of an earlier order.
 
 use super::unsent;
-use client::{AccountName, Client, ContainerName, Error, ErrorKind, Frozen};
+use client::{AccountName, Client, Container, ContainerName, Error, ErrorKind, Frozen};
 use futures::{StreamExt, TryStreamExt, stream};
 use model::{
     ReplicaRefusal,
@@ -84,7 +84,20 @@ impl MirroredBuckets<'_> {
         }
     }
 
-    /// Stops the writes to all buckets, except those with a rule or a source of their own.
+    /// Whether a bucket is from before this site became the source, and was never part of the mirror.
+    pub async fn is_own(self, container: &Container) -> Result<bool, Error> {
+        if container.created >= self.mirror.term {
+            return Ok(false);
+        }
+        let replication = self.client.replication(&container.account, &container.name);
+        if replication.site().await?.order > 0 {
+            return Ok(false);
+        }
+        let rule = replication.status().await?;
+        Ok(rule.is_none_or(|status| account_remote(&status.rule.remote).is_none()))
+    }
+
+    /// Stops the writes to all buckets, except the site's own, and those with a rule or a source of their own.
     pub async fn fence_all(self) -> Result<(), Error> {
         let names = bucket_names(self.client, &self.mirror.account).await?;
         for_buckets(names, |name| self.fence(name)).await.map(drop)
@@ -92,8 +105,8 @@ impl MirroredBuckets<'_> {
 
     async fn fence(self, name: ContainerName) -> Result<(), Error> {
         let account = &self.mirror.account;
-        let (_, role) = self.client.show_container_with_role(account, &name).await?;
-        if role.replica {
+        let (container, role) = self.client.show_container_with_role(account, &name).await?;
+        if role.replica || self.is_own(&container).await? {
             return Ok(());
         }
         let rule = self.client.replication(account, &name).status().await?;

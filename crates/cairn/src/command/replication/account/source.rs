@@ -74,7 +74,7 @@ pub async fn start(account: &Account, remote: &str, wait: Duration) -> Result<()
         }
         Some(mirror) => {
             account.check_source(&mirror)?;
-            // After a switch, this releases the site's own users.
+            // After a switch, this releases the site's own buckets and identities.
             if mirror.overruled_term == mirror.term {
                 account.order(&mirror, |mirror| mirror.overruled_term = 0).await?;
             }

@@ -47,8 +47,8 @@ pub async fn send(job: &mut AccountJob, refused: &mut Refused) -> Result<()> {
             let change = sites.export(&job.mirror, name).await?;
             let digest = change.item.as_ref().map(|(_, digest)| *digest);
             if digest.is_some() && !marked.contains(name) {
-                if is_withheld(&job.mirror, &change, refused) {
-                    refused.insert(name.clone(), (digest, withheld(&job.mirror, name)));
+                if job.keeps_own() && is_withheld(&job.mirror, &change, refused) {
+                    refused.insert(name.clone(), (digest, SharedOutcome::Kept(job.note_own(name))));
                     continue;
                 }
                 // Without a mark, the item would count as this site's own after a crash and a failover.
@@ -88,28 +88,21 @@ pub async fn send(job: &mut AccountJob, refused: &mut Refused) -> Result<()> {
     Ok(())
 }
 
-/// Whether an item without a mark is a user that this site had before the other one made it the source, or a key of such
-/// a user. Their secrets travel only on the order of an operator here.
+/// Whether an item without a mark admits somebody, and is from before this site became the source. Groups and policies
+/// travel in any case: they admit nobody, and a mirrored user may need them.
 fn is_withheld(mirror: &AccountMirror, change: &SharedChange, refused: &Refused) -> bool {
-    if mirror.term == 0 || mirror.overruled_term != mirror.term {
-        return false;
-    }
     match change.item.as_ref().map(|(item, _)| &**item) {
         Some(SharedItem::User { identity, .. }) => identity.created < mirror.term,
+        Some(SharedItem::Identity(identity)) => {
+            matches!(identity.name.kind, IdentityKind::Role | IdentityKind::Provider)
+                && identity.created < mirror.term
+        }
         Some(SharedItem::Key(key)) => {
             let user = SharedName::Identity(IdentityKind::User, key.user.clone());
             matches!(refused.get(&user), Some((_, SharedOutcome::Kept(_))))
         }
         _ => false,
     }
-}
-
-fn withheld(mirror: &AccountMirror, name: &SharedName) -> SharedOutcome {
-    let AccountMirror { account, remote, .. } = mirror;
-    SharedOutcome::Kept(format!(
-        "{name} is this site's own, and is mirrored after `cairn replication start --all -a \
-         {account} --to {remote}`"
-    ))
 }
 
 /// With the marks, this site knows after a failover which of its items were shared.

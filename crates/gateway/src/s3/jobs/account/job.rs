@@ -59,6 +59,21 @@ impl AccountJob {
         MirroredBuckets { client: &self.client, mirror: &self.mirror }
     }
 
+    /// Whether the other site has made this one the source, and no operator here has since ordered that the site's own
+    /// buckets and identities are mirrored too.
+    pub fn keeps_own(&self) -> bool {
+        self.mirror.term != 0 && self.mirror.overruled_term == self.mirror.term
+    }
+
+    /// The note on something that stays at this site for that reason.
+    pub fn note_own(&self, what: impl std::fmt::Display) -> String {
+        let AccountMirror { account, remote, .. } = &self.mirror;
+        format!(
+            "{what} is this site's own, and is mirrored after `cairn replication start --all -a \
+             {account} --to {remote}`"
+        )
+    }
+
     /// The date, in microseconds since 1970.
     pub fn now(&self) -> u64 {
         self.gateway.env.now_micros()

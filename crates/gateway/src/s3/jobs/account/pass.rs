@@ -6,6 +6,7 @@ use super::{
 };
 use crate::objects::sites::{
     remote::bucket_in_path,
+    replicas::note_without_source,
     roles::{bucket_names, for_buckets},
 };
 use client::{ContainerName, Error, Hash, PauseReason, Peer, ReplicationStatus};
@@ -23,6 +24,7 @@ pub struct Passes {
     pub mirrored: Vec<ContainerName>,
     refused: Refused,
     bucket_problems: Vec<String>,
+    bucket_notes: Vec<String>,
     is_suspended: bool,
 }
 
@@ -30,8 +32,10 @@ pub struct Passes {
 enum Bucket {
     /// It belongs into the mirror.
     Mirrored { name: ContainerName, identity: Hash, rule: Option<Box<ReplicationStatus>> },
-    /// The replica of a bucket that the other site had deleted.
-    Left,
+    /// The replica of a bucket that the other site had deleted, or has never got.
+    Left(ContainerName),
+    /// It stays at this site until an operator orders otherwise.
+    Own(ContainerName),
     /// It cannot be mirrored.
     Excluded(String),
 }
@@ -58,7 +62,8 @@ impl Passes {
             _ => None,
         });
         let suspension = "the account is suspended only at this site: suspend it at the other too";
-        self.is_suspended.then(|| suspension.to_owned()).into_iter().chain(kept).collect()
+        let suspension = self.is_suspended.then(|| suspension.to_owned());
+        suspension.into_iter().chain(self.bucket_notes.iter().cloned()).chain(kept).collect()
     }
 
     /// Runs a pass, once the other site has answered with its state.
@@ -92,11 +97,13 @@ impl Passes {
         let peer = job.checkpoint().await?;
         let job = &*job;
         let mut problems = Vec::new();
+        let mut notes = Vec::new();
         let mut buckets = Vec::new();
         for bucket in for_buckets(names, |name| inspect(job, name)).await? {
             match bucket {
                 Bucket::Mirrored { name, identity, rule } => buckets.push((name, identity, rule)),
-                Bucket::Left => {}
+                Bucket::Left(name) => notes.push(note_without_source(&job.mirror.account, &name)),
+                Bucket::Own(name) => notes.push(job.note_own(format!("bucket {name}"))),
                 Bucket::Excluded(why) => problems.push(why),
             }
         }
@@ -122,6 +129,7 @@ impl Passes {
         peer.state(AccountCall::Finish { buckets: self.mirrored.clone(), properties }).await?;
         self.is_suspended = details.suspended;
         self.bucket_problems = problems;
+        self.bucket_notes = notes;
         Ok(())
     }
 }
@@ -150,9 +158,12 @@ async fn inspect(job: &AccountJob, name: ContainerName) -> std::result::Result<B
     let account = &job.mirror.account;
     let (container, role) = job.client.show_container_with_role(account, &name).await?;
     let replication = job.client.replication(account, &name);
+    if job.keeps_own() && job.buckets().is_own(&container).await? {
+        return Ok(Bucket::Own(name));
+    }
     if role.replica {
         if replication.replica().await?.is_some_and(|replica| is_site_user(&replica.user)) {
-            return Ok(Bucket::Left);
+            return Ok(Bucket::Left(name));
         }
         return Ok(Bucket::Excluded(format!(
             "bucket {name} is a replica or a running import, and is mirrored after its promotion"
