@@ -156,19 +156,45 @@ async fn note_mirrors(client: &Client, objects: &[LostObject], output: Output) {
     let Ok(all) = client.list_replications(None).await else { return };
     let mirrors = all.sources.iter().filter(|it| it.mode == Some(model::ReplicationMode::Mirror));
     let sources =
-        mirrors.map(|it| (&it.account, &it.container, "its mirror, if that has got them"));
-    let replicas = all.replicas.iter().map(|it| (&it.account, &it.container, "its source"));
+        mirrors.map(|it| (&it.account, &it.container, "its mirror, if that can read them"));
+    let replicas = all
+        .replicas
+        .iter()
+        .map(|it| (&it.account, &it.container, "its source, if that can read them"));
     for (account, bucket, site) in sources.chain(replicas) {
-        let count =
-            objects.iter().filter(|it| it.account == *account && it.container == *bucket).count();
+        let mut count = 0;
+        for lost in objects.iter().filter(|it| it.account == *account && it.container == *bucket) {
+            if !lacks_hash(client, lost).await {
+                count += 1;
+                continue;
+            }
+            let is_replica =
+                all.replicas.iter().any(|it| it.account == *account && it.container == *bucket);
+            let remedy = match is_replica {
+                true => "`cairn replication verify --read-data` at its source sends it again",
+                false => "download it from its mirror, and upload it here",
+            };
+            output.note(&crate::output::printable(&format!(
+                "note: version {} of {account}/{bucket}/{} is not healed, because it was appended to \
+                 or truncated and has no hash: {remedy}",
+                lost.version, lost.object
+            )));
+        }
         if count > 0 {
-            let versions = crate::output::words::format_count(count as u64, "version");
+            let versions = crate::output::words::format_count(count, "version");
             output.note(&crate::output::printable(&format!(
                 "note: {versions} of {account}/{bucket} can come back from {site}; do not delete them. \
                  A running mirror heals them within five minutes, and an import at its next run"
             )));
         }
     }
+}
+
+/// Whether no hash could check the bytes that another site has of a version.
+async fn lacks_hash(client: &Client, lost: &LostObject) -> bool {
+    let show = client.show_object(&lost.account, &lost.container, &lost.object);
+    let object = show.version(lost.version).await;
+    object.is_ok_and(|object| object.entry.hash.is_none() && object.entry.parts.is_none())
 }
 
 /// Lists the objects that the census or a repair found unreadable. The census finds them as soon as volumes are down;

@@ -1,7 +1,10 @@
 //! The commands at the replica of an account mirror.
 
 use super::{Account, source::unsent};
-use crate::output::{time::rfc3339_micros, words::format_count};
+use crate::output::{
+    time::{rfc3339, rfc3339_micros},
+    words::format_count,
+};
 use anyhow::Result;
 use model::{
     Frozen,
@@ -37,6 +40,7 @@ pub async fn accept(account: &Account, args: Accept<'_>) -> Result<()> {
         return account.show(stored.as_ref().unwrap_or(&new), steps).await;
     }
     account.client.create_account(&account.name).await?;
+    let mut notes = Vec::new();
     match stored {
         None => {
             account.client.sites().put_mirror(AccountMirror { discards: discard, ..new }).await?;
@@ -51,6 +55,8 @@ pub async fn accept(account: &Account, args: Accept<'_>) -> Result<()> {
             if !matches!(mirror.role, MirrorRole::Replica | MirrorRole::Drill) {
                 mirror = account.wait(wait, |now| now.is_settled).await?;
             }
+            // A fenced site has noted what it had not sent.
+            notes.clone_from(&mirror.notes);
             let follow = |mirror: &mut AccountMirror| {
                 let AccountMirror { revision, holder, peer, term, checkpoint, .. } = *mirror;
                 let is_drill = mirror.role == MirrorRole::Drill;
@@ -58,6 +64,7 @@ pub async fn accept(account: &Account, args: Accept<'_>) -> Result<()> {
                 let is_rejoining = mirror.role == MirrorRole::Replica && !mirror.is_settled;
                 let keeps_source = (is_drill || is_rejoining) && mirror.remote == remote;
                 *mirror = AccountMirror { revision, holder, discards: discard, ..new.clone() };
+                mirror.notes.clone_from(&notes);
                 if keeps_source {
                     mirror.peer = peer;
                     mirror.term = term;
@@ -67,7 +74,10 @@ pub async fn accept(account: &Account, args: Accept<'_>) -> Result<()> {
             account.order(&mirror, follow).await?;
         }
     }
-    let mirror = account.wait(wait, |now| now.is_settled).await?;
+    let mut mirror = account.wait(wait, |now| now.is_settled).await?;
+    if !notes.is_empty() {
+        mirror.notes = notes;
+    }
     let step = format!("account {} is a read-only replica of remote {remote}", account.name);
     account.show(&mirror, vec![step]).await
 }
@@ -91,7 +101,8 @@ async fn accept_plan(
     let verb = if discard { "DELETE" } else { "save" };
     if stored.is_some_and(|mirror| mirror.role != MirrorRole::Replica) {
         steps.push(format!(
-            "would stop its writes here, and {verb} what the other site lacks; {} queued",
+            "would stop its writes here, and {verb} what the other site lacks: {} queued, and all \
+             objects of buckets that were never sent completely",
             format_count(unsent(&buckets), "object")
         ));
     }
@@ -126,17 +137,23 @@ pub async fn failover(
         let text = format!("is {} at this site: fail over at its replica", mirror.role.as_str());
         return Err(account.conflict(&text));
     }
-    let (count, mut steps) = describe_replicas(account).await?;
+    let (mut count, mut steps) = describe_replicas(account).await?;
     if mirror.role == MirrorRole::Drill && !is_drill {
-        let risk = "the drill's deletions and overwrites become real at both sites, and this site \
-                    lacks the source's changes since the drill began";
+        let all = account.client.show_account(&account.name).await?.containers;
+        count += all.saturating_sub(account.buckets().await?.replicas.len() as u64);
+        let risk = format!(
+            "what the drill has deleted or overwritten in up to {} since {} is lost at both sites, and \
+             this site lacks the source's changes since then, which only `accept --all` there saves",
+            format_count(count, "bucket"),
+            rfc3339(mirror.order)
+        );
         if !keeps_drill_changes {
             let failover = account.command("failover --keep-drill-changes");
             let text =
                 format!("is in a drill; with a failover, {risk}: to accept that, run {failover}");
             return Err(account.conflict(&text));
         }
-        steps.push(risk.to_owned());
+        steps.push(risk);
     }
     if mirror.role == MirrorRole::Replica && count == 0 && mirror.peer.is_none() {
         return Err(
@@ -183,6 +200,12 @@ pub async fn failover(
              each other; keep its clients away"
         ),
     });
+    if mirror.peer_role == Some(MirrorRole::Fenced) {
+        // The only problem is that the other site is no replica yet, which is what this command intends.
+        mirror.problems.clear();
+        let accept = account.command("accept --all --from REMOTE");
+        steps.push(format!("to make it the replica, run {accept} there"));
+    }
     account.show(&mirror, steps).await
 }
 

@@ -6,7 +6,7 @@ use super::{
     switch,
 };
 use crate::objects::gateway::Gateway;
-use model::sites::{AccountMirror, MirrorRole};
+use model::sites::{AccountMirror, MirrorRole, account_remote};
 use tokio::time::{Instant, sleep};
 
 /// The pause after a pass lasts this many times as long as the pass, up to the longest pause after an error.
@@ -71,7 +71,11 @@ async fn step(job: &mut AccountJob, passes: &mut Passes) -> Result<()> {
         MirrorRole::Draining => return switch::drain(job).await,
         MirrorRole::HandingOver => return switch::hand_over(job).await,
         MirrorRole::Replica => job.buckets().rejoin_all().await?,
-        MirrorRole::Fenced => job.buckets().fence_all().await?,
+        MirrorRole::Fenced => {
+            job.buckets().fence_all().await?;
+            let notes = unsent_settings(job).await?;
+            job.update(|mirror| mirror.notes.clone_from(&notes)).await?;
+        }
         MirrorRole::Drill => job.buckets().promote_all(true).await?,
     }
     job.update(|mirror| {
@@ -83,6 +87,30 @@ async fn step(job: &mut AccountJob, passes: &mut Passes) -> Result<()> {
         mirror.problems.clear();
     })
     .await
+}
+
+/// A note on each identity, and each bucket's settings, that a fenced source has changed since it last sent them.
+async fn unsent_settings(job: &AccountJob) -> Result<Vec<String>> {
+    let account = &job.mirror.account;
+    let mut changed = Vec::new();
+    for state in job.client.sites().shared(account).await? {
+        if state.mark.is_some_and(|mark| Some(mark.local) != state.digest) {
+            changed.push(state.name.to_string());
+        }
+    }
+    for source in job.client.list_replications(Some(account)).await?.sources {
+        let is_mirrored = account_remote(&source.rule.remote).is_some() && source.peer.is_some();
+        if is_mirrored && source.connected.is_none() {
+            changed.push(format!("the settings of bucket {}", source.container));
+        }
+    }
+    let note = |what| {
+        format!(
+            "the other site may lack the last change of {what}: repeat it there; here only its \
+             restrictions stay"
+        )
+    };
+    Ok(AccountMirror::bounded(changed.into_iter().map(note).collect()))
 }
 
 async fn serve_as_source(job: &mut AccountJob, passes: &mut Passes) -> Result<()> {
