@@ -162,10 +162,13 @@ def test_lose_a_site_and_switch_back_in_eight_commands(sites, tmp_path):
         replication(a, "accept", "--all", "--from", "other")  # 7
         wait_for_writes(after, 50)
         began = time.time()
-        assert replication(b, "switch")["pause_seconds"] < 10  # 8
+        pause = replication(b, "switch")["pause_seconds"]  # 8
+        took = time.time() - began
         wait_for_writes(after, 50)
     times = sorted(when for when, *_ in after if when > began)
-    assert max(later - earlier for earlier, later in itertools.pairwise([began, *times])) < 10
+    gap = max(later - earlier for earlier, later in itertools.pairwise([began, *times]))
+    print(f"the switch took {took:.1f} s and stopped the writes for {pause:.1f} s; the writers waited {gap:.1f} s")
+    assert pause < 10 and gap < 10
 
     catch_up(a)
     for site in a, b:
@@ -259,7 +262,8 @@ def test_the_old_site_is_fenced_and_saves_what_it_had_not_sent(mirrored):
         with raises_s3_error(409):
             write()
     assert admin.read("data", "first") == b"unsent"
-    assert "remote other is fenced" in replication(b, "failover")["steps"]
+    result = replication(b, "failover")
+    assert "remote other is fenced" in result["steps"] and not result["problems"]
 
     replication(a, "unfence", "--all")
     admin.s3.put_object(Bucket="data", Key="at both sites", Body=b"3")

@@ -5,6 +5,7 @@ import glob
 import os
 import shutil
 import signal
+import subprocess
 
 import pytest
 from harness import MIB, eventually
@@ -96,6 +97,26 @@ def test_a_known_loss_is_healed_at_the_next_contact(sites):
             assert is_readable(site, "film", data)
 
         eventually(check, 120)
+
+
+def test_a_version_without_a_hash_is_sent_again_but_not_promised_to_the_source(sites):
+    a, b = sites
+    data = os.urandom(2 * MIB)
+    for piece in data[:MIB], data[MIB:]:
+        a.cairn("object", "put", BUCKET, "log", "-", "--append", input=piece)
+    a.mirror_to(b)
+    before = b.versions()
+    lose_chunks(b)
+    assert a.replication("verify", "--read-data", code=1)["names"] == ["log"]
+    assert a.replication("verify", "--read-data")["equal"]
+    assert is_readable(b, "log", data) and b.versions() == before
+
+    lose_chunks(a)
+    wait_until_lost(a, "log")
+    assert a.replication("verify", code=1)["names"] == ["log"]
+    environment = a.environment | {"CAIRN_CREDENTIALS": a.ready["credentials"]}
+    notes = subprocess.run([a.binary, "cluster", "lost"], env=environment, capture_output=True, text=True).stderr
+    assert "log is not healed" in notes and "can come back" not in notes
 
 
 def test_a_version_that_both_sites_have_lost_is_a_difference(sites):

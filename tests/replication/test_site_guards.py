@@ -68,7 +68,9 @@ def test_a_drill_becomes_real_only_on_request_and_its_end_spares_other_buckets(m
     a, b, admin, own = mirrored
     replication(b, "failover", "--drill")
     at(b, admin).s3.delete_object(Bucket="data", Key="first")
-    assert "--keep-drill-changes" in replication(b, "failover", code=6)
+    refusal = replication(b, "failover", code=6)
+    assert "--keep-drill-changes" in refusal and "in up to 2 buckets since 20" in refusal
+    assert "would make 2 buckets writable" in replication(b, "failover", "--keep-drill-changes", "--plan")["steps"]
     admin.s3.create_bucket(Bucket="own")
     replication(b, "accept", "--all", "--from", "other", "--discard")
     assert "another bucket own" in replication(a, "start", "--all", "--to", "other", code=1)
@@ -78,10 +80,30 @@ def test_a_drill_becomes_real_only_on_request_and_its_end_spares_other_buckets(m
     assert at(b, admin).read("data", "first") == b"1"
 
 
-def test_a_switch_sends_the_own_users_of_the_new_source_only_on_its_order(mirrored):
-    a, b, _, own = mirrored
+def test_a_bucket_policy_grants_nothing_to_an_own_user_of_the_replica(mirrored):
+    a, b, admin, _ = mirrored
+    mirrored_user, local = a.user(f"{ACCOUNT}:invited", "member"), b.user(f"{ACCOUNT}:namesake", "member")
+    a.user(local.name, "member")
+    users = [f"arn:aws:iam::{ACCOUNT}:user/{name}" for name in ("invited", "namesake")]
+    allow = {"Effect": "Allow", "Principal": {"AWS": users}, "Action": "s3:ListBucket", "Resource": "arn:aws:s3:::data"}
+    admin.s3.put_bucket_policy(Bucket="data", Policy=json.dumps({"Version": "2012-10-17", "Statement": [allow]}))
+    a.cairn("user", "delete", local.name)
+    assert "its own user namesake" in str(catch_up(a)["buckets"])
+    assert soon(lambda: at(b, mirrored_user).keys("data")) == ["first"]
+    is_rejected(local)
+
+
+def test_a_switch_sends_what_is_the_new_sources_own_only_on_its_order(mirrored):
+    a, b, admin, own = mirrored
     replication(a, "switch", "--max-pause", "1m")
-    assert "user own is this site's own" in str(catch_up(b)["notes"])
+    notes = str(catch_up(b)["notes"])
+    assert "user own is this site's own" in notes and "bucket own is this site's own" in notes
     is_rejected(at(a, own))
+    assert admin.send("GET", "/own").status == 404
+
+    replication(b, "switch", "--max-pause", "1m")
+    own.s3.put_object(Bucket="own", Key="still writable")
+    replication(a, "switch", "--max-pause", "1m")
     replication(b, "start", "--all", "--to", "other")
-    assert soon(lambda: at(a, own).keys("data")) == ["first"]
+    catch_up(b)
+    assert soon(lambda: at(a, own).keys("own")) == ["only here", "still writable"]
