@@ -99,6 +99,7 @@ def test_a_replaced_source_is_fenced_and_saves_its_last_writes(sites):
         a.put("refused")
     assert "fenced" in response["Error"]["Message"]
     assert a.admin.read(BUCKET, "unsent") == b"last words"
+    assert b"replication unfence" in a.cairn("bucket", "set", BUCKET, "--thaw", code=6)
     a.replication("unfence")
     a.put("after the fence")
 

@@ -13,6 +13,7 @@ use crate::{
 use client::Client;
 use model::{
     AccountName, ContainerLock, ContainerName, ErrorKind, PolicyName, Subject, Versioning,
+    text::shell_word,
 };
 use serde::Serialize;
 use std::ffi::OsString;
@@ -108,6 +109,25 @@ pub async fn create(
     Ok(batch.exit())
 }
 
+/// A thaw does not lift a fence. A user who may not see the bucket can still thaw it.
+async fn check_not_fenced(
+    client: &Client,
+    account: &AccountName,
+    name: &ContainerName,
+) -> anyhow::Result<()> {
+    let shown = client.show_container_with_role(account, name).await;
+    if !shown.is_ok_and(|(_, role)| role.fenced) {
+        return Ok(());
+    }
+    let message = format!(
+        "bucket {name} is fenced, because another site takes its writes: write there, or run \
+         `cairn replication unfence {} -a {}`",
+        shell_word(name.as_str()),
+        shell_word(account.as_str())
+    );
+    Err(model::Error::new(ErrorKind::Conflict, Subject::Container, message).into())
+}
+
 pub async fn set(
     client: &Client,
     account: &AccountName,
@@ -132,6 +152,7 @@ pub async fn set(
     let name = input::container(&container)?;
     // Thaw first: a frozen container rejects all other changes.
     if thaw {
+        check_not_fenced(client, account, &name).await?;
         client.thaw_container(account, &name).await?;
     }
     let mut update = client.update_container(account, &name);
