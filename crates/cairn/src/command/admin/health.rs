@@ -171,8 +171,11 @@ async fn note_mirrors(client: &Client, objects: &[LostObject], output: Output) {
             let is_replica =
                 all.replicas.iter().any(|it| it.account == *account && it.container == *bucket);
             let remedy = match is_replica {
-                true => "`cairn replication verify --read-data` at its source sends it again",
-                false => "download it from its mirror, and upload it here",
+                true => format!(
+                    "`cairn replication verify {bucket} -a {account} --read-data` at its source \
+                     sends it again"
+                ),
+                false => "download it from its mirror, and upload it here".to_owned(),
             };
             output.note(&crate::output::printable(&format!(
                 "note: version {} of {account}/{bucket}/{} is not healed, because it was appended to \

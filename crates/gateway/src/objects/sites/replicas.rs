@@ -81,8 +81,8 @@ impl Replicas<'_> {
         } else {
             return Ok(SharedOutcome::Failed(format!(
                 "the replica's site has another bucket {name}: delete it there (a replica after \
-                 `cairn replication promote`), or let the source overwrite it with `cairn replication accept --all -a {account} --from {remote} \
-                 --discard` there"
+                 `cairn replication promote {name} -a {account}`), or let the source overwrite it \
+                 with `cairn replication accept --all -a {account} --from {remote} --discard` there"
             )));
         };
         self.gateway.note_change(&format!("accept bucket {name}"));
