@@ -10,6 +10,7 @@ use crate::{
     error::{self, at_cluster, at_gateway},
     report::BucketReport,
     retry::{Backoff, Cause},
+    rights::names::{FINISHED, STARTED},
     settings::{self, BECOMES_SSE_S3, Settings},
     source::{Bucket, Store},
 };
@@ -28,10 +29,6 @@ use std::cell::RefCell;
 
 /// The admin that exists in the account while an import runs. Nobody learns its password or secret key.
 const USER: &str = "cairn-import";
-
-/// The internal properties with the source of an unfinished and of a finished import.
-const STARTED: &str = "swift:import-started";
-pub const FINISHED: &str = "swift:import-finished";
 
 /// The prefix of the internal properties that mark the documents and properties that came from the source. Only those
 /// are removed when the source lacks them; the operator's own settings stay.

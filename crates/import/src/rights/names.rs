@@ -1,7 +1,6 @@
 //! The buckets that imported policies will meet in the account, and their names at the source.
 
 use super::pattern::Renames;
-use crate::target::FINISHED;
 use client::{Client, Error};
 use futures::TryStreamExt;
 use model::{AccountName, ContainerName, Peer};
@@ -9,6 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The prefix of the internal properties that name the source of an imported bucket.
 const IMPORT_PROPERTY: &str = "swift:import-";
+
+/// The internal properties with the source of an unfinished and of a finished import.
+pub const STARTED: &str = "swift:import-started";
+pub const FINISHED: &str = "swift:import-finished";
 
 /// The buckets of an account that receives an import.
 #[derive(Default)]
