@@ -225,7 +225,7 @@ def test_sse_c_is_a_difference_that_can_be_accepted(tmp_path, store):
         old.put_object(Bucket="scans", Key="open", Body=b"1")
         old.put_object(Bucket="scans", Key="secret", Body=b"2", SSECustomerAlgorithm="AES256", SSECustomerKey="k" * 32)
         run, user = Import(store, url), store.user()
-        assert "certificate" in run.text(code=2)
+        assert "--ca-file" in run.text(code=2)
         assert differences(run.finish("--ca-file", authority, code=1)["scans"]) == {"secret": "encrypted with SSE-C"}
         assert b"read-only" in user.send("PUT", "/scans/new").body
         assert run.finish("--ca-file", authority, "--accept-differences")["scans"]["state"] == "accepted"

@@ -60,6 +60,20 @@ def test_a_later_run_looks_again_and_undoes_nothing(minio, store):
     assert user.keys(bucket) == ["monday"] and user.read(bucket, "monday") == b"1"
 
 
+def test_settings_that_change_after_the_finish_are_noticed_on_both_sides(minio, store):
+    run, user = Import(store, minio.url), store.user()
+    bucket = new_bucket(minio, run)
+    minio.mc("anonymous", "set", "public", f"old/{bucket}")
+    minio.mc("tag", "set", f"old/{bucket}", "a=1&b=2&c=3&d=4&e=5")
+    for _ in range(3):
+        run.finish()
+    user.s3.delete_bucket_policy(Bucket=bucket)
+    assert "settings have changed in Cairn" in run.text("--reopen", code=6)
+    assert store.fetch("GET", f"{store.url}/{bucket}/monday").status == 403
+    minio.mc("anonymous", "set", "none", f"old/{bucket}")
+    assert "settings have changed" in differences(run.finish(code=1)[bucket])[None]
+
+
 def test_parts_get_the_default_kms_key_of_the_bucket_in_cairn(minio, store):
     run, user = Import(store, minio.url), store.user()
     bucket, parts = new_bucket(minio, run), {1: content(1, 5 * MIB), 2: b"end"}
@@ -105,3 +119,16 @@ def test_data_that_cairn_has_lost_is_copied_again(minio, store, is_locked, is_kn
         assert set(differences(run.finish("--read-data", code=1)[bucket])) == set(written)
         assert run.finish("--read-data")[bucket]["reread"] == 3
     assert {name: user.read(bucket, name) for name in written} == written
+
+
+def test_a_lost_version_that_is_encrypted_and_locked_has_a_way_out(minio, store):
+    run, user, data = Import(store, minio.url), store.user(), content(1, 2 * MIB)
+    bucket = new_bucket(minio, run, ObjectLockEnabledForBucket=True)
+    until = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=1)
+    minio.s3().put_object(Bucket=bucket, Key="sealed", Body=data, ServerSideEncryption="AES256",
+                          ObjectLockMode="COMPLIANCE", ObjectLockRetainUntilDate=until)
+    run.run()
+    lose_all_chunks(store)
+    assert f"--bucket {bucket}=NEW" in differences(run.finish("--read-data", code=1)[bucket])["sealed"]
+    again = Import(store, minio.url).finish("--bucket", f"{bucket}=new-{bucket}")
+    assert again[f"new-{bucket}"]["state"] == "equal" and user.read(f"new-{bucket}", "sealed") == data

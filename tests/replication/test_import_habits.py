@@ -89,7 +89,7 @@ def test_an_incomplete_listing_of_versions_stays_a_difference(source, bucket, ru
         version.key.startswith(request.query.get("prefix", "a")) or "list-type" in request.query)
     for _ in range(2):
         [difference] = run.finish(code=1)[bucket]["differences"]
-        assert "omits 1 current" in difference["reason"]
+        assert "omits 1 current" in difference["reason"] and "--accept" in difference["reason"]
     run.finish("--accept", difference["id"])
     assert [store.user().read(bucket, "omitted", VersionId=id) for id in ("v1", "v2")] == [b"old", b"new"]
 

@@ -9,7 +9,7 @@ import time
 import harness
 import pytest
 import swiftclient
-from importing import Import, differences
+from importing import Import, Proxy, differences
 
 NAME = "My Files_ä"
 HEADERS = ("x-object-meta-", "x-object-manifest", "x-static-large-object", "x-symlink-", "x-delete-at", "etag",
@@ -87,3 +87,21 @@ def test_a_swift_account_arrives(old, store):
         assert [headers.get("x-container-" + name) for name in names] == ["red", None, "1", ".r:*"]
 
     harness.eventually(has_the_settings)
+
+
+@pytest.mark.parametrize("old", ["openstack"], indirect=True)
+def test_an_expired_token_is_read_again(old, store):
+    old.put_container("files")
+    old.put_object("files", "a", b"1")
+    address = old.url.split("/")[2]
+    with Proxy(address) as proxy:
+        run = Import(store, old.url.replace(f"http://{address}", proxy.url), "--token-file", "first")
+
+        def expire(request, reply):
+            if request.path.partition("?")[0].endswith("/a") and request.headers["x-auth-token"] == "first":
+                run.file.write_text("second")
+                reply.status = 401
+
+        proxy.tamper = expire
+        assert run.finish()["files"]["state"] == "equal" and run.file.read_text() == "second"
+    assert store.user().swift.get_object("files", "a")[1] == b"1"

@@ -241,6 +241,14 @@ def test_bucket_policies_bind_only_anonymous_requests(moved):
         assert [anonymous(server, path) for path in paths] == [200, 403, 200, 200]
 
 
+def test_a_reader_learns_that_an_object_is_missing(moved):
+    for server, s3 in (moved.minio, moved.old), (moved.store, moved.new):
+        for key, status in ("readonly", 404), ("writeonly", 403):
+            with raises_s3_error(status):
+                s3(key).get_object(Bucket="other", Key="none")
+        assert [anonymous(server, f"{bucket}/none") for bucket in ("assets", "other")] == [404, 403]
+
+
 def test_mc_can_still_make_a_bucket_private(moved):
     moved.minio.environment["MC_HOST_new"] = moved.store.url.replace("//", f"//root:{PASSWORD}@")
     moved.minio.mc("anonymous", "set", "none", "new/download")
