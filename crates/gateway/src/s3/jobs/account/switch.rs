@@ -10,7 +10,7 @@ use client::{ContainerName, ReplicationStatus};
 use model::sites::{MirrorRole, SharedOutcome};
 use replication::{ErrorKind, HELD_SETTINGS, account::AccountCall};
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 /// Opens a new session for every bucket, and waits until each has nearly caught up. Writes go on.
 pub async fn prepare(job: &mut AccountJob) -> Result<()> {
@@ -33,8 +33,22 @@ async fn catch_up(job: &mut AccountJob) -> Result<()> {
         async move { replication.resume(false).await }
     };
     for_buckets(names.clone(), reconnect).await?;
-    let max_lag = job.mirror.max_pause / 2;
-    wait_for(job, names, |status| status.lag() <= max_lag).await
+    let max_lag = Duration::from_micros(job.mirror.max_pause / 2);
+    // Each round waits for the changes from before its start. Under steady writes the lag may never fall to `max_lag`, so
+    // the rounds end when they stop getting shorter. Stopping the writes then shows whether the pause is long enough.
+    let mut last_round = Duration::MAX;
+    loop {
+        let started = Instant::now();
+        let has_caught_up = |status: &ReplicationStatus| {
+            Duration::from_micros(status.lag()) <= max_lag.max(started.elapsed())
+        };
+        wait_for(job, names.clone(), has_caught_up).await?;
+        let round = started.elapsed();
+        if round <= max_lag || round > last_round / 4 * 3 {
+            return Ok(());
+        }
+        last_round = round;
+    }
 }
 
 /// Stops the writes, and sends the last ones.
