@@ -152,6 +152,14 @@ impl DiskDevice {
         state.inodes.get_mut(&id).is_some_and(|inode| inode.flip_bit(bit))
     }
 
+    /// Flips the first bit of a stored file. In a chunk, that bit is data, so no reader can miss the damage.
+    pub fn flip_first_bit(&self, path: &Path) -> bool {
+        let state = &mut *self.0.lock();
+        let Some(NameTarget::File(id)) = state.names.find(path) else { return false };
+        state.observer.disk_damaged();
+        state.inodes.get_mut(&id).is_some_and(|inode| inode.flip_bit(0))
+    }
+
     /// Removes a file durably, without notifying the observer.
     pub fn remove_silently(&self, path: &Path) -> bool {
         let names = &mut self.0.lock().names;

@@ -1,6 +1,6 @@
 //! The invariants of the design, with one checker per file.
 //!
-//! Nineteen are checked during the run, from the disks and state stores. The others are checked at the end, from the
+//! Most are checked during the run, from the disks and state stores. The others are checked at the end, from the
 //! clients' history and a final read. A checker returns a description of the violation, or `None`.
 
 pub mod addresses;
@@ -16,6 +16,7 @@ pub mod expiry_index;
 pub mod forward;
 pub mod gc_safety;
 pub mod goal_met;
+pub mod healed;
 pub mod health_tolerance;
 pub mod layout_only;
 pub mod linearizable;
@@ -36,7 +37,9 @@ pub mod responses;
 pub mod rewound;
 pub mod self_healing;
 pub mod small_data;
+pub mod switched;
 pub mod timely_denial;
+pub mod true_verdict;
 pub mod uninterrupted_reads;
 
 use std::fmt;
@@ -108,6 +111,12 @@ pub enum Invariant {
     LockedRedundancy = 31,
     /// 32: after a clock is corrected, new versions carry the right time.
     Dated = 32,
+    /// 33: EQUAL implies that neither site knows of an unreadable version, and after reading the data that none exists.
+    TrueVerdict = 33,
+    /// 34: every version that is whole at one site becomes whole at both.
+    Healed = 34,
+    /// 35: a switch loses no acknowledged write.
+    Switched = 35,
 }
 
 impl fmt::Display for Invariant {

@@ -29,7 +29,7 @@ const USAGE: &str = "usage: tests/simulate COUNT [--from SEED] [--threads N]   r
        --reencode with either: short runs in which versions change their policy and follow redundancy goals
        --rights with either: an operator denies what a user keeps requesting
        --clocks with either: short runs in which all metadata clocks are wrong, and then right again
-       --replication with either: short runs with two sites, restores, failovers and rewinds";
+       --replication with either: short runs with two sites, lost disks, restores, failovers, switches and rewinds";
 
 /// The flags that select a scenario other than the default.
 const SCENARIOS: [&str; 9] = [

@@ -78,6 +78,8 @@ pub enum RunPhase {
     Stored,
     /// In the re-encoding scenario: slow readers are about to continue.
     Converted,
+    /// In the replication scenario: both sites have just lost disks.
+    DisksLost,
     /// Clients are done and faults have stopped.
     Done,
     /// The final read of all objects has finished.

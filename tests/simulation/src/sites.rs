@@ -1,8 +1,11 @@
 //! Two clusters that replicate one bucket.
 
+mod account_switch;
 pub mod bucket;
+pub mod data;
 mod incidents;
 pub mod link;
+mod lost_disks;
 pub mod operator;
 pub mod tracker;
 mod writer;
@@ -69,11 +72,15 @@ pub enum Incident {
     Switch,
     /// The source is rewound, and that is undone.
     Rewind,
+    /// Both sites lose more disks than their parity covers.
+    LostDisks,
+    /// The whole account is mirrored, and switched under load.
+    AccountSwitch,
 }
 
 impl Incident {
-    /// All incidents. Consecutive seeds take them in turn.
-    pub const ALL: [Self; 10] = {
+    /// All incidents. Consecutive seeds take them in turn. Those that are listed several times are more frequent.
+    pub const ALL: [Self; 15] = {
         use Incident::*;
         [
             PlantedDifference,
@@ -86,6 +93,29 @@ impl Incident {
             Failover,
             Switch,
             Rewind,
+            LostDisks,
+            LostDisks,
+            LostDisks,
+            AccountSwitch,
+            AccountSwitch,
         ]
     };
+}
+
+/// How a site loses disks, and whether its operator notices.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DiskLoss {
+    /// The volumes die, and empty ones take their place.
+    Dead,
+    /// The same, and the operator marks the dead volumes out.
+    MarkedOut,
+    /// The volumes stay up, but their chunk files disappear or are corrupted.
+    Corrupted,
+    /// The same, and the operator has some versions checked.
+    CorruptedAndChecked,
+}
+
+impl DiskLoss {
+    const ALL: [Self; 4] =
+        [Self::Dead, Self::MarkedOut, Self::Corrupted, Self::CorruptedAndChecked];
 }

@@ -111,6 +111,12 @@ pub struct ClientBugs {
     pub discards_unasked: bool,
     /// Rewinds to an earlier time than it records.
     pub rewinds_too_far: bool,
+    /// Claims that a comparison has read the data, but does not request that.
+    pub skips_reading: bool,
+    /// Calls two sites equal despite the differences that a comparison has found.
+    pub ignores_differences: bool,
+    /// Has a source hand over at once, without stopping the writes and sending the last ones.
+    pub skips_drain: bool,
     /// Upgrades only to the last feature level at which dates are log time.
     pub keeps_log_time_dates: bool,
 }

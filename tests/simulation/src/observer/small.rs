@@ -43,6 +43,12 @@ impl Observer {
         self.0.lock().tracker.mark_changed(None);
     }
 
+    /// Stops verifying the packs that have lost more chunks than their parity covers, because a scenario intended that.
+    pub fn excuse_lost_packs(&self) {
+        let state = &mut *self.0.lock();
+        state.tracker.excuse_lost(&mut |id, chunk| read_if_durable(&mut state.volumes, id, chunk));
+    }
+
     /// Handles a rename, which may have added or removed a chunk.
     pub fn file_renamed(&self, device: &DiskDevice, from: &Path, to: &Path) {
         let state = &mut *self.0.lock();

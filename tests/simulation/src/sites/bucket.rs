@@ -1,6 +1,6 @@
 //! The replicated bucket, as one site's state store has it.
 
-use super::NAMES;
+use super::{NAMES, data::DataMap};
 use kvstore::Read;
 use model::{
     ChangesQuery, ContainerId, CurrentVersion, DetailsQuery, Hash, ObjectEntry, ObjectName,
@@ -62,6 +62,8 @@ pub struct BucketState {
     pub queued: BTreeSet<ObjectName>,
     /// The names that S3 reports as `COMPLETED`.
     pub completed: Vec<ObjectName>,
+    /// Where the data is. Only the incidents that look at the disks fill it in.
+    pub data: DataMap,
 }
 
 impl VersionFacts {

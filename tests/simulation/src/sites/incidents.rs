@@ -18,7 +18,7 @@ use model::{
     ReplicationMode::{self, Mirror},
     Version, VersionAttributes, Versioning,
 };
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 /// The longest pause of a client between two writes.
 const WRITE_PAUSE_MILLIS: usize = 700;
@@ -29,13 +29,19 @@ impl Operator {
         tokio::spawn(self.link.clone().deliver_late_requests());
         self.observer.count(&format!("incident {incident:?}"));
         let mode = if incident == Incident::Copy { ReplicationMode::Copy } else { Mirror };
+        self.tracker.lock().follows_data =
+            matches!(incident, Incident::LostDisks | Incident::AccountSwitch);
         self.prepare(incident).await?;
         self.order(Order::Hook(RunPhase::Up)).await;
         self.write(A, 2, 0).await;
-        if mode == Mirror {
-            self.accept(B, false).await?;
+        if incident == Incident::AccountSwitch {
+            self.mirror_account().await?;
+        } else {
+            if mode == Mirror {
+                self.accept(B, false).await?;
+            }
+            self.start(A, mode).await?;
         }
-        self.start(A, mode).await?;
         self.order(Order::Hook(RunPhase::Stored)).await;
         // Otherwise the incident meets the initial comparison.
         if mode == Mirror && !self.one_in(3) {
@@ -55,20 +61,27 @@ impl Operator {
             Incident::Failover => self.fail_over().await?,
             Incident::Switch => self.switch().await?,
             Incident::Rewind => self.rewind_and_undo().await?,
+            Incident::LostDisks => return self.lose_disks().await,
+            Incident::AccountSwitch => self.switch_account().await?,
         }
-        self.prove_equal(if self.state(B).source.is_some() { B } else { A }, mode).await
+        let is_reversed = self.state(A).replica.is_some();
+        self.prove_equal(if is_reversed { B } else { A }, mode, &BTreeSet::new()).await
     }
 
     /// Creates the buckets, and chooses the kinds of writes.
     async fn prepare(&mut self, incident: Incident) -> Outcome {
+        let mirrors_account = incident == Incident::AccountSwitch;
+        let loses_disks = incident == Incident::LostDisks;
         // Neither a rewind nor a backup of the metadata brings back deleted data.
         let only_adds = matches!(incident, Incident::Rewind | Incident::SourceRestored)
+            || mirrors_account
             || incident == Incident::Failover && self.one_in(2);
         let mode = |keeps| if keeps { Versioning::Unlimited } else { Versioning::OFF };
         let keeps_versions = only_adds || !self.one_in(3);
-        try_join(self.set_up(A, mode(keeps_versions)), self.set_up(B, mode(self.one_in(2))))
-            .await?;
-        let lock = (keeps_versions && self.one_in(3)).then_some(ContainerLock { default: None });
+        let at_target = (!mirrors_account).then(|| mode(self.one_in(2)));
+        try_join(self.set_up(A, Some(mode(keeps_versions))), self.set_up(B, at_target)).await?;
+        let has_lock = keeps_versions && self.one_in(if loses_disks { 2 } else { 3 });
+        let lock = has_lock.then_some(ContainerLock { default: None });
         if keeps_versions && self.one_in(3) {
             self.import(lock).await?;
         } else if let Some(lock) = lock {
@@ -79,7 +92,7 @@ impl Operator {
         writes.retain(|write| match write {
             Write::Put => true,
             Write::CustomerKey | Write::Drain if incident == Incident::Copy => false,
-            Write::Flush => self.one_in(4),
+            Write::Flush => !loses_disks && self.one_in(4),
             _ => !self.one_in(3),
         });
         writes.extend(LOCKING.iter().filter(|_| lock.is_some() && !only_adds));
@@ -96,7 +109,7 @@ impl Operator {
     }
 
     /// Does something at a random moment while clients write under faults.
-    async fn during_load<T>(&self, site: Site, task: impl Future<Output = T>) -> T {
+    pub(super) async fn during_load<T>(&self, site: Site, task: impl Future<Output = T>) -> T {
         self.order(Order::StartFaults).await;
         let task = async {
             self.idle(3500).await;

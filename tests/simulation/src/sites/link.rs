@@ -12,7 +12,7 @@ use crate::{
     workload::ACCOUNT,
 };
 use bytes::Bytes;
-use futures::{FutureExt, future::BoxFuture};
+use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 use gateway::{OutboundNetwork, RemoteConfig, ReplicationTuning, S3Config};
 use http::{Method, Request, Response, StatusCode, header};
 use http_body_util::{BodyExt, Full};
@@ -60,6 +60,11 @@ pub fn remote_name(site: Site, mode: ReplicationMode) -> String {
     format!("{mode:?}-{site:?}").to_lowercase()
 }
 
+/// The URL of a site's S3 API.
+pub fn site_url(site: Site) -> String {
+    format!("http://{}:{S3_PORT}", site.machine("gateway", 0))
+}
+
 impl SiteLink {
     /// Creates a link without faults.
     pub fn new(observer: &Observer, mut rng: Rng) -> Self {
@@ -82,7 +87,7 @@ impl SiteLink {
         let key = || Ok(ProviderKey { key_id: ACCOUNT.into(), key: SECRET.into(), token: None });
         let remote = |site: Site, mode| RemoteConfig {
             name: remote_name(site, mode),
-            url: format!("http://{}:{S3_PORT}", site.machine("gateway", 0)),
+            url: site_url(site),
             region: "us-east-1".to_owned(),
             key: Arc::new(key),
             accounts: Vec::from_iter(ACCOUNT.parse()),
@@ -147,9 +152,9 @@ impl SiteLink {
         (odds > 0 && rng.one_in(odds)).then_some((fault, delay))
     }
 
-    async fn relay(self, request: Request<Incoming>) -> Result<Response<Full<Bytes>>, BoxError> {
+    async fn relay(self, request: Request<Incoming>) -> Result<Response<Bytes>, BoxError> {
         let (head, body) = request.into_parts();
-        let mut request = Request::from_parts(head, body.collect().await?.to_bytes());
+        let request = Request::from_parts(head, body.collect().await?.to_bytes());
         let Some((fault, delay)) = self.draw_fault(&request) else {
             return self.forward(request).await;
         };
@@ -157,10 +162,11 @@ impl SiteLink {
         match fault {
             LinkFault::Slow => return sleep(delay).then(|()| self.forward(request)).await,
             LinkFault::SlowResponse => return tokio::join!(self.forward(request), sleep(delay)).0,
-            LinkFault::BitFlipped => {
-                flip_data_bit(&mut request);
-                return self.forward(request).await;
+            // Only a mirror's requests are POSTs. A copy relies on TLS.
+            LinkFault::BitFlipped if request.method() == Method::POST => {
+                return Ok(self.forward(request.map(flip_data_bit)).await?.map(flip_data_bit));
             }
+            LinkFault::BitFlipped => return self.forward(request).await,
             LinkFault::Late => {
                 let state = &mut *self.state.lock();
                 if request.uri().query() == Some("tagging=") {
@@ -174,10 +180,10 @@ impl SiteLink {
         if self.state.lock().rng.one_in(2) {
             return Err("the proxy closed the connection".into());
         }
-        Ok(Response::builder().status(StatusCode::GATEWAY_TIMEOUT).body(Full::default())?)
+        Ok(Response::builder().status(StatusCode::GATEWAY_TIMEOUT).body(Bytes::new())?)
     }
 
-    async fn forward(&self, request: Request<Bytes>) -> Result<Response<Full<Bytes>>, BoxError> {
+    async fn forward(&self, request: Request<Bytes>) -> Result<Response<Bytes>, BoxError> {
         let (mut parts, body) = request.into_parts();
         let host = parts.headers.remove(header::HOST).ok_or("the request has no host")?;
         parts.headers.remove(header::CONTENT_LENGTH);
@@ -187,25 +193,25 @@ impl SiteLink {
         let response = exchange(&SimConnect::default(), host.to_str()?, head, body).await;
         let status = response.as_ref().map(Response::status);
         self.observer.note(format_args!("link to {host:?}: {line}: {status:?}"));
-        Ok(response.map_err(|(_, reason)| reason)?.map(Full::new))
+        Ok(response.map_err(|(_, reason)| reason)?)
     }
 }
 
-/// Corrupts the object data in a mirror's request, if it has any in plaintext. A copy relies on TLS instead.
-fn flip_data_bit(request: &mut Request<Bytes>) {
-    let mut body = request.body().to_vec();
-    if request.method() == Method::POST
-        && let Some(at) = body.windows(DATA_MARKER.len()).position(|bytes| bytes == DATA_MARKER)
-    {
+/// Corrupts the object data in a body, if it has any in plaintext.
+fn flip_data_bit(body: Bytes) -> Bytes {
+    let mut body = body.to_vec();
+    if let Some(at) = body.windows(DATA_MARKER.len()).position(|bytes| bytes == DATA_MARKER) {
         body[at] ^= 1;
-        *request.body_mut() = body.into();
     }
+    body.into()
 }
 
 impl Connect for SiteLink {
     fn connect(&self, _: &str) -> BoxFuture<'static, io::Result<BoxIo>> {
         let (link, (near, far)) = (self.clone(), tokio::io::duplex(1 << 16));
-        let service = service_fn(move |request| link.clone().relay(request));
+        let service = service_fn(move |request| {
+            link.clone().relay(request).map_ok(|response| response.map(Full::new))
+        });
         tokio::spawn(http1::Builder::new().serve_connection(TokioIo::new(far), service));
         async { Ok(Box::new(near) as BoxIo) }.boxed()
     }

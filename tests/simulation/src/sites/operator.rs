@@ -1,15 +1,16 @@
 //! The operator of both sites: the steps from which the incidents are composed.
 
 use super::{
-    BUCKET, NAMES, Site,
+    BUCKET, DiskLoss, NAMES, Site,
     bucket::{BucketState, Objects},
+    data::StoredVersions,
     link::{SiteLink, remote_name},
     tracker::SiteTracker,
     writer::{Write, Writer, with_customer_key},
 };
 use crate::{
     buckets::signer::{SECRET, Signer, UnsignedRequest},
-    invariant::{Invariant, caught_up, rewound},
+    invariant::{Invariant, caught_up, rewound, true_verdict::Verdict},
     machine::ClusterContext,
     observer::Observer,
     random::Rng,
@@ -25,10 +26,11 @@ use futures::{
 use http::Method;
 use model::{
     ChangesQuery, Comparison, ContainerLock, CurrentVersion, PauseReason, Peer, ReplicationMode,
-    ReplicationRule, Version, VersionAttributes, Versioning, Which, level,
+    ReplicationRule, Version, VersionAttributes, VersionPosition, Versioning, Which, level,
 };
 use parking_lot::Mutex;
 use std::{
+    collections::BTreeSet,
     fmt::Debug,
     sync::{Arc, mpsc::Sender},
     time::Duration,
@@ -63,6 +65,8 @@ pub enum Order {
     TakeImages(Site),
     /// Restarts the site from those images.
     RollBack(Site),
+    /// Has each site lose more disks than its parity covers.
+    LoseDisks([DiskLoss; 2]),
 }
 
 /// The operator, with the clients of both sites.
@@ -74,6 +78,7 @@ pub struct Operator {
     /// The kinds of writes in this seed.
     pub(super) writes: Vec<Write>,
     sites: [Writer; 2],
+    second_observer: Observer,
     orders: Sender<Order>,
 }
 
@@ -115,6 +120,7 @@ impl Operator {
             link: a.link.clone().ok_or("the sites have no link")?,
             writes: Vec::new(),
             sites: [writer(a, rng.fork("site A"))?, writer(b, rng.fork("site B"))?],
+            second_observer: b.observer.clone(),
             orders,
         })
     }
@@ -129,6 +135,16 @@ impl Operator {
 
     pub(super) fn state(&self, site: Site) -> BucketState {
         self.tracker.lock()[site].state.clone()
+    }
+
+    /// The observer that knows a site's volumes.
+    pub(super) fn observer_at(&self, site: Site) -> &Observer {
+        [&self.observer, &self.second_observer][site as usize]
+    }
+
+    /// Decodes a site's versions from its disks.
+    pub(super) fn stored(&self, site: Site) -> StoredVersions {
+        self.state(site).data.decode(self.observer_at(site))
     }
 
     pub(super) fn below(&self, bound: usize) -> usize {
@@ -172,14 +188,18 @@ impl Operator {
         Err(format!("timed out waiting for {goal}: failed {failed:?}, {status:?}").into())
     }
 
-    /// Waits for a site to start, and creates its user, access key and bucket.
-    pub(super) async fn set_up(&self, site: Site, versioning: Versioning) -> Outcome {
+    /// Waits for a site to start, and creates its user, access key and bucket. Without `versioning`, an account
+    /// mirror creates them.
+    pub(super) async fn set_up(&self, site: Site, versioning: Option<Versioning>) -> Outcome {
         let Writer { client, bucket, .. } = self.at(site);
         let (cluster, user) = (client.cluster(), OWNER.parse()?);
         retry("the upgrade", || cluster.raise(level::HIGHEST)).await?;
-        client.users().create(&user, Role::Admin, &user_key()).await?;
-        client.access_keys().create(&user, &ACCOUNT.parse()?, &SECRET.parse()?, None).await?;
-        retry("creating the bucket", || bucket.create_container().versioning(versioning)).await?;
+        if let Some(versioning) = versioning {
+            client.users().create(&user, Role::Admin, &user_key()).await?;
+            client.access_keys().create(&user, &ACCOUNT.parse()?, &SECRET.parse()?, None).await?;
+            retry("creating the bucket", || bucket.create_container().versioning(versioning))
+                .await?;
+        }
         while cluster.volumes().await?.iter().filter(|volume| volume.takes_chunks()).count() < 4 {
             sleep(PAUSE).await;
         }
@@ -298,27 +318,49 @@ impl Operator {
 
     /// Requests a comparison, and returns its result.
     pub(super) async fn verify(&self, site: Site) -> Outcome<Comparison> {
-        let source = self.replication(site);
-        let status = retry("verify", || source.verify()).await?;
-        let number = status.comparison.or(status.compared).ok_or("verify started nothing")?.number;
-        let result = |source: &BucketState| {
-            source.source.as_ref()?.compared.clone().filter(|it| it.number >= number)
-        };
-        self.until("a comparison", site, |source, _| result(source).is_some()).await?;
-        Ok(result(&self.state(site)).unwrap_or_default())
+        Ok(self.compare(site, false).await?.comparison)
     }
 
-    /// Checks that the target catches up, by a comparison and by reading from both sites.
-    pub(super) async fn prove_equal(&self, source: Site, mode: ReplicationMode) -> Outcome {
+    /// The same, with the verdict. With `reads_data`, both sites also read their data.
+    pub(super) async fn compare(&self, site: Site, reads_data: bool) -> Outcome<Verdict> {
+        let source = self.replication(site);
+        let request = || async {
+            if reads_data { source.verify_data().await } else { source.verify().await }
+        };
+        let status = retry("verify", request).await?;
+        let number = status.comparison.or(status.compared).ok_or("verify started nothing")?.number;
+        let result = |source: &BucketState| {
+            Verdict::of(source.source.as_ref()?).filter(|it| it.comparison.number >= number)
+        };
+        self.until("a comparison", site, |source, _| result(source).is_some()).await?;
+        Ok(result(&self.state(site)).ok_or("the comparison is gone")?)
+    }
+
+    /// Checks that the target catches up, by a comparison and by reading from both sites. The versions in `lost` are not
+    /// read, and excuse the comparison.
+    pub(super) async fn prove_equal(
+        &self,
+        source: Site,
+        mode: ReplicationMode,
+        lost: &BTreeSet<VersionPosition>,
+    ) -> Outcome {
         loop {
             self.settle(source).await?;
             let objects = self.state(source).objects;
+            let mut readable = objects.clone();
+            for at in lost {
+                readable.entry(at.name.clone()).or_default().versions.remove(&at.version);
+            }
             let (comparison, reads) =
-                tokio::join!(self.verify(source), self.compare_reads(source, mode, &objects));
+                tokio::join!(self.verify(source), self.compare_reads(source, mode, &readable));
             // A write can take effect after its client has given up.
             if objects == self.state(source).objects {
-                let fault = caught_up::check_comparison(&comparison?, None);
-                return fault.map_or(reads, |fault| Err(fault.into()));
+                if lost.is_empty()
+                    && let Some(fault) = caught_up::check_comparison(&comparison?, None)
+                {
+                    return Err(fault.into());
+                }
+                return reads;
             }
         }
     }

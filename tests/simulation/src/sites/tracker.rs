@@ -3,6 +3,7 @@
 use super::{
     BUCKET, Site,
     bucket::{BucketState, Objects},
+    data::DataMap,
 };
 use crate::{
     invariant::{Invariant, aliases, forward::Positions, mirrored, object_lock, queued},
@@ -16,7 +17,11 @@ use std::ops::{Index, IndexMut};
 
 /// What is known of the bucket at each site.
 #[derive(Default)]
-pub struct SiteTracker([TrackedBucket; 2]);
+pub struct SiteTracker {
+    buckets: [TrackedBucket; 2],
+    /// Whether the states also have the locations of the data.
+    pub follows_data: bool,
+}
 
 /// What is known of the bucket at one site.
 #[derive(Default)]
@@ -36,13 +41,13 @@ impl Index<Site> for SiteTracker {
     type Output = TrackedBucket;
 
     fn index(&self, site: Site) -> &TrackedBucket {
-        &self.0[site as usize]
+        &self.buckets[site as usize]
     }
 }
 
 impl IndexMut<Site> for SiteTracker {
     fn index_mut(&mut self, site: Site) -> &mut TrackedBucket {
-        &mut self.0[site as usize]
+        &mut self.buckets[site as usize]
     }
 }
 
@@ -56,8 +61,11 @@ impl SiteTracker {
     ) -> Result<(), Failure> {
         observer.report(Invariant::Queued, read::audit_replication(view)?.pop());
         let id = ContainerId::of(&ACCOUNT.parse()?, &BUCKET.parse()?);
-        let Some(after) = BucketState::read(view, &id)? else { return Ok(()) };
-        let [a, b] = &mut self.0;
+        let Some(mut after) = BucketState::read(view, &id)? else { return Ok(()) };
+        if self.follows_data {
+            after.data = DataMap::read(view, &id, &after.entries)?;
+        }
+        let [a, b] = &mut self.buckets;
         let (here, there) = if site == Site::A { (a, b) } else { (b, a) };
         let before = std::mem::replace(&mut here.state, after);
         let after = &here.state;

@@ -1,4 +1,4 @@
-//! An application that changes the bucket in every way that replication must notice. It ignores errors, because the
+//! An application that changes the bucket in every way that replication must notice. It ignores errors, because most
 //! checkers take the outcomes from the state stores.
 
 use super::{BUCKET, NAMES, bucket::BucketState};
@@ -6,12 +6,13 @@ use crate::{
     buckets::signer::{Signer, UnsignedRequest},
     gateway_http::header,
     small::DATA_MARKER,
+    versions::swift::format_id,
     workload::ACCOUNT,
 };
 use bytes::Bytes;
 use client::{Client, InContainer};
 use http::{Method, Response};
-use model::{DescriptionChanges, LockMode, Retention, Rules, Versioning, Which};
+use model::{DescriptionChanges, LockMode, ObjectName, Retention, Rules, Versioning, Which};
 use s3::xml::XmlElement;
 use transport::BoxError;
 
@@ -100,7 +101,7 @@ impl Writer {
         let note = below(1000).to_string();
         match write {
             Put | PutThroughS3 | Multipart | CustomerKey => {
-                self.upload(write, name.as_str()).await?
+                _ = self.upload(write, name.as_str()).await?
             }
             Link => _ = bucket.link_object(object).to(account, container, name).await?,
             Delete => _ = bucket.remove_object(object).await?,
@@ -146,6 +147,28 @@ impl Writer {
         Ok(())
     }
 
+    /// Adds a version or a delete marker to a random object. Returns its name, the acknowledged version id, and the data.
+    pub async fn add(&self, write: Write) -> Result<(ObjectName, String, Option<Bytes>), BoxError> {
+        let name: ObjectName = NAMES[self.signer.below(NAMES.len() as u64) as usize].parse()?;
+        let id_in = |response| header(&response, "x-amz-version-id").map(str::to_owned);
+        let (id, data) = match write {
+            PutThroughS3 | Multipart | CustomerKey => {
+                let (response, data) = self.upload(write, name.as_str()).await?;
+                (id_in(response), Some(data))
+            }
+            Delete => {
+                let request = UnsignedRequest::new(Method::DELETE, format!("/{BUCKET}/{name}"));
+                (id_in(self.send(request).await?), None)
+            }
+            _ => {
+                let data = self.data();
+                let stored = self.bucket.put_object(&name, data.clone()).await?;
+                (format_id(Which::Number(stored.version)), Some(data))
+            }
+        };
+        Ok((name, id.unwrap_or_default(), data))
+    }
+
     /// Generates object data. Many objects have the same size, so that sizes do not tell them apart.
     pub fn data(&self) -> Bytes {
         let size = match self.signer.below(40) {
@@ -158,7 +181,8 @@ impl Writer {
         pattern.into_iter().cycle().take(size as usize).collect()
     }
 
-    async fn upload(&self, write: Write, name: &str) -> Result<(), BoxError> {
+    /// Returns the last response, and the data.
+    async fn upload(&self, write: Write, name: &str) -> Result<(Response<Bytes>, Bytes), BoxError> {
         let request = |method, query: &str| {
             let request = UnsignedRequest::new(method, format!("/{BUCKET}/{name}{query}"));
             if write == CustomerKey { with_customer_key(request) } else { request }
@@ -174,18 +198,24 @@ impl Writer {
                 )
         };
         if write == PutThroughS3 || write == CustomerKey && self.signer.below(4) > 0 {
-            return self.send(first(Method::PUT, "").body(self.data())).await.map(drop);
+            let data = self.data();
+            return Ok((self.send(first(Method::PUT, "").body(data.clone())).await?, data));
         }
         let created = XmlElement::parse(self.send(first(Method::POST, "?uploads=")).await?.body())?;
         let (id, mut parts) = (created.required_text("UploadId")?, String::new());
-        for number in [1, 3] {
+        let data = [self.data(), self.data()];
+        for (number, data) in [1, 3].into_iter().zip(data.clone()) {
             let part = request(Method::PUT, &format!("?partNumber={number}&uploadId={id}"));
-            let stored = self.send(part.body(self.data())).await?;
+            let stored = self.send(part.body(data)).await?;
             let etag = header(&stored, "etag").unwrap_or_default();
             parts += &format!("<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag></Part>");
         }
         let body = format!("<CompleteMultipartUpload>{parts}</CompleteMultipartUpload>");
-        self.send(request(Method::POST, &format!("?uploadId={id}")).body(body)).await.map(drop)
+        let complete = request(Method::POST, &format!("?uploadId={id}"));
+        let response = self.send(complete.body(body)).await?;
+        // A slow completion reports its error after the status.
+        XmlElement::parse(response.body())?.required_text("ETag")?;
+        Ok((response, data.concat().into()))
     }
 
     async fn send(&self, request: UnsignedRequest) -> Result<Response<Bytes>, BoxError> {

@@ -3,7 +3,8 @@
 use bytes::Bytes;
 use erasure::Codec;
 use model::{ChunkName, Extent, Method, VolumeId};
-use stripe::{ChunkVerifier, StripeGeometry};
+use std::ops::Range;
+use stripe::{ChunkVerifier, Stripe, StripeGeometry};
 
 /// Returns a chunk's file, if it would survive a power cut.
 pub type DurableChunkReader<'a> = &'a mut dyn FnMut(VolumeId, &ChunkName) -> Option<Bytes>;
@@ -14,6 +15,29 @@ pub fn read(extent: &Extent, durable: DurableChunkReader<'_>) -> Option<Vec<u8>>
     for (number, metachunk) in (0u32..).zip(&extent.metachunks) {
         let files = valid_files(extent, number, durable);
         bytes.extend(decode(extent.method, metachunk.length, &files)?);
+    }
+    Some(bytes)
+}
+
+/// Reads a range of an extent. The chunks that hold its bytes are enough, even if the others are lost.
+pub fn read_range(
+    extent: &Extent,
+    range: Range<u64>,
+    durable: DurableChunkReader<'_>,
+) -> Option<Vec<u8>> {
+    let geometry = StripeGeometry::new(extent.method);
+    let mut bytes = Vec::new();
+    let mut offset = 0;
+    for (number, metachunk) in (0u32..).zip(&extent.metachunks) {
+        let files = valid_files(extent, number, durable);
+        let within = range.start.saturating_sub(offset)..range.end.saturating_sub(offset);
+        for part in geometry.range(metachunk.length, within) {
+            let present = fragments_of(&part.stripe, &files);
+            for (position, range) in part.fragments() {
+                bytes.extend_from_slice(&fragment(extent.method, &present, position)?[range]);
+            }
+        }
+        offset += metachunk.length;
     }
     Some(bytes)
 }
@@ -38,15 +62,18 @@ pub fn valid_files(
 pub fn decode(method: Method, length: u64, files: &[Option<Bytes>]) -> Option<Vec<u8>> {
     let (geometry, mut bytes) = (StripeGeometry::new(method), Vec::new());
     for stripe in (0..).map_while(|number| geometry.stripe(length, number)) {
-        let (start, size) = (stripe.block().start as usize, stripe.fragment_bytes());
-        let present: Vec<_> =
-            files.iter().map(|file| file.as_ref()?.get(start..start + size)).collect();
+        let present = fragments_of(&stripe, files);
         for position in 0..method.data() {
             let padded = fragment(method, &present, position)?;
             bytes.extend_from_slice(&padded[..stripe.fragment(position).len()]);
         }
     }
     Some(bytes)
+}
+
+fn fragments_of<'a>(stripe: &Stripe, files: &'a [Option<Bytes>]) -> Vec<Option<&'a [u8]>> {
+    let start = stripe.block().start as usize;
+    files.iter().map(|file| file.as_ref()?.get(start..start + stripe.fragment_bytes())).collect()
 }
 
 fn fragment(method: Method, present: &[Option<&[u8]>], position: usize) -> Option<Vec<u8>> {

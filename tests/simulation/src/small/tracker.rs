@@ -33,6 +33,8 @@ pub struct SmallObjectTracker {
     uncommitted: BTreeMap<BlobId, UncommittedPack>,
     /// Packs that must be verified again.
     changed_packs: BTreeSet<BlobId>,
+    /// Packs that a scenario has destroyed.
+    lost_packs: BTreeSet<BlobId>,
     /// How often each stage was reached.
     pub reached: BTreeMap<Stage, u64>,
 }
@@ -58,8 +60,15 @@ impl SmallObjectTracker {
             .extend(self.packs.keys().filter(|id| blob.is_none_or(|blob| blob == **id)));
     }
 
+    /// Records the packs that cannot be decoded as destroyed.
+    pub fn excuse_lost(&mut self, durable: DurableChunkReader<'_>) {
+        let lost = self.packs.values().filter(|pack| blobs::read(pack, durable).is_none());
+        self.lost_packs.extend(lost.map(|pack| pack.blob));
+    }
+
     /// Verifies the packs whose files, chunk maps or objects have changed. Returns the violations.
     pub fn verify(&mut self, durable: DurableChunkReader<'_>) -> Vec<String> {
+        self.changed_packs.retain(|id| !self.lost_packs.contains(id));
         let check =
             |id| small_data::check_packed(self.packs.get(&id)?, self.objects.values(), durable);
         std::mem::take(&mut self.changed_packs).into_iter().filter_map(check).collect()

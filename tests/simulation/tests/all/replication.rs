@@ -17,8 +17,10 @@ use std::{
     sync::Arc,
 };
 
+const STATE_HASH: u8 = 0x02;
 const ACCOUNT_LISTING: u8 = 0x12;
 const VERSION_RECORD: u8 = 0x22;
+const BLOB_OWNER: u8 = 0x25;
 const QUEUE_COUNTS: u8 = 0x7e;
 const CHANGE_POINTER: u8 = 0x80;
 
@@ -83,6 +85,27 @@ fn with_replica_losing(is_lost: fn(&ObjectEntry) -> bool) -> Options {
     Options { hook: options.hook, ..without_faults(Incident::Interruption) }
 }
 
+/// After the loss of disks, a metadata node acknowledges healed data, but keeps the old version records.
+fn with_futile_healing(node: &'static str) -> Options {
+    let options = with_hook(move |phase, cluster| {
+        if phase == RunPhase::DisksLost {
+            let stores = cluster.machine(node).stores().unwrap();
+            let (_, store) = stores.all().pop().unwrap();
+            stores.tamper(Arc::new(move |_, batch| {
+                let view = store.snapshot();
+                let is_update = |(key, value): &Change| {
+                    key[0] == VERSION_RECORD && value.is_some() && view.get(key).unwrap().is_some()
+                };
+                let has_chunks = batch.iter().any(|(key, _)| key[0] == BLOB_OWNER);
+                if has_chunks && batch.iter().any(is_update) {
+                    batch.retain(|(key, _)| key[0] <= STATE_HASH);
+                }
+            }));
+        }
+    });
+    Options { hook: options.hook, ..without_faults(Incident::LostDisks) }
+}
+
 #[test]
 fn each_incident_ends_with_equal_sites() {
     let mut reached = BTreeSet::new();
@@ -96,6 +119,9 @@ fn each_incident_ends_with_equal_sites() {
         "link fault Late",
         "rewinds at site A",
         "versions read at both sites",
+        "versions healed at site A",
+        "versions healed at site B",
+        "switches to site B",
     ] {
         assert!(reached.contains(event), "{event} is not among {reached:?}");
     }
@@ -185,4 +211,42 @@ fn detects_a_rewind_to_the_wrong_time() {
 #[test]
 fn detects_a_rewind_that_removes_a_version() {
     assert_fires_with("the rewind removed", Invariant::Rewound, with_lost_versions());
+}
+
+#[test]
+fn detects_equal_despite_a_known_loss() {
+    let bugs = ClientBugs { ignores_differences: true, ..ClientBugs::default() };
+    let options = Options { bugs, ..without_faults(Incident::LostDisks) };
+    assert_fires_with("knows that it has lost", Invariant::TrueVerdict, options);
+}
+
+#[test]
+fn detects_equal_for_data_that_was_not_read() {
+    let bugs = ClientBugs { skips_reading: true, ..ClientBugs::default() };
+    let options = Options { bugs, ..without_faults(Incident::LostDisks) };
+    assert_fires_with("EQUAL after reading", Invariant::TrueVerdict, options);
+}
+
+#[test]
+fn detects_a_source_that_is_not_healed() {
+    assert_fires_with("stays lost at A", Invariant::Healed, with_futile_healing("meta-0"));
+}
+
+#[test]
+fn detects_a_replica_that_is_not_healed() {
+    assert_fires_with("stays lost at B", Invariant::Healed, with_futile_healing(REPLICA_NODE));
+}
+
+#[test]
+fn detects_a_switch_that_does_not_wait_for_the_last_writes() {
+    let bugs = ClientBugs { skips_drain: true, ..ClientBugs::default() };
+    let options = Options { bugs, ..without_faults(Incident::AccountSwitch) };
+    assert_fires_with("is missing at the new source", Invariant::Switched, options);
+}
+
+#[test]
+fn detects_a_switch_that_trusts_an_incomplete_queue() {
+    let hook = with_unqueued_changes().hook;
+    let options = Options { hook, ..without_faults(Incident::AccountSwitch) };
+    assert_fires_with("is missing at the new source", Invariant::Switched, options);
 }

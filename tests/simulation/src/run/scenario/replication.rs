@@ -7,15 +7,17 @@ use crate::{
     faults::FaultSchedule,
     invariant::{Invariant, convergence, counters, orphan_parts},
     machine::{ClusterContext, MachineCopy},
+    observer::Observer,
     random::Rng,
     sites::{
-        Incident, Site,
+        DiskLoss, Incident, Site,
         operator::{Operator, Order},
         tracker::SiteTracker,
     },
 };
 use parking_lot::Mutex;
 use std::{
+    collections::BTreeSet,
     sync::{Arc, mpsc},
     time::Duration,
 };
@@ -29,7 +31,9 @@ const IDLE_SEEDS: u64 = 8;
 /// The size of the first site. The second has one metadata node and one gateway.
 pub(super) fn cluster_size(incident: Incident, rng: &mut Rng) -> ClusterSize {
     let metas = if incident != Incident::SourceRestored && rng.one_in(16) { 3 } else { 1 };
-    ClusterSize { metas, volumes: vec![4], gateways: 2 }
+    // With six volumes, each metachunk is on other ones.
+    let volumes = if incident == Incident::LostDisks { 6 } else { 4 };
+    ClusterSize { metas, volumes: vec![volumes], gateways: 2 }
 }
 
 struct Sites {
@@ -100,6 +104,8 @@ impl ScenarioRunner<'_, '_> {
                 self.carry_out(order, &mut sites);
             }
             match outcome.try_recv() {
+                // A cluster with lost data never finishes its repairs.
+                Ok(Ok(())) if incident == Incident::LostDisks => break,
                 Ok(Ok(())) => return self.check_idle_sites(&sites),
                 Ok(Err(fault)) => {
                     observer.report_violation(Invariant::CaughtUp, fault);
@@ -161,7 +167,45 @@ impl ScenarioRunner<'_, '_> {
                     .for_each(|(it, image)| it.restore(image));
                 self.carry_out(Order::PowerOn(site), sites);
             }
+            Order::LoseDisks(losses) => {
+                for (site, loss) in Site::BOTH.into_iter().zip(losses) {
+                    self.lose_disks(site, loss, &sites.contexts[site as usize].observer);
+                }
+            }
         }
+    }
+
+    /// Loses three or four of a site's six volumes, which destroys a fifth or three fifths of its metachunks.
+    fn lose_disks(&mut self, site: Site, loss: DiskLoss, observer: &Observer) {
+        self.cluster.context.observer.count(&format!("disks lost: {loss:?}"));
+        let machine = self.cluster.machine(&site.machine("chunk", 0)).clone();
+        let mut roots = machine.volumes();
+        for _ in 0..self.rng.within(2..4) {
+            roots.swap_remove(self.rng.below(roots.len() as u64) as usize);
+        }
+        if matches!(loss, DiskLoss::Dead | DiskLoss::MarkedOut) {
+            self.cluster.crash(machine.name(), true);
+            for root in &roots {
+                observer.lose_volume(machine.name(), root);
+                machine.replace_volume(root, observer);
+            }
+            self.cluster.start(machine.name());
+        } else {
+            // Links share their files, and a second flip would undo the first.
+            let mut flipped = BTreeSet::new();
+            for (volume, chunk) in observer.referenced_chunks() {
+                let Some((device, file)) = observer.locate_chunk(volume, &chunk) else { continue };
+                if !roots.iter().any(|root| file.starts_with(root)) {
+                    continue;
+                }
+                if self.rng.one_in(2) {
+                    device.remove_silently(&file);
+                } else if flipped.insert(device.inode(&file)) {
+                    device.flip_first_bit(&file);
+                }
+            }
+        }
+        observer.excuse_lost_packs();
     }
 
     fn stop_faults(&mut self, sites: &mut Sites) {

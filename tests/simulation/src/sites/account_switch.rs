@@ -1,0 +1,179 @@
+//! The incident in which a whole account is mirrored, and switched under load and faults.
+//!
+//! The commands of `cairn replication` only order a role, and the gateways carry it out. The operator gives the same
+//! orders through the client library.
+
+use super::{
+    Site::{self, A, B},
+    link::site_url,
+    operator::{Operator, Order, Outcome, retry},
+};
+use crate::{
+    buckets::signer::SECRET,
+    invariant::{
+        Invariant,
+        switched::{self, AcknowledgedWrite},
+    },
+    workload::ACCOUNT,
+};
+use bytes::Bytes;
+use futures::future::{join_all, join3};
+use model::{
+    AccountName, ContainerName, ReplicationMode, Sealed,
+    sites::{AccountMirror, MirrorRole, Remote},
+};
+use std::cell::Cell;
+use transport::BoxError;
+
+/// The name under which each site stores the other.
+const REMOTE: &str = "other";
+
+/// The default of `--max-pause`, in microseconds.
+const MAX_PAUSE: u64 = 8_000_000;
+
+/// The longest pause of a client between two writes. A fence must meet writes in flight.
+const WRITE_PAUSE_MILLIS: usize = 500;
+
+/// The only object of a bucket that is created during a switch.
+const LATE_OBJECT: &str = "late";
+
+impl Operator {
+    /// As `remote add` at both sites, `accept --all` at the second, and `start --all` at the first.
+    pub(super) async fn mirror_account(&self) -> Outcome {
+        let account: AccountName = ACCOUNT.parse()?;
+        self.at(B).client.create_account(&account).await?;
+        for (site, role) in [(B, MirrorRole::Replica), (A, MirrorRole::Source)] {
+            let remote = Remote {
+                name: REMOTE.to_owned(),
+                url: site_url(site.other()),
+                region: "us-east-1".to_owned(),
+                mode: ReplicationMode::Mirror,
+                accounts: vec![account.clone()],
+                certificates: None,
+                tags: true,
+                encrypt: true,
+                key_id: REMOTE.to_owned(),
+                secret: Sealed(Vec::new()),
+            };
+            let sites = self.at(site).client.sites();
+            sites.put_remote(&remote, SECRET).await?;
+            sites.put_mirror(AccountMirror::new(account.clone(), remote.name, role)).await?;
+        }
+        self.until("a session", A, |source, target| source.is_mirrored_to(target)).await
+    }
+
+    /// Switches to the second site, and often back.
+    pub(super) async fn switch_account(&self) -> Outcome {
+        let mut writes = Vec::new();
+        for source in Site::BOTH.into_iter().take(1 + self.below(2)) {
+            let is_over = Cell::new(false);
+            let switch = async {
+                self.idle(3000).await;
+                let outcome = self.switch_from(source).await;
+                self.idle(1000).await;
+                is_over.set(true);
+                outcome
+            };
+            let clients = (0..self.options.clients).map(|_| self.keep_writing(source, &is_over));
+            self.order(Order::StartFaults).await;
+            let (outcome, acknowledged, late_bucket) =
+                join3(switch, join_all(clients), self.create_late_bucket(source)).await;
+            outcome?;
+            self.order(Order::StopFaults).await;
+            writes.extend(acknowledged.into_iter().flatten());
+            let successor = source.other();
+            let objects = self.state(successor).objects;
+            let fault = switched::check(&writes, &objects, &self.stored(successor));
+            self.observer.report(Invariant::Switched, fault);
+            if let Ok((bucket, data)) = late_bucket {
+                let outcome = self.read_late_bucket(successor, &bucket, &data).await;
+                self.observer.report(Invariant::Switched, outcome.err().map(|it| it.to_string()));
+            }
+            self.observer.count(&format!("switches to site {successor:?}"));
+        }
+        Ok(())
+    }
+
+    /// As `switch`, which is repeated after each error and whenever the switch is called off.
+    async fn switch_from(&self, source: Site) -> Outcome {
+        let sites = self.at(source).client.sites();
+        let account = ACCOUNT.parse()?;
+        // A short limit has the switch called off while the writes are stopped.
+        let max_pause = Cell::new(if self.one_in(4) { MAX_PAUSE / 8 } else { MAX_PAUSE });
+        let step = || async {
+            let mirror = sites.mirror(&account).await?.ok_or("the mirror is gone")?;
+            if mirror.role == MirrorRole::Replica && mirror.is_settled {
+                return Ok(());
+            }
+            if mirror.role == MirrorRole::Source && mirror.is_settled {
+                if mirror.refusal.is_some() {
+                    self.observer.count("switches called off");
+                }
+                let max_pause = max_pause.replace(MAX_PAUSE);
+                let skips_drain = self.options.bugs.skips_drain;
+                let role =
+                    if skips_drain { MirrorRole::HandingOver } else { MirrorRole::Preparing };
+                let prepare = move |mirror: &mut AccountMirror| {
+                    mirror.set_role(role);
+                    mirror.max_pause = max_pause;
+                    mirror.pause = None;
+                    mirror.refusal = None;
+                };
+                sites.update_ordered(&mirror, &prepare).await?;
+            }
+            let AccountMirror { role, refusal, problems, .. } = mirror;
+            Err(BoxError::from(format!("the role is {role:?}: {refusal:?}, {problems:?}")))
+        };
+        retry("the switch", step).await
+    }
+
+    /// Writes to one site until it fails, and then tries the other. Now and then it strays there without a failure.
+    async fn keep_writing(&self, mut site: Site, is_over: &Cell<bool>) -> Vec<AcknowledgedWrite> {
+        let mut writes = Vec::new();
+        while !is_over.get() {
+            self.idle(WRITE_PAUSE_MILLIS).await;
+            let write = self.writes[self.below(self.writes.len())];
+            let began = self.observer.now();
+            let outcome = self.at(site).add(write).await;
+            let moves = outcome.is_err() || self.one_in(8);
+            match outcome {
+                Ok((name, id, data)) => {
+                    self.observer.count("writes acknowledged around a switch");
+                    let micros = began..self.observer.now();
+                    writes.push(AcknowledgedWrite { site, name, id, data, micros });
+                }
+                Err(error) => self.observer.note(format_args!("write {write:?} fails: {error}")),
+            }
+            if moves {
+                site = site.other();
+            }
+        }
+        writes
+    }
+
+    /// Sometimes creates a bucket with one object, which must move too if both calls succeed.
+    async fn create_late_bucket(&self, source: Site) -> Outcome<(ContainerName, Bytes)> {
+        if !self.one_in(3) {
+            return Err("this switch has no late bucket".into());
+        }
+        self.idle(6000).await;
+        let name = format!("late-{}", source as usize).parse()?;
+        let bucket = self.at(source).client.container(&ACCOUNT.parse()?, &name);
+        let data = self.at(source).data();
+        bucket.create_container().await?;
+        bucket.put_object(&LATE_OBJECT.parse()?, data.clone()).await?;
+        self.observer.count("buckets created around a switch");
+        Ok((name, data))
+    }
+
+    async fn read_late_bucket(&self, site: Site, bucket: &ContainerName, data: &Bytes) -> Outcome {
+        let account = ACCOUNT.parse()?;
+        let object = LATE_OBJECT.parse()?;
+        let client = &self.at(site).client;
+        let read = || async { client.get_object(&account, bucket, &object).await?.bytes().await };
+        if retry(&format!("reading {bucket} at the new source"), read).await? != data {
+            return Err(format!("{bucket} has other data at the new source").into());
+        }
+        Ok(())
+    }
+}
