@@ -34,6 +34,11 @@ const MAX_PAUSE: u64 = 8_000_000;
 /// The longest pause of a client between two writes. A fence must meet writes in flight.
 const WRITE_PAUSE_MILLIS: usize = 500;
 
+/// After this many writes a client pauses longer, as the advice after a switch that is called off says. The simulated
+/// link is slower than the writers.
+const FAST_WRITES: usize = 20;
+const SLOW_WRITE_PAUSE_MILLIS: usize = 4000;
+
 /// The only object of a bucket that is created during a switch.
 const LATE_OBJECT: &str = "late";
 
@@ -131,7 +136,8 @@ impl Operator {
     async fn keep_writing(&self, mut site: Site, is_over: &Cell<bool>) -> Vec<AcknowledgedWrite> {
         let mut writes = Vec::new();
         while !is_over.get() {
-            self.idle(WRITE_PAUSE_MILLIS).await;
+            let is_fast = writes.len() < FAST_WRITES;
+            self.idle(if is_fast { WRITE_PAUSE_MILLIS } else { SLOW_WRITE_PAUSE_MILLIS }).await;
             let write = self.writes[self.below(self.writes.len())];
             let began = self.observer.now();
             let outcome = self.at(site).add(write).await;
