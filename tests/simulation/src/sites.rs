@@ -102,6 +102,9 @@ impl Incident {
     };
 }
 
+/// For each site, the bucket that a client may create there during a switch.
+pub const LATE_BUCKETS: [&str; 2] = ["late-0", "late-1"];
+
 /// How a site loses disks, and whether its operator notices.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DiskLoss {

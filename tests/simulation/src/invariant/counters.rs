@@ -7,6 +7,7 @@
 use crate::{
     invariant::{convergence::partitions, expiry_index},
     machine::{HORIZON_SECONDS, Machine},
+    sites::LATE_BUCKETS,
     version_records::ContainerRecords,
     workload::{ACCOUNT, containers},
 };
@@ -36,7 +37,7 @@ fn count(machines: &[Machine]) -> Result<Option<String>, Failure> {
     let mut account_totals = None;
     for replicas in partitions(machines).values() {
         let view = replicas[0].1.snapshot();
-        for name in containers() {
+        for name in containers().chain(LATE_BUCKETS) {
             let name: ContainerName = name.parse()?;
             let id = ContainerId::of(&account, &name);
             let Some(records) = ContainerRecords::read(&*view, &id)? else { continue };

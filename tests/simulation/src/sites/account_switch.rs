@@ -163,7 +163,7 @@ impl Operator {
             return Err("this switch has no late bucket".into());
         }
         self.idle(6000).await;
-        let name = format!("late-{}", source as usize).parse()?;
+        let name = super::LATE_BUCKETS[source as usize].parse()?;
         let bucket = self.at(source).client.container(&ACCOUNT.parse()?, &name);
         let data = self.at(source).data();
         bucket.create_container().await?;

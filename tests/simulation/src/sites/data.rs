@@ -89,7 +89,16 @@ impl DataMap {
             let bytes = match location {
                 Location::Inline(bytes) => Some(bytes.to_vec()),
                 Location::Packed { pack, offset } => {
-                    blobs::read_range(pack, *offset..offset + shape.entry.size, files)
+                    let range = *offset..offset + shape.entry.size;
+                    // A flipped bit in another object of the pack does not matter to a reader that checks the hash.
+                    let has_hash = |bytes: &Vec<u8>| {
+                        shape
+                            .entry
+                            .hash
+                            .is_some_and(|hash| hash.0 == *blake3::hash(bytes).as_bytes())
+                    };
+                    blobs::read_range(pack, range.clone(), files)
+                        .or_else(|| blobs::read_unverified(pack, range, files).filter(has_hash))
                 }
                 Location::Extents(extents) => {
                     let pieces =

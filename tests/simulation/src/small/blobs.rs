@@ -42,6 +42,26 @@ pub fn read_range(
     Some(bytes)
 }
 
+/// Reads a range of an erasure-coded extent from its data chunks, even if they are corrupt elsewhere. The caller must
+/// verify the bytes.
+pub fn read_unverified(
+    extent: &Extent,
+    range: Range<u64>,
+    durable: DurableChunkReader<'_>,
+) -> Option<Vec<u8>> {
+    let [metachunk] = &extent.metachunks[..] else { return None };
+    let mut bytes = Vec::new();
+    for part in StripeGeometry::new(extent.method).range(metachunk.length, range) {
+        let block = part.stripe.block().start as usize;
+        for (position, range) in part.fragments() {
+            let name = extent.chunk_name(0, position as u8)?;
+            let file = durable(metachunk.volumes[position]?, &name)?;
+            bytes.extend_from_slice(file.get(block + range.start..block + range.end)?);
+        }
+    }
+    Some(bytes)
+}
+
 /// The file at each position of a metachunk, if it is durable and valid.
 pub fn valid_files(
     extent: &Extent,
