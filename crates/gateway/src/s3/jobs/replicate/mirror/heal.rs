@@ -92,33 +92,40 @@ impl ReplicaWriter<'_> {
         let stored = self.source.stored_data();
         let object = stored.open(at).await?;
         let entry = &object.object().entry;
-        if entry.parts.is_none() && entry.hash.is_none() {
-            let mut lost = self.source.lost_without_hash.lock();
-            if site == Site::Replica && lost.len() < MAX_BATCH {
-                lost.insert(at.clone());
-            }
-            let why =
-                "a version that was appended to or truncated has no hash to check the data with";
-            return Err(SendError::failed(FailureReason::Unsupported, why));
-        }
+        let has_hash = entry.parts.is_some() || entry.hash.is_some();
         for HashedRange { part, offset, length } in stored_data::hashed_ranges(&object).await? {
             let range = DataRange { at: at.clone(), offset, length };
+            // A site's list of losses may be from a time when its volumes were down.
+            let is_readable = match site {
+                Site::Source => stored_data::check(&object, offset, length).await.is_ok(),
+                Site::Replica => {
+                    let ranges = range.clone().split(MAX_CHECK_BYTES).collect();
+                    check_replica(self.session, ranges).await?.is_empty()
+                }
+            };
             match site {
+                _ if is_readable => {}
+                _ if !has_hash => return Err(self.record_loss_without_hash(at, site)),
                 Site::Source => {
-                    if stored_data::check(&object, offset, length).await.is_err() {
-                        stored.heal(&object, part, download(self.session.clone(), range)).await?;
-                    }
+                    stored.heal(&object, part, download(self.session.clone(), range)).await?;
                 }
                 Site::Replica => {
-                    let ranges = range.split(MAX_CHECK_BYTES).collect();
-                    if !check_replica(self.session, ranges).await?.is_empty() {
-                        let data = read(&object, offset..offset + length)?;
-                        self.session.heal(at.clone(), part, length, data).await?;
-                    }
+                    let data = read(&object, offset..offset + length)?;
+                    self.session.heal(at.clone(), part, length, data).await?;
                 }
             }
         }
         Ok(())
+    }
+
+    /// Has the queue send a version again if the replica has lost it, and returns the error of the healing.
+    fn record_loss_without_hash(self, at: &VersionPosition, site: Site) -> SendError {
+        let mut lost = self.source.lost_without_hash.lock();
+        if site == Site::Replica && lost.len() < MAX_BATCH {
+            lost.insert(at.clone());
+        }
+        let why = "a version that was appended to or truncated has no hash to check the data with";
+        SendError::failed(FailureReason::Unsupported, why)
     }
 }
 
