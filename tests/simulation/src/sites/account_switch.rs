@@ -36,8 +36,13 @@ const WRITE_PAUSE_MILLIS: usize = 500;
 
 /// After this many writes a client pauses longer, as the advice after a switch that is called off says. The simulated
 /// link is slower than the writers.
-const FAST_WRITES: usize = 20;
+const FAST_WRITES: usize = 12;
 const SLOW_WRITE_PAUSE_MILLIS: usize = 4000;
+
+/// The number of clients, and the most that each writes around one switch. With the small pages of the simulation, each
+/// further version slows all later transfers of its object.
+const CLIENTS: usize = 2;
+const MAX_WRITES: usize = 20;
 
 /// The only object of a bucket that is created during a switch.
 const LATE_OBJECT: &str = "late";
@@ -79,7 +84,7 @@ impl Operator {
                 is_over.set(true);
                 outcome
             };
-            let clients = (0..self.options.clients).map(|_| self.keep_writing(source, &is_over));
+            let clients = (0..CLIENTS).map(|_| self.keep_writing(source, &is_over));
             self.order(Order::StartFaults).await;
             let (outcome, acknowledged, late_bucket) =
                 join3(switch, join_all(clients), self.create_late_bucket(source)).await;
@@ -135,7 +140,7 @@ impl Operator {
     /// Writes to one site until it fails, and then tries the other. Now and then it strays there without a failure.
     async fn keep_writing(&self, mut site: Site, is_over: &Cell<bool>) -> Vec<AcknowledgedWrite> {
         let mut writes = Vec::new();
-        while !is_over.get() {
+        while !is_over.get() && writes.len() < MAX_WRITES {
             let is_fast = writes.len() < FAST_WRITES;
             self.idle(if is_fast { WRITE_PAUSE_MILLIS } else { SLOW_WRITE_PAUSE_MILLIS }).await;
             let write = self.writes[self.below(self.writes.len())];
