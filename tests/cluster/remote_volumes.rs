@@ -175,6 +175,21 @@ fn lifecycle_rules_move_objects_to_a_provider_and_back() {
     }
 }
 
+/// Keeps the volumes of a copied store away from the original, which has the same cluster id. They would otherwise follow
+/// whichever of the two has the newer map.
+fn forget_metadata_nodes(store: &std::path::Path) {
+    for folder in ["volumes", "buckets"] {
+        for volume in std::fs::read_dir(store.join(folder)).unwrap() {
+            let path = volume.unwrap().path().join("standing.json");
+            // A volume that never started has no state.
+            let Ok(bytes) = std::fs::read(&path) else { continue };
+            let mut state: Value = serde_json::from_slice(&bytes).unwrap();
+            state["nodes"] = Value::Array(Vec::new());
+            std::fs::write(&path, state.to_string()).unwrap();
+        }
+    }
+}
+
 #[test]
 fn unresponsive_emptied_or_foreign_provider_bucket_causes_no_deletion_or_repair() {
     let scene = Scene::new();
@@ -206,6 +221,7 @@ fn unresponsive_emptied_or_foreign_provider_bucket_causes_no_deletion_or_repair(
     server.freeze();
     crate::harness::copy(&scene.path("store"), &scene.path("clone"));
     server.signal(Signal::CONT);
+    forget_metadata_nodes(&scene.path("clone"));
     let (mut clone_server, clone) = TestShell::start_named(&scene, "clone", &config);
     wait_for_problem(&clone, "another server or an earlier start holds its lease");
     clone.run("object delete c o").ok();
