@@ -21,11 +21,21 @@ impl Damage {
         self.after[site as usize].get(at).is_some_and(|version| version.bytes.is_none())
     }
 
-    fn may_stay_lost(&self, site: Site, at: &VersionPosition) -> bool {
-        let has_no_hash = self.after[site as usize].get(at).is_some_and(|version| {
+    /// Whether both sites have lost a version without a hash. The source then tries to send it again, and reports its
+    /// name as failed until the version is deleted.
+    pub fn blocks_a_name(&self) -> bool {
+        let is_lost = |at| Site::BOTH.iter().all(|site| self.has_lost(*site, at));
+        self.after[Site::B as usize].keys().any(|at| is_lost(at) && self.lacks_hash(Site::B, at))
+    }
+
+    fn lacks_hash(&self, site: Site, at: &VersionPosition) -> bool {
+        self.after[site as usize].get(at).is_some_and(|version| {
             version.shape.entry.hash.is_none() && version.shape.entry.parts.is_none()
-        });
-        self.has_lost(site, at) && (has_no_hash || self.has_lost(site.other(), at))
+        })
+    }
+
+    fn may_stay_lost(&self, site: Site, at: &VersionPosition) -> bool {
+        self.has_lost(site, at) && (self.lacks_hash(site, at) || self.has_lost(site.other(), at))
     }
 }
 

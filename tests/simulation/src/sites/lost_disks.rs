@@ -41,6 +41,11 @@ impl Operator {
         let before = self.stored_at_both();
         self.order(Order::LoseDisks(losses)).await;
         let damage = Damage { before, after: self.stored_at_both() };
+        if damage.blocks_a_name() {
+            // The steps below wait for an empty queue.
+            self.observer.count("seeds ended by a loss without a hash at both sites");
+            return self.judge_comparison(true, &KnownLosses::default()).await.map(drop);
+        }
         self.order(Order::Hook(RunPhase::DisksLost)).await;
         // These would derive new data from lost data.
         self.writes.retain(|write| !matches!(write, Write::Link | Write::Append | Write::Truncate));

@@ -344,6 +344,8 @@ impl Operator {
         mode: ReplicationMode,
         lost: &BTreeSet<VersionPosition>,
     ) -> Outcome {
+        // A copy has no session, so a PUT that was given up can still land at its target. A comparison corrects that.
+        let mut may_correct = mode == ReplicationMode::Copy && self.options.has_faults();
         loop {
             self.settle(source).await?;
             let objects = self.state(source).objects;
@@ -358,6 +360,9 @@ impl Operator {
                 if lost.is_empty()
                     && let Some(fault) = caught_up::check_comparison(&comparison?, None)
                 {
+                    if std::mem::take(&mut may_correct) {
+                        continue;
+                    }
                     return Err(fault.into());
                 }
                 return reads;
