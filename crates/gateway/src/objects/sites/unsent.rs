@@ -41,7 +41,7 @@ impl Unsaved {
         let Some(first) = &self.first else { return Ok(()) };
         let message = format!(
             "cannot save {} of a bucket's versions; the others are saved: bring back any volumes that \
-             are down, or give up what is not saved with --discard; the first is {first}",
+             are down, or add --discard to delete the unsaved versions; the first is {first}",
             self.count
         );
         Err(model::Error::new(ErrorKind::Unavailable, Subject::Object, message).into())
