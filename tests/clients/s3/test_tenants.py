@@ -343,3 +343,20 @@ def test_an_account_is_deleted_after_its_identities(store, issuer):
     heir = new_user(store, account=account)
     store.cairn("iam", "user", "set", heir.name, "--attach", "IAMFullAccess")
     assert service(heir, "iam").list_open_id_connect_providers()["OpenIDConnectProviderList"] == []
+
+
+def test_the_users_of_a_deleted_account_do_not_reach_its_successor(store):
+    user = new_user(store)
+    account = user.account
+    store.cairn("account", "create", account)
+    role = create_role(store, account, user)["RoleArn"].rpartition("/")[2]
+    assert b"iam role delete" in store.cairn("account", "delete", account, code=CONFLICT)
+    store.cairn("iam", "role", "delete", f"{account}:{role}")
+    assert user.send("GET", "/").status == 200
+    store.cairn("account", "delete", account)
+    bucket = new_user(store, account=account).bucket()
+
+    def is_rejected():
+        assert user.send("GET", f"/{bucket}").status == 403
+
+    eventually(is_rejected)

@@ -42,7 +42,7 @@ pub enum AccountAction {
     /// List all accounts
     #[command(after_help = "Example: cairn account list")]
     List,
-    /// Delete accounts, which must have no buckets; with a quota, also no users, roles, groups or policies
+    /// Delete accounts without buckets and IAM roles, and suspend their users
     #[command(after_help = "Example: cairn account delete work play")]
     Delete {
         /// Account names

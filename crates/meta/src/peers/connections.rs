@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use proto::v1::{
     buckets_client::BucketsClient, directory_client::DirectoryClient, iam_client::IamClient,
     membership_client::MembershipClient, peer_client::PeerClient, upkeep_client::UpkeepClient,
-    volumes_client::VolumesClient,
+    users_client::UsersClient, volumes_client::VolumesClient,
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -95,6 +95,11 @@ impl PeerConnections {
     /// A client of the `Iam` service of the peer at an address.
     pub fn iam(&self, address: &str) -> Result<IamClient<PeerConnection>, Error> {
         Ok(IamClient::new(self.connection(address, DEADLINE)?))
+    }
+
+    /// A client of the `Users` service of the peer at an address.
+    pub fn users(&self, address: &str) -> Result<UsersClient<PeerConnection>, Error> {
+        Ok(UsersClient::new(self.connection(address, DEADLINE)?))
     }
 
     /// A client of the `Directory` service of the peer at an address.

@@ -99,8 +99,8 @@ pub async fn run(command: AccountCommand, output: Output) -> anyhow::Result<Exit
                     && let Some(first) = users.first()
                 {
                     output.note(&format!(
-                        "warning: the account keeps {}, who can create it again; before another \
-                         tenant gets the name, delete each, as with `cairn user delete {}`",
+                        "the account keeps {}, suspended unless the cluster is below feature level \
+                         13; delete each, as with `cairn user delete {}`",
                         words::format_count(users.len() as u64, "user"),
                         first.name
                     ));

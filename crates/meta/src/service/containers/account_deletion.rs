@@ -1,24 +1,26 @@
 //! The conditions of an account's deletion that its own partition cannot check.
 //!
 //! Any new container creates its account again, without a quota. So an account with a quota must have no identities left.
-//! One without a quota may have some, because programs of the earlier releases delete such accounts.
+//! One without a quota may have users, because programs of the earlier releases delete such accounts. These users are
+//! suspended, so that they cannot reach the buckets of a later tenant with the same account name.
 
 use super::bucket_names::leader_of;
 use crate::{
     consensus::partition::{Partition, RequestError},
     service::{Services, read_failed},
 };
-use model::{AccountName, Error, ErrorKind, IdentityKind, IdentityName, Subject, level};
+use model::{AccountName, Error, ErrorKind, IdentityKind, IdentityName, Subject, UserName, level};
 use proto::v1;
-use state::{Command, read};
+use state::{Command, SetSuspended, SuspensionTarget, read};
 
 /// The kinds of identities that keep an account from being deleted. Holders come before the groups and policies that they hold.
 const BLOCKING_KINDS: [IdentityKind; 4] =
     [IdentityKind::User, IdentityKind::Role, IdentityKind::Group, IdentityKind::Policy];
 
 impl Services {
-    /// Rejects the deletion of an account that is suspended, or has a quota and identities or unlisted containers.
-    /// If no identities remain, deletes its OIDC providers, which roles have added without a command of their own.
+    /// Rejects the deletion of an account that is suspended, has IAM roles, or has a quota and identities or unlisted
+    /// containers. Suspends its users. If no identities remain, deletes its OIDC providers, which roles have added
+    /// without a command of their own.
     pub(super) async fn prepare_account_deletion(
         &self,
         partition: &Partition,
@@ -39,7 +41,10 @@ impl Services {
         for kind in BLOCKING_KINDS {
             let Some(name) = self.first_identity(account, kind)? else { continue };
             if has_quota {
-                return Err(conflict(account, &still_has(&name)));
+                return Err(conflict(account, &format!("has a quota, and {}", remedy(&name))));
+            }
+            if kind == IdentityKind::Role {
+                return Err(conflict(account, &format!("has {}", remedy(&name))));
             }
             has_identities = true;
         }
@@ -61,7 +66,7 @@ impl Services {
             }
         }
         if has_identities {
-            return Ok(());
+            return self.suspend_users(account).await;
         }
         while let Some(provider) = self.first_identity(account, IdentityKind::Provider)? {
             // The account still exists, so the caller can try again.
@@ -80,6 +85,47 @@ impl Services {
         let start = IdentityName::new(Some(account.clone()), kind, "");
         let page = read::list_identities(&*self.node.directory().local_view(), &start);
         Ok(page.map_err(read_failed)?.0.into_iter().next().map(|identity| identity.name))
+    }
+
+    async fn suspend_users(&self, account: &AccountName) -> Result<(), RequestError> {
+        let directory = self.node.directory();
+        if directory.feature_level() < level::SUSPENSIONS {
+            return Ok(());
+        }
+        let mut after = IdentityName::new(Some(account.clone()), IdentityKind::User, "");
+        loop {
+            let page = read::list_identities(&*directory.local_view(), &after);
+            let (users, has_more) = page.map_err(read_failed)?;
+            for identity in users {
+                after = identity.name;
+                let Some(user) = after.user_name() else { continue };
+                // A retry after a timeout continues where the last call ended.
+                let suspension = read::user_suspension(&*directory.local_view(), &user);
+                if suspension.map_err(read_failed)?.is_none() {
+                    // The account still exists, so the caller can try again.
+                    self.suspend(user).await.map_err(|error| Error::unavailable(error.message))?;
+                }
+            }
+            if !has_more {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn suspend(&self, user: UserName) -> Result<(), Error> {
+        let directory = self.node.directory();
+        let request_id = self.new_request_id();
+        if directory.is_leader() {
+            let command = SetSuspended { target: SuspensionTarget::User(user), suspended: true };
+            self.propose(directory, &request_id, Command::SetSuspended(command)).await?;
+        } else {
+            let name = user.to_string();
+            let request =
+                v1::SetSuspendedRequest { request_id, name, is_account: false, suspended: true };
+            let mut leader = self.node.peers.users(&leader_of(directory)?)?;
+            leader.set_suspended(request).await.map_err(|status| proto::from_status(&status))?;
+        }
+        Ok(())
     }
 
     async fn delete_provider(&self, name: IdentityName) -> Result<(), Error> {
@@ -114,12 +160,12 @@ async fn has_containers(
     }
 }
 
-fn still_has(name: &IdentityName) -> String {
+fn remedy(name: &IdentityName) -> String {
     let command = match name.kind {
         IdentityKind::User => "cairn user delete".to_owned(),
         kind => format!("cairn iam {kind} delete"),
     };
-    format!("has a quota, and the {} {name}: first delete that with `{command} {name}`", name.kind)
+    format!("the {} {name}: first delete that with `{command} {name}`", name.kind)
 }
 
 fn conflict(account: &AccountName, obstacle: &str) -> RequestError {
