@@ -2,6 +2,7 @@
 
 import json
 import pathlib
+import tarfile
 
 from harness import Store, User, eventually, raises_s3_error
 
@@ -237,3 +238,19 @@ def test_a_conflict_keeps_nothing_alive_that_is_revoked():
         assert not store.unapplied()
         assert store.keys()["DISABLED"]["enabled"]
         assert store.cairn("apply", pathlib.Path(store.directory, "store.toml")) == b"no changes\n"
+
+
+def test_the_first_start_after_an_upgrade_revives_no_key():
+    """The store of release 0.3 has the user, and lacks the key: an admin may have deleted it."""
+    store = Declaring('[account.acme.user.reader]\nkeys.REVOKED = { secret.env = "SECRET" }\n')
+    with tarfile.open(pathlib.Path(__file__).parents[2] / "released" / "f114170-rights.tar.xz") as archive:
+        archive.extractall(store.directory)
+    pathlib.Path(store.directory, "store").rename(store.data)
+    del store.environment["CAIRN_PARTITIONS"]
+    with store:
+        store.restart()
+        assert "REVOKED" not in store.keys()
+        assert "access key REVOKED was deleted" in store.unapplied()
+        store.environment["SECRET"] = "second-secret"
+        store.restart()
+        assert "REVOKED" in store.keys()

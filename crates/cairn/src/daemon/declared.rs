@@ -73,6 +73,16 @@ impl Declared {
         Some(self.key_pair.users.first()?.keys.first()?.id.as_str())
     }
 
+    /// Lets the start of a single server keep what admins did under an earlier release. Must precede the upgrade.
+    pub async fn before_upgrade(&self, client: &Client, keys: &Keys) -> anyhow::Result<()> {
+        if self.all.is_empty() {
+            return Ok(());
+        }
+        let options = PlanOptions::default();
+        let run = StartRun { client: client.clone(), options, cluster_key: keys.daemon.reveal() };
+        Box::pin(run.adopt_earlier_starts(&self.all)).await
+    }
+
     /// Applies the declarations. A failure is an error only for a new store: an existing one must serve its data.
     pub async fn apply(
         &self,
@@ -115,6 +125,10 @@ impl Declared {
     }
 
     async fn attempt(&self, run: &StartRun, is_new_store: bool) -> Outcome {
+        if let Err(error) = Box::pin(run.adopt_earlier_starts(&self.all)).await {
+            let unapplied = vec![chain(&error)];
+            return Outcome { failure: Some(error), unapplied };
+        }
         let (review, mut failure) = match Box::pin(run.apply(&self.all)).await {
             Ok(review) => (Some(review), None),
             Err(error) if is_new_store => (None, Some(error)),

@@ -34,13 +34,24 @@ pub struct History {
     next: BTreeMap<String, String>,
     /// Derived from the cluster secret, so that a digest is no help in guessing a password.
     secrets_key: [u8; 32],
+    /// Whether every declared value counts as one that was in effect.
+    assumes_applied: bool,
 }
 
 impl History {
     pub fn new(mut stored: Properties, cluster_key: &str) -> Self {
         stored.retain(|key, _| key.starts_with(PREFIX));
         let secrets_key = blake3::derive_key("cairn declared secrets", cluster_key.as_bytes());
-        Self { stored, next: BTreeMap::new(), secrets_key }
+        Self { stored, next: BTreeMap::new(), secrets_key, assumes_applied: false }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.stored.is_empty()
+    }
+
+    /// Makes an admin the author of every difference. Releases without a history applied all declarations at each start.
+    pub fn assume_applied(&mut self) {
+        self.assumes_applied = true;
     }
 
     /// The properties to set, or with `None` to remove, for the next start.
@@ -62,7 +73,7 @@ impl History {
         self.begin(setting);
         let (author, value) = if digest(&declared) == digest(&current) {
             (Author::Declarations, declared)
-        } else if self.was_in_effect(setting, &declared) {
+        } else if self.assumes_applied || self.was_in_effect(setting, &declared) {
             (Author::Admin, declared)
         } else if self.was_in_effect(setting, &current) {
             (Author::Declarations, current)
@@ -97,7 +108,7 @@ impl History {
     /// Whether a declared item of a setting existed, and does not any more.
     pub fn is_gone(&mut self, setting: &str, item: &str, exists: bool) -> bool {
         self.begin(setting);
-        let existed = self.was_in_effect(setting, item);
+        let existed = self.assumes_applied || self.was_in_effect(setting, item);
         if exists || existed {
             self.note_in_effect(setting, item);
         }

@@ -18,8 +18,12 @@ use crate::failure::chain;
 use anyhow::Result;
 use client::Client;
 use history::History;
-use model::{AccountName, SYSTEM_ACCOUNT};
+use model::{AccountName, SYSTEM_ACCOUNT, level};
 use safeguards::Guarded;
+use std::ops::RangeInclusive;
+
+/// The feature levels of the releases that applied declarations, and stored no history.
+const LEVELS_WITHOUT_HISTORY: RangeInclusive<u32> = level::MEMBERS..=level::IAM;
 
 /// One daemon's view of the store.
 pub struct StartRun {
@@ -38,12 +42,33 @@ pub struct Review {
 impl StartRun {
     /// Changes nothing.
     pub async fn review(&self, declarations: &Declarations) -> Result<Review> {
-        let system = if_found(self.client.show_account(&SYSTEM_ACCOUNT.parse()?).await)?;
-        let properties = system.map(|account| account.properties).unwrap_or_default();
+        let history = self.history().await?;
         let state = Box::pin(ObservedState::read(&self.client, declarations)).await?;
-        let history = History::new(properties, &self.cluster_key);
         let guarded = safeguards::keep(declarations, &state, history);
         Ok(Review { state, guarded })
+    }
+
+    async fn history(&self) -> Result<History> {
+        let system = if_found(self.client.show_account(&SYSTEM_ACCOUNT.parse()?).await)?;
+        let properties = system.map(|account| account.properties).unwrap_or_default();
+        Ok(History::new(properties, &self.cluster_key))
+    }
+
+    /// Gives a store a history if an earlier release has applied the declarations to it. Only the feature level shows
+    /// such a store, so this must precede the upgrade.
+    pub async fn adopt_earlier_starts(&self, declarations: &Declarations) -> Result<()> {
+        let level = self.client.cluster().features().await?.level;
+        if !LEVELS_WITHOUT_HISTORY.contains(&level) {
+            return Ok(());
+        }
+        let mut history = self.history().await?;
+        let state = Box::pin(ObservedState::read(&self.client, declarations)).await?;
+        if !history.is_empty() || !was_applied(declarations, &state) {
+            return Ok(());
+        }
+        history.assume_applied();
+        let guarded = safeguards::keep(declarations, &state, history);
+        self.remember(&Review { state, guarded }).await
     }
 
     /// Applies all declarations that undo no safeguard, and returns the result. Stops at the first failure.
@@ -143,6 +168,12 @@ impl StartRun {
         lines.extend(review.guarded.skipped.iter().cloned());
         lines
     }
+}
+
+/// Whether the store has a declared user or bucket.
+fn was_applied(declarations: &Declarations, state: &ObservedState) -> bool {
+    let has_user = declarations.users.iter().any(|user| state.users.contains_key(&user.name));
+    has_user || state.buckets.values().any(|bucket| bucket.container.is_some())
 }
 
 fn log(step: &Step) {
