@@ -51,7 +51,7 @@ pub fn describe(calls: &Calls) -> String {
 }
 
 /// The first few names, and the number of the others.
-pub fn some_of(names: &BTreeSet<String>) -> String {
+fn some_of(names: &BTreeSet<String>) -> String {
     let named = Vec::from_iter(names.iter().take(MAX_NAMED).map(String::as_str)).join(", ");
     match names.len().saturating_sub(MAX_NAMED) {
         0 => named,
@@ -129,6 +129,9 @@ impl Comparison<'_> {
             }
             for name in &self.names.foreign {
                 buckets.push((None, name.clone(), name.clone()));
+            }
+            for name in &self.names.newer {
+                buckets.push((Some(name.clone()), name.clone(), name.clone()));
             }
             let starts = at_minio.iter().filter_map(|pattern| pattern.split('/').next());
             for name in starts.chain(["*"]).flat_map(examples) {

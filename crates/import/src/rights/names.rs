@@ -22,7 +22,7 @@ pub struct BucketNames {
     pub foreign: BTreeSet<String>,
     /// Whether a bucket of the source is finished, so that applications may already use the imported keys.
     pub is_in_use: bool,
-    /// Buckets that those applications may have created. Access to them is not compared.
+    /// Buckets that those applications may have created. Each is compared with a bucket of its name at the source.
     pub newer: BTreeSet<String>,
 }
 

@@ -178,3 +178,24 @@ fn a_large_or_damaged_archive_is_rejected() {
     zip[200] ^= 1;
     assert!(unpack(&zip, 1000).unwrap_err().message.contains("intact"));
 }
+
+#[test]
+fn a_bucket_that_is_newer_than_the_finish_is_compared() {
+    let statement = |effect, resource| json!({"Effect": effect, "Action": ["s3:GetObject"], "Resource": [resource]});
+    let statements =
+        [statement("Allow", "arn:aws:s3:::*"), statement("Deny", "arn:aws:s3:::secret/*")];
+    let tables = json!({
+        "policies": {"own": {"Statement": statements}},
+        "users": {"ann": user()},
+        "user_mappings": {"ann": {"policy": "own"}},
+    });
+    let enables_key = |newer: &str| {
+        // The Deny follows the bucket to its new name.
+        let mut destination = destination(&["secret=vault"]);
+        destination.buckets.newer.insert(newer.into());
+        let users = translate_files(&files(&tables), ("root", SECRET), &destination).unwrap();
+        enabled_keys(&users).contains(&"ann")
+    };
+    assert!(enables_key("reports"));
+    assert!(!enables_key("secret"));
+}

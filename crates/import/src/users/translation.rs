@@ -5,7 +5,7 @@ use super::{
     export::{self, Attached, Export, Files, MAX_EXPORT_BYTES, ServiceAccount},
     report::{Tally, UsersReport},
 };
-use crate::rights::{compare::some_of, names::BucketNames, pattern::Renames, policy};
+use crate::rights::{names::BucketNames, pattern::Renames, policy};
 use jiff::Timestamp;
 use model::{
     AccessKeyId, Error, Identity, IdentityKind, IdentityName, SecretKey, iam::built_in_policy,
@@ -296,12 +296,6 @@ impl Users {
             key.gain = comparison.add(&key.id, &key.user, policy, &mut self.tally.report);
         }
         self.tally.report.notes.extend(comparison.losses());
-        if !buckets.newer.is_empty() {
-            let names = some_of(&buckets.newer);
-            self.note(format!(
-                "access to buckets that are newer than the users is not compared: {names}"
-            ));
-        }
     }
 
     pub(crate) fn note(&mut self, note: String) {
