@@ -77,6 +77,30 @@ def test_a_setting_that_opens_waits_for_the_earlier_changes_of_objects(mirrored)
     assert "promote allow" in str(replication(b, "status", "--all")["notes"])
 
 
+def test_a_frozen_replica_loses_the_grants_that_its_source_takes_back(mirrored):
+    a, b, admin = mirrored
+    buckets = "closed", "deleted"
+    for bucket in buckets:
+        admin.s3.create_bucket(Bucket=bucket)
+        admin.s3.put_object(Bucket=bucket, Key="kept", Body=b"kept")
+        set_policy(admin, bucket, "Allow")
+    catch_up(a)
+    for bucket in buckets:
+        assert is_public(b, bucket, "kept")
+        b.cairn("bucket", "set", bucket, "--frozen", "-a", ACCOUNT)
+    admin.s3.delete_bucket_policy(Bucket="closed")
+    admin.s3.delete_object(Bucket="deleted", Key="kept")
+    admin.s3.delete_bucket(Bucket="deleted")
+
+    def are_private():
+        assert not any(is_public(b, bucket, "kept") for bucket in buckets)
+
+    eventually(are_private, 60)
+    for bucket in buckets:
+        assert at(b, admin).read(bucket, "kept") == b"kept"
+        assert b.json("bucket", "show", bucket, "-a", ACCOUNT)["frozen"]
+
+
 def test_unsent_locks_and_lost_data_do_not_prevent_the_switch_back(mirrored):
     a, b, admin = mirrored
     s3, user = admin.s3, a.user(f"{ACCOUNT}:leaver")

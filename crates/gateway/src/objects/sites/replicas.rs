@@ -5,7 +5,7 @@ use super::{
     roles::{MirroredBuckets, bucket_names, for_buckets},
 };
 use crate::objects::{cluster_access::ClusterAccess, gateway::Gateway};
-use client::{AccountName, ContainerName, Error, ErrorKind, Frozen, Hash, Peer, Versioning};
+use client::{AccountName, ContainerName, Error, ErrorKind, Hash, Peer, Versioning};
 use futures::future::try_join_all;
 use model::sites::{AccountMirror, BucketChange, Contents, SharedOutcome, is_site_user, site_user};
 use replication::account::MAX_BUCKETS;
@@ -121,8 +121,7 @@ impl Replicas<'_> {
     async fn retire(&self, name: &ContainerName, source: Option<Peer>) -> Result<(), Error> {
         let MirroredBuckets { client, mirror } = self.buckets;
         let container = client.show_container(&mirror.account, name).await?;
-        // An operator freezes a replica to keep it as it is.
-        if container.objects > 0 && container.frozen != Frozen::Forever {
+        if container.objects > 0 {
             self.gateway.note_change(&format!("close bucket {name}"));
             let access = ClusterAccess::of_gateway(self.gateway);
             let peer = source.unwrap_or_else(|| Peer::named(b""));

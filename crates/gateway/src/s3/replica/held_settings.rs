@@ -1,7 +1,7 @@
 //! Holds back the settings that open a replica, while it may have objects that its source has since closed or deleted.
 
 use crate::objects::sites::grants::swift_grants;
-use client::{Container, DocumentKind};
+use client::{Container, DocumentKind, Properties};
 use model::sites::{BucketSite, SourceSettings};
 use s3::{
     access::Policy,
@@ -60,6 +60,15 @@ pub fn without_openings(
         }
     }
     Ok(held)
+}
+
+/// The replica's own properties, without the grants of Swift that its source lacks.
+pub fn revoked(replica: &Container, source: &Properties) -> Properties {
+    let mut properties = replica.properties.clone();
+    for key in swift_grants().filter(|key| !source.contains_key(*key)) {
+        properties.remove(key);
+    }
+    properties
 }
 
 fn union(a: PublicAccess, b: PublicAccess) -> PublicAccess {

@@ -39,7 +39,8 @@ pub async fn replaced(
 }
 
 impl SessionCall<'_> {
-    /// Stores the settings that differ, the restricting ones first. A replica that `is_behind` becomes no more open.
+    /// Stores the settings that differ, the restricting ones first. A replica that `is_behind` becomes no more open,
+    /// and a frozen one takes only the restrictions.
     pub async fn configure(self, source: Box<SourceSettings>, is_behind: bool) -> Result<Reply> {
         let access = ClusterAccess::of_gateway(&self.call.gateway);
         check_level(access.client()).await?;
@@ -70,7 +71,8 @@ impl SessionCall<'_> {
             spared = grants::spare_own_identities(client, &container.account, &mut source).await?;
         }
         let mut is_held = false;
-        if is_behind && container.objects > 0 {
+        let is_frozen = container.frozen == client::Frozen::Forever;
+        if is_frozen || (is_behind && container.objects > 0) {
             let held = held_settings::without_openings(&container, &stored, &site, &source);
             let held = held.map_err(ReplicaError::rejected)?;
             is_held = held != source;
@@ -88,7 +90,11 @@ impl SessionCall<'_> {
         let (restricting, others): (Vec<_>, Vec<_>) = differences(&stored, &documents)
             .partition(|(kind, _)| *kind == DocumentKind::Acl || RESTRICTING.contains(kind));
         let properties = source.container.as_ref().map(|settings| settings.properties.clone());
-        let properties = properties.filter(|properties| *properties != container.properties);
+        let mut properties = properties.filter(|properties| *properties != container.properties);
+        let stays_behind = is_frozen && (is_held || properties.is_some());
+        if is_frozen {
+            properties = properties.map(|theirs| held_settings::revoked(&container, &theirs));
+        }
         let mut changes = Vec::new();
         let is_known = site.source.as_ref() == Some(&source) && site.shared_denies == shared_denies;
         if !is_known || !restricting.is_empty() || properties.is_some() {
@@ -119,6 +125,10 @@ impl SessionCall<'_> {
             self.call.gateway.note_change("the settings of its source");
             self.replica.change_site(None, &BucketChange::Configure(Box::new(change))).await?;
             self.call.gateway.invalidate_container(&container.account, &container.name);
+        }
+        if stays_behind {
+            let message = "the replica is frozen, and takes only its source's restrictions";
+            return Err(ReplicaError::new(ErrorKind::Unavailable, message));
         }
         Ok(warnings)
     }

@@ -16,7 +16,7 @@ use crate::{
     reason::Reason,
 };
 use model::{
-    ContainerId,
+    ContainerId, Frozen,
     sites::{BucketChange, Configuration},
 };
 
@@ -47,6 +47,15 @@ pub(crate) fn set(
         BucketChange::Accept { user, contents } => {
             complete = replica::accept(cx, (id, &mut container), user, *contents)?;
         }
+        // Only the change with the restrictions expects certain documents.
+        BucketChange::Configure(change)
+            if container.frozen == Frozen::Forever && change.expected.is_some() =>
+        {
+            set_frozen(cx, command, Frozen::No)?;
+            let response = configure(cx, command, change)?;
+            set_frozen(cx, command, Frozen::Forever)?;
+            return Ok(response);
+        }
         BucketChange::Configure(change) => return configure(cx, command, change),
         BucketChange::Report { warnings, shared_denies } => {
             sites::update_bucket(&mut cx.txn, id, |site| {
@@ -75,6 +84,16 @@ fn set_fenced(
     }
     container.role.fenced = is_fenced;
     job::reschedule_lifecycle(cx, id, container)
+}
+
+fn set_frozen(
+    cx: &mut ApplyContext,
+    command: &SetBucketSite,
+    frozen: Frozen,
+) -> Result<(), ApplyError> {
+    let mut container = addressed(cx, &command.container, command.incarnation)?;
+    container.frozen = frozen;
+    Ok(kv::put(&mut cx.txn, containers::key(&command.container), &container)?)
 }
 
 fn configure(
