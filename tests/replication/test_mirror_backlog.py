@@ -9,6 +9,7 @@ from sites import two_sites
 from test_account_mirror import ACCOUNT, at, catch_up, replication, set_up, soon
 from test_healing import lose_chunks
 from test_replica_settings import BLOCK
+from test_site_guards import put_policy
 
 
 @pytest.fixture
@@ -75,6 +76,40 @@ def test_a_setting_that_opens_waits_for_the_earlier_changes_of_objects(mirrored)
     assert not is_public(b, "block", "open") and not is_public(b, "allow", "open")
     assert at(b, admin).read("allow", "open") == b"secret"
     assert "promote allow" in str(replication(b, "status", "--all")["notes"])
+
+
+def test_new_rights_wait_for_earlier_changes_and_revocations_do_not(mirrored, tmp_path):
+    a, b, admin = mirrored
+    a.cairn("kms", "create", f"{ACCOUNT}:missing")
+    admin.s3.create_bucket(Bucket="data")
+    admin.s3.put_object(Bucket="data", Key="report", Body=b"secret")
+    raised, attached, edited = (a.user(f"{ACCOUNT}:{name}", "member") for name in ("raised", "attached", "edited"))
+    put_policy(a, tmp_path, "edited", ("Allow", "s3:ListBucket"))
+    a.cairn("iam", "user", "set", edited.name, "--attach", "edited")
+    catch_up(a)
+    assert soon(lambda: at(b, edited).keys("data")) == ["report"]
+
+    # B lacks the KMS key, so it keeps the old object.
+    admin.s3.put_object(Bucket="data", Key="report", Body=b"redacted", ServerSideEncryption="aws:kms",
+                        SSEKMSKeyId="missing")
+    users = [a.user(f"{ACCOUNT}:new", "reader"), raised, attached, edited]
+    a.cairn("user", "set", raised.name, "--role", "reader")
+    put_policy(a, tmp_path, "read", ("Allow", "s3:GetObject"), ("Allow", "kms:Decrypt"))
+    a.cairn("iam", "user", "set", attached.name, "--attach", "read")
+    put_policy(a, tmp_path, "edited", ("Allow", "s3:GetObject"), ("Allow", "kms:Decrypt"))
+    rotated = admin.with_new_key()
+
+    def has_the_last_changes():
+        assert at(b, edited).send("GET", "/data").status == 403
+        assert at(b, rotated).send("GET", "/data/report").status == 200
+        assert "new users and rights" in str(replication(a, "status", "--all")["notes"])
+
+    eventually(has_the_last_changes, 60)
+    assert [at(b, user).send("GET", "/data/report").status for user in users] == [403] * len(users)
+    b.cairn("kms", "create", f"{ACCOUNT}:missing")
+    assert "new users and rights" not in str(catch_up(a)["notes"])
+    for user in users:
+        assert soon(lambda user=user: at(b, user).read("data", "report")) == b"redacted"
 
 
 def test_a_frozen_replica_loses_the_grants_that_its_source_takes_back(mirrored):

@@ -72,6 +72,10 @@ pub enum AccountCall {
     TakeOver,
 }
 
+/// The note of a source whose replica has only the restrictions of some identities.
+pub const HELD_RIGHTS: &str = "new users and rights take effect at the replica once it has all \
+    earlier changes of objects, also the failed ones";
+
 /// The result of an [`AccountCall`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AccountReply {

@@ -93,6 +93,8 @@ pub struct SharedChange {
     pub item: Option<(Box<SharedItem>, Hash)>,
     /// The secret of an access key, in plaintext.
     pub secret: Option<String>,
+    /// Whether the replica lacks earlier changes of objects, so that only the item's restrictions may take effect.
+    pub is_early: bool,
 }
 
 impl fmt::Debug for SharedChange {
@@ -110,4 +112,6 @@ pub enum SharedOutcome {
     Kept(String),
     /// It could not take the item.
     Failed(String),
+    /// It has only the restrictions of an [early](SharedChange::is_early) change.
+    Held,
 }

@@ -87,23 +87,14 @@ fn statements_of(settings: &BucketSettings) -> Vec<Value> {
 /// The Denies of either policy, and the Allows of both. `None` if that is the `new` policy.
 fn held_statements(
     source: &SourceSettings,
-    before: Vec<Value>,
+    mut before: Vec<Value>,
     new: Vec<Value>,
 ) -> Option<Vec<Value>> {
-    let mut kept = new.clone();
-    // Only an account mirror carries Allows.
-    if source.container.is_some() {
-        kept.retain(|it| statements::is_deny(it) || before.contains(it));
+    // Only an account mirror carries Allows, so those of any other need not wait.
+    if source.container.is_none() {
+        before.extend(new.iter().filter(|it| !statements::is_deny(it)).cloned());
     }
-    for mut deny in before.into_iter().filter(|it| statements::is_deny(it) && !new.contains(it)) {
-        // Its successor may have the same `Sid`.
-        if let Some(fields) = deny.as_object_mut() {
-            fields.remove("Sid");
-        }
-        if !kept.contains(&deny) {
-            kept.push(deny);
-        }
-    }
+    let kept = statements::narrower(&new, before);
     (kept != new).then_some(kept)
 }
 

@@ -20,15 +20,15 @@ const OWN_DENIES: &str = "denies-of-this-site";
 /// The inline policy of a group whose change has failed.
 const LOCK_OUT: &str = "mirror-failed";
 
-const DENY_ALL: &str =
+pub(super) const DENY_ALL: &str =
     r#"{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":"*","Resource":"*"}]}"#;
 
 /// What a named policy or a group does.
 #[derive(Default)]
-struct Effects {
-    grants: bool,
+pub(super) struct Effects {
+    pub(super) grants: bool,
     /// Its Denies, as a policy.
-    denies: Option<String>,
+    pub(super) denies: Option<String>,
 }
 
 /// One item at the replica's site.
@@ -275,7 +275,7 @@ impl Merge<'_> {
         Ok(())
     }
 
-    fn effects(&self, kind: IdentityKind, name: &str) -> Result<Effects, Failure> {
+    pub(super) fn effects(&self, kind: IdentityKind, name: &str) -> Result<Effects, Failure> {
         let name = IdentityName::new(Some(self.account.clone()), kind, name);
         let Some(identity) = read::find_identity(self.view, &name)? else {
             // The built-in policies grant.

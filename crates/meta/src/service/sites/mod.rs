@@ -2,6 +2,7 @@
 //! other services make for a mirror.
 
 mod guards;
+mod held;
 mod merge;
 mod own;
 mod shared;

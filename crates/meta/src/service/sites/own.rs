@@ -93,6 +93,11 @@ fn rank(role: Role) -> u8 {
     }
 }
 
+/// The lower of two roles.
+pub(super) fn min_role(a: Role, b: Role) -> Role {
+    if rank(b) < rank(a) { b } else { a }
+}
+
 /// The source's role, unless this site has chosen a lower one.
 pub(super) fn lower_role(source: Role, local: Role, previous: Role) -> Role {
     if rank(local) < rank(previous).min(rank(source)) { local } else { source }

@@ -89,7 +89,7 @@ impl Services {
         let account: AccountName = message.account.parse()?;
         let name: SharedName = decode(&message.record)?;
         let Some(local) = self.local_item(&account, &name).await? else {
-            return respond(&SharedChange { name, item: None, secret: None });
+            return respond(&SharedChange { name, item: None, secret: None, is_early: false });
         };
         let mut secret = None;
         if let (SharedName::Key(id), SharedItem::Key(key), Some(sealed)) =
@@ -99,7 +99,8 @@ impl Services {
             let opened = self.master_key().await?.open_secret(id, &user, sealed);
             secret = opened.map(|secret| secret.reveal().to_owned());
         }
-        respond(&SharedChange { name, item: Some((Box::new(local.item), local.digest)), secret })
+        let item = Some((Box::new(local.item), local.digest));
+        respond(&SharedChange { name, item, secret, is_early: false })
     }
 
     pub(crate) async fn mark_shared(
@@ -134,7 +135,7 @@ impl Services {
         }
         let is_deletion = change.item.is_none();
         let error = match self.write_import(&message.request_id, &import, change).await {
-            Ok(()) => return respond(&SharedOutcome::Applied),
+            Ok(outcome) => return respond(&outcome),
             Err(RequestError::Failed(error)) if is_final(&error) => error,
             Err(error) => return Err(error),
         };
@@ -171,9 +172,11 @@ impl Services {
         request_id: &[u8],
         import: &Import,
         change: SharedChange,
-    ) -> Result<(), RequestError> {
+    ) -> Result<SharedOutcome, RequestError> {
         let account = &import.mirror.account;
-        let source: Option<(SharedItem, Hash)> = change.item.map(|(item, digest)| (*item, digest));
+        let mut outcome = SharedOutcome::Applied;
+        let mut source: Option<(SharedItem, Hash)> =
+            change.item.map(|(item, digest)| (*item, digest));
         let mut secret = None;
         if let Some((item, _)) = &source {
             secret = self.check_item(import, item, change.secret).await?;
@@ -187,6 +190,18 @@ impl Services {
                 local: import.local.as_ref().map(|local| &local.item),
                 previous: import.previous.as_ref(),
             };
+            if let Some((item, _)) = &source
+                && change.is_early
+            {
+                let Some(held) = merge.without_grants(item).map_err(read_failed)? else {
+                    return Ok(SharedOutcome::Held);
+                };
+                if held != *item {
+                    // No item has the digest zero, so the source sends this one again.
+                    source = Some((held, Hash([0; Hash::LEN])));
+                    outcome = SharedOutcome::Held;
+                }
+            }
             match &source {
                 Some((item, _)) => merge.put(item.clone(), secret),
                 None => Ok(Vec::from_iter(merge.delete())),
@@ -197,7 +212,8 @@ impl Services {
             _ => (item, digest),
         });
         let share = Share { commands: commands.map_err(read_failed)?, source, ..import.command() };
-        self.set_site(request_id, SetSite::Share(Box::new(share))).await.map(drop)
+        self.set_site(request_id, SetSite::Share(Box::new(share))).await?;
+        Ok(outcome)
     }
 
     /// Makes the checks that the item would get from any other caller, and seals the secret of an access key.

@@ -58,6 +58,22 @@ pub fn rename(statement: &mut Value, bucket: &str) {
     }
 }
 
+/// The Denies of either list, and the Allows of both.
+pub fn narrower(new: &[Value], old: Vec<Value>) -> Vec<Value> {
+    let mut kept = new.to_vec();
+    kept.retain(|it| is_deny(it) || old.contains(it));
+    for mut deny in old.into_iter().filter(|it| is_deny(it) && !new.contains(it)) {
+        // Its successor may have the same `Sid`.
+        if let Some(fields) = deny.as_object_mut() {
+            fields.remove("Sid");
+        }
+        if !kept.contains(&deny) {
+            kept.push(deny);
+        }
+    }
+    kept
+}
+
 /// The `source`'s policy, with the Denies that were added `local`ly since the source had the policy `previous`.
 pub fn with_own_denies(
     source: Option<&str>,

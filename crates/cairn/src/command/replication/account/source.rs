@@ -16,6 +16,7 @@ use model::{
     ReplicationStatus,
     sites::{AccountMirror, MirrorRole},
 };
+use replication::account::HELD_RIGHTS;
 use std::time::{Duration, Instant};
 
 /// A gateway notices within this time that a mirror is gone, and starts no more rules.
@@ -158,6 +159,9 @@ pub async fn status(account: &Account, wait: Option<Duration>) -> Result<()> {
         let request = async || replication.status().await;
         let last = waiting::poll(left(), account.output, request, &pending_reason).await?;
         obstacle = obstacle.or(pending_reason(&last));
+    }
+    if obstacle.is_none() && mirror.notes.iter().any(|note| note == HELD_RIGHTS) {
+        obstacle = account.run_pass(left()).await?.problems.first().cloned();
     }
     account.show(&account.mirror().await?, Vec::new()).await?;
     match obstacle {

@@ -1,6 +1,9 @@
 //! Sends the users, access keys, groups, IAM roles and policies that differ at the replica.
 
-use super::job::{AccountJob, Result};
+use super::{
+    held::{Backlog, Held},
+    job::{AccountJob, Result},
+};
 use client::{ErrorKind, Hash};
 use model::{
     IdentityKind,
@@ -18,8 +21,14 @@ const NO_MARK: SharedMark =
 /// The items that the replica has not taken, each with the digest that was sent.
 pub type Refused = BTreeMap<SharedName, (Option<Hash>, SharedOutcome)>;
 
-/// Sends every item that differs, except those in `refused`, and adds to it.
-pub async fn send(job: &mut AccountJob, refused: &mut Refused) -> Result<()> {
+/// Sends every item that differs, except those in `refused`, and adds to it. New rights wait in `held` for earlier
+/// changes of objects, which are unknown unless the mirror `has_rules` for its buckets.
+pub async fn send(
+    job: &mut AccountJob,
+    refused: &mut Refused,
+    held: &mut Held,
+    has_rules: bool,
+) -> Result<()> {
     let sites = job.client.sites();
     let states = sites.shared(&job.mirror.account).await?;
     let own: Vec<_> =
@@ -32,6 +41,13 @@ pub async fn send(job: &mut AccountJob, refused: &mut Refused) -> Result<()> {
     let changed = own.keys().filter(|name| theirs.get(*name) != own.get(*name));
     let mut names: Vec<_> = removed.chain(changed).cloned().collect();
     names.retain(|name| !refused.contains_key(name));
+    // Read after the items, so that every earlier change of an object is in a queue.
+    let backlog =
+        if has_rules && !names.is_empty() { Backlog::read(job).await? } else { Backlog::Unknown };
+    held.retain_unchanged(&own);
+    let differing = names.len();
+    names.retain(|name| !held.must_wait(name, &backlog));
+    held.is_waiting = names.len() < differing;
     names.sort_by_key(|name| rank(name, own.contains_key(name), theirs.contains_key(name)));
     let mut marked: BTreeSet<SharedName> = states
         .iter()
@@ -44,8 +60,11 @@ pub async fn send(job: &mut AccountJob, refused: &mut Refused) -> Result<()> {
         let mut changes = Vec::new();
         let mut sent = Vec::new();
         for name in batch {
-            let change = sites.export(&job.mirror, name).await?;
+            let mut change = sites.export(&job.mirror, name).await?;
             let digest = change.item.as_ref().map(|(_, digest)| *digest);
+            let has_waited = held.release(name).is_some();
+            let is_newer_than_backlog = digest.as_ref() != own.get(name);
+            change.is_early = is_newer_than_backlog || !(has_waited || backlog.is_empty());
             if digest.is_some() && !marked.contains(name) {
                 if job.keeps_own() && is_withheld(&job.mirror, &change, refused) {
                     refused.insert(name.clone(), (digest, SharedOutcome::Kept(job.note_own(name))));
@@ -71,7 +90,16 @@ pub async fn send(job: &mut AccountJob, refused: &mut Refused) -> Result<()> {
                     outcome => outcome?,
                 }
             }
+            let is_new_key = matches!(name, SharedName::Key(_)) && !theirs.contains_key(&name);
             match (outcome, digest) {
+                // The key's user may be waiting, so the next pass tries again.
+                (SharedOutcome::Failed(_), _) if is_new_key && held.is_waiting => {}
+                (SharedOutcome::Held, _) => {
+                    held.is_waiting = true;
+                    if let (Some(date), Some(digest)) = (backlog.date(), own.get(&name)) {
+                        held.insert(name, *digest, date);
+                    }
+                }
                 (SharedOutcome::Applied, Some(digest)) => drop(theirs.insert(name, digest)),
                 (SharedOutcome::Applied, None) => drop(theirs.remove(&name)),
                 (outcome, _) => drop(refused.insert(name, (digest, outcome))),

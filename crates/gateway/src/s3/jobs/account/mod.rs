@@ -7,6 +7,7 @@
 //! No step depends on the lease, which only saves work: the buckets and the mirror's record reject the changes of an
 //! earlier order, and the other site those of an earlier checkpoint.
 
+mod held;
 mod identities;
 mod job;
 mod pass;

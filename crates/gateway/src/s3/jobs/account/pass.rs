@@ -1,6 +1,7 @@
 //! One pass of a source: its identities, and a replica and a rule for each bucket.
 
 use super::{
+    held::Held,
     identities::{self, Refused},
     job::{AccountJob, Problem, Result},
 };
@@ -13,7 +14,7 @@ use client::{ContainerName, Error, Hash, PauseReason, Peer, ReplicationStatus};
 use model::sites::{
     AccountMirror, MirrorRole, SharedOutcome, account_remote, account_rule, is_site_user,
 };
-use replication::account::{AccountCall, MAX_BUCKETS, MAX_ITEMS, SiteState};
+use replication::account::{AccountCall, HELD_RIGHTS, MAX_BUCKETS, MAX_ITEMS, SiteState};
 
 /// What the passes of a job have found.
 #[derive(Default)]
@@ -23,6 +24,9 @@ pub struct Passes {
     /// The buckets that the mirror sends.
     pub mirrored: Vec<ContainerName>,
     refused: Refused,
+    held: Held,
+    /// Whether a pass has given the buckets their rules.
+    has_sent_buckets: bool,
     bucket_problems: Vec<String>,
     bucket_notes: Vec<String>,
     is_suspended: bool,
@@ -63,7 +67,9 @@ impl Passes {
         });
         let suspension = "the account is suspended only at this site: suspend it at the other too";
         let suspension = self.is_suspended.then(|| suspension.to_owned());
-        suspension.into_iter().chain(self.bucket_notes.iter().cloned()).chain(kept).collect()
+        let held = self.held.is_waiting.then(|| HELD_RIGHTS.to_owned());
+        let first = held.into_iter().chain(suspension);
+        first.chain(self.bucket_notes.iter().cloned()).chain(kept).collect()
     }
 
     /// Runs a pass, once the other site has answered with its state.
@@ -77,7 +83,9 @@ impl Passes {
         if listed.is_none() {
             self.refused.clear();
         }
-        identities::send(job, &mut self.refused).await?;
+        // A site that has never taken over has no objects at its replica that no rule knows.
+        let has_rules = self.has_sent_buckets || job.mirror.term == 0;
+        identities::send(job, &mut self.refused, &mut self.held, has_rules).await?;
         let names = bucket_names(&job.client, &job.mirror.account).await?;
         if names.len() > MAX_BUCKETS {
             return Err(Problem(format!("a mirrored account can have {MAX_BUCKETS} buckets")));
@@ -86,6 +94,10 @@ impl Passes {
             Box::pin(self.send_buckets(job, names.clone())).await?;
         }
         self.listed = Some(names);
+        self.has_sent_buckets = true;
+        if !has_rules && self.held.is_waiting {
+            identities::send(job, &mut self.refused, &mut self.held, true).await?;
+        }
         Ok(())
     }
 

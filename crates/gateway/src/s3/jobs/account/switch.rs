@@ -1,6 +1,7 @@
 //! A planned switch. Each step is a role, so any gateway can continue it. Until the last step, a problem calls it off.
 
 use super::{
+    held::Held,
     identities::{self, Refused},
     job::{AccountJob, Problem, Result},
     pass::Passes,
@@ -8,7 +9,10 @@ use super::{
 use crate::objects::sites::roles::{bucket_names, for_buckets};
 use client::{ContainerName, ReplicationStatus};
 use model::sites::{MirrorRole, SharedOutcome};
-use replication::{ErrorKind, HELD_SETTINGS, account::AccountCall};
+use replication::{
+    ErrorKind, HELD_SETTINGS,
+    account::{AccountCall, HELD_RIGHTS},
+};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -111,7 +115,11 @@ async fn send_last_revocations(job: &mut AccountJob) -> Result<Option<Problem>> 
         return Ok(None);
     }
     let mut refused = Refused::new();
-    identities::send(job, &mut refused).await?;
+    let mut held = Held::default();
+    identities::send(job, &mut refused, &mut held, true).await?;
+    if held.is_waiting {
+        return Ok(Some(Problem(HELD_RIGHTS.to_owned())));
+    }
     Ok(refused.into_values().find_map(|(_, outcome)| match outcome {
         SharedOutcome::Failed(why) => Some(Problem(why.replace(char::is_control, " "))),
         _ => None,
