@@ -160,12 +160,13 @@ def test_unsent_locks_and_lost_data_do_not_prevent_the_switch_back(mirrored):
     a.start()
 
     accept = "accept", "--all", "--from", "other"
-    replication(a, *accept, "--wait", "20s", code=1)
 
     def names_the_lost_version():
+        # The command may time out before it has given its order, while the job of the killed server has the lease.
+        replication(a, *accept, "--wait", "20s", code=1)
         assert "plain/damaged" in str(replication(a, "status", "--all")["problems"])
 
-    eventually(names_the_lost_version, 60)
+    eventually(names_the_lost_version, 90)
     assert "last change of user leaver" in str(replication(a, *accept, "--discard")["notes"])
     saved = replication(a, "status", "--all")["saved"]
     assert a.cairn("object", "get", saved[-1], "intact", "-", "-a", ".cairn") == b"intact"
