@@ -2,6 +2,7 @@
 
 import datetime
 import pathlib
+import time
 
 import harness
 import pytest
@@ -49,6 +50,8 @@ def test_a_later_run_looks_again_and_undoes_nothing(minio, store):
     assert run.run("--reopen")[bucket]["state"] == "copied"
     assert run.finish()[bucket]["state"] == "equal" and user.read(bucket, "tuesday") == b"2"
 
+    # Only a later second in Last-Modified shows that an application has replaced the copy.
+    time.sleep(max(0, old.head_object(Bucket=bucket, Key="monday")["LastModified"].timestamp() + 1 - time.time()))
     user.s3.put_object(Bucket=bucket, Key="monday", Body=b"from Cairn")
     assert run.finish("--read-data")[bucket]["differences"] == []
     assert "changed in Cairn" in run.text("--reopen", code=6)
