@@ -240,16 +240,25 @@ def test_a_conflict_keeps_nothing_alive_that_is_revoked():
         assert store.cairn("apply", pathlib.Path(store.directory, "store.toml")) == b"no changes\n"
 
 
+UPGRADED = """
+[account.acme.user.reader]
+keys.REVOKED = { secret.env = "SECRET" }
+[account.acme.user.denied]
+password.env = "SECRET"
+keys.ROTATED = { secret.env = "SECRET" }
+"""
+
+
 def test_the_first_start_after_an_upgrade_revives_no_key():
-    """The store of release 0.3 has the user, and lacks the key: an admin may have deleted it."""
-    store = Declaring('[account.acme.user.reader]\nkeys.REVOKED = { secret.env = "SECRET" }\n')
+    """The store of release 0.3 has the users, and lacks the keys. Only a new password shows an edit of the file."""
+    store = Declaring(UPGRADED)
     with tarfile.open(pathlib.Path(__file__).parents[2] / "released" / "f114170-rights.tar.xz") as archive:
         archive.extractall(store.directory)
     pathlib.Path(store.directory, "store").rename(store.data)
     del store.environment["CAIRN_PARTITIONS"]
     with store:
         store.restart()
-        assert "REVOKED" not in store.keys()
+        assert "REVOKED" not in store.keys() and "ROTATED" in store.keys()
         assert "access key REVOKED was deleted" in store.unapplied()
         store.environment["SECRET"] = "second-secret"
         store.restart()

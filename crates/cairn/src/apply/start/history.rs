@@ -50,8 +50,9 @@ impl History {
     }
 
     /// Makes an admin the author of every difference. Releases without a history applied all declarations at each start.
-    pub fn assume_applied(&mut self) {
-        self.assumes_applied = true;
+    /// Returns the former setting.
+    pub fn assume_applied(&mut self, assumes_applied: bool) -> bool {
+        std::mem::replace(&mut self.assumes_applied, assumes_applied)
     }
 
     /// The properties to set, or with `None` to remove, for the next start.

@@ -66,7 +66,7 @@ impl StartRun {
         if !history.is_empty() || !was_applied(declarations, &state) {
             return Ok(());
         }
-        history.assume_applied();
+        history.assume_applied(true);
         let guarded = safeguards::keep(declarations, &state, history);
         self.remember(&Review { state, guarded }).await
     }

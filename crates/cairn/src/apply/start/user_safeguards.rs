@@ -16,7 +16,11 @@ impl Guard<'_> {
         let mut deleted = BTreeSet::new();
         declarations.users.retain_mut(|user| {
             self.history.begin(&format!("user {}", user.name));
+            // A rotation must take effect, or the old secret would stay valid.
+            let assumes_applied = self.history.assume_applied(false);
+            self.history.assume_applied(assumes_applied && !self.replaces_secret(user));
             let stays = user.is_absent || self.user(user);
+            self.history.assume_applied(assumes_applied);
             if !stays {
                 deleted.insert(IdentityName::of_user(&user.name));
             }
@@ -28,6 +32,20 @@ impl Guard<'_> {
             }
             declared.is_absent || !deleted.contains(&declared.name) && self.identity(declared)
         });
+    }
+
+    /// Whether a declaration changes or removes a password or an access key that exists.
+    fn replaces_secret(&self, user: &DeclaredUser) -> bool {
+        let state = self.state;
+        let replaces_key = |key: &DeclaredKey| {
+            let has_other_secret =
+                key.secret.is_some() && !state.matching_secrets.contains(&key.id);
+            state.keys.contains_key(&key.id) && (key.is_absent || has_other_secret)
+        };
+        let replaces_password = user.password.is_some()
+            && state.users.contains_key(&user.name)
+            && !state.matching_passwords.contains(&user.name);
+        replaces_password || user.keys.iter().any(replaces_key)
     }
 
     /// Returns false if an admin has deleted the user. A new secret creates the user again.
