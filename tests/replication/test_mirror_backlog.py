@@ -106,10 +106,26 @@ def test_new_rights_wait_for_earlier_changes_and_revocations_do_not(mirrored, tm
 
     eventually(has_the_last_changes, 60)
     assert [at(b, user).send("GET", "/data/report").status for user in users] == [403] * len(users)
+    assert "policy edited has only the restrictions" in str(replication(b, "failover", "--plan")["steps"])
     b.cairn("kms", "create", f"{ACCOUNT}:missing")
     assert "new users and rights" not in str(catch_up(a)["notes"])
     for user in users:
         assert soon(lambda user=user: at(b, user).read("data", "report")) == b"redacted"
+
+
+def test_a_former_source_keeps_its_users_while_it_catches_up(mirrored):
+    a, b, admin = mirrored
+    admin.s3.create_bucket(Bucket="data")
+    admin.s3.put_object(Bucket="data", Key="old", Body=b"old")
+    catch_up(a)
+    replication(b, "failover")
+    b.cairn("kms", "create", f"{ACCOUNT}:missing")
+    at(b, admin).s3.put_object(Bucket="data", Key="stuck", ServerSideEncryption="aws:kms", SSEKMSKeyId="missing")
+    replication(a, "accept", "--all", "--from", "other")
+    rotated = at(b, admin).with_new_key()
+    # A user travels before its new keys.
+    assert soon(lambda: at(a, rotated).read("data", "old"), 60) == b"old"
+    assert admin.read("data", "old") == b"old"
 
 
 def test_a_frozen_replica_loses_the_grants_that_its_source_takes_back(mirrored):

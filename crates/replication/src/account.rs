@@ -76,6 +76,9 @@ pub enum AccountCall {
 pub const HELD_RIGHTS: &str = "new users and rights take effect at the replica once it has all \
     earlier changes of objects, also the failed ones";
 
+/// The end of a replica's note on an identity that has only the restrictions of its last change.
+pub const PARTLY_CHANGED: &str = "has only the restrictions of its last change at the source";
+
 /// The result of an [`AccountCall`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AccountReply {

@@ -27,7 +27,9 @@ use model::{
 };
 use replication::{
     ErrorKind,
-    account::{AccountCall, AccountReply, MAX_BUCKETS, MAX_ITEMS, SiteState, fingerprint},
+    account::{
+        AccountCall, AccountReply, MAX_BUCKETS, MAX_ITEMS, PARTLY_CHANGED, SiteState, fingerprint,
+    },
     wire::{self, Reply, Request},
 };
 
@@ -94,7 +96,9 @@ impl SiteCall<'_> {
             }
             AccountCall::Share(changes) => {
                 self.admit().await?;
-                return self.share(changes).await.map(AccountReply::Outcomes);
+                let outcomes = self.share(changes).await?;
+                self.note_partial_changes().await?;
+                return Ok(AccountReply::Outcomes(outcomes));
             }
             AccountCall::Accept(buckets) => {
                 check_count(buckets.len(), MAX_ITEMS)?;
@@ -107,7 +111,10 @@ impl SiteCall<'_> {
                 self.admit().await?;
                 let deleted = self.replicas().fence_deleted(buckets).await?;
                 let note = |name| note_without_source(&self.mirror.account, name);
-                let notes = AccountMirror::bounded(deleted.iter().map(note).collect());
+                let mut notes = self.mirror.notes.clone();
+                notes.retain(|note| note.ends_with(PARTLY_CHANGED));
+                notes.extend(deleted.iter().map(note));
+                let notes = AccountMirror::bounded(notes);
                 self.set_properties(properties).await?;
                 self.update(|mirror| {
                     mirror.discards = false;
@@ -215,6 +222,20 @@ impl SiteCall<'_> {
             outcomes.push(outcome?);
         }
         Ok(outcomes)
+    }
+
+    /// Names the identities whose rights a failover would leave incomplete.
+    async fn note_partial_changes(&mut self) -> Result<()> {
+        let mut notes = Vec::new();
+        for state in self.client.sites().shared(&self.mirror.account).await? {
+            if state.mark.is_some_and(|mark| mark.source == Hash([0; Hash::LEN])) {
+                notes.push(format!("{} {PARTLY_CHANGED}", state.name));
+            }
+        }
+        let others = self.mirror.notes.iter().filter(|note| !note.ends_with(PARTLY_CHANGED));
+        notes.extend(others.cloned());
+        let notes = AccountMirror::bounded(notes);
+        self.update(|mirror| mirror.notes.clone_from(&notes)).await
     }
 
     /// Each site has its own quotas.

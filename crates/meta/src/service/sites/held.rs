@@ -1,7 +1,7 @@
 //! Holds back an item's new rights, while the replica may have objects that its source has since closed or deleted.
 
 use super::{
-    merge::{DENY_ALL, Merge},
+    merge::{DENY_ALL, Merge, identity_of},
     own::min_role,
 };
 use model::{
@@ -27,7 +27,9 @@ impl Merge<'_> {
         let mut held = item.clone();
         match (&mut held, self.previous) {
             (SharedItem::User { .. }, None) => return Ok(None),
-            (SharedItem::Identity(new), None) if new.name.kind == IdentityKind::Role => {
+            (SharedItem::Identity(new), None)
+                if matches!(new.name.kind, IdentityKind::Role | IdentityKind::Provider) =>
+            {
                 return Ok(None);
             }
             // A further key gives its user no right, and applications need it after a rotation.
@@ -48,7 +50,10 @@ impl Merge<'_> {
                 }),
             ) => {
                 *role = min_role(*role, *old_role);
-                let is_other_user = identity.id != old.id;
+                // Each site has its own ids, and a former source has its own in the mark.
+                let is_own_mark =
+                    self.local.and_then(identity_of).is_some_and(|it| it.id == old.id);
+                let is_other_user = identity.id != old.id && !is_own_mark;
                 if old_suspension.is_some() || is_other_user {
                     suspension.get_or_insert(Suspension::User);
                 }
@@ -57,7 +62,7 @@ impl Merge<'_> {
             (SharedItem::Identity(identity), Some(SharedItem::Identity(old))) => {
                 self.hold_identity(identity, old)?;
             }
-            // A new group, policy or provider admits nobody.
+            // A new group or policy admits nobody.
             _ => {}
         }
         Ok(Some(held))
@@ -92,13 +97,9 @@ impl Merge<'_> {
         ];
         for (kind, names, old_names) in kinds {
             for name in Vec::from_iter(names.symmetric_difference(old_names).cloned()) {
-                let effects = self.effects(kind, &name)?;
-                if effects.grants {
-                    names.remove(&name);
-                }
-                if !names.contains(&name) {
-                    denies = narrower(denies.as_deref(), effects.denies.as_deref());
-                }
+                // Also one without an Allow waits, because its Allows may be waiting themselves.
+                names.remove(&name);
+                denies = narrower(denies.as_deref(), self.effects(kind, &name)?.denies.as_deref());
             }
         }
         identity.inline_policies.extend(denies.map(|text| (HELD_DENIES.to_owned(), text)));

@@ -26,7 +26,7 @@ pub(super) const DENY_ALL: &str =
 /// What a named policy or a group does.
 #[derive(Default)]
 pub(super) struct Effects {
-    pub(super) grants: bool,
+    grants: bool,
     /// Its Denies, as a policy.
     pub(super) denies: Option<String>,
 }
@@ -41,7 +41,7 @@ pub(super) struct Merge<'a> {
     pub(super) previous: Option<&'a SharedItem>,
 }
 
-fn identity_of(item: &SharedItem) -> Option<&Identity> {
+pub(super) fn identity_of(item: &SharedItem) -> Option<&Identity> {
     match item {
         SharedItem::User { identity, .. } | SharedItem::Identity(identity) => Some(identity),
         SharedItem::Key(_) => None,

@@ -58,10 +58,24 @@ pub fn rename(statement: &mut Value, bucket: &str) {
     }
 }
 
-/// The Denies of either list, and the Allows of both.
+/// The Denies of either list, and what both are known to allow.
 pub fn narrower(new: &[Value], old: Vec<Value>) -> Vec<Value> {
-    let mut kept = new.to_vec();
-    kept.retain(|it| is_deny(it) || old.contains(it));
+    let mut kept = Vec::new();
+    for statement in new {
+        let is_covered = |old: &Value| common_allow(statement, old).as_ref() == Some(statement);
+        if is_deny(statement) || old.iter().any(is_covered) {
+            kept.push(statement.clone());
+            continue;
+        }
+        for mut part in old.iter().filter_map(|old| common_allow(statement, old)) {
+            if let Some(fields) = part.as_object_mut() {
+                fields.remove("Sid");
+            }
+            if !kept.contains(&part) {
+                kept.push(part);
+            }
+        }
+    }
     for mut deny in old.into_iter().filter(|it| is_deny(it) && !new.contains(it)) {
         // Its successor may have the same `Sid`.
         if let Some(fields) = deny.as_object_mut() {
@@ -72,6 +86,57 @@ pub fn narrower(new: &[Value], old: Vec<Value>) -> Vec<Value> {
         }
     }
     kept
+}
+
+/// The part of an Allow that another one has too. They may differ only in their actions, resources and principals.
+fn common_allow(new: &Value, old: &Value) -> Option<Value> {
+    let mut common = new.clone();
+    let old_fields = old.as_object()?;
+    for name in new.as_object()?.keys().chain(old_fields.keys()) {
+        let (ours, theirs) = (&new[name], &old[name]);
+        common[name] = match name.as_str() {
+            "Sid" => continue,
+            _ if ours == theirs => continue,
+            "Action" | "Resource" => common_patterns(ours, theirs)?,
+            "Principal" => {
+                let common_kind = |(kind, names): (&String, &Value)| {
+                    Some((kind.clone(), common_patterns(names, &theirs[kind])?))
+                };
+                let kinds =
+                    serde_json::Map::from_iter(ours.as_object()?.iter().filter_map(common_kind));
+                (!kinds.is_empty()).then_some(Value::Object(kinds))?
+            }
+            _ => return None,
+        };
+    }
+    Some(common)
+}
+
+/// The patterns of either list that the other list covers; `None` if there is none.
+fn common_patterns(new: &Value, old: &Value) -> Option<Value> {
+    fn patterns(value: &Value) -> Vec<&str> {
+        match value {
+            Value::Array(several) => several.iter().filter_map(Value::as_str).collect(),
+            one => Vec::from_iter(one.as_str()),
+        }
+    }
+    let is_covered = |pattern: &str, list: &Value| {
+        patterns(list).into_iter().any(|wider| {
+            wider == pattern
+                || wider.strip_suffix('*').is_some_and(|start| pattern.starts_with(start))
+        })
+    };
+    let mut common = patterns(new);
+    common.retain(|pattern| is_covered(pattern, old));
+    if !common.is_empty() && common.len() == patterns(new).len() {
+        return Some(new.clone());
+    }
+    for pattern in patterns(old) {
+        if is_covered(pattern, new) && !common.contains(&pattern) {
+            common.push(pattern);
+        }
+    }
+    (!common.is_empty()).then(|| json!(common))
 }
 
 /// The `source`'s policy, with the Denies that were added `local`ly since the source had the policy `previous`.

@@ -104,3 +104,18 @@ fn a_star_in_a_buckets_name_still_covers_the_objects() {
     statements::rename(&mut deny, "b");
     assert_eq!(deny["Resource"], json!(["arn:aws:s3:::b", "arn:aws:s3:::b/*"]));
 }
+
+#[test]
+fn an_edited_allow_keeps_what_both_texts_grant() {
+    let allow = |action: Value, resource: Value| json!({"Effect": "Allow", "Action": action, "Resource": resource});
+    let old = allow(json!(["s3:GetObject"]), json!(["a/*"]));
+    let narrower = |new: &Value| statements::narrower(std::slice::from_ref(new), vec![old.clone()]);
+
+    assert_eq!(narrower(&allow(json!("s3:*"), json!(["a/*", "b/*"]))), std::slice::from_ref(&old));
+    let part = allow(json!("s3:GetObject"), json!("a/public/*"));
+    assert_eq!(narrower(&part), std::slice::from_ref(&part));
+    assert!(narrower(&allow(json!("s3:PutObject"), json!("a/*"))).is_empty());
+    let mut conditional = old.clone();
+    conditional["Condition"] = json!({"Bool": {"aws:SecureTransport": "true"}});
+    assert!(statements::narrower(std::slice::from_ref(&old), vec![conditional]).is_empty());
+}

@@ -138,6 +138,11 @@ pub async fn failover(
         return Err(account.conflict(&text));
     }
     let (mut count, mut steps) = describe_replicas(account).await?;
+    for note in &mirror.notes {
+        if note.ends_with(replication::account::PARTLY_CHANGED) {
+            steps.push(format!("{note}: set its rights again after the failover"));
+        }
+    }
     if mirror.role == MirrorRole::Drill && !is_drill {
         let all = account.client.show_account(&account.name).await?.containers;
         count += all.saturating_sub(account.buckets().await?.replicas.len() as u64);

@@ -57,13 +57,13 @@ impl Held {
         self.items.get(name).is_some_and(|(_, date)| !backlog.is_after(*date))
     }
 
-    /// Removes an item that need not wait any longer, and returns its digest.
-    pub fn release(&mut self, name: &SharedName) -> Option<Hash> {
-        self.items.remove(name).map(|(digest, _)| digest)
+    /// Removes an item that need not wait any longer, and returns whether it has waited.
+    pub fn release(&mut self, name: &SharedName) -> bool {
+        self.items.remove(name).is_some()
     }
 
-    /// Records an item until the replica has all changes up to `date`.
+    /// Records an item until the replica has all changes up to `date`. An item that is waiting keeps its date.
     pub fn insert(&mut self, name: SharedName, digest: Hash, date: u64) {
-        self.items.insert(name, (digest, date));
+        self.items.entry(name).or_insert((digest, date));
     }
 }

@@ -46,7 +46,13 @@ pub async fn send(
         if has_rules && !names.is_empty() { Backlog::read(job).await? } else { Backlog::Unknown };
     held.retain_unchanged(&own);
     let differing = names.len();
-    names.retain(|name| !held.must_wait(name, &backlog));
+    // A waiting item has copies of the Denies in the groups and policies that it is to get.
+    let is_attachment = |name: &SharedName| {
+        matches!(name, SharedName::Identity(IdentityKind::Group | IdentityKind::Policy, _))
+    };
+    if !names.iter().any(|name| is_attachment(name) && !held.must_wait(name, &backlog)) {
+        names.retain(|name| !held.must_wait(name, &backlog));
+    }
     held.is_waiting = names.len() < differing;
     names.sort_by_key(|name| rank(name, own.contains_key(name), theirs.contains_key(name)));
     let mut marked: BTreeSet<SharedName> = states
@@ -62,7 +68,7 @@ pub async fn send(
         for name in batch {
             let mut change = sites.export(&job.mirror, name).await?;
             let digest = change.item.as_ref().map(|(_, digest)| *digest);
-            let has_waited = held.release(name).is_some();
+            let has_waited = !held.must_wait(name, &backlog) && held.release(name);
             let is_newer_than_backlog = digest.as_ref() != own.get(name);
             change.is_early = is_newer_than_backlog || !(has_waited || backlog.is_empty());
             if digest.is_some() && !marked.contains(name) {

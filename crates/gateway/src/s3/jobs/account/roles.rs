@@ -94,7 +94,7 @@ async fn unsent_settings(job: &AccountJob) -> Result<Vec<String>> {
     let account = &job.mirror.account;
     let mut changed = Vec::new();
     for state in job.client.sites().shared(account).await? {
-        if state.mark.is_some_and(|mark| Some(mark.local) != state.digest) {
+        if state.mark.map(|mark| mark.local) != state.digest {
             changed.push(state.name.to_string());
         }
     }
