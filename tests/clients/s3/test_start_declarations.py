@@ -4,6 +4,7 @@ import json
 import pathlib
 import tarfile
 
+import pytest
 from harness import Store, User, eventually, raises_s3_error
 
 SECRET = "first-secret"
@@ -240,26 +241,36 @@ def test_a_conflict_keeps_nothing_alive_that_is_revoked():
         assert store.cairn("apply", pathlib.Path(store.directory, "store.toml")) == b"no changes\n"
 
 
-UPGRADED = """
-[account.acme.user.reader]
-keys.REVOKED = { secret.env = "SECRET" }
-[account.acme.user.denied]
-password.env = "SECRET"
-keys.ROTATED = { secret.env = "SECRET" }
-"""
-
-
-def test_the_first_start_after_an_upgrade_revives_no_key():
-    """The store of release 0.3 has the users, and lacks the keys. Only a new password shows an edit of the file."""
-    store = Declaring(UPGRADED)
+def upgraded(text, **variables):
+    """A server on a store of release 0.3, which has the users acme:reader and acme:denied."""
+    store = Declaring(text, **variables)
     with tarfile.open(pathlib.Path(__file__).parents[2] / "released" / "f114170-rights.tar.xz") as archive:
         archive.extractall(store.directory)
     pathlib.Path(store.directory, "store").rename(store.data)
     del store.environment["CAIRN_PARTITIONS"]
-    with store:
+    return store
+
+
+@pytest.mark.parametrize("user", ["reader]", 'reader]\npassword.env = "SECRET"', 'deleted]\nbase_role = "admin"'])
+def test_the_first_start_after_an_upgrade_revives_no_key(user):
+    with upgraded(f'[account.acme.user.{user}\nkeys.REVOKED.secret.env = "SECRET"\n') as store:
+        assert "another secret" in store.unapplied()
         store.restart()
-        assert "REVOKED" not in store.keys() and "ROTATED" in store.keys()
         assert "access key REVOKED was deleted" in store.unapplied()
+        assert "REVOKED" not in store.keys()
         store.environment["SECRET"] = "second-secret"
         store.restart()
         assert "REVOKED" in store.keys()
+        assert store.unapplied() == ""
+
+
+def test_a_secret_that_differs_at_an_upgrade_ends_with_the_stored_one():
+    """Either of the two may be the revoked one."""
+    keys = '[account.acme.user.admin]\nkeys.TESTACMEADMIN.secret.env = "SAME"\n'
+    keys += '[account.acme.user.denied]\nkeys.TESTACMEDENIED.secret.env = "SECRET"\n'
+    with upgraded(keys, SAME="test-secret-of-ACMEADMIN") as store:
+        assert "both have ended" in store.unapplied()
+        store.key("TESTACMEADMIN", "test-secret-of-ACMEADMIN").list_buckets()
+        for secret in SECRET, "test-secret-of-ACMEDENIED":
+            with raises_s3_error(403, "SignatureDoesNotMatch"):
+                store.key("TESTACMEDENIED", secret).list_buckets()

@@ -29,6 +29,9 @@ const FIRST_CHECK: Duration = Duration::from_secs(2);
 pub struct Declared {
     /// `HOST/ROLE`. Unlike an address, it is the same at the next start.
     daemon: String,
+    role: &'static str,
+    /// The path of `--apply`, or nothing.
+    file: String,
     all: Declarations,
     /// Only the access key of the variables, and its user.
     key_pair: Declarations,
@@ -41,12 +44,14 @@ pub struct Declared {
 struct Outcome {
     failure: Option<anyhow::Error>,
     unapplied: Vec<String>,
+    /// Whether the start followed a release without a history. A later review would not find the reasons for the lines again.
+    is_first: bool,
 }
 
 impl Declared {
     /// Reads and validates the variables and the file, with all secrets. Needs no store.
     pub fn load(
-        role: &str,
+        role: &'static str,
         file: Option<&Path>,
         environment: apply::Environment,
     ) -> anyhow::Result<Self> {
@@ -61,6 +66,8 @@ impl Declared {
         };
         Ok(Self {
             daemon: format!("{}/{role}", host_location()),
+            role,
+            file: file.map(|file| file.display().to_string()).unwrap_or_default(),
             all,
             key_pair,
             unfinished: Mutex::default(),
@@ -73,14 +80,12 @@ impl Declared {
         Some(self.key_pair.users.first()?.keys.first()?.id.as_str())
     }
 
-    /// Lets the start of a single server keep what admins did under an earlier release. Must precede the upgrade.
-    pub async fn before_upgrade(&self, client: &Client, keys: &Keys) -> anyhow::Result<()> {
-        if self.all.is_empty() {
-            return Ok(());
-        }
-        let options = PlanOptions::default();
-        let run = StartRun { client: client.clone(), options, cluster_key: keys.daemon.reveal() };
-        Box::pin(run.adopt_earlier_starts(&self.all)).await
+    /// Lets a single server, and a gateway beside it, keep what admins did under an earlier release. Must precede the
+    /// upgrade.
+    pub async fn before_upgrade(&self, client: &Client) -> anyhow::Result<()> {
+        let roles: &[&str] =
+            if self.all.is_empty() { &["gateway"] } else { &["gateway", "server"] };
+        StartRun::before_upgrade(client, roles).await
     }
 
     /// Applies the declarations. A failure is an error only for a new store: an existing one must serve its data.
@@ -97,7 +102,13 @@ impl Declared {
         }
         let options =
             PlanOptions { confirmed: Vec::new(), private_buckets: gateway.s3.private_buckets };
-        let run = StartRun { client: client.clone(), options, cluster_key: keys.daemon.reveal() };
+        let run = StartRun {
+            client: client.clone(),
+            options,
+            cluster_key: keys.daemon.reveal(),
+            role: self.role,
+            daemon: format!("{} {}", self.daemon, self.file),
+        };
         let deadline = Instant::now() + RETRY_TIMEOUT;
         let mut outcome = self.attempt(&run, is_new_store).await;
         while let Some(error) = outcome.transient_failure()
@@ -125,11 +136,7 @@ impl Declared {
     }
 
     async fn attempt(&self, run: &StartRun, is_new_store: bool) -> Outcome {
-        if let Err(error) = Box::pin(run.adopt_earlier_starts(&self.all)).await {
-            let unapplied = vec![chain(&error)];
-            return Outcome { failure: Some(error), unapplied };
-        }
-        let (review, mut failure) = match Box::pin(run.apply(&self.all)).await {
+        let (review, failure) = match Box::pin(run.apply(&self.all)).await {
             Ok(review) => (Some(review), None),
             Err(error) if is_new_store => (None, Some(error)),
             Err(error) => {
@@ -142,12 +149,16 @@ impl Declared {
                 (run.review(&self.all).await.ok(), Some(error))
             }
         };
+        let is_first = review.as_ref().is_some_and(|review| review.is_first());
+        let mut outcome = Outcome { failure, unapplied: Vec::new(), is_first };
         let mut unapplied = Vec::new();
         if let Some(review) = &review {
-            unapplied = run.unapplied(review, failure.is_some());
-            failure = failure.or(run.remember(review).await.err());
+            unapplied = run.unapplied(review, outcome.failure.is_some());
+            // Otherwise the next attempt would keep the secrets that this one has failed to end.
+            if !(is_first && outcome.transient_failure().is_some()) {
+                outcome.failure = outcome.failure.or(run.remember(review).await.err());
+            }
         }
-        let mut outcome = Outcome { failure, unapplied: Vec::new() };
         outcome.set_unapplied(unapplied);
         outcome
     }
@@ -171,7 +182,9 @@ impl Declared {
                     if unapplied.is_empty() {
                         outcome.failure = None;
                     }
-                    outcome.set_unapplied(unapplied);
+                    if unapplied.is_empty() || !outcome.is_first {
+                        outcome.set_unapplied(unapplied);
+                    }
                 }
                 self.publish(&run.client, &outcome.unapplied).await;
             }

@@ -77,7 +77,7 @@ fn warn_of_variables(variables: &VariableUse, referenced: &BTreeSet<String>) {
 /// Also warns of variables, which may explain an error in the settings. A file of declarations may take its secrets
 /// from any variable.
 fn load_declarations(
-    role: &str,
+    role: &'static str,
     file: Option<&Path>,
     variables: &VariableUse,
 ) -> anyhow::Result<Declared> {

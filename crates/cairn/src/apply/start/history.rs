@@ -34,25 +34,37 @@ pub struct History {
     next: BTreeMap<String, String>,
     /// Derived from the cluster secret, so that a digest is no help in guessing a password.
     secrets_key: [u8; 32],
-    /// Whether every declared value counts as one that was in effect.
+    /// Whether every declared value counts as one that was in effect, which makes an admin the author of every
+    /// difference. Releases without a history applied all declarations at each start.
     assumes_applied: bool,
 }
 
 impl History {
-    pub fn new(mut stored: Properties, cluster_key: &str) -> Self {
+    pub fn new(mut stored: Properties, cluster_key: &str, role: &str) -> Self {
         stored.retain(|key, _| key.starts_with(PREFIX));
         let secrets_key = blake3::derive_key("cairn declared secrets", cluster_key.as_bytes());
-        Self { stored, next: BTreeMap::new(), secrets_key, assumes_applied: false }
+        let mark = unrecorded(role);
+        let assumes_applied = stored.contains_key(&key(&mark));
+        let mut history = Self { stored, next: BTreeMap::new(), secrets_key, assumes_applied };
+        history.begin(&mark);
+        history
     }
 
-    pub fn is_empty(&self) -> bool {
-        self.stored.is_empty()
+    /// The property that tells the next daemon with this role and with declarations that it may have run without a
+    /// history.
+    pub fn unrecorded_mark(role: &str) -> (String, String) {
+        (key(&unrecorded(role)), digest(true))
     }
 
-    /// Makes an admin the author of every difference. Releases without a history applied all declarations at each start.
-    /// Returns the former setting.
-    pub fn assume_applied(&mut self, assumes_applied: bool) -> bool {
-        std::mem::replace(&mut self.assumes_applied, assumes_applied)
+    /// In a store that an earlier release may still use, a daemon without a record has last run that release.
+    pub fn note_start_before_upgrade(&mut self, daemon: &str) {
+        let setting = format!("daemon {daemon}");
+        self.assumes_applied |= !self.was_in_effect(&setting, true);
+        self.note_in_effect(&setting, true);
+    }
+
+    pub fn assumes_applied(&self) -> bool {
+        self.assumes_applied
     }
 
     /// The properties to set, or with `None` to remove, for the next start.
@@ -115,6 +127,10 @@ impl History {
         }
         existed && !exists
     }
+}
+
+fn unrecorded(role: &str) -> String {
+    format!("the unrecorded declarations of a {role}")
 }
 
 fn key(setting: &str) -> String {

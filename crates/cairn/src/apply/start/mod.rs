@@ -31,12 +31,23 @@ pub struct StartRun {
     pub options: PlanOptions,
     /// A secret that all daemons of the cluster share.
     pub cluster_key: String,
+    /// `server` or `gateway`.
+    pub role: &'static str,
+    /// A name for the daemon and its file, which is the same at its next start.
+    pub daemon: String,
 }
 
 /// The state of the store, and the declarations that a start may apply to it.
 pub struct Review {
     state: ObservedState,
     guarded: Guarded,
+}
+
+impl Review {
+    /// Whether this is the first start after a release without a history.
+    pub fn is_first(&self) -> bool {
+        self.guarded.history.assumes_applied()
+    }
 }
 
 impl StartRun {
@@ -51,24 +62,27 @@ impl StartRun {
     async fn history(&self) -> Result<History> {
         let system = if_found(self.client.show_account(&SYSTEM_ACCOUNT.parse()?).await)?;
         let properties = system.map(|account| account.properties).unwrap_or_default();
-        Ok(History::new(properties, &self.cluster_key))
+        let mut history = History::new(properties, &self.cluster_key, self.role);
+        if LEVELS_WITHOUT_HISTORY.contains(&self.client.cluster().features().await?.level) {
+            history.note_start_before_upgrade(&self.daemon);
+        }
+        Ok(history)
     }
 
-    /// Gives a store a history if an earlier release has applied the declarations to it. Only the feature level shows
-    /// such a store, so this must precede the upgrade.
-    pub async fn adopt_earlier_starts(&self, declarations: &Declarations) -> Result<()> {
-        let level = self.client.cluster().features().await?.level;
-        if !LEVELS_WITHOUT_HISTORY.contains(&level) {
+    /// Marks a single server's store for the next daemon of each role, if release 0.3 has run the store. Only the feature
+    /// level shows that, so this must precede the upgrade.
+    pub async fn before_upgrade(client: &Client, roles: &[&str]) -> Result<()> {
+        if client.cluster().features().await?.level != level::IAM {
             return Ok(());
         }
-        let mut history = self.history().await?;
-        let state = Box::pin(ObservedState::read(&self.client, declarations)).await?;
-        if !history.is_empty() || !was_applied(declarations, &state) {
-            return Ok(());
+        let system: AccountName = SYSTEM_ACCOUNT.parse()?;
+        client.create_account(&system).await?;
+        let mut update = client.update_account(&system);
+        for role in roles {
+            let (key, value) = History::unrecorded_mark(role);
+            update = update.set(key, value);
         }
-        history.assume_applied(true);
-        let guarded = safeguards::keep(declarations, &state, history);
-        self.remember(&Review { state, guarded }).await
+        Ok(update.await?)
     }
 
     /// Applies all declarations that undo no safeguard, and returns the result. Stops at the first failure.
@@ -168,12 +182,6 @@ impl StartRun {
         lines.extend(review.guarded.skipped.iter().cloned());
         lines
     }
-}
-
-/// Whether the store has a declared user or bucket.
-fn was_applied(declarations: &Declarations, state: &ObservedState) -> bool {
-    let has_user = declarations.users.iter().any(|user| state.users.contains_key(&user.name));
-    has_user || state.buckets.values().any(|bucket| bucket.container.is_some())
 }
 
 fn log(step: &Step) {

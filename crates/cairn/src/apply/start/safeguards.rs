@@ -22,6 +22,14 @@ pub fn keep(declarations: &Declarations, state: &ObservedState, history: History
     declarations.accounts.iter_mut().for_each(|account| guard.account(account));
     declarations.buckets.iter_mut().for_each(|bucket| guard.bucket(bucket));
     guard.users_and_identities(&mut declarations);
+    if guard.history.assumes_applied() && !guard.skipped.is_empty() {
+        guard.skipped.push(
+            "release 0.3 did not record its declarations, so a new one looks like one that an admin \
+             has undone: after `cairn cluster upgrade`, give a new user or key another secret and restart, or \
+             run `cairn apply FILE`"
+                .to_owned(),
+        );
+    }
     Guarded { declarations, skipped: guard.skipped, history: guard.history }
 }
 

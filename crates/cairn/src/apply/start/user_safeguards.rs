@@ -9,18 +9,14 @@ use crate::apply::{
     statements::Statements,
 };
 use model::{Identity, IdentityKind, IdentityName, Limits, Role, UserName};
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, str::FromStr};
 
 impl Guard<'_> {
     pub(super) fn users_and_identities(&mut self, declarations: &mut Declarations) {
         let mut deleted = BTreeSet::new();
         declarations.users.retain_mut(|user| {
             self.history.begin(&format!("user {}", user.name));
-            // A rotation must take effect, or the old secret would stay valid.
-            let assumes_applied = self.history.assume_applied(false);
-            self.history.assume_applied(assumes_applied && !self.replaces_secret(user));
             let stays = user.is_absent || self.user(user);
-            self.history.assume_applied(assumes_applied);
             if !stays {
                 deleted.insert(IdentityName::of_user(&user.name));
             }
@@ -34,34 +30,43 @@ impl Guard<'_> {
         });
     }
 
-    /// Whether a declaration changes or removes a password or an access key that exists.
-    fn replaces_secret(&self, user: &DeclaredUser) -> bool {
-        let state = self.state;
-        let replaces_key = |key: &DeclaredKey| {
-            let has_other_secret =
-                key.secret.is_some() && !state.matching_secrets.contains(&key.id);
-            state.keys.contains_key(&key.id) && (key.is_absent || has_other_secret)
-        };
-        let replaces_password = user.password.is_some()
-            && state.users.contains_key(&user.name)
-            && !state.matching_passwords.contains(&user.name);
-        replaces_password || user.keys.iter().any(replaces_key)
+    /// The secret to declare instead of one that differs from the stored secret, or `None` to keep that.
+    ///
+    /// Without a history, either may be the revoked one. A secret that nobody knows ends both.
+    fn replacement<T: FromStr>(&self) -> Option<T> {
+        let unknown =
+            self.history.assumes_applied().then(|| hex::encode(rand::random::<[u8; 32]>()));
+        unknown?.parse().ok()
+    }
+
+    fn report_changed(&mut self, origin: &str, secret: String) {
+        if self.history.assumes_applied() {
+            self.report(
+                origin,
+                format!("{secret} differed from the stored one, so both have ended"),
+            );
+        } else {
+            self.report(origin, format!("{secret} was changed"));
+        }
     }
 
     /// Returns false if an admin has deleted the user. A new secret creates the user again.
     fn user(&mut self, user: &mut DeclaredUser) -> bool {
         let name = format!("user {}", user.name);
         let current = self.state.users.get(&user.name).copied();
+        let mut may_be_rotated = false;
         if let Some(password) = &user.password {
             let is_valid = self.state.matching_passwords.contains(&user.name);
             if self.history.is_revoked(&name, "password", password.reveal(), is_valid) {
                 user.password = None;
                 if current.is_some() {
-                    self.report(&user.origin, format!("the password of {name} was changed"));
+                    user.password = self.replacement();
+                    may_be_rotated = user.password.is_some();
+                    self.report_changed(&user.origin, format!("the password of {name}"));
                 }
             }
         }
-        user.keys.retain_mut(|key| key.is_absent || self.key(&user.name, key));
+        user.keys.retain_mut(|key| key.is_absent || self.key(&user.name, key, may_be_rotated));
         let has_new_secret =
             user.password.is_some() || user.keys.iter().any(|key| key.secret.is_some());
         if self.history.is_gone(&name, "exists", current.is_some()) && !has_new_secret {
@@ -72,8 +77,9 @@ impl Guard<'_> {
         true
     }
 
-    /// Returns false if an admin has deleted the key. A new secret creates the key again.
-    fn key(&mut self, user: &UserName, key: &mut DeclaredKey) -> bool {
+    /// Returns false if an admin has deleted the key. A new secret creates the key again. If the user's secrets
+    /// `may_be_rotated`, the key of the variables still ends the keys that it replaces.
+    fn key(&mut self, user: &UserName, key: &mut DeclaredKey, may_be_rotated: bool) -> bool {
         let name = format!("access key {}", key.id);
         let owner = format!("user {user}");
         // Another user's key with this ID is replaced, and its settings say nothing about the declared key.
@@ -83,12 +89,13 @@ impl Guard<'_> {
         if secret
             .is_some_and(|secret| self.history.is_revoked(&owner, &name, secret.reveal(), is_valid))
         {
-            if current.is_none() {
+            let ends_older_keys = may_be_rotated && key.replaces_older;
+            if current.is_none() && !ends_older_keys {
                 self.report(&key.origin, format!("{name} was deleted"));
                 return false;
             }
-            key.secret = None;
-            self.report(&key.origin, format!("the secret of {name} was changed"));
+            key.secret = self.replacement();
+            self.report_changed(&key.origin, format!("the secret of {name}"));
         }
         let Some(current) = current else { return true };
         if let Some(enabled) = key.enabled {
