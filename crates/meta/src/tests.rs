@@ -1,5 +1,6 @@
 //! Tests with whole nodes in this process: bootstrap, addresses, restarts, snapshots, clocks and disks.
 
+mod accounts;
 mod addresses;
 mod admission;
 mod clocks;

@@ -99,8 +99,7 @@ pub async fn run(command: AccountCommand, output: Output) -> anyhow::Result<Exit
                     && let Some(first) = users.first()
                 {
                     output.note(&format!(
-                        "the account keeps {}, suspended unless the cluster is below feature level \
-                         13; delete each, as with `cairn user delete {}`",
+                        "the account keeps {}, now suspended; delete each, as with `cairn user delete {}`",
                         words::format_count(users.len() as u64, "user"),
                         first.name
                     ));

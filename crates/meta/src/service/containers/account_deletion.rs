@@ -18,9 +18,9 @@ const BLOCKING_KINDS: [IdentityKind; 4] =
     [IdentityKind::User, IdentityKind::Role, IdentityKind::Group, IdentityKind::Policy];
 
 impl Services {
-    /// Rejects the deletion of an account that is suspended, has IAM roles, or has a quota and identities or unlisted
-    /// containers. Suspends its users. If no identities remain, deletes its OIDC providers, which roles have added
-    /// without a command of their own.
+    /// Rejects the deletion of an account that is suspended, has IAM roles or users who cannot be suspended yet, or has a
+    /// quota and identities or unlisted containers. Suspends its users. If no identities remain, deletes its OIDC
+    /// providers, which roles have added without a command of their own.
     pub(super) async fn prepare_account_deletion(
         &self,
         partition: &Partition,
@@ -45,6 +45,11 @@ impl Services {
             }
             if kind == IdentityKind::Role {
                 return Err(conflict(account, &format!("has {}", remedy(&name))));
+            }
+            let can_suspend = self.node.directory().feature_level() >= level::SUSPENSIONS;
+            if kind == IdentityKind::User && !can_suspend {
+                let obstacle = format!("has {}, or run `cairn cluster upgrade`", remedy(&name));
+                return Err(conflict(account, &obstacle));
             }
             has_identities = true;
         }
@@ -89,9 +94,6 @@ impl Services {
 
     async fn suspend_users(&self, account: &AccountName) -> Result<(), RequestError> {
         let directory = self.node.directory();
-        if directory.feature_level() < level::SUSPENSIONS {
-            return Ok(());
-        }
         let mut after = IdentityName::new(Some(account.clone()), IdentityKind::User, "");
         loop {
             let page = read::list_identities(&*directory.local_view(), &after);
