@@ -231,6 +231,18 @@ def test_a_clock_that_was_behind_ends_nothing_early():
         eventually(check)
 
 
+def test_a_clock_that_is_an_hour_ahead_ends_no_retention():
+    with serving() as store:
+        s3 = store.user().s3
+        create_buckets(s3)
+        s3.put_object(Bucket="vault", Key="deed", ObjectLockMode="COMPLIANCE",
+                      ObjectLockRetainUntilDate=datetime.now(UTC) + timedelta(minutes=30))
+        version = str(store.json("object", "show", "vault", "deed", "-a", "main")["version"])
+        restart(store, timedelta(hours=1))
+        delete = ("object", "delete", "vault", "deed", "-a", "main", "--version", version)
+        assert b"the clock may be wrong" in store.cairn(*delete, code=4)
+
+
 def test_a_clock_that_is_ahead_ends_no_retention_and_leaves_no_token():
     with serving() as store:
         user = store.user()

@@ -11,8 +11,9 @@ use parking_lot::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::time::Instant;
 
-/// The smallest step of the clock that counts as a jump, in microseconds. A downtime looks the same.
-const MIN_JUMP: u64 = 2 * 3600 * 1_000_000;
+/// The smallest step of the clock that counts as a jump, in microseconds. A downtime looks the same. A hardware clock in
+/// local time is off by more than this.
+const MIN_JUMP: u64 = 15 * 60 * 1_000_000;
 
 /// The log time of a replica, in microseconds since 1970.
 #[derive(Debug, Default)]

@@ -93,7 +93,7 @@ fn exists(node: &Node, object: &str) -> bool {
 #[tokio::test(flavor = "multi_thread")]
 async fn objects_expire_by_the_clock_and_not_by_log_time() {
     let (cluster, nodes, node) = after_a_clock_was_ahead().await;
-    for (object, delete_at) in [("due", now()), ("later", now() + HOUR)] {
+    for (object, delete_at) in [("due", now()), ("later", now() + 600)] {
         put(&node, object, delete_at, Precondition::None, None).await.unwrap();
     }
     let expiry = tokio::spawn({
@@ -104,7 +104,7 @@ async fn objects_expire_by_the_clock_and_not_by_log_time() {
     });
     wait_for("the expired object is removed", || !exists(&node, "due")).await;
     assert!(exists(&node, "later"), "the object is due only by log time, so it stays");
-    set_ahead(&cluster, HOUR + 1);
+    set_ahead(&cluster, 601);
     wait_for("the other object expires on time", || !exists(&node, "later")).await;
     expiry.abort();
     let _ = expiry.await;
