@@ -71,11 +71,21 @@ def test_a_setting_that_opens_waits_for_the_earlier_changes_of_objects(mirrored)
         for name in "secret", "open":
             s3.delete_object(Bucket=bucket, Key=name)
         s3.delete_bucket(Bucket=bucket)
+    later = a.user(f"{ACCOUNT}:later", "reader")
     a.cairn("worker", "set", "replication", "--resume")
     catch_up(a)
     assert not is_public(b, "block", "open") and not is_public(b, "allow", "open")
+    assert soon(lambda: at(b, later).read("deny", "open")) == b"secret"
+    assert [at(b, later).send("GET", path).status for path in ("/allow", "/allow/open")] == [403, 403]
     assert at(b, admin).read("allow", "open") == b"secret"
     assert "promote allow" in str(replication(b, "status", "--all")["notes"])
+
+    # A new bucket of that name takes the replica over, and opens it again.
+    s3.create_bucket(Bucket="allow")
+    s3.put_object(Bucket="allow", Key="new", Body=b"new")
+    replication(b, "accept", "--all", "--from", "other", "--discard")
+    catch_up(a)
+    assert soon(lambda: at(b, later).keys("allow")) == ["new"]
 
 
 def test_new_rights_wait_for_earlier_changes_and_revocations_do_not(mirrored, tmp_path):

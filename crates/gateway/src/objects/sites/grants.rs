@@ -14,7 +14,7 @@ use s3::{
         mirror::{self, StoredConfigs, statements},
     },
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 /// The properties through which Swift grants reads. Each grants nothing while it is absent.
@@ -41,7 +41,7 @@ fn encode_policy(all: &[Value], account: &AccountName) -> Result<Option<Vec<u8>>
     encode(&S3BucketConfig::Policy(policy), account)
 }
 
-/// Leaves a replica only to the account's own users. It opens a session as the replica's `source`, which ends all others.
+/// Leaves a replica only to the account's admins. It opens a session as the replica's `source`, which ends all others.
 pub async fn close(access: &ClusterAccess, replica: &Container, source: Peer) -> Result<(), Error> {
     let account = &replica.account;
     let replication = access.client().replication(account, &replica.name);
@@ -49,15 +49,32 @@ pub async fn close(access: &ClusterAccess, replica: &Container, source: Peer) ->
     let replica = access.client().show_container(account, &replica.name).await?;
     let stored = access.stored_configs(&replica, |_| true).await?;
     let mut denies = policy_statements(&stored)?;
-    denies.retain(statements::is_deny);
+    let closing = deny_all_but_admins();
+    denies.retain(|statement| statements::is_deny(statement) && *statement != closing);
+    denies.push(closing.clone());
+    if encode_policy(&denies, account).is_err() {
+        // The policy has no room for another statement. This Deny includes all others, and stays as the replica's own.
+        denies = vec![deny_all()];
+    }
     let ownership = S3BucketConfig::Ownership(ObjectOwnership::BucketOwnerEnforced);
     let ownership = encode(&ownership, account)?;
-    // Recorded as the source's, so that a new source of that name can enable ACLs again.
+    // The restrictions are recorded as the source's, so that a new source of that name lifts them once it has caught up.
     let mut site = replication.site().await?;
-    if let Some(settings) = &mut site.source
-        && mirror::load(&stored).map_err(invalid)?.uses_acls()
-    {
-        settings.documents.extend(ownership.clone().map(|bytes| (DocumentKind::Ownership, bytes)));
+    site.shared_denies.insert(statements::id(&closing));
+    if let Some(settings) = &mut site.source {
+        let mut shared = denies.clone();
+        shared.retain(|statement| site.shared_denies.contains(&statements::id(statement)));
+        settings.documents.remove(&DocumentKind::Policy);
+        let policy = encode_policy(&shared, account)?;
+        settings.documents.extend(policy.map(|bytes| (DocumentKind::Policy, bytes)));
+        if mirror::load(&stored).map_err(invalid)?.uses_acls() {
+            let ownership = ownership.clone().map(|bytes| (DocumentKind::Ownership, bytes));
+            settings.documents.extend(ownership);
+        }
+    } else {
+        let shared_denies = Some(site.shared_denies.clone());
+        let report = BucketChange::Report { warnings: site.warnings.clone(), shared_denies };
+        replication.change_site(None, &report).await?;
     }
     let mut properties = replica.properties.clone();
     for key in swift_grants() {
@@ -75,6 +92,18 @@ pub async fn close(access: &ClusterAccess, replica: &Container, source: Peer) ->
         ..Configuration::new(session)
     };
     replication.change_site(None, &BucketChange::Configure(Box::new(change))).await
+}
+
+fn deny_all() -> Value {
+    json!({ "Effect": "Deny", "Principal": "*", "Action": "s3:*", "Resource": "arn:aws:s3:::*" })
+}
+
+/// Users who get rights later must not read the objects that the source has deleted.
+fn deny_all_but_admins() -> Value {
+    let mut deny = deny_all();
+    let admins = ["admin", "reseller", "operator"];
+    deny["Condition"] = json!({ "StringNotEquals": { "cairn:BaseRole": admins } });
+    deny
 }
 
 /// Removes this site's own users and IAM roles from the Allows of a source's policy. Returns a warning for each.
@@ -109,7 +138,7 @@ pub async fn spare_own_identities(
             return true;
         }
         let has_others = !kept.is_empty();
-        statement["Principal"] = serde_json::json!({ "AWS": kept });
+        statement["Principal"] = json!({ "AWS": kept });
         has_others
     });
     if !spared.is_empty() {

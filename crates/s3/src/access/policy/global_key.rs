@@ -94,6 +94,9 @@ impl GlobalKey {
     fn parse_newer_key(name: &str) -> Option<Self> {
         Some(match name {
             "aws:groups" => Self::Groups,
+            "cairn:baserole" => {
+                Self::Other(|request| Some(request.signer()?.role.as_str().to_owned()))
+            }
             // As at AWS, only temporary keys have these two.
             "aws:multifactorauthpresent" => {
                 Self::Other(|request| request.context().caller.session().map(|_| "false".into()))
