@@ -116,11 +116,26 @@ def test_new_rights_wait_for_earlier_changes_and_revocations_do_not(mirrored, tm
 
     eventually(has_the_last_changes, 60)
     assert [at(b, user).send("GET", "/data/report").status for user in users] == [403] * len(users)
+    assert "not known to be complete" in replication(a, "status", "--all", "--wait", "5s", code=1)
     assert "policy edited has only the restrictions" in str(replication(b, "failover", "--plan")["steps"])
     b.cairn("kms", "create", f"{ACCOUNT}:missing")
     assert "new users and rights" not in str(catch_up(a)["notes"])
     for user in users:
         assert soon(lambda user=user: at(b, user).read("data", "report")) == b"redacted"
+
+
+def test_a_mirror_that_starts_again_holds_new_users_until_it_has_caught_up(mirrored):
+    a, b, admin = mirrored
+    a.cairn("kms", "create", f"{ACCOUNT}:missing")
+    admin.s3.create_bucket(Bucket="data")
+    admin.s3.put_object(Bucket="data", Key="report", Body=b"secret")
+    catch_up(a)
+    replication(a, "stop", "--all")
+    admin.s3.put_object(Bucket="data", Key="report", ServerSideEncryption="aws:kms", SSEKMSKeyId="missing")
+    new = a.user(f"{ACCOUNT}:new", "reader")
+    replication(b, "accept", "--all", "--from", "other", "--discard")
+    assert "new users and rights" in str(replication(a, "start", "--all", "--to", "other")["notes"])
+    assert at(b, new).send("GET", "/data/report").status == 403
 
 
 def test_a_former_source_keeps_its_users_while_it_catches_up(mirrored):

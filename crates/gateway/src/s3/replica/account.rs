@@ -213,11 +213,17 @@ impl SiteCall<'_> {
 
     async fn share(&self, changes: Vec<SharedChange>) -> Result<Vec<SharedOutcome>> {
         check_count(changes.len(), MAX_ITEMS)?;
+        // Without a bucket, there is no outdated object that a new right could open.
+        let has_buckets = match self.client.show_account(&self.mirror.account).await {
+            Err(error) if error.kind() == client::ErrorKind::NotFound => false,
+            account => account?.containers > 0,
+        };
         let mut outcomes = Vec::new();
-        for change in &changes {
+        for mut change in changes {
+            change.is_early &= has_buckets;
             let verb = if change.item.is_some() { "set" } else { "delete" };
             self.call.gateway.note_change(&format!("{verb} {}", change.name));
-            let outcome = self.client.sites().import(&self.mirror, change).await;
+            let outcome = self.client.sites().import(&self.mirror, &change).await;
             self.call.gateway.invalidate_identities(Some(&self.mirror.account));
             outcomes.push(outcome?);
         }

@@ -160,14 +160,22 @@ pub async fn status(account: &Account, wait: Option<Duration>) -> Result<()> {
         let last = waiting::poll(left(), account.output, request, &pending_reason).await?;
         obstacle = obstacle.or(pending_reason(&last));
     }
-    if obstacle.is_none() && mirror.notes.iter().any(|note| note == HELD_RIGHTS) {
-        obstacle = account.run_pass(left()).await?.problems.first().cloned();
+    if obstacle.is_none() && holds_rights(&mirror) {
+        account.run_pass(left()).await?;
+        let mirror = account.watch(left(), |now| !holds_rights(now)).await?;
+        account.check_source(&mirror)?;
+        let held = holds_rights(&mirror).then(|| HELD_RIGHTS.to_owned());
+        obstacle = mirror.problems.first().cloned().or(held);
     }
     account.show(&account.mirror().await?, Vec::new()).await?;
     match obstacle {
         Some(why) => bail!("the other site is not known to be complete: {why}"),
         None => Ok(()),
     }
+}
+
+fn holds_rights(mirror: &AccountMirror) -> bool {
+    mirror.notes.iter().any(|note| note == HELD_RIGHTS)
 }
 
 pub async fn switch(

@@ -1,23 +1,29 @@
 //! Decides which identities are sent early, so that their new rights wait for the queued changes of objects.
 
 use super::job::{AccountJob, Result};
-use client::{Hash, ReplicationStatus};
+use client::{ContainerName, Hash, ReplicationStatus};
 use model::sites::{SharedName, account_remote};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The changes of objects that the replica lacks.
 pub enum Backlog {
-    /// The buckets have no rules yet, and the replica may have objects from the time when it was the source.
+    /// The replica may have objects that no rule covers: those of a deleted bucket, of a stopped rule, or from the time
+    /// when it was the source.
     Unknown,
     /// The buckets that are behind.
     Buckets(Vec<ReplicationStatus>),
 }
 
 impl Backlog {
-    /// Reads the state of the mirrored buckets.
-    pub async fn read(job: &AccountJob) -> Result<Self> {
+    /// Reads the state of the mirrored buckets. The last pass has left `with_rules` with a rule.
+    pub async fn read(job: &AccountJob, with_rules: &[ContainerName]) -> Result<Self> {
         let mut sources = job.client.list_replications(Some(&job.mirror.account)).await?.sources;
-        sources.retain(|it| account_remote(&it.rule.remote).is_some() && it.behind_since.is_some());
+        sources.retain(|it| account_remote(&it.rule.remote).is_some());
+        let names = BTreeSet::from_iter(sources.iter().map(|status| &status.container));
+        if !with_rules.iter().all(|name| names.contains(name)) {
+            return Ok(Self::Unknown);
+        }
+        sources.retain(|it| it.behind_since.is_some());
         Ok(Self::Buckets(sources))
     }
 
@@ -44,6 +50,8 @@ pub struct Held {
     items: BTreeMap<SharedName, (Hash, u64)>,
     /// Whether the last call of `identities::send` left any right unsent, also one without a date.
     pub is_waiting: bool,
+    /// Whether it did so because the backlog was [unknown](Backlog::Unknown).
+    pub waits_for_rules: bool,
 }
 
 impl Held {

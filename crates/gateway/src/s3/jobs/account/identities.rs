@@ -4,7 +4,7 @@ use super::{
     held::{Backlog, Held},
     job::{AccountJob, Result},
 };
-use client::{ErrorKind, Hash};
+use client::{ContainerName, ErrorKind, Hash};
 use model::{
     IdentityKind,
     sites::{
@@ -22,12 +22,12 @@ const NO_MARK: SharedMark =
 pub type Refused = BTreeMap<SharedName, (Option<Hash>, SharedOutcome)>;
 
 /// Sends every item that differs, except those in `refused`, and adds to it. New rights wait in `held` for earlier
-/// changes of objects, which are unknown unless the mirror `has_rules` for its buckets.
+/// changes of objects, which are unknown until a pass has found the buckets `with_rules`.
 pub async fn send(
     job: &mut AccountJob,
     refused: &mut Refused,
     held: &mut Held,
-    has_rules: bool,
+    with_rules: Option<&[ContainerName]>,
 ) -> Result<()> {
     let sites = job.client.sites();
     let states = sites.shared(&job.mirror.account).await?;
@@ -42,18 +42,20 @@ pub async fn send(
     let mut names: Vec<_> = removed.chain(changed).cloned().collect();
     names.retain(|name| !refused.contains_key(name));
     // Read after the items, so that every earlier change of an object is in a queue.
-    let backlog =
-        if has_rules && !names.is_empty() { Backlog::read(job).await? } else { Backlog::Unknown };
+    let backlog = match with_rules {
+        Some(buckets) if !names.is_empty() => Backlog::read(job, buckets).await?,
+        _ => Backlog::Unknown,
+    };
     held.retain_unchanged(&own);
-    let differing = names.len();
+    let mut waiting = BTreeSet::new();
     // A waiting item has copies of the Denies in the groups and policies that it is to get.
     let is_attachment = |name: &SharedName| {
         matches!(name, SharedName::Identity(IdentityKind::Group | IdentityKind::Policy, _))
     };
     if !names.iter().any(|name| is_attachment(name) && !held.must_wait(name, &backlog)) {
-        names.retain(|name| !held.must_wait(name, &backlog));
+        waiting.extend(names.extract_if(.., |name| held.must_wait(name, &backlog)));
     }
-    held.is_waiting = names.len() < differing;
+    held.is_waiting = !waiting.is_empty();
     names.sort_by_key(|name| rank(name, own.contains_key(name), theirs.contains_key(name)));
     let mut marked: BTreeSet<SharedName> = states
         .iter()
@@ -84,11 +86,11 @@ pub async fn send(
                 }
                 marked.insert(name.clone());
             }
-            sent.push((name.clone(), digest));
+            sent.push((name.clone(), digest, user_of_key(&change)));
             changes.push(change);
         }
         let outcomes = peer.outcomes(sent.len(), AccountCall::Share(changes)).await?;
-        for ((name, digest), outcome) in sent.into_iter().zip(outcomes) {
+        for ((name, digest, user), outcome) in sent.into_iter().zip(outcomes) {
             if outcome != SharedOutcome::Applied && !theirs.contains_key(&name) {
                 let state = SharedState { name: name.clone(), digest, mark: Some(NO_MARK) };
                 match sites.mark(&job.mirror, &state).await {
@@ -96,12 +98,14 @@ pub async fn send(
                     outcome => outcome?,
                 }
             }
-            let is_new_key = matches!(name, SharedName::Key(_)) && !theirs.contains_key(&name);
+            let lacks_user =
+                user.is_some_and(|user| waiting.contains(&user) && !theirs.contains_key(&user));
             match (outcome, digest) {
-                // The key's user may be waiting, so the next pass tries again.
-                (SharedOutcome::Failed(_), _) if is_new_key && held.is_waiting => {}
+                // The key follows its user in a later pass.
+                (SharedOutcome::Failed(_), _) if lacks_user => {}
                 (SharedOutcome::Held, _) => {
                     held.is_waiting = true;
+                    waiting.insert(name.clone());
                     if let (Some(date), Some(digest)) = (backlog.date(), own.get(&name)) {
                         held.insert(name, *digest, date);
                     }
@@ -112,6 +116,7 @@ pub async fn send(
             }
         }
     }
+    held.waits_for_rules = held.is_waiting && matches!(backlog, Backlog::Unknown);
     for state in states.iter().filter(|state| needs_mark(state, theirs.get(&state.name))) {
         match sites.mark(&job.mirror, state).await {
             // The next pass sends the newer item.
@@ -131,12 +136,16 @@ fn is_withheld(mirror: &AccountMirror, change: &SharedChange, refused: &Refused)
             matches!(identity.name.kind, IdentityKind::Role | IdentityKind::Provider)
                 && identity.created < mirror.term
         }
-        Some(SharedItem::Key(key)) => {
-            let user = SharedName::Identity(IdentityKind::User, key.user.clone());
-            matches!(refused.get(&user), Some((_, SharedOutcome::Kept(_))))
-        }
-        _ => false,
+        _ => user_of_key(change)
+            .is_some_and(|user| matches!(refused.get(&user), Some((_, SharedOutcome::Kept(_))))),
     }
+}
+
+/// The user, if the change sets an access key.
+fn user_of_key(change: &SharedChange) -> Option<SharedName> {
+    let (item, _) = change.item.as_ref()?;
+    let SharedItem::Key(key) = &**item else { return None };
+    Some(SharedName::Identity(IdentityKind::User, key.user.clone()))
 }
 
 /// With the marks, this site knows after a failover which of its items were shared.

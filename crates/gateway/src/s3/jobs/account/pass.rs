@@ -25,8 +25,8 @@ pub struct Passes {
     pub mirrored: Vec<ContainerName>,
     refused: Refused,
     held: Held,
-    /// Whether a pass has given the buckets their rules.
-    has_sent_buckets: bool,
+    /// Those of them that have a replica and a rule; `None` before the first full pass.
+    with_rules: Option<Vec<ContainerName>>,
     bucket_problems: Vec<String>,
     bucket_notes: Vec<String>,
     is_suspended: bool,
@@ -83,22 +83,23 @@ impl Passes {
         if listed.is_none() {
             self.refused.clear();
         }
-        // A site that has never taken over has no objects at its replica that no rule knows.
-        let has_rules = self.has_sent_buckets || job.mirror.term == 0;
-        identities::send(job, &mut self.refused, &mut self.held, has_rules).await?;
+        self.send_identities(job).await?;
         let names = bucket_names(&job.client, &job.mirror.account).await?;
         if names.len() > MAX_BUCKETS {
             return Err(Problem(format!("a mirrored account can have {MAX_BUCKETS} buckets")));
         }
-        if listed.as_ref() != Some(&names) {
+        if listed.as_ref() != Some(&names) || self.held.waits_for_rules {
             Box::pin(self.send_buckets(job, names.clone())).await?;
         }
         self.listed = Some(names);
-        self.has_sent_buckets = true;
-        if !has_rules && self.held.is_waiting {
-            identities::send(job, &mut self.refused, &mut self.held, true).await?;
+        if self.held.waits_for_rules {
+            self.send_identities(job).await?;
         }
         Ok(())
+    }
+
+    async fn send_identities(&mut self, job: &mut AccountJob) -> Result<()> {
+        identities::send(job, &mut self.refused, &mut self.held, self.with_rules.as_deref()).await
     }
 
     async fn send_buckets(
@@ -111,6 +112,7 @@ impl Passes {
         let mut problems = Vec::new();
         let mut notes = Vec::new();
         let mut buckets = Vec::new();
+        let mut with_rules = Vec::new();
         for bucket in for_buckets(names, |name| inspect(job, name)).await? {
             match bucket {
                 Bucket::Mirrored { name, identity, rule } => buckets.push((name, identity, rule)),
@@ -129,6 +131,7 @@ impl Passes {
                     SharedOutcome::Failed(why) => problems.push(printable(&why)),
                     outcome => {
                         let is_new = outcome == SharedOutcome::Applied;
+                        with_rules.push(name.clone());
                         steps.push(keep_sending(job, name, rule.as_deref(), is_new));
                     }
                 }
@@ -139,6 +142,7 @@ impl Passes {
         let details = job.client.show_account_details(&job.mirror.account).await?;
         let properties = details.account.properties;
         peer.state(AccountCall::Finish { buckets: self.mirrored.clone(), properties }).await?;
+        self.with_rules = Some(with_rules);
         self.is_suspended = details.suspended;
         self.bucket_problems = problems;
         self.bucket_notes = notes;

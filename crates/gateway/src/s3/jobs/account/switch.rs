@@ -116,7 +116,7 @@ async fn send_last_revocations(job: &mut AccountJob) -> Result<Option<Problem>> 
     }
     let mut refused = Refused::new();
     let mut held = Held::default();
-    identities::send(job, &mut refused, &mut held, true).await?;
+    identities::send(job, &mut refused, &mut held, Some(&[])).await?;
     if held.is_waiting {
         return Ok(Some(Problem(HELD_RIGHTS.to_owned())));
     }
