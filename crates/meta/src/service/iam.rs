@@ -134,6 +134,16 @@ impl Services {
         message: v1::SetPoliciesBindRequest,
     ) -> Result<v1::Empty, RequestError> {
         let bind = if message.all { PoliciesBind::All } else { PoliciesBind::S3 };
+        if bind == PoliciesBind::S3 {
+            let view = self.node.directory().linearizable_view().await?;
+            if let Some(mirror) = read::sites(&*view, None).map_err(read_failed)?.mirrors.first() {
+                let text = format!(
+                    "the mirror of account {} needs bucket policies that bind every API",
+                    mirror.account
+                );
+                return Err(Error::invalid(text).into());
+            }
+        }
         let command = Command::SetPoliciesBind(bind);
         self.propose(self.node.directory(), &message.request_id, command).await?;
         Ok(v1::Empty {})

@@ -12,7 +12,7 @@ use crate::{
     service::{Services, parse_container, read_failed, unexpected_result},
 };
 use model::{
-    AccountName, AccountNumber, ContainerId, Error, ReplicationMode, SYSTEM_ACCOUNT,
+    AccountName, AccountNumber, ContainerId, Error, PoliciesBind, ReplicationMode, SYSTEM_ACCOUNT,
     sites::{AccountMirror, BucketChange, Remote, site_user},
 };
 use proto::v1;
@@ -108,7 +108,7 @@ impl Services {
             return Ok(v1::SetAccountMirrorResponse::default());
         };
         let mut mirror = AccountMirror { account, ..decode(bytes)? };
-        self.check_remote(&mirror).await?;
+        self.check_mirror(&mirror).await?;
         mirror.problems = AccountMirror::bounded(mirror.problems);
         mirror.notes = AccountMirror::bounded(mirror.notes);
         mirror.refusal = AccountMirror::bounded(Vec::from_iter(mirror.refusal)).pop();
@@ -127,8 +127,8 @@ impl Services {
         self.set_account_mirror(message).await
     }
 
-    /// Rejects a mirror that gets a remote which it cannot use.
-    async fn check_remote(&self, mirror: &AccountMirror) -> Result<(), RequestError> {
+    /// Rejects a mirror that gets a remote which it cannot use, or whose users could evade the Denies of its buckets.
+    async fn check_mirror(&self, mirror: &AccountMirror) -> Result<(), RequestError> {
         let AccountMirror { account, remote, .. } = mirror;
         site_user(account)?;
         if account.as_str() == SYSTEM_ACCOUNT {
@@ -136,6 +136,12 @@ impl Services {
         }
         let view = self.node.directory().linearizable_view().await?;
         let sites = read::sites(&*view, Some(AccountNumber::of(account))).map_err(read_failed)?;
+        let bind = read::policies_bind(&*view).map_err(read_failed)?;
+        if sites.mirrors.is_empty() && bind != PoliciesBind::All {
+            let text = "an account mirror needs bucket policies that bind every API: see \
+                `cairn cluster set --policies-bind all --plan`";
+            return Err(Error::invalid(text).into());
+        }
         let is_unchanged = sites.mirrors.iter().any(|stored| stored.remote == *remote);
         let is_usable = |it: &Remote| it.name == *remote && it.mode == ReplicationMode::Mirror;
         if is_unchanged || sites.remotes.iter().any(is_usable) {
