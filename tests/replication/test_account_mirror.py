@@ -280,6 +280,32 @@ def test_the_old_site_is_fenced_and_saves_what_it_had_not_sent(mirrored):
     assert a.cairn("object", "get", unknown, "only here", "-", "-a", ".cairn") == b"2"
 
 
+def test_a_bucket_that_is_created_during_the_fence_takes_no_writes(mirrored):
+    a, b, admin = mirrored
+    a.stop()
+    replication(b, "failover")
+    a.start()
+
+    def create_until_fenced(writer):
+        created = []
+        with raises_s3_error(409):
+            for number in itertools.count():
+                admin.s3.create_bucket(Bucket=f"late-{writer}-{number}")
+                created.append(f"late-{writer}-{number}")
+        return created
+
+    with ThreadPoolExecutor(4) as pool:
+        created = sum(pool.map(create_until_fenced, range(4)), [])
+
+    def is_settled():
+        assert replication(a, "status", "--all")["settled"]
+
+    eventually(is_settled, 60)
+    for bucket in created:
+        with raises_s3_error(409):
+            admin.s3.put_object(Bucket=bucket, Key="x")
+
+
 def test_a_drill_stops_nothing_and_a_switch_survives_a_crash(mirrored):
     a, b, admin = mirrored
     replication(b, "failover", "--drill")

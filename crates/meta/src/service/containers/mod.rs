@@ -153,6 +153,16 @@ impl Services {
         }
         // Read-your-writes: update the account's listing before responding.
         self.node.deliver_outbox(partition.id()).await;
+        // A fence that was ordered meanwhile may have missed the container.
+        if created && self.is_mirrored(account)? {
+            self.catch_up(self.node.directory()).await?;
+            if let Err(refusal) = self.check_takes_buckets(account) {
+                let delete = Command::DeleteContainer { container: ContainerId::of(account, name) };
+                // If the fence has reached the container, it stays.
+                let _ = self.delete_in_steps(account, name, self.new_request_id(), delete).await;
+                return Err(refusal);
+            }
+        }
         Ok(v1::CreatedResponse { created })
     }
 

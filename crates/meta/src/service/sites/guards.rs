@@ -47,8 +47,13 @@ impl Services {
         self.check_may_change_role(id, joins_account_mirror, highest_right).await
     }
 
-    /// Rejects a new bucket in an account whose writes are stopped. The local replica of the directory may be a moment
-    /// behind, so a switch lists the buckets once more at its end.
+    /// Whether the account has a mirror, in any role.
+    pub(crate) fn is_mirrored(&self, account: &AccountName) -> Result<bool, RequestError> {
+        let view = self.node.directory().local_view();
+        Ok(read::account_mirror(&*view, account).map_err(read_failed)?.is_some())
+    }
+
+    /// Rejects a new bucket in an account whose writes are stopped, by the local replica of the directory.
     pub(crate) fn check_takes_buckets(&self, account: &AccountName) -> Result<(), RequestError> {
         let view = self.node.directory().local_view();
         let mirror = read::account_mirror(&*view, account).map_err(read_failed)?;

@@ -73,6 +73,9 @@ async fn step(job: &mut AccountJob, passes: &mut Passes) -> Result<()> {
         MirrorRole::Replica => job.buckets().rejoin_all().await?,
         MirrorRole::Fenced => {
             job.buckets().fence_all().await?;
+            // The account may not list its newest buckets yet.
+            job.client.refresh_account(&job.mirror.account).await?;
+            job.buckets().fence_all().await?;
             let notes = unsent_settings(job).await?;
             job.update(|mirror| mirror.notes.clone_from(&notes)).await?;
         }
