@@ -67,6 +67,12 @@ def test_a_mirror_needs_policies_that_bind_every_api(mirrored):
     assert "--policies-bind all" in replication(a, "start", "--all", "--to", "other", code=2)
 
 
+def test_a_mirrored_account_is_not_deleted(mirrored):
+    a, *_ = mirrored
+    a.cairn("account", "flush", ACCOUNT)
+    assert b"stop --all" in a.cairn("account", "delete", ACCOUNT, code=6)
+
+
 def test_a_replica_takes_no_new_bucket(mirrored):
     _, b, admin, _ = mirrored
     with raises_s3_error(409):

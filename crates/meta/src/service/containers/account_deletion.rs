@@ -18,9 +18,9 @@ const BLOCKING_KINDS: [IdentityKind; 4] =
     [IdentityKind::User, IdentityKind::Role, IdentityKind::Group, IdentityKind::Policy];
 
 impl Services {
-    /// Rejects the deletion of an account that is suspended, has IAM roles or users who cannot be suspended yet, or has a
-    /// quota and identities or unlisted containers. Suspends its users. If no identities remain, deletes its OIDC
-    /// providers, which roles have added without a command of their own.
+    /// Rejects the deletion of an account that is suspended or mirrored, has IAM roles or users who cannot be suspended
+    /// yet, or has a quota and identities or unlisted containers. Suspends its users. If no identities remain, deletes its
+    /// OIDC providers, which roles have added without a command of their own.
     pub(super) async fn prepare_account_deletion(
         &self,
         partition: &Partition,
@@ -56,6 +56,10 @@ impl Services {
         if self.is_suspended(account)? {
             let obstacle =
                 "is suspended: first lift that with `cairn account set ACCOUNT --enable`";
+            return Err(conflict(account, obstacle));
+        }
+        if self.is_mirrored(account)? {
+            let obstacle = "has a mirror: first run `cairn replication stop --all -a ACCOUNT`";
             return Err(conflict(account, obstacle));
         }
         if has_quota {
