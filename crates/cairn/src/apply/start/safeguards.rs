@@ -26,7 +26,7 @@ pub fn keep(declarations: &Declarations, state: &ObservedState, history: History
         guard.skipped.push(
             "release 0.3 did not record its declarations, so a new one looks like one that an admin \
              has undone: after `cairn cluster upgrade`, give a new user or key another secret and restart, or \
-             run `cairn apply FILE`"
+             enforce a file with `cairn apply FILE`"
                 .to_owned(),
         );
     }
