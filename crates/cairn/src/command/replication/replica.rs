@@ -96,7 +96,8 @@ async fn note_unsent(bucket: &Bucket) -> Result<()> {
 }
 
 pub async fn promote(bucket: &Bucket, is_drill: bool) -> Result<()> {
-    let container = bucket.client.show_container(&bucket.account, &bucket.name).await?;
+    let (container, role) =
+        bucket.client.show_container_with_role(&bucket.account, &bucket.name).await?;
     let mut view = StatusView::new(&bucket.account, &bucket.name);
     let status = match is_drill {
         true => bucket.replication.promote_for_drill().await?,
@@ -120,7 +121,13 @@ pub async fn promote(bucket: &Bucket, is_drill: bool) -> Result<()> {
         }
     }
     bucket.output.show(&view, |_| text)?;
-    if !is_drill {
+    // A replica is fenced once its source is deleted.
+    if role.fenced && container.objects > 0 {
+        bucket.output.note(
+            "note: the bucket's policy admits only admins; to admit others, an admin removes the Deny \
+             with `cairn:BaseRole`",
+        );
+    } else if !role.fenced && !is_drill {
         bucket.output.note(
             "note: the source is not fenced until it reaches this site, so keep its clients away",
         );

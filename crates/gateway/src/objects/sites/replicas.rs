@@ -143,7 +143,7 @@ impl Replicas<'_> {
 pub fn note_without_source(account: &AccountName, name: &ContainerName) -> String {
     let bucket = model::text::shell_word(name.as_str());
     format!(
-        "bucket {name} is only at this site, and is read-only until `cairn replication promote \
+        "bucket {name} has no source, and is read-only until `cairn replication promote \
          {bucket} -a {account}`"
     )
 }

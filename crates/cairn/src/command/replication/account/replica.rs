@@ -224,7 +224,10 @@ async fn describe_replicas(account: &Account) -> Result<(u64, Vec<String>)> {
         let (container, role) =
             account.client.show_container_with_role(&account.name, name).await?;
         if role.fenced {
-            lines.push(format!("bucket {name} was deleted at the source, and stays read-only"));
+            lines.push(format!(
+                "bucket {name} was deleted at the source, and stays read-only; no later bucket of that \
+                 name has arrived"
+            ));
             continue;
         }
         count += 1;
