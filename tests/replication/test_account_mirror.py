@@ -240,6 +240,21 @@ def test_only_operators_order_a_mirror(mirrored):
     assert a.rows("replication", "status", "-a", ACCOUNT) == []
 
 
+def test_a_mirror_needs_policies_that_bind_every_api(mirrored):
+    a, b, _ = mirrored
+    only_s3 = ("cluster", "set", "--policies-bind", "s3")
+    assert b"bind every API" in b.cairn(*only_s3, code=2)
+    replication(a, "stop", "--all")
+    a.cairn(*only_s3)
+    assert "--policies-bind all" in replication(a, "start", "--all", "--to", "other", code=2)
+
+
+def test_a_mirrored_account_is_not_deleted(mirrored):
+    a, _, _ = mirrored
+    a.cairn("account", "flush", ACCOUNT)
+    assert b"stop --all" in a.cairn("account", "delete", ACCOUNT, code=6)
+
+
 def test_the_old_site_is_fenced_and_saves_what_it_had_not_sent(mirrored):
     a, b, admin = mirrored
     b.stop()

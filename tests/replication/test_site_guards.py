@@ -58,21 +58,6 @@ def test_a_policy_that_the_replica_attached_keeps_only_its_deny(mirrored, tmp_pa
     eventually(has_only_the_deny)
 
 
-def test_a_mirror_needs_policies_that_bind_every_api(mirrored):
-    a, b, *_ = mirrored
-    only_s3 = ("cluster", "set", "--policies-bind", "s3")
-    assert b"bind every API" in b.cairn(*only_s3, code=2)
-    replication(a, "stop", "--all")
-    a.cairn(*only_s3)
-    assert "--policies-bind all" in replication(a, "start", "--all", "--to", "other", code=2)
-
-
-def test_a_mirrored_account_is_not_deleted(mirrored):
-    a, *_ = mirrored
-    a.cairn("account", "flush", ACCOUNT)
-    assert b"stop --all" in a.cairn("account", "delete", ACCOUNT, code=6)
-
-
 def test_a_replica_takes_no_new_bucket(mirrored):
     _, b, admin, _ = mirrored
     with raises_s3_error(409):
