@@ -128,8 +128,7 @@ def test_a_crowd_of_sessions_and_wrong_logins_leaves_another_account_working(ser
     peak, after = server.mib("VmHWM"), server.mib("RssAnon")
     print(f"MiB: {before} allocated before, {after} afterwards, {peak} resident at most")
     assert peak < LIMIT_MIB
-    # glibc keeps freed pages for the next burst: about twice the 5 MiB that the policies of a group take.
-    assert after < before + 16 + 10 * GROUPS
+    assert after < before + 16 + 8 * GROUPS
 
 
 def test_strangers_do_not_lock_out_a_user_and_guesses_stay_throttled(server):
