@@ -58,9 +58,9 @@ impl Client {
         }
     }
 
-    /// Deletes an account, and suspends its users from feature level 13 on. Fails with [`Error::Conflict`] while the
-    /// account has containers or IAM roles, or is suspended. With a quota, it must also have no users, groups or named
-    /// policies. Its OIDC providers are deleted if it has no other identities.
+    /// Deletes an account, and suspends its users. Fails with [`Error::Conflict`] while the account has containers or
+    /// IAM roles, is suspended or mirrored, or has users below feature level 13. With a quota, it must also have no
+    /// users, groups or named policies. Its OIDC providers are deleted if it has no other identities.
     #[boxed]
     pub async fn delete_account(&self, account: &AccountName) -> Result<(), Error> {
         let metadata = &self.inner.metadata;

@@ -50,7 +50,7 @@ impl History {
         history
     }
 
-    /// The property that tells the next daemon with this role and with declarations that it may have run without a
+    /// The property that makes the next start of a daemon with this role count as the first after a release without a
     /// history.
     pub fn unrecorded_mark(role: &str) -> (String, String) {
         (key(&unrecorded(role)), digest(true))
