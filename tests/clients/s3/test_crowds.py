@@ -61,7 +61,7 @@ def server():
 
 
 def dense_policy(name, size=20 * 1024):
-    """Allows everything, and has as many different values as fit. That is the most memory for the size."""
+    """Allows everything, and has as many different values as fit."""
     def text(count):
         unused = {"Effect": "Allow", "Action": "s3:GetObject", "Resource": f"arn:aws:s3:::{name}/*",
                   "Condition": {"StringEquals": {"aws:UserAgent": list(range(count))}}}

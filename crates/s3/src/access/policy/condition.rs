@@ -7,14 +7,18 @@ use super::{
     json::{PolicyJson, malformed},
     key::{self, ConditionKey},
     network::CidrRange,
-    pattern::{PolicyEvaluation, PolicyPattern},
+    pattern::{PackedPatterns, PolicyEvaluation, PolicyPattern},
 };
 use crate::{Result, access::request::AnyRequest, object::encryption::split_kms_key_id};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use std::{
+    borrow::Cow,
     cmp::Ordering::{self, Equal, Greater, Less},
     net::IpAddr,
 };
+
+/// A condition with more values packs its texts, which saves memory and costs time in each evaluation.
+const MAX_UNPACKED: usize = 32;
 
 /// One value of a condition, with its comparison.
 #[derive(Debug, Clone)]
@@ -33,7 +37,11 @@ enum ValueMatcher {
 #[derive(Debug, Clone)]
 pub struct PolicyCondition {
     key: ConditionKey,
-    matchers: Vec<ValueMatcher>,
+    /// The values that are not among the `packed` ones.
+    unpacked: Vec<ValueMatcher>,
+    packed: PackedPatterns,
+    /// Whether the `packed` values match in any case.
+    ignores_case: bool,
     /// Whether a value of the key passes if no matcher matches it.
     negated: bool,
     /// Whether all values of the key must pass (true if it has none). Otherwise one value must.
@@ -75,13 +83,13 @@ impl PolicyCondition {
 
     /// An upper estimate of the memory, without the bytes of the texts.
     pub fn bytes(&self) -> usize {
-        let matchers = self.matchers.iter().map(|matcher| match matcher {
+        let matchers = self.unpacked.iter().map(|matcher| match matcher {
             ValueMatcher::Text(pattern) | ValueMatcher::TextInAnyCase(pattern) => {
                 size_of::<ValueMatcher>() + pattern.heap_bytes()
             }
             _ => size_of::<ValueMatcher>() + ALLOCATION_BYTES,
         });
-        size_of::<Self>() + 3 * ALLOCATION_BYTES + matchers.sum::<usize>()
+        size_of::<Self>() + 4 * ALLOCATION_BYTES + matchers.sum::<usize>()
     }
 
     fn parse(
@@ -100,7 +108,7 @@ impl PolicyCondition {
         let opposite = NEGATED.iter().find(|(negated, _)| *negated == name).map(|pair| pair.1);
         let (negated, name) = (opposite.is_some(), opposite.unwrap_or(name));
         let lowercase_key = key.to_ascii_lowercase();
-        let matchers = values.each(key, |text| {
+        let mut matchers = values.each(key, |text| {
             if lowercase_key.strip_prefix("s3:") == Some(key::KMS_KEY_HEADER) {
                 let id = text.replacen(":${aws:PrincipalAccount}:", "::", 1);
                 return ValueMatcher::parse(name, split_kms_key_id(&id).1, dialect);
@@ -113,14 +121,26 @@ impl PolicyCondition {
         })?;
         let mistake = matchers.iter().find_map(|matcher| matcher.mistake_for(&lowercase_key));
         let for_all = for_all.unwrap_or(negated);
+        let ignores_case = matches!(matchers.first(), Some(ValueMatcher::TextInAnyCase(_)));
+        let packed = pack_texts(&mut matchers);
         Ok(Self {
             key: ConditionKey::parse(key, dialect)?,
-            matchers,
+            unpacked: matchers,
+            packed,
+            ignores_case,
             negated,
             for_all,
             if_exists,
             mistake,
         })
+    }
+
+    /// All values, in no particular order.
+    fn matchers(&self) -> impl Iterator<Item = Cow<'_, ValueMatcher>> {
+        let matcher =
+            if self.ignores_case { ValueMatcher::TextInAnyCase } else { ValueMatcher::Text };
+        let packed = self.packed.iter().map(matcher).map(Cow::Owned);
+        self.unpacked.iter().map(Cow::Borrowed).chain(packed)
     }
 
     /// Whether the condition was already evaluated when the caller created the multipart upload: the requests for its
@@ -132,11 +152,11 @@ impl PolicyCondition {
     pub fn holds(&self, evaluation: &PolicyEvaluation<'_>) -> bool {
         // This condition is common, and printing and parsing the address would be most of its cost.
         if let (ConditionKey::Global(GlobalKey::SourceIp), [ValueMatcher::Address(_), ..]) =
-            (&self.key, &self.matchers[..])
+            (&self.key, &self.unpacked[..])
             && let Some(source) = evaluation.request.context().source
         {
             let contains = |matcher: &ValueMatcher| matches!(matcher, ValueMatcher::Address(range) if range.contains(source.to_canonical()));
-            return self.matchers.iter().any(contains) != self.negated;
+            return self.unpacked.iter().any(contains) != self.negated;
         }
         let values = evaluation.values(&self.key);
         if values.is_empty() {
@@ -146,7 +166,7 @@ impl PolicyCondition {
             let matches = |matcher: &ValueMatcher| {
                 matcher.matches(evaluation, value) || self.matches_spelling(matcher, evaluation)
             };
-            self.matchers.iter().any(matches) != self.negated
+            self.matchers().any(|matcher| matches(&matcher)) != self.negated
         };
         if self.for_all { values.iter().all(passes) } else { values.iter().any(passes) }
     }
@@ -167,9 +187,9 @@ impl PolicyCondition {
     }
 
     fn holds_without_value(&self) -> bool {
-        match self.matchers.first() {
+        match self.unpacked.first() {
             Some(ValueMatcher::Null(_)) => {
-                self.matchers.iter().any(|matcher| matches!(matcher, ValueMatcher::Null(true)))
+                self.unpacked.iter().any(|matcher| matches!(matcher, ValueMatcher::Null(true)))
             }
             _ => self.if_exists || self.for_all,
         }
@@ -219,7 +239,9 @@ impl PolicyCondition {
             };
             claim_rule::selects_holders(issuer, name, &literals)
         };
-        !self.negated && all.iter().any(needs_claim) && self.matchers.iter().all(selects)
+        !self.negated
+            && all.iter().any(needs_claim)
+            && self.matchers().all(|matcher| selects(&matcher))
     }
 
     /// Why the request does not have the key's value, if the caller cannot guess that.
@@ -238,7 +260,9 @@ impl PolicyCondition {
             _ => false,
         };
         let is_lenient = self.negated || self.for_all || self.if_exists;
-        !is_lenient && self.key.identifies_caller() && self.matchers.iter().all(is_fixed)
+        !is_lenient
+            && self.key.identifies_caller()
+            && self.matchers().all(|matcher| is_fixed(&matcher))
     }
 }
 
@@ -315,6 +339,22 @@ impl ValueMatcher {
             Self::Null(absent) => !absent,
         }
     }
+}
+
+/// Takes the texts without variables out of a long list.
+fn pack_texts(matchers: &mut Vec<ValueMatcher>) -> PackedPatterns {
+    let mut packed = PackedPatterns::default();
+    if matchers.len() > MAX_UNPACKED {
+        matchers.retain(|matcher| match matcher {
+            ValueMatcher::Text(pattern) | ValueMatcher::TextInAnyCase(pattern) => {
+                !packed.try_push(pattern)
+            }
+            _ => true,
+        });
+        matchers.shrink_to_fit();
+        packed.shrink_to_fit();
+    }
+    packed
 }
 
 fn orderings(name: &str) -> Option<&'static [Ordering]> {

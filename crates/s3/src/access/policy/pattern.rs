@@ -264,6 +264,36 @@ impl PolicyPattern {
     }
 }
 
+/// Patterns without variables, in one allocation. The allocator would keep the pages of thousands of small ones.
+#[derive(Debug, Clone, Default)]
+pub struct PackedPatterns(Vec<u8>);
+
+impl PackedPatterns {
+    /// Follows each pattern. UTF-8 never contains this byte.
+    const END: u8 = 0xFD;
+
+    /// Adds a pattern unless it has a variable, and returns whether it did.
+    pub fn try_push(&mut self, pattern: &PolicyPattern) -> bool {
+        if !pattern.rest.is_empty() {
+            return false;
+        }
+        self.0.extend_from_slice(&pattern.start);
+        self.0.push(Self::END);
+        true
+    }
+
+    pub fn shrink_to_fit(&mut self) {
+        self.0.shrink_to_fit();
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = PolicyPattern> {
+        self.0.split_inclusive(|byte| *byte == Self::END).map(|ended| PolicyPattern {
+            start: ended[..ended.len() - 1].into(),
+            rest: Box::default(),
+        })
+    }
+}
+
 fn variable(inside: &str, dialect: &PolicyDialect) -> Result<PatternPiece> {
     if matches!(inside, "*" | "?" | "$") {
         return Ok(PatternPiece::Bytes(inside.as_bytes().into()));

@@ -26,6 +26,11 @@ fn allow_if(condition: &str) -> Value {
     allow_with("Condition", json!({ (words[0]): { (words[1]): words[2..] } }))
 }
 
+/// Adds values that match nothing, so that the texts are packed.
+fn with_many_values(condition: &str) -> String {
+    (0..40).fold(condition.to_owned(), |text, number| format!("{text} unused{number}"))
+}
+
 fn parse(statement: &Value) -> Result<Policy, Code> {
     Policy::parse_for_bucket(&policy_json(statement)).map_err(|error| error.code)
 }
@@ -142,7 +147,12 @@ fn conditions_hold_as_in_iam() {
         (put().initiated_by(OTHER), "Bool aws:SecureTransport true", false),
     ];
     for (case, condition, holds) in cases {
-        assert_eq!(case.policy(&allow_if(condition)).is_allowed(), holds, "{condition}");
+        let case = case.policy(&allow_if(condition));
+        assert_eq!(case.is_allowed(), holds, "{condition}");
+        if condition.contains("String") || condition.starts_with("Arn") {
+            let long = with_many_values(condition);
+            assert_eq!(case.policy(&allow_if(&long)).is_allowed(), holds, "{long}");
+        }
     }
 }
 
@@ -286,6 +296,10 @@ fn only_fixed_callers_make_a_policy_private() {
         ("StringEquals aws:Referer a", true),
     ] {
         assert_eq!(parse(&allow_if(condition)).unwrap().is_public(), is_public, "{condition}");
+        if !condition.contains("IpAddress") {
+            let long = with_many_values(condition);
+            assert_eq!(parse(&allow_if(&long)).unwrap().is_public(), is_public, "{long}");
+        }
     }
 }
 
