@@ -264,6 +264,14 @@ def test_the_first_start_after_an_upgrade_revives_no_key(user):
         assert store.unapplied() == ""
 
 
+def test_a_start_without_declarations_does_not_count_as_the_first_after_an_upgrade():
+    with upgraded("") as store:
+        store.declare('[account.acme.user.reader]\nkeys.REVOKED.secret.env = "SECRET"\n')
+        store.restart()
+        assert "another secret" in store.unapplied()
+        assert "REVOKED" not in store.keys()
+
+
 def test_a_secret_that_differs_at_an_upgrade_ends_with_the_stored_one():
     """Either of the two may be the revoked one."""
     keys = '[account.acme.user.admin]\nkeys.TESTACMEADMIN.secret.env = "SAME"\n'

@@ -83,9 +83,7 @@ impl Declared {
     /// Lets a single server, and a gateway beside it, keep what admins did under an earlier release. Must precede the
     /// upgrade.
     pub async fn before_upgrade(&self, client: &Client) -> anyhow::Result<()> {
-        let roles: &[&str] =
-            if self.all.is_empty() { &["gateway"] } else { &["gateway", "server"] };
-        StartRun::before_upgrade(client, roles).await
+        StartRun::before_upgrade(client, !self.all.is_empty()).await
     }
 
     /// Applies the declarations. A failure is an error only for a new store: an existing one must serve its data.

@@ -14,7 +14,7 @@ use super::{
     observed::{ObservedState, if_found},
     planner,
 };
-use crate::failure::chain;
+use crate::{failure::chain, identity::now_micros};
 use anyhow::Result;
 use client::Client;
 use history::History;
@@ -62,26 +62,29 @@ impl StartRun {
     async fn history(&self) -> Result<History> {
         let system = if_found(self.client.show_account(&SYSTEM_ACCOUNT.parse()?).await)?;
         let properties = system.map(|account| account.properties).unwrap_or_default();
-        let mut history = History::new(properties, &self.cluster_key, self.role);
+        let mut history =
+            History::new(properties, &self.cluster_key, self.role, now_micros(&self.client));
         if LEVELS_WITHOUT_HISTORY.contains(&self.client.cluster().features().await?.level) {
             history.note_start_before_upgrade(&self.daemon);
         }
         Ok(history)
     }
 
-    /// Marks a single server's store for the next daemon of each role, if release 0.3 has run the store. Only the feature
-    /// level shows that, so this must precede the upgrade.
-    pub async fn before_upgrade(client: &Client, roles: &[&str]) -> Result<()> {
+    /// Marks a single server's store for the next daemon of each role that has declarations, if release 0.3 has run the
+    /// store. Only the feature level shows that, so this must precede the upgrade.
+    pub async fn before_upgrade(client: &Client, has_declarations: bool) -> Result<()> {
         if client.cluster().features().await?.level != level::IAM {
             return Ok(());
         }
         let system: AccountName = SYSTEM_ACCOUNT.parse()?;
         client.create_account(&system).await?;
-        let mut update = client.update_account(&system);
-        for role in roles {
-            let (key, value) = History::unrecorded_mark(role);
-            update = update.set(key, value);
-        }
+        // The server may have been started once without its declarations. Those that come days later are new.
+        let server = match has_declarations {
+            true => History::unrecorded_mark("server"),
+            false => History::expiring_mark("server", now_micros(client)),
+        };
+        let marks = [server, History::unrecorded_mark("gateway")];
+        let update = client.update_account(&system).set_all(marks.into());
         Ok(update.await?)
     }
 
