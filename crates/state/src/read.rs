@@ -105,7 +105,10 @@ pub use status::{
     PartitionSummary, clock_jump, compute_state_hash, date_at, recorded_reply, state_hash, status,
 };
 pub use upload::{completed_version, list_parts, list_uploads, replaced_part_bytes};
-pub use user::{find_user, is_account_suspended, list_users, suspended_accounts, user_suspension};
+pub use user::{
+    are_grants_suspended, find_user, is_account_suspended, list_users, suspended_accounts,
+    user_suspension,
+};
 pub use worker::{passes, worker_settings};
 
 /// Maximum number of entries of a page.

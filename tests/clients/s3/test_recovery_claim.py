@@ -15,6 +15,9 @@ DATA = content(1, 300_000)
 def store():
     """A restored store with one unclaimed object in each of three accounts."""
     with Store("--audit-file", "audit.jsonl") as store:
+        # The Deny for the name of a deleted account must not bind the copies.
+        for action in "create", "delete":
+            store.cairn("account", action, "beta")
         for account in "acme", "beta", "guarded":
             store.user(f"{account}:admin").s3.create_bucket(Bucket=account)
         store.user("default:reader", "reader")

@@ -360,3 +360,48 @@ def test_the_users_of_a_deleted_account_do_not_reach_its_successor(store):
         assert user.send("GET", f"/{bucket}").status == 403
 
     eventually(is_rejected)
+
+
+def test_the_successor_of_a_deleted_account_inherits_its_grants_only_on_request(store):
+    owner, first = new_user(store), new_user(store)
+    account = first.account
+    store.cairn("account", "create", account)
+    by_policy, by_acl = owner.bucket(), owner.bucket()
+    owner.s3.put_bucket_policy(Bucket=by_policy, Policy=policy(
+        "Allow", "s3:ListBucket", Principal={"AWS": account}, Resource=f"arn:aws:s3:::{by_policy}"))
+    owner.s3.put_object(Bucket=by_acl, Key="o", GrantRead=f"id={account}")
+    owner.swift.post_container(by_acl, {"X-Container-Read": account})
+    role = create_role(store, owner.account, first)
+    store.cairn("user", "delete", first.name)
+    store.cairn("account", "delete", account)
+
+    del store.users[first.name]
+    heir = store.user(first.name)
+    token = {"X-Auth-Token": heir.swift.get_auth()[1]}
+    foreign = {
+        "policy": lambda: is_allowed(heir.s3.list_objects_v2, Bucket=by_policy),
+        "object ACL": lambda: is_allowed(heir.s3.get_object, Bucket=by_acl, Key="o"),
+        "Swift ACL": lambda: is_served(requests.get(f"{owner.swift.url}/{by_acl}/o", headers=token)),
+        "role": lambda: is_allowed(service(heir, "sts").assume_role, **role),
+    }
+    assert working(foreign) == set()
+
+    own = heir.bucket()
+    heir.swift.put_object(own, "o", b"1")
+    assert run_as(heir, "object", "get", own, "o", "-") == b"1"
+    sts = service(heir, "sts")
+    for arguments in create_role(store, account, heir), {"RoleArn": "arn:xxx:xxx:xxx:xxxx", "RoleSessionName": "job"}:
+        assert session(store, sts.assume_role(**arguments)).list_objects_v2(Bucket=own)["KeyCount"] == 1
+
+    def has_inherited():
+        assert working(foreign) == set(foreign)
+
+    store.cairn("account", "set", account, "--inherit-grants")
+    eventually(has_inherited)
+
+
+def test_a_remaining_user_keeps_the_quota_of_its_account(store):
+    writer = new_user(store, "writer")
+    store.cairn("account", "create", writer.account, "--quota", "1KiB")
+    assert writer.name.encode() in store.cairn("account", "delete", writer.account, code=CONFLICT)
+    assert writer.send("PUT", f"/{writer.bucket()}/large", bytes(1_000_000)).status >= 400

@@ -66,6 +66,9 @@ Examples:
         quota: Option<ByteSize>,
         #[command(flatten)]
         suspension: super::user::SuspensionArgs,
+        /// For an account with the name of a deleted one: let it use what other accounts have granted to that name
+        #[arg(long)]
+        inherit_grants: bool,
     },
     /// Recalculate the usage counters of accounts
     #[command(after_help = "\

@@ -28,6 +28,27 @@ impl Client {
             name: account.to_string(),
             is_account: true,
             suspended,
+            grants_only: false,
+        };
+        call!(metadata, DIRECTORY, Write, UsersClient::set_suspended, request, level::SUSPENSIONS)
+            .await?;
+        Ok(())
+    }
+
+    /// Lets an account with the name of a deleted one reach other accounts, and so use all that they have granted to
+    /// that name. For operators. Needs feature level 13.
+    ///
+    /// # Errors
+    /// [`Error::NoSuchAccount`] if the account does not exist, and never had a user.
+    #[boxed]
+    pub async fn inherit_grants(&self, account: &AccountName) -> Result<(), Error> {
+        let metadata = &self.inner.metadata;
+        let request = v1::SetSuspendedRequest {
+            request_id: metadata.request_id(),
+            name: account.to_string(),
+            is_account: true,
+            suspended: false,
+            grants_only: true,
         };
         call!(metadata, DIRECTORY, Write, UsersClient::set_suspended, request, level::SUSPENSIONS)
             .await?;

@@ -176,6 +176,7 @@ impl Users {
             name: user.to_string(),
             is_account: false,
             suspended,
+            grants_only: false,
         };
         call!(
             self.metadata,

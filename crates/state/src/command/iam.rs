@@ -39,4 +39,6 @@ pub enum SuspensionTarget {
     User(UserName),
     /// An account. Its own record is in another partition, and need not exist.
     Account(AccountName),
+    /// What other accounts have granted to the name of an account that was deleted.
+    Grants(AccountName),
 }

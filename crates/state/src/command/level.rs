@@ -165,7 +165,9 @@ impl Command {
             Self::HealData(command) => level::HEALING.max(method(command.extent.method)),
             Self::VerifyData { .. } | Self::RecordDataCheck { .. } => level::HEALING,
             Self::SetSuspended(command) => match command.target {
-                SuspensionTarget::User(_) | SuspensionTarget::Account(_) => level::SUSPENSIONS,
+                SuspensionTarget::User(_)
+                | SuspensionTarget::Account(_)
+                | SuspensionTarget::Grants(_) => level::SUSPENSIONS,
             },
             Self::WithinQuota(within) => level::QUOTAS.max(within.command.level()),
             Self::QueueTransition(command) => {

@@ -144,7 +144,7 @@ fn account_of_revocation(
         Command::DeleteIdentity { name, .. } => return Ok(name.account.clone()),
         Command::SetSuspended(set) => match &set.target {
             SuspensionTarget::User(user) => return Ok(user.account().cloned()),
-            SuspensionTarget::Account(_) => return Ok(None),
+            SuspensionTarget::Account(_) | SuspensionTarget::Grants(_) => return Ok(None),
         },
         Command::DeleteAccessKey(key)
         | Command::PutAccessKey(PutAccessKey::Existing { key, .. }) => key,

@@ -4,7 +4,7 @@ mod names;
 
 pub use names::{holder_names, identity_names};
 
-use super::{cluster::all, find_user, list_users, recovery};
+use super::{are_grants_suspended, cluster::all, find_user, list_users, recovery};
 use crate::{
     Failure, Fatal,
     kv::{
@@ -86,8 +86,30 @@ pub fn resolve_principal(
         let group = referenced(view, &name.sibling(IdentityKind::Group, group))?;
         add_policies(view, &group, &mut policies)?;
     }
+    if let Some(account) = &name.account
+        && are_grants_suspended(view, account)?
+    {
+        policies.push(deny_other_accounts(account));
+    }
     let cluster_generation = recovery(view)?.map_or(0, |recovery| recovery.era);
     Ok(Some(Principal { identity, base_role, credential_generation, cluster_generation, policies }))
+}
+
+/// Keeps an account from the buckets and IAM roles of all others. As a policy, it binds every API, also at the gateways
+/// of the previous release.
+fn deny_other_accounts(own: &AccountName) -> EffectivePolicy {
+    let number = AccountNumber::of(own);
+    let deny = |actions: &str, operator: &str| {
+        format!(
+            r#"{{"Effect": "Deny", "Action": [{actions}], "Resource": "*",
+            "Condition": {{"{operator}": {{"aws:ResourceAccount": "{number}"}}}}}}"#
+        )
+    };
+    // Calls such as a login are about no account, and stay allowed. A role without an account does not.
+    let data = deny(r#""s3:*", "cairn:*""#, "ForAnyValue:StringNotEquals");
+    let roles = deny(r#""sts:AssumeRole""#, "StringNotEquals");
+    let document = format!(r#"{{"Version": "2012-10-17", "Statement": [{data}, {roles}]}}"#);
+    EffectivePolicy { name: "NameOfDeletedAccount".to_owned(), group: None, document }
 }
 
 fn add_policies(

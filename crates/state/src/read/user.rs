@@ -69,6 +69,11 @@ pub fn is_account_suspended(view: &dyn Read, account: &AccountName) -> Result<bo
     Ok(suspension::read(view, &suspension::account_key(account))?.is_suspended)
 }
 
+/// Whether an account has the name of a deleted one, and may not use what other accounts have granted to that name.
+pub fn are_grants_suspended(view: &dyn Read, account: &AccountName) -> Result<bool, Failure> {
+    Ok(suspension::read(view, &suspension::grants_key(account))?.is_suspended)
+}
+
 /// Up to 10,000 suspended accounts after `after` in byte order, and whether there are more.
 pub fn suspended_accounts(
     view: &dyn Read,

@@ -140,18 +140,23 @@ pub async fn run(command: AccountCommand, output: Output) -> anyhow::Result<Exit
                  `cairn account delete ACCOUNT`; `cairn account refresh --all` lists them again",
             );
         }
-        AccountAction::Set { account, change, quota, suspension } => {
+        AccountAction::Set { account, change, quota, suspension, inherit_grants } => {
             let properties = with_quota(&change.properties, quota)?;
             let has_properties = !properties.is_empty() || change.replace;
             let suspended = suspension.suspended();
-            if !has_properties && suspended.is_none() {
+            if !has_properties && suspended.is_none() && !inherit_grants {
                 return Err(usage!(
-                    "nothing to set: pass --property KEY=VALUE, --quota, --disable or --enable"
+                    "nothing to set: pass --property KEY=VALUE, --quota, --disable, --enable or --inherit-grants"
                 ));
             }
             let account = input::account(&account)?;
             if let Some(suspended) = suspended {
                 client.set_account_suspended(&account, suspended).await?;
+            }
+            if inherit_grants {
+                client.inherit_grants(&account).await?;
+            }
+            if suspended.is_some() || inherit_grants {
                 // An account that only has users would not be listed or shown.
                 if let Err(client::Error::NoSuchAccount(_)) = client.show_account(&account).await {
                     client.create_account(&account).await?;

@@ -2,7 +2,9 @@
 //! them.
 
 use client::{Client, Error};
-use model::{AccountName, ContainerName, DocumentKind, ErrorKind, IdentityKind, UserName};
+use model::{
+    AccountName, ContainerName, DocumentKind, EffectivePolicy, ErrorKind, IdentityKind, UserName,
+};
 use s3::{
     access::{Policy, arn},
     settings::BucketSettings,
@@ -49,7 +51,14 @@ pub async fn denied_readers(
             let Some(principal) = iam.resolve(&identity.name).await? else { continue };
             let has_denied_key =
                 identity.name.user_name().is_some_and(|user| with_denied_keys.contains(&user));
-            let is_denied = principal.policies.iter().any(|policy| denies_reads(&policy.document));
+            // The policy for the name of a deleted account is held by nobody, and spares the account's own buckets.
+            let is_held = |policy: &&EffectivePolicy| {
+                policy.group.is_some()
+                    || principal.identity.policies.contains(&policy.name)
+                    || principal.identity.inline_policies.contains_key(&policy.name)
+            };
+            let mut held = principal.policies.iter().filter(is_held);
+            let is_denied = held.any(|policy| denies_reads(&policy.document));
             if is_denied || has_denied_key {
                 arns.push(arn::of(&identity));
             }

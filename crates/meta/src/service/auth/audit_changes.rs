@@ -23,7 +23,12 @@ pub(super) fn describe(node: &Node, request: &dyn Any, headers: &MetadataMap) ->
             changes.add_each("role", role_from(m.role()));
             changes.add_if(!m.create && m.key.is_some(), "new password");
         },
-        SetSuspendedRequest => changes.add_if(true, if m.suspended { "suspend" } else { "enable" }),
+        SetSuspendedRequest => changes.add_if(true, match (m.grants_only, m.suspended) {
+            (false, true) => "suspend",
+            (false, false) => "enable",
+            (true, true) => "suspend grants",
+            (true, false) => "inherit grants",
+        }),
         PutIdentityRequest => {
             let new = Identity::try_from(m.identity.clone()?).ok()?;
             // The check limits the length of the line.

@@ -23,7 +23,11 @@ impl Services {
         let target = if message.is_account {
             let account = message.name.parse()?;
             self.check_account_is_known(&account).await?;
-            SuspensionTarget::Account(account)
+            if message.grants_only {
+                SuspensionTarget::Grants(account)
+            } else {
+                SuspensionTarget::Account(account)
+            }
         } else {
             SuspensionTarget::User(message.name.parse()?)
         };

@@ -2,14 +2,15 @@
 //!
 //! Any new container creates its account again, without a quota. So an account with a quota must have no identities left.
 //! One without a quota may have users, because programs of the earlier releases delete such accounts. These users are
-//! suspended, so that they cannot reach the buckets of a later tenant with the same account name.
+//! suspended, so that they cannot reach the buckets of a later tenant with the same account name. That tenant in turn must not
+//! get what other accounts have granted to the name, so these grants are suspended too.
 
 use super::bucket_names::leader_of;
 use crate::{
     consensus::partition::{Partition, RequestError},
     service::{Services, read_failed},
 };
-use model::{AccountName, Error, ErrorKind, IdentityKind, IdentityName, Subject, UserName, level};
+use model::{AccountName, Error, ErrorKind, IdentityKind, IdentityName, Subject, level};
 use proto::v1;
 use state::{Command, SetSuspended, SuspensionTarget, read};
 
@@ -74,6 +75,9 @@ impl Services {
                 }
             }
         }
+        if self.node.directory().feature_level() >= level::SUSPENSIONS {
+            self.suspend(SuspensionTarget::Grants(account.clone())).await?;
+        }
         if has_identities {
             return self.suspend_users(account).await;
         }
@@ -108,8 +112,7 @@ impl Services {
                 // A retry after a timeout continues where the last call ended.
                 let suspension = read::user_suspension(&*directory.local_view(), &user);
                 if suspension.map_err(read_failed)?.is_none() {
-                    // The account still exists, so the caller can try again.
-                    self.suspend(user).await.map_err(|error| Error::unavailable(error.message))?;
+                    self.suspend(SuspensionTarget::User(user)).await?;
                 }
             }
             if !has_more {
@@ -118,19 +121,28 @@ impl Services {
         }
     }
 
-    async fn suspend(&self, user: UserName) -> Result<(), Error> {
+    /// After a failure the account still exists, so the caller can try again.
+    async fn suspend(&self, target: SuspensionTarget) -> Result<(), Error> {
+        self.suspend_at_leader(target).await.map_err(|error| Error::unavailable(error.message))
+    }
+
+    async fn suspend_at_leader(&self, target: SuspensionTarget) -> Result<(), Error> {
         let directory = self.node.directory();
         let request_id = self.new_request_id();
         if directory.is_leader() {
-            let command = SetSuspended { target: SuspensionTarget::User(user), suspended: true };
+            let command = SetSuspended { target, suspended: true };
             self.propose(directory, &request_id, Command::SetSuspended(command)).await?;
-        } else {
-            let name = user.to_string();
-            let request =
-                v1::SetSuspendedRequest { request_id, name, is_account: false, suspended: true };
-            let mut leader = self.node.peers.users(&leader_of(directory)?)?;
-            leader.set_suspended(request).await.map_err(|status| proto::from_status(&status))?;
+            return Ok(());
         }
+        let (name, is_account, grants_only) = match target {
+            SuspensionTarget::User(user) => (user.to_string(), false, false),
+            SuspensionTarget::Account(account) => (account.to_string(), true, false),
+            SuspensionTarget::Grants(account) => (account.to_string(), true, true),
+        };
+        let request =
+            v1::SetSuspendedRequest { request_id, name, is_account, suspended: true, grants_only };
+        let mut leader = self.node.peers.users(&leader_of(directory)?)?;
+        leader.set_suspended(request).await.map_err(|status| proto::from_status(&status))?;
         Ok(())
     }
 

@@ -13,7 +13,7 @@ use crate::{
 };
 use model::{
     AccountName, AccountNumber, ContainerId, Error, PoliciesBind, ReplicationMode, SYSTEM_ACCOUNT,
-    sites::{AccountMirror, BucketChange, Remote, site_user},
+    sites::{AccountMirror, BucketChange, MirrorRole, Remote, site_user},
 };
 use proto::v1;
 use serde::{Serialize, de::DeserializeOwned};
@@ -140,6 +140,17 @@ impl Services {
         if sites.mirrors.is_empty() && bind != PoliciesBind::All {
             let text = "an account mirror needs bucket policies that bind every API: see \
                 `cairn cluster set --policies-bind all --plan`";
+            return Err(Error::invalid(text).into());
+        }
+        // The other site does not know of the deletion.
+        if sites.mirrors.is_empty()
+            && mirror.role == MirrorRole::Source
+            && read::are_grants_suspended(&*view, account).map_err(read_failed)?
+        {
+            let text = format!(
+                "account {account} has the name of a deleted account: remove what other accounts \
+                 have granted to that one, and run `cairn account set {account} --inherit-grants`"
+            );
             return Err(Error::invalid(text).into());
         }
         let is_unchanged = sites.mirrors.iter().any(|stored| stored.remote == *remote);

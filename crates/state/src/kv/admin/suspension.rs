@@ -43,6 +43,10 @@ pub(crate) fn user_key(user: &UserName) -> RecordKey {
     RecordKey::new(RecordKind::Suspension).u8(1).name(account).name(user.user())
 }
 
+pub(crate) fn grants_key(account: &AccountName) -> RecordKey {
+    RecordKey::new(RecordKind::Suspension).u8(2).name(account.as_str())
+}
+
 /// Parses the account's name from a key.
 pub(crate) fn account_name(key: &[u8]) -> Result<AccountName, Fatal> {
     let mut parts = kv::key::KeyParser::of(key);

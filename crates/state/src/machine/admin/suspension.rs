@@ -15,6 +15,7 @@ pub(crate) fn set(
     cluster::existing(cx)?;
     let key = match &command.target {
         SuspensionTarget::Account(account) => suspension::account_key(account),
+        SuspensionTarget::Grants(account) => suspension::grants_key(account),
         SuspensionTarget::User(name) => {
             let record = user::existing(cx, name)?;
             if command.suspended {
