@@ -118,6 +118,7 @@ impl Services {
     ) -> Result<v1::StepResponse, RequestError> {
         let account = message.account.parse()?;
         let partition = self.node.partition_for_account(&account)?;
+        self.check_may_flush(&account).await?;
         let command = Command::FlushAccount { account };
         match self.propose(partition, &message.request_id, command).await? {
             CommandResponse::AccountFlushed { complete } => Ok(v1::StepResponse { complete }),

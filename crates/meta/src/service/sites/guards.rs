@@ -53,6 +53,21 @@ impl Services {
         Ok(read::account_mirror(&*view, account).map_err(read_failed)?.is_some())
     }
 
+    /// Rejects clearing the listing of a mirrored account. Its mirror would take all buckets for deleted.
+    pub(crate) async fn check_may_flush(&self, account: &AccountName) -> Result<(), RequestError> {
+        let directory = self.node.directory();
+        if directory.feature_level() >= model::level::SITES {
+            self.catch_up(directory).await?;
+        }
+        if self.is_mirrored(account)? {
+            return Err(conflict(format!(
+                "account {account} has a mirror, which needs the list of its buckets: first run \
+                 `cairn replication stop --all -a {account}`"
+            )));
+        }
+        Ok(())
+    }
+
     /// Rejects a new bucket in an account whose writes are stopped, by the local replica of the directory.
     pub(crate) fn check_takes_buckets(&self, account: &AccountName) -> Result<(), RequestError> {
         let view = self.node.directory().local_view();

@@ -43,6 +43,7 @@ pub async fn accept(account: &Account, args: Accept<'_>) -> Result<()> {
     let mut notes = Vec::new();
     match stored {
         None => {
+            account.client.refresh_account(&account.name).await?;
             account.client.sites().put_mirror(AccountMirror { discards: discard, ..new }).await?;
         }
         // A repeated command must not make the replica forget its source.

@@ -81,6 +81,8 @@ pub async fn start(account: &Account, remote: &str, wait: Duration) -> Result<()
             }
         }
         None => {
+            // The mirror follows the account's list of buckets, which `cairn account flush` may have cleared.
+            account.client.refresh_account(&account.name).await?;
             let mirror =
                 AccountMirror::new(account.name.clone(), remote.into(), MirrorRole::Source);
             account.client.sites().put_mirror(mirror).await?;
