@@ -70,6 +70,8 @@ pub enum AccountCall {
     },
     /// Makes the replica the source. Returns `State`, once its buckets take writes.
     TakeOver,
+    /// Looks for buckets with the names of the source's read-only ones. Returns `Outcomes`: `Failed` if there is one.
+    FindNamesakes(Vec<ContainerName>),
 }
 
 /// The note of a source whose replica has only the restrictions of some identities.

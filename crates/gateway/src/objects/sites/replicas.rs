@@ -92,6 +92,29 @@ impl Replicas<'_> {
         Ok(SharedOutcome::Applied)
     }
 
+    /// Fails for each of the source's read-only buckets whose name a bucket here has too. Nothing compares the two.
+    pub async fn find_namesakes(
+        &self,
+        names: Vec<ContainerName>,
+    ) -> Result<Vec<SharedOutcome>, Error> {
+        let MirroredBuckets { client, mirror } = self.buckets;
+        let account = &mirror.account;
+        let mut outcomes = Vec::new();
+        for name in names {
+            let bucket = model::text::shell_word(name.as_str());
+            outcomes.push(match client.show_container(account, &name).await {
+                Err(error) if error.kind() == ErrorKind::NotFound => SharedOutcome::Applied,
+                Err(error) => return Err(error),
+                Ok(_) => SharedOutcome::Failed(format!(
+                    "each site has a bucket {name} of its own: download what you need from the \
+                     replica's, then send this one with `cairn replication promote {bucket} -a \
+                     {account}`, and delete it if it is not needed"
+                )),
+            });
+        }
+        Ok(outcomes)
+    }
+
     /// The replica of a deleted bucket keeps its objects, but no promotion of the account brings it back. Returns the
     /// names of all such replicas.
     pub async fn fence_deleted(

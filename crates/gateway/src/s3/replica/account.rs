@@ -44,7 +44,9 @@ pub async fn serve(call: &mut S3Call, account: &AccountName) -> S3Result {
     };
     body.end().await.map_err(S3Error)?;
     let kind = match &message {
-        AccountCall::Hello | AccountCall::ListShared(_) => Kind::Read,
+        AccountCall::Hello | AccountCall::ListShared(_) | AccountCall::FindNamesakes(_) => {
+            Kind::Read
+        }
         AccountCall::Share(_) | AccountCall::TakeOver => Kind::Rights,
         AccountCall::Accept(_) | AccountCall::Finish { .. } => Kind::Change,
     };
@@ -105,6 +107,11 @@ impl SiteCall<'_> {
                 self.admit().await?;
                 let outcomes = self.replicas().accept_all(buckets).await?;
                 return Ok(AccountReply::Outcomes(outcomes));
+            }
+            AccountCall::FindNamesakes(names) => {
+                check_count(names.len(), MAX_ITEMS)?;
+                self.admit().await?;
+                return Ok(AccountReply::Outcomes(self.replicas().find_namesakes(names).await?));
             }
             AccountCall::Finish { buckets, properties } => {
                 check_count(buckets.len(), MAX_BUCKETS)?;

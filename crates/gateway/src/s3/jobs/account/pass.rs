@@ -113,12 +113,22 @@ impl Passes {
         let mut notes = Vec::new();
         let mut buckets = Vec::new();
         let mut with_rules = Vec::new();
+        let mut left = Vec::new();
         for bucket in for_buckets(names, |name| inspect(job, name)).await? {
             match bucket {
                 Bucket::Mirrored { name, identity, rule } => buckets.push((name, identity, rule)),
-                Bucket::Left(name) => notes.push(note_without_source(&job.mirror.account, &name)),
+                Bucket::Left(name) => left.push(name),
                 Bucket::Own(name) => notes.push(job.note_own(format!("bucket {name}"))),
                 Bucket::Excluded(why) => problems.push(why),
+            }
+        }
+        for batch in left.chunks(MAX_ITEMS) {
+            let call = AccountCall::FindNamesakes(batch.to_vec());
+            for (name, outcome) in batch.iter().zip(peer.outcomes(batch.len(), call).await?) {
+                match outcome {
+                    SharedOutcome::Failed(why) => problems.push(printable(&why)),
+                    _ => notes.push(note_without_source(&job.mirror.account, name)),
+                }
             }
         }
         for batch in buckets.chunks(MAX_ITEMS) {
