@@ -103,6 +103,21 @@ impl MirroredBuckets<'_> {
         for_buckets(names, |name| self.fence(name)).await.map(drop)
     }
 
+    /// Fences the buckets that no order has reached, such as one whose creation overlapped the fence.
+    pub async fn fence_missed(self) -> Result<(), Error> {
+        let AccountMirror { account, order, .. } = self.mirror;
+        let names = bucket_names(self.client, account).await?;
+        // The list must not have a bucket from after the end of the fence.
+        if self.client.sites().mirror(account).await?.is_none_or(|now| now.order != *order) {
+            return Ok(());
+        }
+        let fence = |name: ContainerName| async move {
+            let site = self.client.replication(account, &name).site().await?;
+            if site.order == 0 { self.fence(name).await } else { Ok(()) }
+        };
+        for_buckets(names, fence).await.map(drop)
+    }
+
     async fn fence(self, name: ContainerName) -> Result<(), Error> {
         let account = &self.mirror.account;
         let (container, role) = self.client.show_container_with_role(account, &name).await?;

@@ -158,8 +158,12 @@ impl Services {
             self.catch_up(self.node.directory()).await?;
             if let Err(refusal) = self.check_takes_buckets(account) {
                 let delete = Command::DeleteContainer { container: ContainerId::of(account, name) };
-                // If the fence has reached the container, it stays.
-                let _ = self.delete_in_steps(account, name, self.new_request_id(), delete).await;
+                let request_id = self.new_request_id();
+                // A container that stays has the fence already, or a gateway will find and fence it.
+                if let Err(error) = self.delete_in_steps(account, name, request_id, delete).await {
+                    let error = model::Error::from(error);
+                    tracing::warn!(%error, %account, %name, "a refused bucket stays, and is fenced");
+                }
                 return Err(refusal);
             }
         }

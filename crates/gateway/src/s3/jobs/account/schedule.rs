@@ -1,7 +1,9 @@
 //! Finds the mirrored accounts that have work, and shares them between the gateways.
 
 use super::roles;
-use crate::objects::{cluster_access::ClusterAccess, gateway::Gateway};
+use crate::objects::{
+    cluster_access::ClusterAccess, gateway::Gateway, sites::roles::MirroredBuckets,
+};
 use client::{AccountName, JobId, Sites};
 use model::sites::{AccountMirror, MirrorRole};
 use std::{collections::BTreeMap, sync::atomic::Ordering};
@@ -30,6 +32,25 @@ struct Scheduler {
 
 /// Runs the jobs of mirrored accounts. Never returns.
 pub async fn run(gateway: &Gateway) {
+    tokio::join!(schedule(gateway), complete_fences(gateway));
+}
+
+/// A metadata node that fails while it creates a bucket may leave that bucket behind a fence that is complete otherwise.
+async fn complete_fences(gateway: &Gateway) {
+    let access = ClusterAccess::of_gateway(gateway);
+    let client = access.client();
+    loop {
+        sleep(gateway.config.s3.replication.max_retry).await;
+        let mirrors = client.sites().list(None).await.unwrap_or_default().mirrors;
+        for mirror in mirrors.iter().filter(|it| it.role == MirrorRole::Fenced && it.is_settled) {
+            if let Err(error) = Box::pin(MirroredBuckets { client, mirror }.fence_missed()).await {
+                tracing::warn!(%error, account = %mirror.account, "cannot check the fence");
+            }
+        }
+    }
+}
+
+async fn schedule(gateway: &Gateway) {
     let poll = gateway.config.s3.replication.poll;
     let mut scheduler = Scheduler {
         gateway: gateway.clone(),
