@@ -249,10 +249,65 @@ def test_a_mirror_needs_policies_that_bind_every_api(mirrored):
     assert "--policies-bind all" in replication(a, "start", "--all", "--to", "other", code=2)
 
 
-def test_a_mirrored_account_is_not_deleted(mirrored):
-    a, _, _ = mirrored
-    a.cairn("account", "flush", ACCOUNT)
+def test_a_mirrored_account_is_not_flushed_or_deleted(mirrored):
+    a, b, admin = mirrored
+    for site in a, b:
+        assert b"stop --all" in site.cairn("account", "flush", ACCOUNT, code=6)
+    admin.s3.delete_object(Bucket="data", Key="first")
+    admin.s3.delete_bucket(Bucket="data")
     assert b"stop --all" in a.cairn("account", "delete", ACCOUNT, code=6)
+
+
+def test_a_mirror_finds_the_buckets_of_a_flushed_account(sites, tmp_path):
+    a, b = sites
+    admin = a.user(f"{ACCOUNT}:admin")
+    admin.s3.create_bucket(Bucket="data")
+    a.cairn("account", "flush", ACCOUNT)
+    set_up(a, b, tmp_path / "sites.toml")
+    catch_up(a)
+    assert soon(lambda: at(b, admin).keys("data")) == []
+
+
+def test_the_name_of_a_deleted_account_is_mirrored_only_with_its_grants(sites, tmp_path):
+    a, b = sites
+    for action in "create", "delete", "create":
+        a.cairn("account", action, ACCOUNT)
+    add_remote(b, a, tmp_path / "sites.toml")
+    replication(b, "accept", "--all", "--from", "other")
+    add_remote(a, b, tmp_path / "sites.toml")
+    assert "--inherit-grants" in replication(a, "start", "--all", "--to", "other", code=2)
+    a.cairn("account", "set", ACCOUNT, "--inherit-grants")
+    replication(a, "start", "--all", "--to", "other")
+
+
+def test_sites_with_different_buckets_of_one_name_are_not_complete(mirrored):
+    a, b, admin = mirrored
+    a.cairn("worker", "set", "replication", "--pause", "1h")
+
+    def is_paused():
+        assert "paused" in str(replication(a, "status", "--all")["problems"])
+
+    eventually(is_paused)
+    admin.s3.delete_object(Bucket="data", Key="first")
+    admin.s3.delete_bucket(Bucket="data")
+    admin.s3.create_bucket(Bucket="data")
+    admin.s3.put_object(Bucket="data", Key="new", Body=b"new")
+    a.cairn("worker", "set", "replication", "--resume")
+
+    def is_refused():
+        assert "another bucket data" in str(replication(a, "status", "--all")["problems"])
+
+    eventually(is_refused, 60)
+    replication(b, "failover")
+    replication(a, "accept", "--all", "--from", "other")
+    refusal = b.cairn("replication", "status", "--all", "--wait", "5s", "-a", ACCOUNT, code=1)
+    assert b"each site has a bucket data" in refusal
+
+    b.cairn("replication", "promote", "data", "-a", ACCOUNT)
+    catch_up(b)
+    assert at(a, admin).keys("data") == at(b, admin).keys("data")
+    [saved] = replication(a, "status", "--all")["saved"]
+    assert a.cairn("object", "get", saved, "new", "-", "-a", ".cairn") == b"new"
 
 
 def test_the_old_site_is_fenced_and_saves_what_it_had_not_sent(mirrored):
@@ -319,6 +374,33 @@ def test_a_bucket_that_is_created_during_the_fence_takes_no_writes(mirrored):
     for bucket in created:
         with raises_s3_error(409):
             admin.s3.put_object(Bucket=bucket, Key="x")
+
+
+def test_a_bucket_that_the_fence_has_passed_over_is_fenced_later(mirrored):
+    a, b, admin = mirrored
+    a.cairn("worker", "set", "replication", "--pause", "1h")
+
+    def is_paused():
+        assert "paused" in str(replication(a, "status", "--all")["problems"])
+
+    eventually(is_paused)
+    admin.s3.create_bucket(Bucket="apart")
+    a.cairn("replication", "accept", "apart", "--user", admin.name, "-a", ACCOUNT)
+    replication(b, "failover")
+
+    def is_settled():
+        status = replication(a, "status", "--all")
+        assert (status["role"], status["settled"]) == ("fenced", True)
+
+    eventually(is_settled, 60)
+    a.cairn("replication", "promote", "apart", "-a", ACCOUNT)
+
+    def takes_no_writes():
+        assert admin.send("PUT", "/apart/x", b"").status == 409
+
+    eventually(takes_no_writes, 60)
+    replication(a, "unfence", "--all")
+    soon(lambda: admin.s3.put_object(Bucket="apart", Key="x"))
 
 
 def test_a_drill_stops_nothing_and_a_switch_survives_a_crash(mirrored):
