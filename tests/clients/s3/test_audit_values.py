@@ -132,3 +132,13 @@ def test_optional_look_ups_log_no_denial(store, main, bucket):
         assert reader.console(bucket).get("object?name=key").status_code == 200
         assert admin.run(f"replication accept {unique('replica')} --user owner").returncode == 0
     assert [line for line in lines if line["result"] == "denied"] == []
+
+
+def test_a_flood_of_denials_leaves_other_accounts_their_lines(store, main, bucket, other):
+    noisy, quiet = Person(store, "reader").user, store.user("other:quiet", "reader")
+    foreign, many = other.bucket(), {"Objects": [{"Key": f"key{number}"} for number in range(300)]}
+    with new_lines(store) as lines:
+        for _ in range(3):
+            assert len(noisy.s3.delete_objects(Bucket=bucket, Delete=many)["Errors"]) == 300
+            assert quiet.send("DELETE", f"/{foreign}/key").status == 403
+    assert [line["result"] for line in lines if line.get("user") == quiet.name] == ["denied"] * 3

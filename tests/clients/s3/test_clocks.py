@@ -265,3 +265,17 @@ def test_a_clock_that_is_ahead_ends_no_retention_and_leaves_no_token():
                                  allow_redirects=False, timeout=60).cookies
         account = store.ready["swift"] + "/v1/AUTH_main"
         assert store.fetch("HEAD", account, headers={"x-auth-token": token}).status == 401
+
+
+def test_a_backup_from_the_future_delays_no_other():
+    with serving() as store:
+        restart(store, TEN_YEARS)
+        store.cairn("worker", "run", "backup", "--wait", "1m")
+        restart(store)
+        earlier = {row["name"] for row in store.rows(*BACKUPS)}
+        store.cairn("worker", "set", "backup", "--period", "1s")
+
+        def check():
+            assert {row["name"] for row in store.rows(*BACKUPS)} - earlier
+
+        eventually(check)

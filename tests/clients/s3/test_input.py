@@ -159,6 +159,7 @@ def test_files_load_as_they_are_published(store, s3, bucket, tmp_path):
 
 @pytest.mark.parametrize(("field", "data", "expected"), [
     ("cors_file", [CORS, CORS | {"AllowedOrigins": ["https://a.example/"]}], 'rule 2: the origin "https://a.example/"'),
+    ("cors_file", {"CORSRules": [CORS | {"AllowedOrigins": ["https://a.example/"]}]}, "rule 1: the origin"),
     ("cors_file", b'[{"AllowedOrigins": ["a"],\n"AllowedOrigins": ["b"]}]', "is repeated at line 2"),
     ("cors_file", '[{"AllowedOrigins":\n[\u201c*\u201d]}]'.encode(), "line 2 has a typographic quotation mark"),
     ("lifecycle_file", {"Rules": [EXPIRY, EXPIRY | {"Expiration": {"days": 3}}]}, 'rule 2: "days" is not known')])
@@ -197,3 +198,41 @@ def test_a_class_that_is_away_delays_no_other_rule():
         rules = [{"Status": "Enabled", **rule} for rule in (move, abort)]
         s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": rules})
         wait_until(lambda: upload["UploadId"] not in str(s3.list_multipart_uploads(Bucket=bucket)), 20)
+
+
+def test_a_pattern_of_volumes_is_expanded():
+    store = Store()
+    store.environment["CAIRN_VOLUMES"] = f"{store.directory}/disk{{1...4}}"
+    with store:
+        volumes = sorted(path.parent.name for path in pathlib.Path(store.directory).glob("*/volume.json"))
+        assert volumes == ["disk1", "disk2", "disk3", "disk4"]
+
+
+def test_an_unknown_variable_is_named():
+    names = ["CAIRN_S3_PRIVATE_BUCKETS", "CAIRN_VOLUME", "CAIRN_S3_BUCKET", "CAIRN_ROOT_USER"]
+    store = Store()
+    store.environment |= dict.fromkeys(names, "true")
+    with store:
+        assert [name for name in names if not any(name in line for line in warnings(store))] == []
+
+
+def test_a_key_with_a_variable_for_its_id_is_not_planned(store, tmp_path):
+    (secret := tmp_path / "secret").touch(0o600)
+    secret.write_text("a-secret-of-some-length")
+    (tmp_path / "store.toml").write_text(
+        '[account.main.user.u]\nbase_role = "reader"\nkeys."${KEY_ID}".secret.file = "secret"')
+    assert b"has a variable" in store.cairn("apply", tmp_path / "store.toml", "--plan", code=2)
+
+
+@pytest.mark.parametrize("stray", ["tmp/@eaDir/index", "chunks/{:02x}/Thumbs.db"])
+def test_strays_in_every_volume_cost_one_warning_each(stray):
+    with Store() as store:
+        store.stop()
+        for volume in pathlib.Path(store.data).glob("volumes/*/"):
+            for path in {volume / stray.format(number) for number in range(20)}:
+                path.parent.mkdir(exist_ok=True)
+                path.write_text("foreign")
+        pathlib.Path(store.directory, "log").write_text("")
+        store.start()
+        store.cairn("cluster", "status", "--wait", "60s")
+        assert len(warnings(store)) < 10

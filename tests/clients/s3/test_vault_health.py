@@ -73,9 +73,12 @@ def settings(name, server, directory):
 
 
 @pytest.fixture(scope="module")
-def store(servers, tmp_path_factory):
+def store(request, servers, tmp_path_factory):
+    """With the parameter `redirects`, Vault may redirect to the second server."""
     text = settings("corp", servers[0], tmp_path_factory.mktemp("vault"))
-    text += f'key_lifetime = "0s"\nredirect_urls = ["{servers[1].url}"]\n'
+    text += 'key_lifetime = "0s"\n'
+    if getattr(request, "param", None) == "redirects":
+        text += f'redirect_urls = ["{servers[1].url}"]\n'
     with Store("--audit-file", "audit.jsonl", settings=text) as store:
         yield store
     assert not store.faults()
@@ -90,6 +93,7 @@ def new_key(store, vault="corp"):
     return store.json("kms", "create", f"a:{unique('key')}", "--vault", f"{vault}/key")["name"]
 
 
+@pytest.mark.parametrize("store", ["redirects"], indirect=True)
 def test_a_call_is_retried_and_follows_a_redirect_only_to_a_configured_server(store, servers, main, bucket):
     standby, active, stranger, _ = servers
     key, name = Key(main.s3, bucket), new_key(store)
@@ -100,6 +104,13 @@ def test_a_call_is_retried_and_follows_a_redirect_only_to_a_configured_server(st
     with raises_s3_error(503):
         key.read()
     assert not stranger.paths and "redirect_urls" in store.log()
+
+
+def test_a_passing_failure_fails_no_upload(store, servers, main, bucket):
+    key, name = Key(main.s3, bucket), new_key(store)
+    servers[0].passing = [412, 500]
+    key.put_object(Body=b"data", **by_kms(name))
+    assert servers[0].passing == [] and key.read() == b"data"
 
 
 def test_health_warns_for_a_separate_gateway_that_serves_no_request(store, servers, tmp_path):
