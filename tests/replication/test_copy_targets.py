@@ -1,5 +1,6 @@
 """Copies to stores that lack a feature or lose data. A proxy gives a real MinIO those habits."""
 
+import contextlib
 import http.client
 import http.server
 import os
@@ -56,9 +57,9 @@ class Proxy(http.server.BaseHTTPRequestHandler):
     do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = forward
 
 
-@pytest.fixture(scope="module")
-def sites(tmp_path_factory):
-    directory = tmp_path_factory.mktemp("targets")
+@contextlib.contextmanager
+def with_remotes(directory, **remotes):
+    """`remotes` has the further settings of each remote."""
     with Minio(directory) as minio, http.server.ThreadingHTTPServer(("127.0.0.1", 0), Proxy) as proxy:
         proxy.minio, proxy.rotten = minio.address, set()
         threading.Thread(target=proxy.serve_forever, daemon=True).start()
@@ -67,10 +68,22 @@ def sites(tmp_path_factory):
         file.write_text(f"key_id = 'root'\nkey = '{PASSWORD}'\n")
         settings = "".join(f"[[s3.remote]]\nname = '{name}'\nurl = 'http://127.0.0.1:{proxy.server_port}'\n"
                            f"key_file = '{file}'\naccounts = ['main']\nmode = 'copy'\n{more}\n"
-                           for name, more in [("strict", ""), ("lenient", "tags = false\nencrypt = false")])
+                           for name, more in remotes.items())
         with Store(settings=settings) as store:
             yield store, minio.s3(), proxy
         proxy.shutdown()
+
+
+@pytest.fixture(scope="module")
+def sites(tmp_path_factory):
+    with with_remotes(tmp_path_factory.mktemp("targets"), strict="") as sites:
+        yield sites
+
+
+@pytest.fixture(scope="module")
+def lenient_sites(tmp_path_factory):
+    with with_remotes(tmp_path_factory.mktemp("targets"), lenient="tags = false\nencrypt = false") as sites:
+        yield sites
 
 
 class Copy:
@@ -101,25 +114,34 @@ class Copy:
 
 
 def test_tagged_objects_and_uneven_parts_reach_a_store_that_refuses_them(sites):
-    strict, lenient = Copy(sites, "r2"), Copy(sites, "r2", "lenient")
-    for copy in (strict, lenient):
-        copy.put("tagged", Tagging="team=web")
+    strict = Copy(sites, "r2")
+    strict.put("tagged", Tagging="team=web")
     upload = {"Bucket": strict.bucket, "Key": "uneven"}
     upload["UploadId"] = strict.source.create_multipart_upload(**upload)["UploadId"]
     parts = [{"PartNumber": n, "ETag": strict.source.upload_part(**upload, PartNumber=n, Body=bytes(size))["ETag"]}
              for n, size in enumerate((5 * MIB, 6 * MIB, 100), 1)]
     strict.source.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
     strict.wait_for(["tagged", "uneven"], b"tags = false")
+
+
+def test_a_remote_without_tags_is_equal_without_them(lenient_sites):
+    lenient = Copy(lenient_sites, "r2", "lenient")
+    lenient.put("tagged", Tagging="team=web")
     assert lenient.run("verify", "--read-data").startswith(b"EQUAL")
 
 
 def test_an_encrypted_object_stays_at_no_target_that_ignores_encryption(sites):
-    strict, lenient = Copy(sites, "garage"), Copy(sites, "garage", "lenient")
-    for copy in (strict, lenient):
-        copy.put("plain")
-        copy.put("secret", ServerSideEncryption="AES256")
+    strict = Copy(sites, "garage")
+    strict.put("plain")
+    strict.put("secret", ServerSideEncryption="AES256")
     strict.wait_for(["plain"], b"encrypt = false")
     strict.run("verify", code=1)
+
+
+def test_a_remote_without_encryption_gets_encrypted_objects(lenient_sites):
+    lenient = Copy(lenient_sites, "garage", "lenient")
+    lenient.put("plain")
+    lenient.put("secret", ServerSideEncryption="AES256")
     lenient.wait_for(["plain", "secret"])
 
 

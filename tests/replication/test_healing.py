@@ -152,3 +152,33 @@ def test_a_replica_that_is_rolled_back_within_a_session_gets_its_objects_again(s
     a.put("after")
     a.catch_up()
     assert b.contents() == a.contents()
+
+
+def test_a_replica_that_has_lost_a_locked_version_is_not_equal_without_it(sites):
+    a, b = sites
+    data, until = os.urandom(2 * MIB), datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=1)
+    a.admin.s3.put_object_lock_configuration(Bucket=BUCKET, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
+    a.admin.s3.put_object(Bucket=BUCKET, Key="film", Body=data, ObjectLockMode="COMPLIANCE",
+                          ObjectLockRetainUntilDate=until)
+    a.mirror_to(b)
+    a.stop()
+    lose_chunks(b)
+    wait_until_lost(b, "film")
+    a.start()
+    assert a.replication("verify")["equal"]
+    assert is_readable(b, "film", data)
+
+
+def test_a_failback_restores_what_the_old_site_has_lost(sites):
+    a, b = sites
+    data = os.urandom(2 * MIB)
+    a.put("film", data)
+    a.mirror_to(b)
+    b.replication("promote")
+    lose_chunks(a)
+    wait_until_lost(a, "film")
+    b.mirror_to(a)
+    b.cairn("bucket", "set", BUCKET, "--frozen")
+    assert b.replication("verify")["equal"]
+    a.replication("promote")
+    assert is_readable(a, "film", data)

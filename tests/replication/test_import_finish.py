@@ -117,7 +117,9 @@ def test_data_that_cairn_has_lost_is_copied_again(minio, store, is_locked, is_kn
 
     if is_known:
         harness.eventually(are_listed_as_lost, 120)
-        assert run.finish()[bucket]["repaired"] == 2
+        report = run.finish()[bucket]
+        assert [user.send("GET", f"/{bucket}/{name}").status for name in written] == [200, 200]
+        assert report["repaired"] == 2
     else:
         assert set(differences(run.finish("--read-data", code=1)[bucket])) == set(written)
         assert run.finish("--read-data")[bucket]["reread"] == 3

@@ -11,6 +11,7 @@ import pytest
 from harness import raises_s3_error, unique
 from importing import Import
 from stand_in import VERSIONING, StandIn, Version, error
+from test_import_guards import play_minio
 
 LOCK = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>{}</ObjectLockConfiguration>"
 
@@ -111,7 +112,8 @@ def test_unknown_features_are_differences_that_are_accepted_one_by_one(source, b
         store.user().s3.delete_object(Bucket=bucket, Key="held", VersionId="v")
 
 
-def test_an_object_that_the_source_unpacks_arrives_as_stored(source, bucket, run, store):
+@pytest.mark.parametrize("options", [[], ["--read-data"]], ids=["listed", "read"])
+def test_an_object_that_the_source_unpacks_arrives_as_stored(source, bucket, run, store, options):
     packed = Version("app.js", gzip.compress(b"text" * 99), headers={"content-encoding": "gzip"})
     source.buckets[bucket].append(packed)
 
@@ -121,7 +123,7 @@ def test_an_object_that_the_source_unpacks_arrives_as_stored(source, bucket, run
         assert "accept-encoding" not in request.headers["authorization"]
 
     source.intercept = unpack
-    run.finish("--read-data")
+    run.finish(*options)
     assert store.user().read(bucket, "app.js") == packed.data
 
 
@@ -224,18 +226,19 @@ def test_a_plan_shows_the_settings_that_will_be_rejected(source, bucket, run):
         assert "lifecycle is rejected" in reasons(run.run(*options, code=1)[bucket])
 
 
-def test_the_operators_kms_key_stays_and_is_used(source, bucket, run, store):
-    new = store.user().s3
-    store.cairn("kms", "create", "main:payroll")
+@pytest.mark.parametrize("options", [[], ["--read-data"]], ids=["listed", "read"])
+def test_the_operators_kms_key_stays_and_is_used(source, bucket, run, store, options):
+    new, key = store.user().s3, unique("payroll")
+    store.cairn("kms", "create", f"main:{key}")
     new.create_bucket(Bucket=bucket)
     new.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration={
-        "Rules": [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms", "KMSMasterKeyID": "payroll"}}]})
+        "Rules": [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms", "KMSMasterKeyID": key}}]})
     source.documents["encryption"] = (
         "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>AES256</SSEAlgorithm>"
         "</ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>")
-    run.finish("--read-data")
-    assert "payroll" in str(new.get_bucket_encryption(Bucket=bucket))
-    assert new.head_object(Bucket=bucket, Key="a")["SSEKMSKeyId"].endswith("payroll")
+    run.finish(*options)
+    assert key in str(new.get_bucket_encryption(Bucket=bucket))
+    assert new.head_object(Bucket=bucket, Key="a")["SSEKMSKeyId"].endswith(key)
 
 
 def test_large_accounts_and_requester_pays_buckets_of_aws(source, bucket, run):
@@ -276,3 +279,37 @@ def test_minios_count_is_awaited_before_the_finish(source, bucket, run):
     assert "EQUAL" in output and "--also" in output.splitlines()[-1]
     counts[:] = [0]
     assert run.run("--finish", "--reopen")[bucket]["state"] == "equal"
+
+
+def test_a_count_that_is_too_low_is_no_difference(source, bucket, run):
+    source.buckets[bucket].append(Version("b"))
+    play_minio(source, bucket, {"objectsCount": 1})
+    assert run.run("--finish", "--count-wait", "2s")[bucket]["state"] == "equal"
+
+
+def test_a_count_that_matches_does_not_rule_out_hidden_objects(source, bucket, run):
+    source.buckets[bucket].append(Version("a/b"))
+    source.is_listed = lambda request, version: version.key == "a"
+    play_minio(source, bucket, {"objectsCount": 1})
+    assert "--also" in run.text("--finish", "--count-wait", "2s").splitlines()[-1]
+
+
+def test_an_account_that_lists_its_buckets_only_by_pages(source, bucket, run):
+    source.intercept = lambda request: (
+        error(400, "InvalidArgument") if not request.bucket and "max-buckets" not in request.query else None)
+    assert run.finish()[bucket]["state"] == "equal"
+
+
+def test_an_event_hold_of_one_version_is_a_difference(source, bucket, run):
+    source.documents |= {"versioning": VERSIONING, "object-lock": LOCK.format("")}
+    source.buckets[bucket] = [Version("held", id="v", headers={"x-amz-object-lock-event-hold": "ON"})]
+    assert "event-hold: ON" in reasons(run.finish(code=1)[bucket])
+
+
+def test_a_bucket_in_another_region_stops_no_copy(source, bucket, run, store):
+    far = unique("a-far")
+    source.buckets = {far: []} | source.buckets
+    source.intercept = lambda request: (
+        error(301, "PermanentRedirect", x_amz_bucket_region="moon-1") if request.bucket == far else None)
+    assert "moon-1" in run.start().communicate()[0]
+    assert store.user().keys(bucket) == ["a"]

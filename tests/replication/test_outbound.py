@@ -146,3 +146,11 @@ def test_a_webhook_passes_the_proxy_whose_password_is_never_logged(proxy, passwo
     assert proxy.requests == [("POST", f"http://{HOST}/events?token=hidden-token")]
     assert ("returned 407" in store.final_log) == (password != PASSWORD)
     assert not any(secret in store.final_log for secret in ("of-the-proxy", "wrong-password", "hidden-token"))
+
+
+def test_an_import_trusts_the_self_signed_certificate_that_it_is_given(far, store):
+    source, main = far.user().bucket(), store.user()
+    far.user().s3.put_object(Bucket=source, Key="a", Body=b"text")
+    store.cairn("import", far.url, "--key-file", write_key(store, far.user()), "--ca-file", far.certificate,
+                "--bucket", source, "-a", "main", "--gateway", store.url)
+    assert main.read(source, "a") == b"text"

@@ -134,3 +134,37 @@ def test_the_other_site_may_run_the_last_release(old):
         b.put("from B")
         b.mirror_to(a)
         assert a.contents() == b.contents()
+
+
+def test_the_status_says_that_an_encrypted_replica_stores_plain_text(sites):
+    a, b = sites
+    a.put("scan")
+    b.admin.s3.create_bucket(Bucket=BUCKET)
+    b.admin.s3.put_bucket_encryption(Bucket=BUCKET, ServerSideEncryptionConfiguration={
+        "Rules": [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}]})
+    a.mirror_to(b)
+    assert "ServerSideEncryption" not in b.admin.s3.head_object(Bucket=BUCKET, Key="scan")
+    assert "only the replica has default encryption" in str(a.replication("status"))
+
+
+def test_a_source_that_knows_of_the_promotion_takes_no_writes(sites):
+    a, b = sites
+    a.mirror_to(b)
+    b.replication("promote")
+    a.admin.send("PUT", f"/{BUCKET}/early")
+    assert a.replication("status", "--wait", "1m", code=1)["paused"] == "promoted"
+
+    def is_rejected():
+        assert a.admin.send("PUT", f"/{BUCKET}/late").status == 409
+
+    eventually(is_rejected, 10)
+
+
+def test_an_existing_bucket_that_becomes_a_replica_publishes_no_blocked_object(sites):
+    a, b = sites
+    a.admin.s3.put_object(Bucket=BUCKET, Key="once public", Body=b"secret", ACL="public-read")
+    a.admin.s3.put_public_access_block(Bucket=BUCKET, PublicAccessBlockConfiguration=BLOCK)
+    b.admin.s3.create_bucket(Bucket=BUCKET)
+    a.mirror_to(b)
+    with raises_s3_error(403):
+        b.anonymous.read(BUCKET, "once public")
