@@ -377,16 +377,18 @@ def test_the_successor_of_a_deleted_account_inherits_its_grants_only_on_request(
 
     del store.users[first.name]
     heir = store.user(first.name)
-    token = {"X-Auth-Token": heir.swift.get_auth()[1]}
+    own, token = heir.bucket(), {"X-Auth-Token": heir.swift.get_auth()[1]}
     foreign = {
         "policy": lambda: is_allowed(heir.s3.list_objects_v2, Bucket=by_policy),
         "object ACL": lambda: is_allowed(heir.s3.get_object, Bucket=by_acl, Key="o"),
         "Swift ACL": lambda: is_served(requests.get(f"{owner.swift.url}/{by_acl}/o", headers=token)),
         "role": lambda: is_allowed(service(heir, "sts").assume_role, **role),
+        "webhooks": lambda: is_allowed(heir.s3.put_bucket_notification_configuration, Bucket=own,
+                                       NotificationConfiguration={}),
     }
     assert working(foreign) == set()
+    run_as(heir, "replication", "start", own, "--to", "partner/bucket", code=DENIED)
 
-    own = heir.bucket()
     heir.swift.put_object(own, "o", b"1")
     assert run_as(heir, "object", "get", own, "o", "-") == b"1"
     sts = service(heir, "sts")

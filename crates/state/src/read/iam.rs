@@ -95,8 +95,8 @@ pub fn resolve_principal(
     Ok(Some(Principal { identity, base_role, credential_generation, cluster_generation, policies }))
 }
 
-/// Keeps an account from the buckets and IAM roles of all others. As a policy, it binds every API, also at the gateways
-/// of the previous release.
+/// Keeps an account from the buckets and IAM roles of all others, and from the remotes and webhooks that its name may
+/// use. As a policy, it binds every API, also at the gateways of the previous release.
 fn deny_other_accounts(own: &AccountName) -> EffectivePolicy {
     let number = AccountNumber::of(own);
     let deny = |actions: &str, operator: &str| {
@@ -108,7 +108,10 @@ fn deny_other_accounts(own: &AccountName) -> EffectivePolicy {
     // Calls such as a login are about no account, and stay allowed. A role without an account does not.
     let data = deny(r#""s3:*", "cairn:*""#, "ForAnyValue:StringNotEquals");
     let roles = deny(r#""sts:AssumeRole""#, "StringNotEquals");
-    let document = format!(r#"{{"Version": "2012-10-17", "Statement": [{data}, {roles}]}}"#);
+    let targets = r#"{"Effect": "Deny", "Resource": "*",
+        "Action": ["s3:PutReplicationConfiguration", "s3:PutBucketNotification"]}"#;
+    let document =
+        format!(r#"{{"Version": "2012-10-17", "Statement": [{data}, {roles}, {targets}]}}"#);
     EffectivePolicy { name: "NameOfDeletedAccount".to_owned(), group: None, document }
 }
 
