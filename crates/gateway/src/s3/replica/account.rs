@@ -170,9 +170,9 @@ impl SiteCall<'_> {
         }
         if (sender.term, sender.checkpoint) < (*term, *checkpoint) {
             let message = format!(
-                "the replica has newer users or buckets than this site, which was restored or set \
-                 up again: run `cairn replication failover -a {account}` there to keep them, or \
-                 `{accept} --discard` to follow this site"
+                "the replica may have newer users or buckets than this site. If this site was \
+                 restored, run `cairn replication failover -a {account}` there to keep them. If \
+                 its data is the latest, as after `stop --all`, run `{accept} --discard` there"
             );
             return Err(ReplicaError::new(ErrorKind::SourceRestored, message));
         }
