@@ -27,6 +27,8 @@ impl Services {
         message: v1::CreateSnapshotRequest,
     ) -> Result<v1::CreateSnapshotResponse, RequestError> {
         let (account, container, id) = parse_container(&message.account, &message.container)?;
+        self.check_not_replica(&account)?;
+        self.check_takes_buckets(&account)?;
         let partition = self.node.partition_for_container(&id)?;
         let source = message.source.ok_or_else(|| Error::invalid("the source is missing"))?;
         let source = Container::try_from(source)?;
@@ -143,6 +145,8 @@ impl Services {
         message: v1::PublishSnapshotRequest,
     ) -> Result<v1::Empty, RequestError> {
         let (account, name, container) = parse_container(&message.account, &message.container)?;
+        self.check_not_replica(&account)?;
+        self.check_takes_buckets(&account)?;
         let partition = self.node.partition_for_container(&container)?;
         let command = Command::PublishSnapshot(PublishSnapshot {
             container,
