@@ -403,6 +403,18 @@ def test_a_bucket_that_the_fence_has_passed_over_is_fenced_later(mirrored):
     soon(lambda: admin.s3.put_object(Bucket="apart", Key="x"))
 
 
+def test_a_fence_refuses_snapshots_and_is_lifted_also_after_a_flush(mirrored):
+    a, b, admin = mirrored
+    snapshot = ("bucket", "snapshot", "data", "copy", "-a", ACCOUNT)
+    assert b"read-only replica" in b.cairn(*snapshot, code=6)
+    assert "remote other is fenced" in replication(b, "failover")["steps"]
+    assert b"is fenced" in a.cairn(*snapshot, code=6)
+    replication(a, "stop", "--all")
+    a.cairn("account", "flush", ACCOUNT)
+    replication(a, "unfence", "--all")
+    soon(lambda: admin.s3.put_object(Bucket="data", Key="x"))
+
+
 def test_a_drill_stops_nothing_and_a_switch_survives_a_crash(mirrored):
     a, b, admin = mirrored
     replication(b, "failover", "--drill")

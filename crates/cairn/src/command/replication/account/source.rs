@@ -246,6 +246,7 @@ fn switch_plan(mirror: &AccountMirror, buckets: &Replications, max_pause: Durati
 /// Also calls a switch off.
 pub async fn unfence(account: &Account, wait: Duration) -> Result<()> {
     let Some(mirror) = account.find_mirror().await? else {
+        account.client.refresh_account(&account.name).await?;
         let listing = account.client.list_containers(&account.name).entries();
         for bucket in listing.try_collect::<Vec<_>>().await? {
             account.client.replication(&account.name, &bucket.name).unfence().await?;
