@@ -7,8 +7,8 @@ import pytest
 from harness import Store, raises_s3_error, unique
 from issuer import Signer, client
 
-GITHUB, PRIVATE = "token.actions.githubusercontent.com", "sso.test"
-SIGNERS = {name: Signer(f"https://{name}") for name in (GITHUB, PRIVATE)}
+GITHUB, GOOGLE, PRIVATE = "token.actions.githubusercontent.com", "accounts.google.com", "sso.test"
+SIGNERS = {name: Signer(f"https://{name}") for name in (GITHUB, GOOGLE, PRIVATE)}
 
 
 @pytest.fixture(scope="module")
@@ -46,6 +46,14 @@ def assume(store, role, issuer=PRIVATE, **claims):
     return client(store.url, "sts").assume_role_with_web_identity(
         RoleArn=f"arn:aws:iam::main:role/{role}", RoleSessionName="job",
         WebIdentityToken=SIGNERS[issuer].token(**claims))["Credentials"]
+
+
+def test_only_google_may_leave_out_the_scheme_of_its_issuer(store, iam):
+    for issuer in GOOGLE, PRIVATE:
+        iam.create_role(RoleName=issuer, AssumeRolePolicyDocument=policy(statement(issuer, "StringEquals sub ann")))
+    assume(store, GOOGLE, GOOGLE, iss=GOOGLE)
+    with raises_s3_error(400, "InvalidIdentityToken"):
+        assume(store, PRIVATE, iss=PRIVATE)
 
 
 def test_an_operator_role_needs_a_claim_in_each_statement(store, tmp_path):

@@ -69,8 +69,9 @@ impl OidcProvider {
         issuer_name(&self.config.issuer)
     }
 
-    /// Whether `url` is this provider's issuer.
+    /// Whether `url` is this provider's issuer. Only Google may leave out the scheme.
     pub fn is_issuer(&self, url: &str) -> bool {
+        let url = if url == "accounts.google.com" { "https://accounts.google.com" } else { url };
         url.trim_end_matches('/') == self.config.issuer.trim_end_matches('/')
     }
 
