@@ -234,6 +234,16 @@ def test_objects_of_others_are_neither_deleted_nor_taken_from_another_copy(sites
     assert [copy.read(copy.target, key)[0] for key in ("index", "gone")] == [b"first", b"precious"]
 
 
+def test_an_equal_object_of_another_copy_does_not_count_as_copied(sites):
+    copy, second = Copy(sites, "minio"), Copy(sites, "minio")
+    for source in copy, second:
+        source.put("index", b"equal")
+    copy.start()
+    copy.wait()
+    second.start(copy.rule())
+    second.wait_for_status("index", "FAILED")
+
+
 @pytest.mark.parametrize("is_queued", [False, True])
 def test_a_source_whose_disks_were_rolled_back_pauses(sites, tmp_path, is_queued):
     copy, store = Copy(sites, "minio"), sites[0]

@@ -39,6 +39,8 @@ pub async fn compare(
     };
     let mut theirs = BTreeMap::from_iter(listed.iter().map(|entry| (entry.key.as_str(), entry)));
     let (mut result, mut doubtful) = (PageResult::default(), Vec::new());
+    // An equal object from before the rule may belong to the copy of another bucket, which may delete it.
+    let is_first = source.status.complete_up_to.is_none();
     for entry in page.versions.iter().map(|details| &details.entry) {
         let name = entry.name.as_str();
         if !rule_for(name).is_some_and(|rule| rule.deletes || !entry.marker) {
@@ -47,7 +49,8 @@ pub async fn compare(
         result.versions += u64::from(!entry.marker);
         match theirs.remove(name) {
             Some(listed) if !entry.marker && listed.size == entry.size => {
-                doubtful.extend((listed.etag != response::etag(entry)).then_some(entry));
+                let needs_head = is_first || listed.etag != response::etag(entry);
+                doubtful.extend(needs_head.then_some(entry));
             }
             Some(_) => doubtful.push(entry),
             // MinIO does not list `a/b` while `a` exists, and SeaweedFS lists `a.b` after `a/b`.
@@ -65,7 +68,7 @@ pub async fn compare(
         for (entry, target) in entries.iter().zip(targets) {
             let copied = target.as_ref().and_then(|target| target.copied_from(source));
             match target {
-                Some(target) if target.has_data_of(entry) => {}
+                Some(target) if target.has_data_of(entry) && !target.has_other_source(source) => {}
                 Some(TargetObject::Missing) if entry.marker => {}
                 Some(_) if entry.marker && copied.is_none() => result.extra += 1,
                 _ => {
