@@ -200,6 +200,14 @@ fn other_apis_keep_their_grants_and_obey_denies() {
 }
 
 #[test]
+fn a_deny_of_one_version_binds_the_parts_of_a_version_without_a_number() {
+    let denied =
+        user("main:u", Role::Reader, "Deny s3:GetObjectVersion * StringEquals s3:VersionId 7");
+    assert!(NATIVE.passes(&denied));
+    assert!(!Call { action: "s3:GetObjectVersion", ..NATIVE }.passes(&denied));
+}
+
+#[test]
 fn unknown_keys_and_values_grant_nothing() {
     let tagged = "Allow * *; Deny * b/* StringEquals s3:ExistingObjectTag/secret yes";
     let encrypted = "Allow * b/a/*; Deny * b/* Null s3:x-amz-server-side-encryption true";
