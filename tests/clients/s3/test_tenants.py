@@ -3,6 +3,7 @@
 import json
 import pathlib
 import time
+from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
 
 import pytest
@@ -400,6 +401,22 @@ def test_the_successor_of_a_deleted_account_inherits_its_grants_only_on_request(
 
     store.cairn("account", "set", account, "--inherit-grants")
     eventually(has_inherited)
+
+
+def test_a_new_ttl_does_not_publish_a_container_that_is_made_private_meanwhile(store):
+    admin = new_user(store)
+    url = f"{store.ready['cdn']}/v1/AUTH_{admin.account}/{admin.bucket()}"
+    token = {"X-Auth-Token": admin.swift.get_auth()[1]}
+
+    def post(headers):
+        return requests.post(url, headers=token | headers).status_code
+
+    with ThreadPoolExecutor(2) as pool:
+        for _ in range(20):
+            assert requests.put(url, headers=token).ok
+            assert list(pool.map(post, [{"X-TTL": "60"}, {"X-CDN-Enabled": "False"}])) == [202, 202]
+            settings = requests.head(url, headers=token).headers
+            assert (settings["X-CDN-Enabled"], settings["X-TTL"]) == ("False", "60")
 
 
 def test_a_remaining_user_keeps_the_quota_of_its_account(store):

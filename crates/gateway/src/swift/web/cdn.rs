@@ -303,12 +303,20 @@ async fn save(
         call.gateway.invalidate_account(call.account());
         result?;
     }
-    let result = client
-        .update_container(call.account(), &container.name)
-        .set(properties::internal_key(ENABLED), bool_text(settings.enabled))
-        .set(properties::internal_key(TTL), settings.ttl.to_string())
-        .set(properties::internal_key(LOGS), bool_text(settings.logs))
-        .await;
+    // Writing back a value that was only read could undo a concurrent request, and so publish the container again.
+    let is_new = CdnSettings::of(&container.properties).is_none();
+    let is_given = |header| is_new || call.header(header).is_some();
+    let mut update = client.update_container(call.account(), &container.name);
+    if call.method == Method::PUT || is_given("x-cdn-enabled") {
+        update = update.set(properties::internal_key(ENABLED), bool_text(settings.enabled));
+    }
+    if is_given("x-ttl") {
+        update = update.set(properties::internal_key(TTL), settings.ttl.to_string());
+    }
+    if is_given("x-log-retention") {
+        update = update.set(properties::internal_key(LOGS), bool_text(settings.logs));
+    }
+    let result = update.await;
     call.gateway.invalidate_container(call.account(), &container.name);
     Ok(result?)
 }
