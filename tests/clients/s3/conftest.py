@@ -18,7 +18,11 @@ over_both = pytest.mark.parametrize("store", ["http", "https"], indirect=True)
 @contextlib.contextmanager
 def serving(*options, **more):
     with Store(*options, **more) as store:
-        yield store
+        try:
+            yield store
+        except AssertionError as failure:
+            failure.add_note(log_errors(store.log()))
+            raise
     assert not store.faults()
 
 
