@@ -130,6 +130,7 @@ def test_a_full_disk_fails_no_request_and_is_reported():
 @pytest.mark.parametrize("options, cause", [
     ("--audit-reads", "set --audit-file"),
     ("--audit-file - --audit-bucket a/b", "standard output"),
+    ("--audit-file log --audit-by-account", "needs a bucket"),
     ("--audit-file log --audit-bucket audit", "ACCOUNT/BUCKET"),
     ("--audit-file missing/log", "existing directory"),
 ])
@@ -137,3 +138,37 @@ def test_a_setting_that_cannot_work_is_rejected(tmp_path, options, cause):
     done = subprocess.run([binary(), "server", *options.split()], cwd=tmp_path, env=FREE_PORTS, capture_output=True,
                           text=True, timeout=120)
     assert done.returncode == 2 and cause in done.stderr
+
+
+def test_a_tenant_reads_the_lines_of_its_own_account():
+    with Store(settings='[audit]\nfile = "audit.jsonl"\nbucket = "security/audit"\nby_account = true\n') as store:
+        buckets = {name: store.user(f"{name}:admin").bucket() for name in ("acme", "other")}
+        store.fetch("GET", store.ready["swift"] + "/v1/AUTH_invented")
+        login = {"x-auth-user": "acme:admin", "x-auth-key": "a wrong password"}
+        store.fetch("GET", store.ready["swift"] + "/auth/v1.0", headers=login)
+        store.stop()
+        store.start()
+        auditor, tenant = store.user("security:admin").client(), store.user("acme:admin").client()
+
+        def folders():
+            listed = auditor.list_objects_v2(Bucket="audit", Prefix="accounts/", Delimiter="/")
+            assert not list(pathlib.Path(store.directory).glob("*.upload-*"))
+            return {one["Prefix"] for one in listed["CommonPrefixes"]}
+
+        def has_folders():
+            assert folders() == {"accounts/acme/", "accounts/other/"}
+
+        eventually(has_folders)
+        grant = {"Effect": "Allow", "Principal": {"AWS": "acme"}}
+        auditor.put_bucket_policy(Bucket="audit", Policy=json.dumps({"Version": "2012-10-17", "Statement": [
+            grant | {"Action": "s3:GetObject", "Resource": "arn:aws:s3:::audit/accounts/acme/*"},
+            grant | {"Action": "s3:ListBucket", "Resource": "arn:aws:s3:::audit",
+                     "Condition": {"StringLike": {"s3:prefix": "accounts/acme/*"}}}]}))
+        names = [one["Key"] for one in tenant.list_objects_v2(Bucket="audit", Prefix="accounts/acme/")["Contents"]]
+        text = b"".join(tenant.get_object(Bucket="audit", Key=name)["Body"].read() for name in names)
+        lines = [json.loads(line) for line in text.splitlines()]
+        assert {line.get("account", "acme") for line in lines} == {"acme"}
+        assert "denied" in [line["result"] for line in lines if line["action"] == "cairn:Login"]
+        assert [line["bucket"] for line in lines if line["action"] == "s3:CreateBucket"] == [buckets["acme"]]
+        with raises_s3_error(403):
+            tenant.list_objects_v2(Bucket="audit", Prefix="accounts/other/")

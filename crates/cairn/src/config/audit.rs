@@ -25,6 +25,11 @@ section! {
         #[arg(id = "audit_bucket", long = "audit-bucket", value_name = "ACCOUNT/BUCKET",
               variable = "CAIRN_AUDIT_BUCKET")]
         bucket: Option<String>,
+        /// Also copy each account's lines below `accounts/ACCOUNT/` in that bucket
+        #[arg(id = "audit_by_account", long = "audit-by-account", value_name = "BOOL",
+              variable = "CAIRN_AUDIT_BY_ACCOUNT", switch(),
+              help_default = false)]
+        by_account: Option<bool>,
         /// Also log reads and listings
         #[arg(id = "audit_reads", long = "audit-reads", value_name = "BOOL",
               variable = "CAIRN_AUDIT_READS", switch(),
@@ -38,6 +43,7 @@ section! {
 pub struct AuditSettings {
     pub file: PathBuf,
     pub bucket: Option<(AccountName, ContainerName)>,
+    pub by_account: bool,
     pub reads: bool,
     /// The name of this process in the log.
     pub node: String,
@@ -48,6 +54,12 @@ impl AuditSection {
     pub fn settings(self, role: &str) -> anyhow::Result<Option<AuditSettings>> {
         let reads = self.reads.unwrap_or(false);
         let bucket = self.bucket.as_deref().map(parse_bucket).transpose()?;
+        let by_account = self.by_account.unwrap_or(false);
+        if by_account && bucket.is_none() {
+            return Err(usage!(
+                "--audit-by-account needs a bucket: set --audit-bucket (`bucket` in [audit])"
+            ));
+        }
         match self.file {
             None if reads || bucket.is_some() => Err(usage!(
                 "--audit-reads and --audit-bucket need an audit log: set --audit-file (`file` in \
@@ -60,7 +72,7 @@ impl AuditSection {
             Some(file) => {
                 check_tilde(&file)?;
                 let node = format!("{}/{role}", host_name());
-                Ok(Some(AuditSettings { file, bucket, reads, node }))
+                Ok(Some(AuditSettings { file, bucket, by_account, reads, node }))
             }
         }
     }

@@ -1,5 +1,6 @@
 //! Opens a daemon's audit log, and moves its lines into a bucket.
 
+use super::audit_bucket::AuditBucket;
 use crate::{config::AuditSettings, failure::usage};
 use audit::{AuditLog, Event, Kind};
 use client::{AccountName, Client, ContainerName, DocumentKind, Error, Source};
@@ -84,7 +85,8 @@ impl DaemonAudit {
     }
 
     async fn upload(&self, client: &Client) {
-        let Some(AuditSettings { node, bucket: Some((account, bucket)), .. }) = &self.settings
+        let Some(AuditSettings { node, by_account, bucket: Some((account, bucket)), .. }) =
+            &self.settings
         else {
             return;
         };
@@ -92,11 +94,13 @@ impl DaemonAudit {
         let upload_all = async {
             for (time, path) in spawn_blocking(move || log.rotate()).await?? {
                 let (day, _) = time.split_once('T').unwrap_or_default();
-                let name = format!("{day}/{node}/{time}.jsonl").parse()?;
-                let put = client.put_object(account, bucket, &name, Source::file(&path).await?);
-                let put =
-                    if encrypts(client, account, bucket).await? { put.encrypt() } else { put };
-                put.mime_type("application/x-ndjson").await?;
+                let encrypts = encrypts(client, account, bucket).await?;
+                let target = AuditBucket { client, account, bucket, encrypts };
+                let name = format!("{day}/{node}/{time}");
+                if *by_account {
+                    target.copy_by_account(&name, &path).await?;
+                }
+                target.put(&name, Source::file(&path).await?).await?;
                 tokio::fs::remove_file(path).await?;
             }
             anyhow::Ok(())

@@ -1,5 +1,6 @@
 //! The daemons: each role is assembled from the other crates, served, and shut down gracefully.
 
+mod audit_bucket;
 mod audit_log;
 mod auto_upgrade;
 mod backups;
