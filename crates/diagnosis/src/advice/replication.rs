@@ -47,6 +47,11 @@ impl Route<'_> {
                         self.command("resume", ""),
                         remedy(error.reason)
                     ),
+                    FailureReason::UnknownRemote if !self.is_of_account() => format!(
+                        "{}; if the account must not use that remote, run {}",
+                        remedy(error.reason),
+                        self.command("stop", " --discard")
+                    ),
                     reason => remedy(reason).to_owned(),
                 };
                 self.note(&format!("fails: {}", error.message), step)
