@@ -111,7 +111,7 @@ def copy(request, sites):
 
 def test_every_kind_of_object_arrives_once(copy, tmp_path):
     copy.enable_versioning()
-    for key in ["a", "a/b", "d-e", "d.e", "d/", "d/e", "d0", "ü +%41&?#=", " space "]:
+    for key in ["a", "d-e", "d.e", "d/", "d/e", "d0", "ü +%41&?#=", " space "]:
         copy.put(key, b"" if key.endswith("/") else key.encode())
     copy.put("headers", ContentType="a/b; c=d", CacheControl="no-cache", ContentEncoding="gzip",
              Metadata={"color": "dark  red"}, Tagging="a=b%20c&d=%2B")
@@ -209,6 +209,42 @@ def test_names_that_cannot_be_copied_fail_alone(sites):
         copy.source.delete_object(Bucket=copy.bucket, Key=key)
     copy.assert_equal(["good", "sse-c"])
     assert copy.listed(copy.target, "Key") == ["good", "sse-c"]
+
+
+@pytest.mark.parametrize("is_versioned", [False, True])
+def test_an_object_that_the_target_does_not_list_is_a_difference(copy, is_versioned):
+    """MinIO does not list `a/b` beside `a`, so an import would not bring it back."""
+    if is_versioned:
+        copy.enable_versioning()
+    keys = ["a", "a-b", "a/b", "a/c/d", "e/f"]
+    for key in keys:
+        copy.put(key)
+    copy.start()
+    if copy.remote == "cairn":
+        return copy.assert_equal(keys)
+    copy.wait_for_status("e/f", "COMPLETED")
+
+    def differs():
+        assert not copy.store.json("replication", "status", copy.bucket, "-a", "main")["queued"]
+        copy.store.cairn("replication", "verify", copy.bucket, "-a", "main", code=1)
+
+    eventually(differs)
+    for key in "a/b", "a/c/d":
+        copy.wait_for_status(key, "FAILED")
+        assert copy.target.get_object(Bucket=copy.bucket, Key=key)["Body"].read() == b"data"
+    for key in "a", "a-b", "e/f":
+        copy.wait_for_status(key, "COMPLETED")
+
+
+def test_a_tenants_rule_to_a_forbidden_remote_is_not_kept(sites, tmp_path):
+    store = sites[0]
+    tenant = store.user("tenant:admin")
+    bucket, credentials = tenant.bucket(), tmp_path / "credentials.toml"
+    credentials.touch(0o600)
+    credentials.write_text(f'address = "{store.ready["address"]}"\nuser = "{tenant.name}"\nkey = "{tenant.password}"\n')
+    start = ("replication", "start", bucket, "--to", "minio/stolen", "--credentials", credentials)
+    assert b"the rule is not stored" in store.cairn(*start, code=1)
+    assert bucket not in store.cairn("cluster", "health").decode()
 
 
 def test_objects_of_others_are_neither_deleted_nor_taken_from_another_copy(sites):

@@ -58,6 +58,32 @@ impl TargetBucket {
         }
     }
 
+    /// The object that keeps a stored name out of the listing. MinIO does not list `a/b` while `a` exists.
+    pub async fn hiding_object(&self, name: &ObjectName) -> ApiResult<Option<ObjectName>> {
+        let name = name.as_str();
+        for (end, _) in name.trim_end_matches('/').match_indices('/') {
+            let Ok(parent) = name[..end].parse::<ObjectName>() else { continue };
+            if name[..end].ends_with('/')
+                || matches!(self.head(&parent).await?, TargetObject::Missing)
+            {
+                continue;
+            }
+            let folder = &name[..=end];
+            let query = ListQuery {
+                prefix: parent.to_string(),
+                // The dot is the last character before the slash.
+                start_after: format!("{parent}.{}", char::MAX),
+                limit: Some(2),
+                ..ListQuery::default()
+            };
+            let is_inside = |key: &str| key.starts_with(folder) && key != folder;
+            if !self.list(&query).await?.entries.iter().any(|entry| is_inside(&entry.key)) {
+                return Ok(Some(parent));
+            }
+        }
+        Ok(None)
+    }
+
     /// Whether versioning is enabled; `None` if the store does not tell.
     pub async fn keeps_versions(&self) -> ApiResult<Option<bool>> {
         let request = ApiRequest::object(Method::GET, &self.name, "").query("versioning", "");

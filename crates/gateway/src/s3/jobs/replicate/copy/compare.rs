@@ -12,7 +12,7 @@ use futures::future::try_join_all;
 use model::{DetailsPage, ObjectName, VersionPosition};
 use provider::api::{ApiError, ApiResult, ListEntry, ListQuery};
 use s3::replication::ReplicationConfig;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of concurrent HEAD requests.
 const MAX_HEADS: usize = 16;
@@ -39,8 +39,11 @@ pub async fn compare(
     };
     let mut theirs = BTreeMap::from_iter(listed.iter().map(|entry| (entry.key.as_str(), entry)));
     let (mut result, mut doubtful) = (PageResult::default(), Vec::new());
-    // An equal object from before the rule may belong to the copy of another bucket, which may delete it.
-    let is_first = source.status.complete_up_to.is_none();
+    let mut unlisted = BTreeSet::new();
+    // An equal object from before the rule may belong to the copy of another bucket, which may delete it. The comparisons
+    // of release 0.3 did not look for that, and left no data check.
+    let was_compared = source.status.data_check.is_some_and(|check| check.source_losses);
+    let is_first = source.status.complete_up_to.is_none() || !was_compared;
     for entry in page.versions.iter().map(|details| &details.entry) {
         let name = entry.name.as_str();
         if !rule_for(name).is_some_and(|rule| rule.deletes || !entry.marker) {
@@ -55,6 +58,7 @@ pub async fn compare(
             Some(_) => doubtful.push(entry),
             // MinIO does not list `a/b` while `a` exists, and SeaweedFS lists `a.b` after `a/b`.
             None if !is_ambiguous(name) && (name.contains('/') || !entry.marker) => {
+                unlisted.insert(name);
                 doubtful.push(entry);
             }
             None if entry.marker => {}
@@ -68,7 +72,12 @@ pub async fn compare(
         for (entry, target) in entries.iter().zip(targets) {
             let copied = target.as_ref().and_then(|target| target.copied_from(source));
             match target {
-                Some(target) if target.has_data_of(entry) && !target.has_other_source(source) => {}
+                Some(target) if target.has_data_of(entry) && !target.has_other_source(source) => {
+                    let is_unlisted = !entry.marker && unlisted.contains(entry.name.as_str());
+                    if is_unlisted && bucket.hiding_object(&entry.name).await?.is_some() {
+                        result.differing.push(entry.name.clone());
+                    }
+                }
                 Some(TargetObject::Missing) if entry.marker => {}
                 Some(_) if entry.marker && copied.is_none() => result.extra += 1,
                 _ => {

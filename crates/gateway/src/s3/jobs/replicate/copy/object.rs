@@ -81,6 +81,10 @@ impl<'a> ObjectCopy<'a> {
         if self.is_outdated(current.as_ref(), with_history == Some(true)) {
             return Err(JobError::Pause(PauseReason::Diverged).into());
         }
+        // A comparison queues a name that the target has and does not list.
+        let may_be_unlisted = !is_deleted
+            && (self.change.failure.is_some()
+                || current.as_ref().is_some_and(|entry| self.target.has_data_of(entry)));
         let history = if with_history != Some(false) {
             self.send_history(current.as_ref()).await
         } else {
@@ -99,6 +103,15 @@ impl<'a> ObjectCopy<'a> {
         }
         history?;
         self.change.sent = self.change.sent.max(current.map(|entry| entry.version));
+        if may_be_unlisted
+            && let Some(parent) = self.bucket.hiding_object(&self.change.name).await?
+        {
+            let text = format!(
+                "the target stores the object, but does not list it beside {parent}, so an import \
+                 from there would miss it; rename one of the two, or use a mirror"
+            );
+            return Err(SendError::failed(Unsupported, &text));
+        }
         Ok(())
     }
 
