@@ -345,6 +345,9 @@ fn raise_feature_level(cx: &mut ApplyContext, level: u32) -> Result<CommandRespo
     if level >= level::IAM_STORAGE_LIMIT && before < level::IAM_STORAGE_LIMIT {
         iam_usage::count_all(cx)?;
     }
+    if level >= level::SUSPENSIONS && before < level::SUSPENSIONS {
+        suspension::suspend_grants_of_former_accounts(cx)?;
+    }
     if level >= level::DATES && before < level::DATES {
         cx.accept_clock();
     }

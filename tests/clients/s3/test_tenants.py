@@ -403,6 +403,23 @@ def test_the_successor_of_a_deleted_account_inherits_its_grants_only_on_request(
     eventually(has_inherited)
 
 
+def test_an_account_that_had_only_users_can_be_deleted_with_its_grants(store):
+    owner, first = new_user(store), new_user(store)
+    bucket = owner.bucket()
+    owner.s3.put_object(Bucket=bucket, Key="o", GrantRead=f"id={first.account}")
+    assert is_allowed(first.s3.get_object, Bucket=bucket, Key="o")
+    store.cairn("account", "delete", first.account)
+    store.cairn("account", "delete", first.account, code=5)
+    heir = new_user(store, account=first.account)
+    assert not is_allowed(heir.s3.get_object, Bucket=bucket, Key="o")
+    store.cairn("account", "delete", heir.account)
+
+    def is_suspended():
+        assert heir.send("GET", "/").status == 403
+
+    eventually(is_suspended)
+
+
 def test_a_new_ttl_does_not_publish_a_container_that_is_made_private_meanwhile(store):
     admin = new_user(store)
     url = f"{store.ready['cdn']}/v1/AUTH_{admin.account}/{admin.bucket()}"

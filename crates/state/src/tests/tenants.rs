@@ -163,3 +163,18 @@ fn the_upgrade_indexes_the_containers_of_earlier_releases() {
     }
     assert_eq!(oldest(&partition), None);
 }
+
+#[test]
+fn an_account_that_has_lost_its_users_before_the_upgrade_counts_as_deleted() {
+    let mut partition = TestPartition::new();
+    partition.apply_ok(users::init_cluster());
+    partition.apply_ok(Command::RaiseFeatureLevel { level: level::IAM });
+    for user in ["gone:u", "stays:u"] {
+        partition.apply_ok(users::create(user, Role::Writer));
+    }
+    partition.apply_ok(delete_user("gone:u"));
+    partition.apply_ok(Command::RaiseFeatureLevel { level: level::SUSPENSIONS });
+    let is_marked =
+        |name: &str| read::are_grants_suspended(&partition.memory, &name.parse().unwrap()).unwrap();
+    assert_eq!(["gone", "stays", "new"].map(is_marked), [true, false, false]);
+}

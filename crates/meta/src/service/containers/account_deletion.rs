@@ -10,7 +10,10 @@ use crate::{
     consensus::partition::{Partition, RequestError},
     service::{Services, read_failed},
 };
-use model::{AccountName, Error, ErrorKind, IdentityKind, IdentityName, Subject, level};
+use model::{
+    AccountName, AccountNumber, Error, ErrorKind, IdentityKind, IdentityName, Subject, UserName,
+    level,
+};
 use proto::v1;
 use state::{Command, SetSuspended, SuspensionTarget, read};
 
@@ -19,6 +22,25 @@ const BLOCKING_KINDS: [IdentityKind; 4] =
     [IdentityKind::User, IdentityKind::Role, IdentityKind::Group, IdentityKind::Policy];
 
 impl Services {
+    /// Whether an account without a record has had identities and was not deleted since, or has got new users or IAM roles.
+    /// Only a bucket or an explicit creation writes the record.
+    pub(super) async fn exists_without_record(
+        &self,
+        account: &AccountName,
+    ) -> Result<bool, RequestError> {
+        let directory = self.node.directory();
+        if directory.feature_level() < level::SUSPENSIONS {
+            return Ok(false);
+        }
+        self.catch_up(directory).await?;
+        let view = directory.local_view();
+        let numbered = read::account_of(&*view, AccountNumber::of(account)).map_err(read_failed)?;
+        let was_deleted = read::are_grants_suspended(&*view, account).map_err(read_failed)?;
+        Ok(numbered.as_ref() == Some(account) && !was_deleted
+            || !self.active_users(account)?.is_empty()
+            || self.first_identity(account, IdentityKind::Role)?.is_some())
+    }
+
     /// Rejects the deletion of an account that is suspended or mirrored, has IAM roles or users who cannot be suspended
     /// yet, or has a quota and identities or unlisted containers. Suspends its users. If no identities remain, deletes its
     /// OIDC providers, which roles have added without a command of their own.
@@ -27,11 +49,6 @@ impl Services {
         partition: &Partition,
         account: &AccountName,
     ) -> Result<(), RequestError> {
-        let record = read::show_account(&*partition.linearizable_view().await?, account);
-        // The command reports a missing account, and one that lists containers.
-        if !record.is_ok_and(|record| record.containers == 0) {
-            return Ok(());
-        }
         // A leader of an earlier release may not serve the catch-up.
         let can_catch_up = partition.feature_level() >= level::IAM;
         if can_catch_up {
@@ -75,12 +92,21 @@ impl Services {
                 }
             }
         }
+        if has_identities {
+            for user in self.active_users(account)? {
+                self.suspend(SuspensionTarget::User(user)).await?;
+            }
+        } else {
+            self.delete_providers(account).await?;
+        }
+        // This comes last, because it ends the deletion of an account without a record.
         if self.node.directory().feature_level() >= level::SUSPENSIONS {
             self.suspend(SuspensionTarget::Grants(account.clone())).await?;
         }
-        if has_identities {
-            return self.suspend_users(account).await;
-        }
+        Ok(())
+    }
+
+    async fn delete_providers(&self, account: &AccountName) -> Result<(), RequestError> {
         while let Some(provider) = self.first_identity(account, IdentityKind::Provider)? {
             // The account still exists, so the caller can try again.
             let deleted = self.delete_provider(provider).await;
@@ -100,23 +126,22 @@ impl Services {
         Ok(page.map_err(read_failed)?.0.into_iter().next().map(|identity| identity.name))
     }
 
-    async fn suspend_users(&self, account: &AccountName) -> Result<(), RequestError> {
-        let directory = self.node.directory();
+    /// The users who are not suspended. So a retry after a timeout continues where the last call ended.
+    fn active_users(&self, account: &AccountName) -> Result<Vec<UserName>, RequestError> {
+        let view = self.node.directory().local_view();
+        let mut active = Vec::new();
         let mut after = IdentityName::new(Some(account.clone()), IdentityKind::User, "");
         loop {
-            let page = read::list_identities(&*directory.local_view(), &after);
-            let (users, has_more) = page.map_err(read_failed)?;
+            let (users, has_more) = read::list_identities(&*view, &after).map_err(read_failed)?;
             for identity in users {
                 after = identity.name;
                 let Some(user) = after.user_name() else { continue };
-                // A retry after a timeout continues where the last call ended.
-                let suspension = read::user_suspension(&*directory.local_view(), &user);
-                if suspension.map_err(read_failed)?.is_none() {
-                    self.suspend(SuspensionTarget::User(user)).await?;
+                if read::user_suspension(&*view, &user).map_err(read_failed)?.is_none() {
+                    active.push(user);
                 }
             }
             if !has_more {
-                return Ok(());
+                return Ok(active);
             }
         }
     }

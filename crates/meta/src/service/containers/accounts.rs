@@ -79,7 +79,18 @@ impl Services {
     ) -> Result<v1::Empty, RequestError> {
         let account = message.account.parse()?;
         let partition = self.node.partition_for_account(&account)?;
-        self.prepare_account_deletion(partition, &account).await?;
+        let record = state::read::show_account(&*partition.linearizable_view().await?, &account);
+        match record {
+            Ok(record) if record.containers == 0 => {
+                self.prepare_account_deletion(partition, &account).await?;
+            }
+            Err(_) if self.exists_without_record(&account).await? => {
+                self.prepare_account_deletion(partition, &account).await?;
+                return Ok(v1::Empty {});
+            }
+            // The command reports a missing account, and one that lists containers.
+            _ => {}
+        }
         let command = Command::DeleteAccount { account };
         self.propose(partition, &message.request_id, command).await?;
         Ok(v1::Empty {})

@@ -2,11 +2,18 @@
 
 use super::{cluster, user};
 use crate::{
-    CommandResponse, SetSuspended, SuspensionTarget,
+    CommandResponse, Fatal, SetSuspended, SuspensionTarget,
     error::ApplyError,
-    kv::{self, admin::suspension},
+    kv::{
+        self,
+        admin::{
+            iam::{self, NumberedAccount},
+            suspension::{self, SuspensionRecord},
+        },
+    },
     machine::ApplyContext,
 };
+use model::{IdentityKind, IdentityName};
 
 pub(crate) fn set(
     cx: &mut ApplyContext,
@@ -35,4 +42,26 @@ pub(crate) fn set(
     }
     kv::put(&mut cx.txn, key, &record)?;
     Ok(CommandResponse::Done)
+}
+
+/// Earlier releases kept no record of an account's deletion, but its number stayed. So an account that has a number, and
+/// has no users and IAM roles left, counts as deleted.
+pub(crate) fn suspend_grants_of_former_accounts(cx: &mut ApplyContext) -> Result<(), Fatal> {
+    let mut former = Vec::new();
+    for pair in kv::scan(&cx.txn, &iam::numbers()) {
+        let (key, value) = pair?;
+        let account = kv::decode::<NumberedAccount>(&key, &value)?.name;
+        let users = kv::admin::user::account_prefix(Some(&account));
+        let roles =
+            iam::same_kind(&IdentityName::new(Some(account.clone()), IdentityKind::Role, ""));
+        let holder = kv::scan(&cx.txn, &users).chain(kv::scan(&cx.txn, &roles)).next();
+        if holder.transpose()?.is_none() {
+            former.push(account);
+        }
+    }
+    let record = SuspensionRecord { is_suspended: true, count: 1, index: cx.index, reserved: None };
+    for account in former {
+        kv::put(&mut cx.txn, suspension::grants_key(&account), &record)?;
+    }
+    Ok(())
 }
