@@ -403,6 +403,18 @@ def test_a_bucket_that_the_fence_has_passed_over_is_fenced_later(mirrored):
     soon(lambda: admin.s3.put_object(Bucket="apart", Key="x"))
 
 
+def test_a_bucket_that_a_switch_has_passed_over_is_fenced_later(mirrored):
+    a, _, admin = mirrored
+    replication(a, "switch")
+    # The property passes the check of a new bucket, as a request does that began before the switch.
+    a.cairn("bucket", "create", "late", "-a", ACCOUNT, "--property", "cairn-new-replica=true")
+
+    def takes_no_writes():
+        assert admin.send("PUT", "/late/x", b"").status == 409
+
+    eventually(takes_no_writes, 60)
+
+
 def test_a_fence_refuses_snapshots_and_is_lifted_also_after_a_flush(mirrored):
     a, b, admin = mirrored
     snapshot = ("bucket", "snapshot", "data", "copy", "-a", ACCOUNT)

@@ -116,6 +116,8 @@ pub struct AccountMirror {
     pub term: u64,
     /// The other site's term that caused the last fence. Only a later one causes another.
     pub overruled_term: u64,
+    /// The term in which a replica's site was last the source.
+    pub former_term: Option<u64>,
     /// The other site. A replica accepts no other source.
     pub peer: Option<ClusterId>,
     /// The other site's role, if it has answered since the order and was settled.
@@ -158,6 +160,7 @@ impl AccountMirror {
             discards: false,
             term: 0,
             overruled_term: 0,
+            former_term: None,
             peer: None,
             peer_role: None,
             checkpoint: 0,

@@ -64,7 +64,15 @@ pub async fn accept(account: &Account, args: Accept<'_>) -> Result<()> {
                 // An interrupted end of a drill has a source, and is not settled.
                 let is_rejoining = mirror.role == MirrorRole::Replica && !mirror.is_settled;
                 let keeps_source = (is_drill || is_rejoining) && mirror.remote == remote;
-                *mirror = AccountMirror { revision, holder, discards: discard, ..new.clone() };
+                let was_replica = is_drill || mirror.role == MirrorRole::Replica;
+                let former_term = if was_replica { mirror.former_term } else { Some(term) };
+                *mirror = AccountMirror {
+                    revision,
+                    holder,
+                    discards: discard,
+                    former_term,
+                    ..new.clone()
+                };
                 mirror.notes.clone_from(&notes);
                 if keeps_source {
                     mirror.peer = peer;

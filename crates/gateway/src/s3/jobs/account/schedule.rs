@@ -35,15 +35,23 @@ pub async fn run(gateway: &Gateway) {
     tokio::join!(schedule(gateway), complete_fences(gateway));
 }
 
-/// A metadata node that fails while it creates a bucket may leave that bucket behind a fence that is complete otherwise.
+/// A metadata node that fails while it creates a bucket may leave that bucket behind a fence or a switch that is
+/// complete otherwise.
 async fn complete_fences(gateway: &Gateway) {
     let access = ClusterAccess::of_gateway(gateway);
     let client = access.client();
     loop {
         sleep(gateway.config.s3.replication.max_retry).await;
         let mirrors = client.sites().list(None).await.unwrap_or_default().mirrors;
-        for mirror in mirrors.iter().filter(|it| it.role == MirrorRole::Fenced && it.is_settled) {
-            if let Err(error) = Box::pin(MirroredBuckets { client, mirror }.fence_missed()).await {
+        for mut mirror in mirrors.into_iter().filter(|mirror| mirror.is_settled) {
+            match (mirror.role, mirror.former_term) {
+                (MirrorRole::Fenced, _) => {}
+                // The site's own buckets are those from before it became the source.
+                (MirrorRole::Replica, Some(term)) => mirror.term = term,
+                _ => continue,
+            }
+            let buckets = MirroredBuckets { client, mirror: &mirror };
+            if let Err(error) = Box::pin(buckets.fence_missed()).await {
                 tracing::warn!(%error, account = %mirror.account, "cannot check the fence");
             }
         }

@@ -101,6 +101,7 @@ pub async fn hand_over(job: &mut AccountJob) -> Result<()> {
     job.update(|mirror| {
         mirror.set_role(MirrorRole::Replica);
         mirror.peer = Some(peer.cluster);
+        mirror.former_term = Some(mirror.term);
         mirror.term = peer.term;
         mirror.checkpoint = 0;
         mirror.pause = Some(pause);
