@@ -82,12 +82,10 @@ impl Services {
     ) -> Result<v1::CreatedResponse, RequestError> {
         let request_id = message.request_id.clone();
         let mut new = self.new_container(message)?;
-        if new.properties.remove(s3::settings::mirror::NEW_REPLICA).is_none() {
-            self.check_not_replica(&new.account)?;
-        }
+        let is_replica = new.properties.remove(s3::settings::mirror::NEW_REPLICA).is_some();
         let account = new.account.clone();
         let name = new.container.clone();
-        self.create(&account, &name, &request_id, Command::CreateContainer(new)).await
+        self.create(&account, &name, &request_id, Command::CreateContainer(new), is_replica).await
     }
 
     pub(crate) async fn lock_container(
@@ -109,12 +107,11 @@ impl Services {
                     quota,
                     properties,
                 };
-                self.check_not_replica(&owner)?;
                 LockContainer::New(self.new_container(message)?, lock)
             }
             None => LockContainer::Existing(id, lock),
         };
-        self.create(&owner, &name, &request_id, Command::LockContainer(command)).await
+        self.create(&owner, &name, &request_id, Command::LockContainer(command), false).await
     }
 
     fn new_container(
@@ -139,9 +136,10 @@ impl Services {
         name: &ContainerName,
         request_id: &[u8],
         command: Command,
+        is_replica: bool,
     ) -> Result<v1::CreatedResponse, RequestError> {
         if !matches!(command, Command::LockContainer(LockContainer::Existing(..))) {
-            self.check_takes_buckets(account)?;
+            self.check_may_create(account, is_replica)?;
         }
         let partition = self.node.partition_for_container(&ContainerId::of(account, name))?;
         let reply = self.propose(partition, request_id, command).await?;
@@ -153,21 +151,33 @@ impl Services {
         }
         // Read-your-writes: update the account's listing before responding.
         self.node.deliver_outbox(partition.id()).await;
-        // A fence that was ordered meanwhile may have missed the container.
+        // A fence or a switch that was ordered meanwhile may have missed the container.
         if created && self.is_mirrored(account)? {
             self.catch_up(self.node.directory()).await?;
-            if let Err(refusal) = self.check_takes_buckets(account) {
+            if let Err(refusal) = self.check_may_create(account, is_replica) {
                 let delete = Command::DeleteContainer { container: ContainerId::of(account, name) };
                 let request_id = self.new_request_id();
                 // A container that stays has the fence already, or a gateway will find and fence it.
                 if let Err(error) = self.delete_in_steps(account, name, request_id, delete).await {
                     let error = model::Error::from(error);
-                    tracing::warn!(%error, %account, %name, "a refused bucket stays, and is fenced");
+                    tracing::warn!(%error, %account, %name, "a refused bucket stays; a gateway will fence it");
                 }
                 return Err(refusal);
             }
         }
         Ok(v1::CreatedResponse { created })
+    }
+
+    /// Rejects a new container at a site that takes no writes, except for the replica that a mirror creates.
+    fn check_may_create(
+        &self,
+        account: &AccountName,
+        is_replica: bool,
+    ) -> Result<(), RequestError> {
+        if !is_replica {
+            self.check_not_replica(account)?;
+        }
+        self.check_takes_buckets(account)
     }
 
     pub(crate) async fn show_container(

@@ -27,8 +27,7 @@ impl Services {
         message: v1::CreateSnapshotRequest,
     ) -> Result<v1::CreateSnapshotResponse, RequestError> {
         let (account, container, id) = parse_container(&message.account, &message.container)?;
-        self.check_not_replica(&account)?;
-        self.check_takes_buckets(&account)?;
+        self.check_may_create(&account, false)?;
         let partition = self.node.partition_for_container(&id)?;
         let source = message.source.ok_or_else(|| Error::invalid("the source is missing"))?;
         let source = Container::try_from(source)?;
@@ -145,8 +144,7 @@ impl Services {
         message: v1::PublishSnapshotRequest,
     ) -> Result<v1::Empty, RequestError> {
         let (account, name, container) = parse_container(&message.account, &message.container)?;
-        self.check_not_replica(&account)?;
-        self.check_takes_buckets(&account)?;
+        self.check_may_create(&account, false)?;
         let partition = self.node.partition_for_container(&container)?;
         let command = Command::PublishSnapshot(PublishSnapshot {
             container,
@@ -157,6 +155,11 @@ impl Services {
         self.propose(partition, &message.request_id, command).await?;
         self.reserve_name(&account, &name).await;
         self.node.deliver_outbox(partition.id()).await;
+        // A fence or a switch that was ordered meanwhile may have missed the snapshot, which then stays at this site.
+        if self.is_mirrored(&account)? {
+            self.catch_up(self.node.directory()).await?;
+            self.check_may_create(&account, false)?;
+        }
         Ok(v1::Empty {})
     }
 
