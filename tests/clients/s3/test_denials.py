@@ -5,7 +5,7 @@ import pathlib
 import subprocess
 
 import pytest
-from harness import raises_s3_error, unique
+from harness import eventually, raises_s3_error, unique
 from test_console import ConsoleSession
 
 DENIED = 4
@@ -201,3 +201,45 @@ def test_a_change_by_a_user_who_may_not_see_the_bucket_is_reported_as_it_ends(st
     assert person.run(f"bucket set {bucket} --property colour=red --json").returncode == 0
     assert person.run(f"bucket unset {bucket} --all-properties").returncode == DENIED
     assert main.swift.head_container(bucket)["x-container-meta-colour"] == "red"
+
+
+@pytest.mark.parametrize("api", ["swift", "native"])
+def test_a_later_deny_for_the_user_who_set_an_archive_stops_it(store, main, bucket, api):
+    archive, setter = main.bucket(), Person(store, "writer")
+    if api == "swift":
+        assert setter.swift("POST", bucket, {"x-history-location": archive}) == 204
+    else:
+        assert setter.run(f"bucket set {bucket} -p swift:x-history-location={archive}").returncode == 0
+    assert setter.run(f"bucket set {bucket} -p swift:archive-user={main.name} -p colour=red").returncode == 0
+    name = unique("deny")
+    deny = statement("Deny", "s3:GetObject", f"arn:aws:s3:::{bucket}/*")
+    store.cairn("iam", "policy", "put", f"a:{name}", "-", input=document(deny).encode())
+    store.cairn("iam", "user", "set", setter.name, "--attach", name)
+
+    def is_stopped():
+        assert main.send("PUT", f"/{bucket}/key", b"secret").status == 403
+
+    eventually(is_stopped)
+    archived = main.keys(archive)
+    with raises_s3_error(403) as response:
+        main.s3.delete_object(Bucket=bucket, Key="key")
+    assert "the user who set the archive" in response["Error"]["Message"]
+    assert main.keys(archive) == archived
+    main.swift.post_container(bucket, {"x-history-location": archive})
+    main.s3.put_object(Bucket=bucket, Key="key")
+    assert len(main.keys(archive)) == len(archived) + 1
+
+
+def test_an_archive_takes_no_version_past_a_deny_for_the_sender(store, main, bucket):
+    archive = main.bucket()
+    main.swift.post_container(bucket, {"x-versions-location": archive})
+    for body in b"old", b"new":
+        main.s3.put_object(Bucket=bucket, Key="key", Body=body)
+    blind = Person(store, "writer", statement("Deny", "s3:GetObject", f"arn:aws:s3:::{bucket}/*"))
+    assert [blind.swift("PUT", f"{bucket}/{key}") for key in ("key", "other")] == [403, 201]
+    for action in "s3:GetObject", "s3:DeleteObject":
+        outsider = Person(store, "writer", statement("Deny", action, f"arn:aws:s3:::{archive}/*"))
+        assert outsider.swift("DELETE", f"{bucket}/key") == 403
+    assert main.read(bucket, "key") == b"new"
+    assert Person(store, "writer").swift("DELETE", f"{bucket}/key") == 204
+    assert main.read(bucket, "key") == b"old"

@@ -7,6 +7,7 @@
 //! These operations need several commands, because the two containers can be in different partitions.
 
 pub mod deletion;
+mod rights;
 
 use crate::{
     http::time,
@@ -19,7 +20,7 @@ use crate::{
 };
 use client::{
     Client, Container, ContainerName, Error as ClientError, ErrorKind, ListedName, ObjectEntry,
-    ObjectName, Version, VersionId, Which,
+    ObjectName, UserName, Version, VersionId, Which,
 };
 
 /// The effect of a DELETE.
@@ -30,6 +31,10 @@ pub enum ArchiveMode {
     /// Archives the deleted version.
     History,
 }
+
+const GET: &str = "s3:GetObject";
+const PUT: &str = "s3:PutObject";
+const DELETE: &str = "s3:DeleteObject";
 
 /// The page size for listing archived versions.
 const PAGE_SIZE: u32 = 100;
@@ -43,6 +48,8 @@ pub struct VersionArchive {
     /// The effect of a DELETE.
     pub mode: ArchiveMode,
     container: ContainerName,
+    /// The user who set the archive. Earlier releases did not record one.
+    setter: Option<UserName>,
 }
 
 impl VersionArchive {
@@ -50,7 +57,9 @@ impl VersionArchive {
     pub fn of(container: &Container) -> Option<Self> {
         MODES.into_iter().find_map(|(mode, header)| {
             let name = properties::internal(&container.properties, header)?;
-            Some(Self { mode, container: name.parse().ok()? })
+            let setter = container.properties.get(s3::archive::SETTER_KEY);
+            let setter = setter.and_then(|user| user.parse().ok());
+            Some(Self { mode, container: name.parse().ok()?, setter })
         })
     }
 }
@@ -103,7 +112,7 @@ impl VersionArchive {
             let Some(object) = access.reader.head_if_exists(address).await? else {
                 return Ok(None);
             };
-            match self.archive_version(&client, address, &object.entry).await {
+            match self.archive_version(access, &client, address, &object.entry).await {
                 Err(error) if error.is_not_found() => {}
                 saved => return saved.map(|()| Some(object.entry)),
             }
@@ -114,15 +123,18 @@ impl VersionArchive {
     /// Archives a version. Idempotent.
     ///
     /// # Errors
-    /// The version or the archive does not exist.
+    /// The version or the archive does not exist, or a policy denies the copy.
     async fn archive_version(
         &self,
+        access: &ClusterAccess,
         client: &Client,
         address: VersionAddress<'_>,
         entry: &ObjectEntry,
     ) -> Result<(), Error> {
         let account = address.account;
         let name = archived_name(address.object, entry.version.0)?;
+        let archived = self.archived_address(address, &name);
+        self.check_not_denied(access, &[(GET, address), (PUT, archived)]).await?;
         let link = client
             .link_object(account, address.container, address.object)
             .version(entry.version)
@@ -202,13 +214,16 @@ async fn archive_older(
             if entry.name != *address.object {
                 return Ok(());
             }
-            let expired = entry::is_expired(&entry, access.gateway.env.now_seconds());
+            // The metadata nodes remove an expired version once they trust the clock.
+            if !entry.marker && entry::is_expired(&entry, access.gateway.env.now_seconds()) {
+                continue;
+            }
             // A POST may have changed the version since it was archived.
             let identity = |e: &ObjectEntry| (e.version, e.modified, e.delete_at);
             let is_archived =
                 archived.is_some_and(|archived| identity(archived) == identity(&entry));
-            if !entry.marker && !expired && !is_archived {
-                match archive.archive_version(access.client(), address, &entry).await {
+            if !entry.marker && !is_archived {
+                match archive.archive_version(access, access.client(), address, &entry).await {
                     // A concurrent request archived and removed it.
                     Err(error) if error.is_not_found() => {}
                     // The archive does not exist, or the archived name is too long.

@@ -69,6 +69,9 @@ pub enum Error {
     /// The archive container does not exist, or the archived name would be too long.
     #[error("cannot archive the old version: the archive does not exist, or the name is too long")]
     NoArchive,
+    /// A policy denies a step of archiving. The text is fit for the client.
+    #[error("{0}")]
+    ArchiveDenied(String),
     /// The object's expiry differs from the one in the request.
     #[error("the object has a different expiry time")]
     ExpiryMismatch,
@@ -93,7 +96,7 @@ impl Error {
             Self::Client(error) => error.kind(),
             Self::NotFound | Self::DeleteMarker(_) => ErrorKind::NotFound,
             Self::Unauthenticated(_) => ErrorKind::Unauthenticated,
-            Self::Denied | Self::NeedsKey => ErrorKind::Denied,
+            Self::Denied | Self::ArchiveDenied(_) | Self::NeedsKey => ErrorKind::Denied,
             Self::Busy => ErrorKind::Conflict,
             Self::SlowDown | Self::RateLimited => ErrorKind::Unavailable,
             Self::Target(_, error) | Self::Segment(_, error) | Self::SegmentListing(_, error) => {

@@ -157,6 +157,7 @@ impl From<error::Error> for S3Error {
             KeyUnavailable(text) => Code::ServiceUnavailable.because(text),
             Interrupted | WrongMasterKey => Code::InternalError.because(error.to_string()),
             QuotaExceeded => Code::QuotaExceeded.because("The upload exceeds a quota."),
+            ArchiveDenied(text) => Code::AccessDenied.because(text),
             NoArchive => Code::InvalidBucketState
                 .because("The bucket's Swift archive for older versions does not exist."),
         })

@@ -22,6 +22,7 @@ use client::{Container, ContainerName, PolicyName, Versioning};
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
 use model::TEMP_URL_KEYS;
 use s3::access::swift::action_to_read;
+use s3::archive;
 use std::sync::Arc;
 use transport::full_body;
 
@@ -148,7 +149,15 @@ async fn authorized_changes(
     let (changes, none) =
         (changes(call, call.is_owner(Some(call.container()?)).await?), SwiftMetadataChanges::new());
     let access = rights::authorize(call, changes.as_ref().unwrap_or(&none)).await?;
-    Ok((access, changes?))
+    let mut changes = changes?;
+    let locations = archive::LOCATION_KEYS.map(|key| changes.get(key).map(Option::is_some));
+    if locations.contains(&Some(true)) {
+        let setter = call.gateway.sender().user().map(ToString::to_string);
+        changes.insert(archive::SETTER_KEY.to_owned(), setter);
+    } else if locations == [Some(false); 2] {
+        changes.insert(archive::SETTER_KEY.to_owned(), None);
+    }
+    Ok((access, changes))
 }
 
 /// The changes that a PUT or POST makes.

@@ -114,6 +114,7 @@ impl From<error::Error> for SwiftError {
             QuotaExceeded => {
                 Self::with_message(StatusCode::PAYLOAD_TOO_LARGE, "Upload exceeds quota.")
             }
+            ArchiveDenied(text) => Self::with_message(StatusCode::FORBIDDEN, text),
             NoArchive => Self::new(StatusCode::PRECONDITION_FAILED),
             ExpiryMismatch => {
                 let text = "X-If-Delete-At and X-Delete-At do not match";

@@ -7,7 +7,7 @@ use super::{
         access_keys::restricted_to,
         caller::{denied_items, extensions},
         check::asker,
-        rights::{admit, highest_right, is_daemon, right_to_see},
+        rights::{admit, calling_user, highest_right, is_daemon, right_to_see},
         suspensions::ignores_suspensions,
         tokens::is_plaintext,
         users::{ignores_policies, supervised_call},
@@ -86,12 +86,12 @@ calls! {
     find_containers: FindContainersRequest => FindContainersResponse;
     refresh_account: AccountStepRequest => StepResponse;
     flush_account: AccountStepRequest => StepResponse;
-    create_container: CreateContainerRequest => CreatedResponse;
+    create_container: CreateContainerRequest => CreatedResponse with calling_user;
     show_container: ContainerRequest => Container with right_to_see, ignores_suspensions;
-    update_container: UpdateContainerRequest => Empty with highest_right;
+    update_container: UpdateContainerRequest => Empty with highest_right, calling_user;
     delete_container: DeleteContainerRequest => Empty;
     delete_empty_container: DeleteEmptyContainerRequest => Empty;
-    lock_container: LockContainerRequest => CreatedResponse;
+    lock_container: LockContainerRequest => CreatedResponse with calling_user;
     list_objects: ListObjectsRequest => ListObjectsResponse;
     purge_container: PurgeContainerRequest => PurgeContainerResponse;
     flush_container: FlushContainerRequest => FlushResponse;
@@ -121,7 +121,7 @@ calls! {
     show_policy_change: ShowPolicyChangeRequest => PolicyChange;
     show_revision: LocateRequest => Object;
     locate_revision: LocateRequest => LocateResponse with is_daemon;
-    create_snapshot: CreateSnapshotRequest => CreateSnapshotResponse;
+    create_snapshot: CreateSnapshotRequest => CreateSnapshotResponse with calling_user;
     list_snapshot: ListSnapshotRequest => ListObjectsResponse;
     import_version: ImportVersionRequest => Empty with quota_account;
     import_small: ImportSmallRequest => SmallResponse with quota_account;

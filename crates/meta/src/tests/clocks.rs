@@ -26,7 +26,7 @@ async fn after_a_clock_was_ahead() -> (NodeCluster, Vec<RunningNode>, Node) {
         request_id: vec![1; 16],
         ..Default::default()
     };
-    assert!(Services { node: node.clone() }.create_container(request).await.unwrap().created);
+    assert!(Services { node: node.clone() }.create_container(request, None).await.unwrap().created);
     set_ahead(&cluster, 0);
     let log_time = read::status(&*data_partition(&node).local_view()).unwrap().log_time;
     assert!(log_time > clock() + HOUR * 1_000_000, "log time is not ahead");

@@ -47,12 +47,15 @@ async fn a_nearly_full_disk_accepts_only_deletes_and_a_full_one_nothing() {
     let node = leader(&nodes).await;
     let services = Services { node: node.clone() };
     let create = |container: &str| {
-        services.create_container(v1::CreateContainerRequest {
-            account: "a".into(),
-            container: container.into(),
-            request_id: rand::random::<[u8; 16]>().to_vec(),
-            ..Default::default()
-        })
+        services.create_container(
+            v1::CreateContainerRequest {
+                account: "a".into(),
+                container: container.into(),
+                request_id: rand::random::<[u8; 16]>().to_vec(),
+                ..Default::default()
+            },
+            None,
+        )
     };
     let delete = |container: &str| {
         services.delete_container(v1::DeleteContainerRequest {

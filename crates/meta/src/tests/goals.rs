@@ -143,7 +143,7 @@ async fn a_container_with_a_replaced_policy_uses_that_of_the_goal() {
         policy: Some("EC42".into()),
         ..Default::default()
     };
-    fixture.inner.services.create_container(container).await.unwrap();
+    fixture.inner.services.create_container(container, None).await.unwrap();
     let goal = fixture.goal(0, 2);
     fixture.set(goal.clone(), CODE).await.unwrap();
     assert_eq!(fixture.leader.node.status().unwrap().replicas[1].policies, [goal.policy]);

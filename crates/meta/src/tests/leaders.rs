@@ -111,7 +111,8 @@ async fn a_follower_whose_disk_is_full_points_to_the_leader() {
         request_id: vec![1; 16],
         ..Default::default()
     };
-    let error = Services { node: (*follower).clone() }.create_container(request).await.unwrap_err();
+    let error =
+        Services { node: (*follower).clone() }.create_container(request, None).await.unwrap_err();
     assert!(matches!(error, RequestError::NotLeader { proposed: false, .. }), "{error:?}");
     drop(leader_node);
     close_all(nodes).await;
@@ -132,7 +133,7 @@ async fn a_retried_multi_step_deletion_keeps_a_recreated_container() {
         request_id: vec![id; 16],
         ..Default::default()
     };
-    assert!(services.create_container(create_request(1)).await.unwrap().created);
+    assert!(services.create_container(create_request(1), None).await.unwrap().created);
     let names = (account.parse().unwrap(), container.parse().unwrap());
     let id = model::ContainerId::of(&names.0, &names.1);
     let partition = data_partition(&node);
@@ -182,10 +183,10 @@ async fn a_retried_multi_step_deletion_keeps_a_recreated_container() {
         request_id: vec![2; 16],
     };
     services.delete_container(delete()).await.unwrap();
-    assert!(services.create_container(create_request(3)).await.unwrap().created);
+    assert!(services.create_container(create_request(3), None).await.unwrap().created);
     services.delete_container(delete()).await.unwrap();
     assert!(
-        !services.create_container(create_request(4)).await.unwrap().created,
+        !services.create_container(create_request(4), None).await.unwrap().created,
         "the recreated container still exists"
     );
     drop(services);

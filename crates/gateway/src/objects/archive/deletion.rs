@@ -3,8 +3,8 @@
 use crate::objects::{
     address::VersionAddress,
     archive::{
-        ArchiveMode, MAX_ATTEMPTS, PAGE_SIZE, VersionArchive, archive_older, archived_name, prefix,
-        remove,
+        ArchiveMode, DELETE, GET, MAX_ATTEMPTS, PAGE_SIZE, PUT, VersionArchive, archive_older,
+        archived_name, prefix, remove,
     },
     attributes::entry::{self, DELETE_MARKER_TYPE},
     cluster_access::ClusterAccess,
@@ -66,7 +66,7 @@ async fn archive_and_delete(
     let client = access.client();
     let account = address.account;
     if let Some(current) = current {
-        match archive.archive_version(client, address, current).await {
+        match archive.archive_version(access, client, address, current).await {
             Err(error) if error.is_not_found() => return Ok(false),
             saved => saved?,
         }
@@ -74,6 +74,7 @@ async fn archive_and_delete(
     // The marker must sort after the version, whose number is ahead if a clock was. Names have steps of 10 µs.
     let after_current = current.map_or(0, |current| current.version.0.saturating_add(10));
     let name = archived_name(address.object, access.gateway.env.now_micros().max(after_current))?;
+    archive.check_not_denied(access, &[(PUT, archive.archived_address(address, &name))]).await?;
     let put_marker = client
         .put_object(account, &archive.container, &name, "")
         .autocreate(false)
@@ -137,6 +138,8 @@ async fn restore_previous(
     let current_name = current_name.and_then(Result::ok);
     let (mut archived, mut marker_removed, mut restored) = (None, false, false);
     for entry in entries {
+        let archived_address = archive.archived_address(address, &entry.name);
+        archive.check_not_denied(access, &[(DELETE, archived_address)]).await?;
         if current_name.as_ref() == Some(&entry.name) {
             archived = Some(entry.name);
             continue;
@@ -151,7 +154,7 @@ async fn restore_previous(
             marker_removed = true;
             continue;
         }
-        let archived_address = archive.archived_address(address, &entry.name);
+        archive.check_not_denied(access, &[(GET, archived_address), (PUT, address)]).await?;
         let Some(previous) = access.reader.head_if_exists(archived_address).await? else {
             continue;
         };

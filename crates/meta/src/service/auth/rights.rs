@@ -110,6 +110,14 @@ pub(crate) fn highest_right<T>(request: &Request<T>) -> Right {
     }
 }
 
+/// The caller, unless it is a daemon or anonymous.
+pub(crate) fn calling_user<T>(request: &Request<T>) -> Option<model::UserName> {
+    match &request.extensions().get::<AdmittedCall>()?.caller {
+        Caller::User(claims) => Some(claims.user.clone()),
+        Caller::Daemon | Caller::Anonymous => None,
+    }
+}
+
 /// The right that decides which properties the caller sees. A policy can hide the grants from an admin.
 pub(crate) fn right_to_see<T>(request: &Request<T>) -> Right {
     match request.extensions().get::<AuthorizedUser>() {

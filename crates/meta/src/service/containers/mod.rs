@@ -20,12 +20,13 @@ use super::{
 use crate::consensus::partition::{Partition, RequestError};
 use model::{
     AccountName, Container, ContainerId, ContainerName, ListQuery, PolicyName, RequestId, Right,
-    Versioning,
+    UserName, Versioning,
 };
 use proto::{
     convert::{properties_from, rules_from, versioning_from},
     v1,
 };
+use s3::archive;
 use state::{Command, CommandResponse, CreateContainer, LockContainer, UpdateContainer};
 
 /// Maximum commands per call. A `SyncObject` removes a version with each but the last, so it needs no more.
@@ -79,10 +80,12 @@ impl Services {
     pub(crate) async fn create_container(
         &self,
         message: v1::CreateContainerRequest,
+        setter: Option<UserName>,
     ) -> Result<v1::CreatedResponse, RequestError> {
         let request_id = message.request_id.clone();
         let mut new = self.new_container(message)?;
         let is_replica = new.properties.remove(s3::settings::mirror::NEW_REPLICA).is_some();
+        archive::record_setter(&mut new.properties, setter.as_ref());
         let account = new.account.clone();
         let name = new.container.clone();
         self.create(&account, &name, &request_id, Command::CreateContainer(new), is_replica).await
@@ -91,6 +94,7 @@ impl Services {
     pub(crate) async fn lock_container(
         &self,
         message: v1::LockContainerRequest,
+        setter: Option<UserName>,
     ) -> Result<v1::CreatedResponse, RequestError> {
         let v1::LockContainerRequest { request_id, account, container, lock, create } = message;
         let lock = lock.unwrap_or_default().try_into()?;
@@ -107,7 +111,9 @@ impl Services {
                     quota,
                     properties,
                 };
-                LockContainer::New(self.new_container(message)?, lock)
+                let mut new = self.new_container(message)?;
+                archive::record_setter(&mut new.properties, setter.as_ref());
+                LockContainer::New(new, lock)
             }
             None => LockContainer::Existing(id, lock),
         };
@@ -216,6 +222,7 @@ impl Services {
         &self,
         message: v1::UpdateContainerRequest,
         highest_right: Right,
+        setter: Option<UserName>,
     ) -> Result<v1::Empty, RequestError> {
         let (_, name, id) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&id)?;
@@ -230,6 +237,10 @@ impl Services {
             // The command reports a missing container.
             let present = record.map(|record| record.properties).unwrap_or_default();
             PropertyOwner::Container.narrow(&mut properties, present, highest_right);
+        }
+        archive::record_setter(&mut properties.set, setter.as_ref());
+        if setter.is_some() {
+            properties.remove.retain(|key| key != archive::SETTER_KEY);
         }
         self.check_replica_properties(&id, &name, &properties).await?;
         let command = Command::UpdateContainer(UpdateContainer {

@@ -9,12 +9,13 @@ use crate::{
 };
 use model::{
     AccountName, Container, ContainerId, Description, Error, JobId, ListQuery, ObjectEntry,
-    Properties, Protection, UploadId, Version, VersionId, level,
+    Properties, Protection, UploadId, UserName, Version, VersionId, level,
 };
 use proto::{
     convert::{part_refs_from, properties_from},
     v1,
 };
+use s3::archive;
 use state::{
     Command, CommandResponse, CreateSnapshot, DiscardSnapshot, DropImported, ImportBody,
     ImportObject, ImportVersion, PublishSnapshot, SelectedParts,
@@ -25,12 +26,14 @@ impl Services {
     pub(crate) async fn create_snapshot(
         &self,
         message: v1::CreateSnapshotRequest,
+        setter: Option<UserName>,
     ) -> Result<v1::CreateSnapshotResponse, RequestError> {
         let (account, container, id) = parse_container(&message.account, &message.container)?;
         self.check_may_create(&account, false)?;
         let partition = self.node.partition_for_container(&id)?;
         let source = message.source.ok_or_else(|| Error::invalid("the source is missing"))?;
-        let source = Container::try_from(source)?;
+        let mut source = Container::try_from(source)?;
+        archive::record_setter(&mut source.properties, setter.as_ref());
         let command = Command::CreateSnapshot(CreateSnapshot {
             account,
             container,

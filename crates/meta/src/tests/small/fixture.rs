@@ -91,7 +91,7 @@ impl InlineFixture {
             request_id: request_id(),
             ..Default::default()
         };
-        services.create_container(container).await.unwrap();
+        services.create_container(container, None).await.unwrap();
         let packer = Some(services.node.attach(Arc::new(FullPacker)));
         Self { cluster, services, packer, nodes }
     }

@@ -60,6 +60,15 @@ pub fn explain<'a>(request: &AccessRequest<'a>, settings: &BucketSettings) -> De
     Decision(outcome(request, settings))
 }
 
+/// The Deny that matches a request, if any. Unlike in [`explain`], no Allow is needed.
+pub fn find_deny<'a>(
+    request: &AccessRequest<'a>,
+    settings: &BucketSettings,
+) -> Option<Decision<'a>> {
+    let outcome = unless_denied(&AccessRequest { grant: ApiGrant::Granted, ..*request }, settings);
+    outcome.is_err().then_some(Decision(outcome))
+}
+
 /// Whether any policy takes part in the decision.
 pub fn has_policies(context: &ConditionContext<'_>, settings: &BucketSettings) -> bool {
     context.caller.has_policies() || bucket_policy(context, settings).is_some()

@@ -25,9 +25,6 @@ const SET_STORAGE_POLICY: &str = "cairn:SetStoragePolicy";
 const PROPERTY_ACTIONS: [&str; 4] = [PUT_TAGS, PUT_VERSIONING, PUT_WEBSITE, PUT_CORS];
 const DELETIONS: &[&str] = &[DELETE_VERSION, DELETE];
 
-/// The properties that name the container into which Swift moves old versions.
-const ARCHIVE_KEYS: [&str; 2] = ["swift:x-versions-location", "swift:x-history-location"];
-
 impl<'a> Needs<'a> {
     /// Returns false if the request is none of these.
     pub(super) fn add_for_containers(
@@ -185,7 +182,7 @@ impl<'a> Needs<'a> {
 
     fn set_properties(&mut self, properties: &'a [v1::Property]) {
         self.publishes = properties.iter().any(is_public);
-        for key in ARCHIVE_KEYS {
+        for key in s3::archive::LOCATION_KEYS {
             let archive = properties.iter().rfind(|property| property.key == key);
             let archive = archive.map(|property| property.value.as_str());
             if archive.is_some_and(|name| name.parse::<ContainerName>().is_ok()) {
@@ -208,7 +205,9 @@ fn keys(changes: &v1::PropertyChanges) -> impl Iterator<Item = &str> {
 fn action_of(key: &str) -> Option<&'static str> {
     Some(match key.to_ascii_lowercase().as_str() {
         key if PropertyOwner::Container.required_right(key) >= Right::Manage => return None,
-        key if key == state::VERSIONS_ENABLED || ARCHIVE_KEYS.contains(&key) => PUT_VERSIONING,
+        key if key == state::VERSIONS_ENABLED || s3::archive::LOCATION_KEYS.contains(&key) => {
+            PUT_VERSIONING
+        }
         key if key.starts_with("web-") => PUT_WEBSITE,
         key if key.starts_with("access-control-") => PUT_CORS,
         _ => PUT_TAGS,
