@@ -99,7 +99,7 @@ def test_a_known_loss_is_healed_at_the_next_contact(sites):
         eventually(check, 120)
 
 
-def test_a_version_without_a_hash_is_sent_again_but_not_promised_to_the_source(sites):
+def test_a_version_without_a_hash_is_sent_again_and_comes_back_to_the_source(sites):
     a, b = sites
     data = os.urandom(2 * MIB)
     for piece in data[:MIB], data[MIB:]:
@@ -111,6 +111,18 @@ def test_a_version_without_a_hash_is_sent_again_but_not_promised_to_the_source(s
     assert a.replication("verify", "--read-data")["equal"]
     assert is_readable(b, "log", data) and b.versions() == before
 
+    lose_chunks(a)
+    assert a.replication("verify", "--read-data")["equal"]
+    assert is_readable(a, "log", data) and a.versions() == before
+
+
+def test_a_locked_version_without_a_hash_takes_no_unchecked_bytes(sites):
+    a, b = sites
+    a.admin.s3.put_object_lock_configuration(Bucket=BUCKET, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
+    for _ in range(2):
+        a.cairn("object", "put", BUCKET, "log", "-", "--append", input=os.urandom(MIB))
+    a.admin.s3.put_object_legal_hold(Bucket=BUCKET, Key="log", LegalHold={"Status": "ON"})
+    a.mirror_to(b)
     lose_chunks(a)
     wait_until_lost(a, "log")
     assert a.replication("verify", code=1)["names"] == ["log"]

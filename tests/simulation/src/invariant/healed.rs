@@ -2,10 +2,11 @@
 //!
 //! The versions are decoded from the chunk files before and after the loss of disks, and again when faults have stopped.
 //! A known loss must heal by itself, and any other after a comparison that reads the data. Each site must then have the
-//! bytes that it had before. A version that was appended to or truncated has no hash, and may stay lost.
+//! bytes that it had before. A version that was appended to or truncated has no hash. It must come back to the source
+//! if it has no lock and the replica has its last change, and may stay lost otherwise.
 
 use crate::sites::{Site, data::StoredVersions};
-use model::VersionPosition;
+use model::{Lock, VersionPosition};
 
 /// The data of both sites around a loss of disks.
 pub struct Damage {
@@ -34,9 +35,18 @@ impl Damage {
         })
     }
 
-    fn may_stay_lost(&self, site: Site, at: &VersionPosition) -> bool {
-        self.has_lost(site, at) && (self.lacks_hash(site, at) || self.has_lost(site.other(), at))
+    fn may_stay_lost(&self, site: Site, at: &VersionPosition, now: &[StoredVersions; 2]) -> bool {
+        let needs_hash = site == Site::B || !returns_without_hash(at, now);
+        let cannot_be_checked = needs_hash && self.lacks_hash(site, at);
+        self.has_lost(site, at) && (cannot_be_checked || self.has_lost(site.other(), at))
     }
+}
+
+fn returns_without_hash(at: &VersionPosition, [source, replica]: &[StoredVersions; 2]) -> bool {
+    source.get(at).zip(replica.get(at)).is_some_and(|(ours, theirs)| {
+        let entry = &ours.shape.entry;
+        entry.lock == Lock::default() && entry.modified == theirs.shape.entry.modified
+    })
 }
 
 /// Checks the versions on the disks. Those for which `is_due` is false need not have been healed yet.
@@ -51,7 +61,10 @@ pub fn check(
             if version.bytes.is_some() && before.is_some_and(|it| it.bytes != version.bytes) {
                 return Some(format!("site {site:?} has other bytes of {at:?} than before"));
             }
-            if version.bytes.is_none() && is_due(site, at) && !damage.may_stay_lost(site, at) {
+            if version.bytes.is_none()
+                && is_due(site, at)
+                && !damage.may_stay_lost(site, at, stored)
+            {
                 return Some(format!("{at:?} was whole at one site, but stays lost at {site:?}"));
             }
         }

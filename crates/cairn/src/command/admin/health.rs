@@ -155,8 +155,9 @@ pub async fn lost(client: &Client, output: Output) -> anyhow::Result<()> {
 async fn note_mirrors(client: &Client, objects: &[LostObject], output: Output) {
     let Ok(all) = client.list_replications(None).await else { return };
     let mirrors = all.sources.iter().filter(|it| it.mode == Some(model::ReplicationMode::Mirror));
-    let sources =
-        mirrors.map(|it| (&it.account, &it.container, "its mirror, if that can read them"));
+    let sources = mirrors.map(|it| {
+        (&it.account, &it.container, "its mirror, if that has their last change and can read them")
+    });
     let replicas = all
         .replicas
         .iter()
@@ -164,18 +165,20 @@ async fn note_mirrors(client: &Client, objects: &[LostObject], output: Output) {
     for (account, bucket, site) in sources.chain(replicas) {
         let mut count = 0;
         for lost in objects.iter().filter(|it| it.account == *account && it.container == *bucket) {
-            if !lacks_hash(client, lost).await {
+            let is_replica =
+                all.replicas.iter().any(|it| it.account == *account && it.container == *bucket);
+            if can_be_healed(client, lost, is_replica).await {
                 count += 1;
                 continue;
             }
-            let is_replica =
-                all.replicas.iter().any(|it| it.account == *account && it.container == *bucket);
             let remedy = match is_replica {
                 true => format!(
                     "`cairn replication verify {bucket} -a {account} --read-data` at its source \
                      sends it again"
                 ),
-                false => "download it from its mirror, and upload it here".to_owned(),
+                false => {
+                    "its lock admits no unchecked bytes, so download it from its mirror".to_owned()
+                }
             };
             output.note(&crate::output::printable(&format!(
                 "note: version {} of {account}/{bucket}/{} is not healed, because it was appended to \
@@ -193,11 +196,14 @@ async fn note_mirrors(client: &Client, objects: &[LostObject], output: Output) {
     }
 }
 
-/// Whether no hash could check the bytes that another site has of a version.
-async fn lacks_hash(client: &Client, lost: &LostObject) -> bool {
+/// Whether a version takes another site's bytes. Without a hash to check them, only an unlocked one at the source does.
+async fn can_be_healed(client: &Client, lost: &LostObject, is_replica: bool) -> bool {
     let show = client.show_object(&lost.account, &lost.container, &lost.object);
-    let object = show.version(lost.version).await;
-    object.is_ok_and(|object| object.entry.hash.is_none() && object.entry.parts.is_none())
+    let Ok(object) = show.version(lost.version).await else { return true };
+    let entry = object.entry;
+    let now = crate::identity::now_micros(client) / 1_000_000;
+    let is_locked = entry.lock.hold || entry.lock.retention.is_some_and(|it| it.until > now);
+    entry.hash.is_some() || entry.parts.is_some() || !(is_replica || is_locked)
 }
 
 /// Lists the objects that the census or a repair found unreadable. The census finds them as soon as volumes are down;

@@ -52,7 +52,7 @@ impl Replication {
     }
 
     /// Replaces the stored bytes of a version, or of its part with this number. The metadata nodes reject bytes whose
-    /// hash is not the recorded one.
+    /// hash is not the recorded one. A version without a hash must be unchanged, and not locked.
     #[boxed]
     pub async fn heal(
         &self,
@@ -101,6 +101,7 @@ impl Replication {
             version: object.entry.version.0,
             part,
             hash: written.hash.0.to_vec(),
+            modified: object.entry.modified,
             extents: stage_extents(handle, prepared.incarnation, extents).await?,
         };
         let route = handle.route();

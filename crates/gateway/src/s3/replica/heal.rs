@@ -66,6 +66,9 @@ impl SessionCall<'_> {
         if length > entry.size {
             return Err(ReplicaError::rejected("the data is longer than the version"));
         }
+        if entry.hash.is_none() && entry.parts.is_none() {
+            return Err(ReplicaError::rejected("the version has no hash to check the data with"));
+        }
         let account = self.bucket.account();
         self.call.gateway.reserve_transfer(account, Some(&entry.policy), Some(length)).await?;
         // The metadata nodes compare the hash.

@@ -83,6 +83,7 @@ impl Services {
             at: state::VersionKey { container, object, version: Version(message.version) },
             part: message.part,
             hash: model::Hash::try_from(&message.hash[..])?,
+            modified: message.modified,
             extent,
             delete_grace: self.delete_grace_micros(),
         }));

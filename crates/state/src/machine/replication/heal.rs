@@ -50,8 +50,15 @@ fn heal_whole(
     command: &HealData,
     mut record: VersionRecord,
 ) -> Result<(), ApplyError> {
-    if record.hash != Some(command.hash) || record.is_drained() {
+    let is_same = match record.hash {
+        Some(hash) => hash == command.hash,
+        None => record.modified == command.modified,
+    };
+    if !is_same || record.is_drained() || record.is_marker() {
         return Err(other_data(command).into());
+    }
+    if record.hash.is_none() {
+        lock::permit(cx, (&command.at.object, command.at.version), &record, false)?;
     }
     let weakens = pack::weakens(cx, &record, command.extent.method, lock::Rating::ByParity)?;
     permit(cx, command, &record, weakens || has_less_parity(command, record.method()))?;

@@ -19,6 +19,7 @@ impl TestPartition {
             at: VersionKey { container: container(), object: object(), version },
             part: None,
             hash,
+            modified: 0,
             extent: extent(blob, size, 1, self.time).into(),
             delete_grace: 1000,
         }))

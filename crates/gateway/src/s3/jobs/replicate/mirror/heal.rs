@@ -9,7 +9,7 @@ use crate::{
     s3::jobs::replicate::target::{JobError, Losses, SendError, data_ranges},
 };
 use futures::{StreamExt, stream};
-use model::{FailureReason, ObjectName, VersionDetails, VersionPosition};
+use model::{FailureReason, Object, ObjectName, Version, VersionDetails, VersionPosition};
 use replication::{
     Session,
     wire::{DataRange, MAX_BATCH, MAX_CHECK_BYTES, MAX_READ_BYTES},
@@ -105,8 +105,11 @@ impl ReplicaWriter<'_> {
             };
             match site {
                 _ if is_readable => {}
-                _ if !has_hash => return Err(self.record_loss_without_hash(at, site)),
+                Site::Replica if !has_hash => return Err(self.record_loss_without_hash(at)),
                 Site::Source => {
+                    if !has_hash {
+                        self.check_replica_has(object.object()).await?;
+                    }
                     stored.heal(&object, part, download(self.session.clone(), range)).await?;
                 }
                 Site::Replica => {
@@ -118,10 +121,28 @@ impl ReplicaWriter<'_> {
         Ok(())
     }
 
-    /// Has the queue send a version again if the replica has lost it, and returns the error of the healing.
-    fn record_loss_without_hash(self, at: &VersionPosition, site: Site) -> SendError {
+    /// Rejects the replica's bytes for a version without a hash, unless the last append or truncation has arrived there.
+    async fn check_replica_has(self, object: &Object) -> Result<(), SendError> {
+        let ours = &object.entry;
+        let above = Version(ours.version.0.saturating_add(1));
+        let pages = self.session.versions(vec![(ours.name.clone(), Some(above))], 1).await?;
+        let is_same = pages.iter().flat_map(|page| &page.entries).any(|theirs| {
+            theirs.version == ours.version
+                && theirs.content == ours.content
+                && theirs.size == ours.size
+                && theirs.modified == ours.modified
+        });
+        if is_same {
+            return Ok(());
+        }
+        let why = "the replica lacks the last change of a version that has no hash";
+        Err(SendError::failed(FailureReason::Unsupported, why))
+    }
+
+    /// Has the queue send a version again that the replica has lost, and returns the error of the healing.
+    fn record_loss_without_hash(self, at: &VersionPosition) -> SendError {
         let mut lost = self.source.lost_without_hash.lock();
-        if site == Site::Replica && lost.len() < MAX_BATCH {
+        if lost.len() < MAX_BATCH {
             lost.insert(at.clone());
         }
         let why = "a version that was appended to or truncated has no hash to check the data with";
