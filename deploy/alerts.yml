@@ -34,7 +34,7 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "The last {{ $labels.kind }} is older than twice its period: run `cairn worker list`"}
       - alert: CairnFinding
-        expr: max by (kind) (cairn_findings{kind!~"problem|draining|volume_empty|host_paused|cheaper_code|stronger_goal|log_time_ahead|replication_behind"}) > 0
+        expr: max by (kind) (cairn_findings{kind!~"problem|draining|volume_empty|host_paused|cheaper_code|stronger_goal|log_time_ahead|clock_unconfirmed|replication_behind"}) > 0
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "The health check reports {{ $labels.kind }}: run `cairn cluster health` for the next step"}

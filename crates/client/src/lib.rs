@@ -73,7 +73,7 @@
 //! | 10 | [`Cluster::set_worker`], `drain_volumes`, `pause_volume`, `allow_garbage` |
 //! | 11 | membership changes, single-use tokens, backups, volume classes |
 //! | 12 | [`Iam`], changes by [`Replication`], [`PutObject::encrypt`], [`Cluster::set_goal`], [`Client::change_policy`], [`AccessKeys::set_secret_key`]; events for `touch_object` and `touch_container`, which send none below this level |
-//! | 13 | [`Cluster::set_min_parity`] |
+//! | 13 | [`Cluster::set_min_parity`], [`Cluster::confirm_clock`] |
 //!
 //! Reads of [`Which::Null`] and with [`ShowObject::markers`] need only servers that support feature level 2.
 //!

@@ -164,6 +164,12 @@ pub enum Warning {
         /// Whether new objects get the clock's date nevertheless, as they do from feature level 13 on.
         dates_follow_clock: bool,
     },
+    /// The clock has skipped time, in a downtime or a jump, and nobody has confirmed that it is right.
+    #[non_exhaustive]
+    ClockUnconfirmed {
+        /// The longest delay of a retention, a lifecycle rule or an expiry.
+        seconds: u64,
+    },
     /// The target of a replication has lacked a change for 15 minutes.
     #[non_exhaustive]
     ReplicationBehind {
@@ -225,6 +231,7 @@ impl Warning {
         "cheaper_code",
         "stronger_goal",
         "log_time_ahead",
+        "clock_unconfirmed",
         "audit_log_failing",
         "vault_failing",
         "vault_token_expiring",
@@ -239,6 +246,13 @@ impl Warning {
         let seconds = ahead / 1_000_000;
         let dates_follow_clock = feature_level >= model::level::DATES;
         (seconds >= 60).then_some(Self::LogTimeAhead { seconds, dates_follow_clock })
+    }
+
+    /// The warning about unconfirmed steps of the clock, if they delay anything.
+    #[doc(hidden)]
+    pub fn of_clock_steps(steps: &model::clock::ClockSteps) -> Option<Self> {
+        let seconds = steps.longest_delay() / 1_000_000;
+        (seconds > 0).then_some(Self::ClockUnconfirmed { seconds })
     }
 
     /// The warning about an account's mirror, if it has a problem.
@@ -259,6 +273,7 @@ impl Warning {
             Self::CheaperCode { .. } => "cheaper_code",
             Self::StrongerGoal { .. } => "stronger_goal",
             Self::LogTimeAhead { .. } => "log_time_ahead",
+            Self::ClockUnconfirmed { .. } => "clock_unconfirmed",
             Self::PoliciesBindS3 => "policies_bind_s3",
             Self::NoMinParity { .. } => "no_min_parity",
             Self::AuditLogFailing { .. } => "audit_log_failing",

@@ -1,10 +1,17 @@
 //! Judges dates that a wrong clock may have given. All times are in microseconds since 1970.
 
+mod steps;
+
+pub use steps::{ClockStep, ClockSteps};
+
 /// The largest difference between two clocks that are both right, in microseconds.
 pub const MAX_SKEW: u64 = 5_000_000;
 
 /// How long a clock is in doubt after a step, in microseconds. A time service corrects a wrong clock sooner.
 pub const DOUBT_PERIOD: u64 = 15 * 60 * 1_000_000;
+
+/// The largest step of a clock that is trusted, in microseconds. A hardware clock in local time is off by more.
+pub const MAX_TRUSTED_STEP: u64 = 15 * 60 * 1_000_000;
 
 /// A large step of a clock into the future. A downtime looks the same.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -18,13 +25,19 @@ pub struct ClockJump {
 impl ClockJump {
     /// Whether the clock may still be wrong: it has not come back, and the jump is recent.
     pub fn is_doubted(self, clock: u64) -> bool {
-        !is_future(self.to, clock) && self.doubt_left(clock) > 0
+        !is_future(self.to, clock) && clock < self.to.saturating_add(DOUBT_PERIOD)
     }
+}
 
-    /// How long the doubt lasts.
-    pub fn doubt_left(self, clock: u64) -> u64 {
-        self.to.saturating_add(DOUBT_PERIOD).saturating_sub(clock)
-    }
+/// What a metadata node knows of the cluster's clock.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ClockState {
+    /// The cluster's time.
+    pub time: u64,
+    /// By how much log time is ahead of it, as it is after the clock went back.
+    pub log_time_ahead: u64,
+    /// The unconfirmed steps.
+    pub steps: ClockSteps,
 }
 
 /// Whether `time` is later than `now` by more than skew explains.

@@ -453,6 +453,8 @@ pub enum Command {
     SetSite(Box<SetSite>),
     /// Changes a container's part in a mirror.
     SetBucketSite(Box<SetBucketSite>),
+    /// Counts the time that the clock has skipped as passed. Returns `Done`.
+    ConfirmClock,
 }
 
 impl From<Conversion> for Command {

@@ -701,8 +701,9 @@ reasons! {
     // Jumps of the clock
     RetentionEndedInJump { object: ObjectName, version: Version, seconds: u64 } => Denied, Object,
         format!(
-            "version {version} of object {object} is locked for another {seconds} s: its \
-             retention ended during a downtime or a jump of the clock, so the clock may be wrong"
+            "version {version} of object {object} is locked for up to another {seconds} s: its \
+             retention has ended only by a downtime or a jump of the clock, so the clock may be \
+             wrong. If it is right, an operator can run `cairn cluster set --confirm-clock`"
         );
 
     // Healing

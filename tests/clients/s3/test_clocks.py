@@ -11,7 +11,7 @@ import pytest
 import requests
 import swiftclient
 from conftest import serving
-from harness import eventually, raises_s3_error
+from harness import Store, eventually, raises_s3_error
 from test_console import SAME_ORIGIN
 
 TEN_YEARS = timedelta(days=3650)
@@ -19,14 +19,19 @@ DAY = timedelta(days=1)
 BACKUPS = ("object", "list", "backups", "--account", ".cairn")
 
 
+def wrong_clock(error):
+    """The variables for a clock that is off by `error`."""
+    [library] = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
+    return {"LD_PRELOAD": library, "FAKETIME": f"{error.total_seconds():+.0f}", "DONT_FAKE_MONOTONIC": "1",
+            "NO_FAKE_STAT": "1"}
+
+
 def restart(store, error=None):
     """Restarts the server with a clock that is off by `error`, and returns a client of S3 for its new port."""
     store.stop()
     right = store.environment
     if error:
-        [library] = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
-        store.environment = right | {"LD_PRELOAD": library, "FAKETIME": f"{error.total_seconds():+.0f}",
-                                     "DONT_FAKE_MONOTONIC": "1"}
+        store.environment = right | wrong_clock(error)
     store.start()
     store.environment = right
     return store.user().client()
@@ -242,6 +247,43 @@ def test_a_clock_that_is_an_hour_ahead_ends_no_retention():
         restart(store, timedelta(hours=1))
         delete = ("object", "delete", "vault", "deed", "-a", "main", "--version", version)
         assert b"the clock may be wrong" in store.cairn(*delete, code=4)
+
+
+def test_a_gap_counts_towards_retentions_and_lifecycle_rules_only_once_it_is_confirmed():
+    """The server cannot know whether it was down for five days, or its clock is wrong."""
+    store = Store()
+    right = store.environment
+    store.environment = right | wrong_clock(-5 * DAY)
+    with store:
+        store.environment = right
+        store.cairn("bucket", "create", "vault", "-a", "main", "--lock", "--retention-mode", "compliance",
+                    "--retention-days", "1")
+        for bucket in "vault", "logs":
+            put(store, bucket, "a", b"")
+        version = str(store.json("object", "show", "vault", "a", "-a", "main")["version"])
+        delete = ("object", "delete", "vault", "a", "-a", "main", "--version", version)
+        # These steps are too small for a jump, and the last is 20 minutes after the gap.
+        for minutes in -20, -10, 0:
+            s3 = restart(store, timedelta(minutes=minutes))
+            put(store, "logs", "z", b"")
+
+        def apply_rules(days, remaining):
+            # A pass visits the keys in order.
+            past = {"Filter": {"Prefix": "z"}, "Expiration": {"Date": datetime(2020, 1, 1, tzinfo=UTC)}}
+            expire(s3, "logs", {"Expiration": {"Days": days}}, past)
+
+            def check():
+                assert versions(s3, "logs") == remaining
+
+            eventually(check)
+
+        apply_rules(1, ["a"])
+        assert b"--confirm-clock" in store.cairn(*delete, code=4)
+        assert b"--confirm-clock" in store.cairn("cluster", "health")
+        assert store.json("cluster", "set", "--confirm-clock")["changed"]
+        assert b"--confirm-clock" not in store.cairn("cluster", "health")
+        store.cairn(*delete)
+        apply_rules(2, [])
 
 
 def test_a_clock_that_is_ahead_ends_no_retention_and_leaves_no_token():

@@ -137,7 +137,7 @@ fn new_versions_get_the_default_retention_of_their_container() {
         .run("container create c --lock --versioning paused")
         .assert_error(2, &["must keep versions"]);
     let note = shell.run(&format!("container create c {default} 2")).ok().stderr;
-    assert!(note.contains("retention periods expire early"), "{note}");
+    assert!(note.contains("--confirm-clock"), "{note}");
     let lock = json!({"default": {"mode": "governance", "period": {"days": 2}}});
     assert_eq!(shell.json("container create c --lock")["created"], false);
     assert_eq!(shell.json("container set c --lock")["lock"], lock);

@@ -64,7 +64,7 @@ Example: cairn cluster upgrade")]
         #[arg(long, value_name = "NODE")]
         without: Vec<u64>,
     },
-    /// Set the minimum parity, or the APIs that bucket policies bind
+    /// Set the minimum parity or the APIs that policies bind, or confirm the clock
     #[command(after_help = "\
 --policies-bind: a new cluster has `all`. An upgraded cluster keeps `s3`, so Swift, the console, the
 command line and the libraries ignore bucket policies and public access blocks until you switch. The
@@ -72,6 +72,9 @@ command first lists the affected buckets.
 
 --min-parity: nobody can store or convert objects so that they survive fewer lost disks. The
 default is 0, which allows every policy.
+
+--confirm-clock: a single metadata node cannot tell a downtime from a wrong clock. So a gap of over
+15 minutes counts towards retentions, lifecycle rules and expiry only after this confirmation.
 
 Examples:
   cairn cluster set --policies-bind all --plan
@@ -90,6 +93,9 @@ pub struct ClusterSettings {
     /// The least number of lost disks that new objects must survive
     #[arg(long, value_name = "NUMBER", group = "setting")]
     pub min_parity: Option<u8>,
+    /// Confirm that the store's clock is right, after a downtime or a jump of the clock
+    #[arg(long, group = "setting")]
+    pub confirm_clock: bool,
     /// Show the effect, and change nothing
     #[arg(long)]
     pub plan: bool,

@@ -18,8 +18,7 @@ pub enum RetentionMode {
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("period").requires("retention_mode"))]
 pub struct ContainerLockArgs {
-    /// Enable object lock permanently: versions can be locked, and versioning stays on. With a
-    /// single metadata node, setting its clock ahead makes retention periods expire early
+    /// Enable object lock permanently: versions can be locked, and versioning stays on
     #[arg(long, help_heading = LOCK)]
     pub lock: bool,
     /// With --lock: default retention mode for new versions. Admins can bypass governance mode;

@@ -163,6 +163,11 @@ impl Cluster {
         warnings.extend(Warning::of_log_time(log_time_ahead, features.level));
         // The listing fails without a leader, which the survey reports.
         let metadata = Arc::new(self.metadata.until(self.status_deadline()));
+        if features.level >= level::DATES
+            && let Ok(clock) = super::clock::fetch(&metadata).await
+        {
+            warnings.extend(Warning::of_clock_steps(&clock.steps));
+        }
         if features.level >= level::REPLICATION
             && let Ok(listed) =
                 Replications::list(&metadata, &[v1::list_replications_request::Kind::Sources]).await

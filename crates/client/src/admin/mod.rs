@@ -2,6 +2,7 @@
 
 pub(crate) mod access_check;
 pub(crate) mod access_key;
+mod clock;
 pub(crate) mod cluster;
 pub(crate) mod gateway_workers;
 pub(crate) mod goal;

@@ -91,6 +91,7 @@ impl SafetyReport {
                 Warning::SharedDisk { .. }
                     | Warning::CheaperCode { .. }
                     | Warning::StrongerGoal { .. }
+                    | Warning::ClockUnconfirmed { .. }
                     | Warning::PoliciesBindS3
                     | Warning::NoMinParity { .. }
                     | Warning::LogTimeAhead { dates_follow_clock: true, .. }

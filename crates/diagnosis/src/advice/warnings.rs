@@ -72,6 +72,14 @@ impl Warning {
                 };
                 note("clock", format!("{lead}: {effect}"), format!("check the clock; if it is right, {step}"))
             }
+            Self::ClockUnconfirmed { seconds } => note(
+                "clock",
+                format!(
+                    "the store was down, or its clock jumped ahead: retentions and lifecycle rules of older objects end up to {} late",
+                    format_duration(*seconds)
+                ),
+                "check the clock; if it is right, run `cairn cluster set --confirm-clock`".to_owned(),
+            ),
             Self::PoliciesBindS3 => note(
                 "access",
                 "bucket policies and public access blocks bind only S3, not Swift, the console or the command line"

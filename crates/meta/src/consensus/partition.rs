@@ -6,7 +6,10 @@ use super::{
 };
 use crate::{
     peers::{admission_state::AdmissionState, peer_set::PeerSet},
-    storage::{applied_state::AppliedState, free_space::SpaceMonitor, goal_watch::GoalWatch},
+    storage::{
+        applied_state::AppliedState, free_space::SpaceMonitor, goal_watch::GoalWatch,
+        log_time::LogTime,
+    },
 };
 use bytes::Bytes;
 use kvstore::{Read, Store};
@@ -172,19 +175,9 @@ impl Partition {
         self.inner.replica.applied_state.time.next(clock)
     }
 
-    /// The time to which the node's `clock` has recently jumped ahead. The clock may be wrong, so deletions that the jump
-    /// has made due must wait.
-    pub fn clock_jump(&self, clock: u64) -> Option<u64> {
-        let seen = self.inner.replica.applied_state.time.clock_jump(clock);
-        // The log knows of a jump before this process started.
-        let jump = seen.or_else(|| state::read::clock_jump(&*self.local_view()).ok()?)?;
-        jump.is_doubted(clock).then_some(jump.to)
-    }
-
-    /// Whether the node's `clock` has stepped since the last entry, whose date decides which retentions readers see.
-    pub fn has_outdated_date(&self, clock: u64) -> bool {
-        self.feature_level() >= level::DATES
-            && self.inner.replica.applied_state.time.has_stepped(clock)
+    /// What this replica has seen of log time and of the node's clock.
+    pub(super) fn log_time(&self) -> &LogTime {
+        &self.inner.replica.applied_state.time
     }
 
     /// The partition's feature level, as far as this replica has applied the log.

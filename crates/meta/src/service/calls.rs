@@ -270,6 +270,7 @@ calls! {
     set_worker: SetWorkerRequest => SetWorkerResponse;
     set_goal: SetGoalRequest => Empty;
     set_min_parity: SetMinParityRequest => Empty;
+    confirm_clock: ConfirmClockRequest => Empty;
     mark_volume: MarkVolumeRequest => Empty;
     list_garbage: ListGarbageRequest => ListGarbageResponse;
 }

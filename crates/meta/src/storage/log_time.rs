@@ -4,16 +4,12 @@
 //! it stood still until the clock caught up, no object or lease would expire meanwhile. The leader therefore
 //! advances it at half speed, which lets the clock catch up.
 //!
-//! A clock that jumps ahead may be wrong, so automatic deletions and the end of retentions wait a while after a jump.
+//! A clock that jumps ahead may be wrong, so the leader reports each jump in its entries.
 
-use model::clock::ClockJump;
+use model::clock::{ClockJump, MAX_TRUSTED_STEP, is_future};
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::time::Instant;
-
-/// The smallest step of the clock that counts as a jump, in microseconds. A downtime looks the same. A hardware clock in
-/// local time is off by more than this.
-const MIN_JUMP: u64 = 15 * 60 * 1_000_000;
 
 /// The log time of a replica, in microseconds since 1970.
 #[derive(Debug, Default)]
@@ -38,7 +34,8 @@ impl Readings {
         // A follower may have applied an entry of the wrong clock already, so its own last reading counts.
         let expected =
             self.last.map_or(last_date, |(then, at)| then + (now - at).as_micros() as u64);
-        if last_date > 0 && clock > expected.saturating_add(MIN_JUMP) {
+        self.jump.take_if(|jump| is_future(jump.to, clock));
+        if last_date > 0 && clock > expected.saturating_add(MAX_TRUSTED_STEP) {
             self.jump = Some(ClockJump { from: expected, to: clock });
         }
         self.last = Some((clock, now));
@@ -63,7 +60,8 @@ impl LogTime {
         lead.abs_diff(self.lead.load(Ordering::Relaxed)) > MIN_STEP
     }
 
-    fn last_date(&self) -> u64 {
+    /// The date of the last applied command.
+    pub fn last_date(&self) -> u64 {
         self.applied.load(Ordering::Relaxed).saturating_sub(self.lead.load(Ordering::Relaxed))
     }
 
@@ -88,11 +86,18 @@ impl LogTime {
         applied
     }
 
-    /// The last jump of the `clock`, while it is in doubt.
+    /// The last jump of the `clock`, while it is in doubt or no command has followed it.
     pub fn clock_jump(&self, clock: u64) -> Option<ClockJump> {
         let mut readings = self.readings.lock();
         readings.observe(clock, self.last_date(), Instant::now());
-        readings.jump.filter(|jump| jump.is_doubted(clock))
+        readings.jump.filter(|jump| jump.is_doubted(clock) || self.last_date() < jump.to)
+    }
+
+    /// Forgets the last jump, because the `clock` is known to be right.
+    pub fn confirm(&self, clock: u64) {
+        let mut readings = self.readings.lock();
+        readings.last = Some((clock, Instant::now()));
+        readings.jump = None;
     }
 }
 
@@ -145,7 +150,9 @@ mod tests {
         let jump = ClockJump { from: NOON, to: NOON + 8 * HOUR };
         assert_eq!(restarted.clock_jump(jump.to), Some(jump));
         tokio::time::advance(Duration::from_secs(15 * 60)).await;
-        assert_eq!(restarted.clock_jump(NOON + 8 * HOUR + HOUR / 4), None);
+        assert_eq!(restarted.clock_jump(jump.to + HOUR / 4), Some(jump), "no command knows it");
+        restarted.advance_to(jump.to + HOUR / 4);
+        assert_eq!(restarted.clock_jump(jump.to + HOUR / 4), None);
     }
 
     #[tokio::test(start_paused = true)]

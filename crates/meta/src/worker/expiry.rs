@@ -61,12 +61,6 @@ async fn expire_next_page(
     partition: &Partition,
     pass: &mut ExpiryPass,
 ) -> Result<bool, RequestError> {
-    if partition.has_outdated_date(node.now()) {
-        // This command changes nothing but the date.
-        partition
-            .propose(node.now(), None, Command::OutboxDelivered { indexes: Vec::new() })
-            .await?;
-    }
     let page = {
         let view = partition.local_view();
         let clock = node.now();

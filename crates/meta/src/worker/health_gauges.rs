@@ -52,6 +52,8 @@ async fn assess(node: &Node) -> Result<(Health, Vec<Warning>), Error> {
     let health = survey.health();
     let mut warnings = survey.warnings(&health);
     warnings.extend(Warning::of_log_time(node.log_time_ahead(), node.directory().feature_level()));
+    let steps = node.directory().clock_steps(node.now()).unwrap_or_default();
+    warnings.extend(Warning::of_clock_steps(&steps));
     if let Some(reason) = node.config.audit.problem() {
         warnings.push(Warning::AuditLogFailing { node: node.id.to_string(), reason });
     }

@@ -4,6 +4,7 @@
 //! partitions that this node leads. The maintenance loops run on every node.
 
 pub(crate) mod census;
+mod clock;
 pub(crate) mod damage;
 pub(crate) mod deletion;
 mod examination;
@@ -95,6 +96,7 @@ impl Node {
     fn start_workers(&self) -> JoinSet<()> {
         let mut workers = WorkerTasks { node: self.clone(), tasks: JoinSet::new() };
         workers.spawn_loop(maintenance::run);
+        workers.spawn_loop(clock::run);
         workers.spawn_loop(idle_compaction::run);
         workers.spawn_loop(watchdog::run);
         workers.spawn_loop(generation::run);

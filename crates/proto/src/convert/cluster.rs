@@ -1,11 +1,13 @@
 //! The cluster map and its parts.
 
-use super::{missing, narrow};
+use super::{missing, narrow, volume_status::convert_same_fields};
 use crate::v1;
 use model::{
     Administrative, ClusterId, ClusterMap, Error, Liveness, Node, NodeId, Partition, PartitionId,
-    PartitionTable, Policy, Slot, SmallObjects, Volume, VolumeId,
+    PartitionTable, Policy, Slot, SmallObjects, Volume, VolumeId, clock::ClockStep,
 };
+
+convert_same_fields!(ClockStep, v1::ClockStep: before, after, micros);
 
 impl TryFrom<v1::Administrative> for Administrative {
     type Error = Error;
@@ -145,6 +147,8 @@ impl From<ClusterMap> for v1::ClusterMap {
             goals: None,
             level: 0,
             policies_bind_all: false,
+            clock_steps: Vec::new(),
+            log_time_ahead: 0,
             epoch: map.epoch,
             cluster: map.cluster.0.to_vec(),
             nodes: map

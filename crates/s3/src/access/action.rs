@@ -67,7 +67,7 @@ const CAIRN_BUCKET_ACTIONS: &str = "EventsDone GetDocument ListEvents RefreshCon
 
 /// Cairn's own actions on accounts and on the cluster. Their resource is `*`.
 const CAIRN_OTHER_ACTIONS: &str = "Backup ChangeMembers CheckAccess CheckSecretKey ClaimBucket \
-    ClaimRecovered CreateAccount CreateToken DeleteAccount DeleteIdentity DeleteKmsKey \
+    ClaimRecovered ConfirmClock CreateAccount CreateToken DeleteAccount DeleteIdentity DeleteKmsKey \
     DeleteUser DueJobs FindContainers FinishRecovery FlushAccount GetIdentity GetKmsKey \
     GetMasterKey GetMembers GetRecovery GetStatus GetUpkeep ListAccounts ListGarbage ListHolders \
     ListIdentities ListIdentityNames ListJobs ListKmsKeys ListLostObjects ListNumberedAccounts \

@@ -8,7 +8,7 @@ use super::{
 use crate::time;
 use model::{
     Condition, Lock, ObjectEntry, ObjectName, PolicyName, Tags, Version, Which,
-    clock::{is_future, period_start},
+    clock::{ClockSteps, is_future, period_start},
 };
 
 /// A listed version or delete marker, as lifecycle rules see it. Times are microseconds since 1970.
@@ -113,6 +113,7 @@ pub struct DueActions {
 pub struct LifecycleScan<'a> {
     rules: &'a LifecycleConfig,
     day: LifecycleDay,
+    clock_steps: ClockSteps,
     /// The previous entry.
     previous: Option<ListedVersion>,
     /// The number of noncurrent versions of the previous entry's object so far.
@@ -128,11 +129,17 @@ impl<'a> LifecycleScan<'a> {
         Self {
             rules,
             day,
+            clock_steps: ClockSteps::default(),
             previous: None,
             noncurrent_count: 0,
             expired_marker: None,
             finished: None,
         }
+    }
+
+    /// Leaves the time that the clock has skipped out of the ages of versions.
+    pub fn with_clock_steps(self, clock_steps: ClockSteps) -> Self {
+        Self { clock_steps, ..self }
     }
 
     /// Processes the next entry, and adds the actions that are due at `now`.
@@ -195,7 +202,7 @@ impl<'a> LifecycleScan<'a> {
             start,
             self.day,
         );
-        expiry.is_some_and(|(expiry, _)| expiry <= now)
+        expiry.is_some_and(|(expiry, _)| self.clock_steps.is_over(start, expiry, now))
     }
 
     fn transition(&self, version: &ListedVersion, now: u64) -> Option<DueTransition> {
@@ -203,17 +210,20 @@ impl<'a> LifecycleScan<'a> {
             (version.data.as_ref()?, version.size_and_tags()?);
         let matching = self.rules.transitions(version.key.as_str(), size, tags);
         let due = matching.filter_map(|transition| {
+            let start = match version.current {
+                true => version.age_start(now),
+                false => self.noncurrent_since(version, now)?,
+            };
             let time = match (transition.when, version.current) {
-                (TransitionTime::Days(days), true) => {
-                    self.day.midnight_after(version.age_start(now), days)
+                (TransitionTime::Days(days), true)
+                | (TransitionTime::NoncurrentDays(days), false) => {
+                    self.day.midnight_after(start, days)
                 }
                 (TransitionTime::Date(date), true) => date,
-                (TransitionTime::NoncurrentDays(days), false) => {
-                    self.day.midnight_after(self.noncurrent_since(version, now)?, days)
-                }
                 _ => return None,
             };
-            let is_due = time <= now && self.noncurrent_count >= transition.newer.unwrap_or(0);
+            let is_due = self.clock_steps.is_over(start, time, now)
+                && self.noncurrent_count >= transition.newer.unwrap_or(0);
             is_due.then_some((time, &transition.class))
         });
         let class = final_class(policy.as_str(), due.collect())?.clone();
@@ -246,6 +256,9 @@ impl<'a> LifecycleScan<'a> {
         let Lock { retention, hold } = version.lock;
         let is_locked =
             hold || retention.is_some_and(|retention| retention.until > time::seconds(now));
-        !is_locked && expiry.is_some_and(|(expiry, _)| expiry <= now)
+        // A rule without days waits for no time.
+        let is_due =
+            |end: u64| end <= now && (end == since || self.clock_steps.is_over(since, end, now));
+        !is_locked && expiry.is_some_and(|(expiry, _)| is_due(expiry))
     }
 }

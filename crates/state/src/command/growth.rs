@@ -37,6 +37,7 @@ impl Command {
                 | Self::PutKmsKey(..)
                 | Self::DeleteKmsKey { .. }
                 | Self::SetPoliciesBind(_)
+                | Self::ConfirmClock
                 | Self::PutMasterKey(_)
                 | Self::PutAccessKey(_)
                 | Self::PutExpiringKey(_)

@@ -177,6 +177,7 @@ impl Command {
             Self::RatedConversion(rated) => {
                 level::KEPT_REDUNDANCY.max(Self::from(rated.conversion.clone()).level())
             }
+            Self::ConfirmClock => level::DATES,
             Self::SetMinParity(_) => level::KEPT_REDUNDANCY,
             Self::ReplaceExtent(command) => level::REENCODING.max(method(command.extent.method)),
             Self::SetGoal(command) => level::REENCODING.max(method(command.policy.method)),

@@ -3,7 +3,7 @@
 //! Log time stays ahead after a clock was set back. Dates then follow the clock, and this record relates the two. All
 //! times are in microseconds since 1970.
 
-use model::clock::{ClockJump, DOUBT_PERIOD, MAX_SKEW, is_future};
+use model::clock::{ClockJump, ClockSteps, DOUBT_PERIOD, MAX_SKEW, is_future};
 use serde::{Deserialize, Serialize};
 
 /// A longer interval between two entries is remembered, because the clock may have jumped over it.
@@ -26,6 +26,8 @@ pub(crate) struct ClockHistory {
     pub(crate) doubt: Option<Setback>,
     /// The entries whose date did not follow from the previous reading, oldest first.
     readings: Vec<Reading>,
+    /// The large steps since the clock was last confirmed.
+    pub(crate) steps: ClockSteps,
 }
 
 /// A step of the clock into the past.
@@ -54,6 +56,7 @@ impl ClockHistory {
     pub(crate) fn observe(&mut self, previous: u64, log_time: u64, date: u64) {
         let before = self.estimate(previous);
         if is_future(before, date) {
+            self.steps.record(before, date);
             let undoes_jump = (self.gap.0..self.gap.1).contains(&date.saturating_add(MAX_SKEW));
             if undoes_jump {
                 // The rest of the gap still explains the second step of a correction, but no later setback.
@@ -72,6 +75,9 @@ impl ClockHistory {
 
     /// Takes note of the jump that an entry with this `date` reports. Of two jumps in a row, the first start counts.
     pub(crate) fn observe_jump(&mut self, reported: Option<ClockJump>, date: u64) {
+        if let Some(ClockJump { from, to }) = reported {
+            self.steps.record(from, to);
+        }
         self.jump = match (self.jump, reported) {
             (Some(known), Some(new)) if known.is_doubted(new.from) => {
                 Some(ClockJump { from: known.from, to: new.to })

@@ -10,7 +10,7 @@ use crate::{
     reason::Reason,
 };
 use model::{
-    clock::{ClockJump, DOUBT_PERIOD, is_future},
+    clock::{ClockJump, ClockSteps, DOUBT_PERIOD},
     level,
 };
 
@@ -50,23 +50,15 @@ impl ApplyContext<'_> {
         }
     }
 
-    /// The jump after which the clock may be ahead.
-    pub(crate) fn clock_jump(&self) -> Option<ClockJump> {
-        self.partition.clock.jump.filter(|jump| jump.is_doubted(self.expiry_clock()))
-    }
-
-    /// The time at which a version's lock is judged. While a jump is doubted, a retention that has ended since still binds.
+    /// The time at which a version's lock is judged. A retention that has ended only by an unconfirmed jump still binds.
     pub(crate) fn lock_clock(&self, record: &VersionRecord) -> u64 {
         let clock = self.expiry_clock();
         if record.retention(clock).is_some() { clock } else { self.undoubted_clock(record) }
     }
 
-    /// The clock before a doubted jump, for a version from before it.
+    /// The clock without the unconfirmed jumps since a version was created.
     pub(crate) fn undoubted_clock(&self, record: &VersionRecord) -> u64 {
-        match self.clock_jump() {
-            Some(jump) if is_future(jump.to, record.created) => jump.from,
-            _ => self.expiry_clock(),
-        }
+        self.expiry_clock().saturating_sub(self.partition.clock.steps.delay(record.created))
     }
 
     /// Whether a legal hold or a retention protects a version.
@@ -94,6 +86,12 @@ impl ApplyContext<'_> {
         let date = self.date();
         self.partition.clock.since = Some(date);
         self.partition.clock.record(self.partition.log_time, date);
+    }
+
+    /// Counts the time that the clock has skipped as passed.
+    pub(super) fn confirm_clock(&mut self) {
+        self.partition.clock.jump = None;
+        self.partition.clock.steps = ClockSteps::default();
     }
 
     /// The setback after which the clock may be behind. A container that was created since knows no other clock.

@@ -2,7 +2,11 @@
 
 use crate::{
     Failure,
-    kv::{self, containers::container, objects::expiry},
+    kv::{
+        self,
+        containers::container,
+        objects::{expiry, version},
+    },
 };
 use kvstore::Read;
 use model::{ContainerId, ObjectName, Version};
@@ -34,7 +38,7 @@ pub struct ExpiryPage {
 }
 
 /// Up to `limit` versions after `after` that have expired by `clock`, earliest first. Skips versions in containers that
-/// are replicas, fenced, or frozen at `log_time`. Both times are in microseconds since 1970.
+/// are replicas, fenced, or frozen at `log_time`, and those that an unconfirmed jump of the clock has made due. Both times are in microseconds since 1970.
 pub fn expired(
     view: &dyn Read,
     after: Option<&ExpiryCursor>,
@@ -50,6 +54,8 @@ pub fn expired(
     let end = expiry::all().u64((clock / 1_000_000).saturating_add(1));
     let mut page = ExpiryPage { versions: Vec::new(), upto: None, more: false };
     let mut open = BTreeMap::new();
+    let clock_steps = super::clock_steps(view)?;
+    let has_delays = clock_steps.longest_delay() > 0;
     let pairs = view.range(from, Bound::Excluded(end.as_bytes()), false);
     for (step, pair) in pairs.enumerate() {
         if step >= MAX_STEPS || page.versions.len() >= limit {
@@ -57,7 +63,7 @@ pub fn expired(
             break;
         }
         let (key, _) = pair?;
-        let (_, id, object, version) = expiry::parse(&key)?;
+        let (seconds, id, object, version) = expiry::parse(&key)?;
         let open = match open.get(&id) {
             Some(open) => *open,
             None => {
@@ -68,7 +74,12 @@ pub fn expired(
                 *open.entry(id).or_insert(is_open)
             }
         };
-        if open {
+        let is_due = !has_delays
+            || version::exact(view, &id, &object, version)?.is_none_or(|record| {
+                let expiry = seconds.saturating_mul(1_000_000);
+                expiry.saturating_add(clock_steps.delay(record.created)) <= clock
+            });
+        if open && is_due {
             page.versions.push((id, object, version));
         }
         page.upto = Some(ExpiryCursor(key));

@@ -71,6 +71,11 @@ pub fn clock_jump(view: &dyn Read) -> Result<Option<model::clock::ClockJump>, Fa
     Ok(PartitionRecord::read(view)?.clock.jump)
 }
 
+/// The steps of the clock since it was last confirmed.
+pub fn clock_steps(view: &dyn Read) -> Result<model::clock::ClockSteps, Failure> {
+    Ok(PartitionRecord::read(view)?.clock.steps)
+}
+
 /// The recorded reply to a request, until it expires.
 pub fn recorded_reply(view: &dyn Read, request: &RequestId) -> Result<Option<Reply>, Failure> {
     let recorded: Option<request::RequestRecord> = kv::get(view, request::key(request).as_bytes())?;

@@ -158,7 +158,7 @@ fn a_retention_from_a_clock_that_stayed_behind_lasts_its_period() {
 }
 
 #[test]
-fn a_retention_that_a_jump_has_passed_binds_while_the_clock_is_in_doubt() {
+fn a_retention_that_a_jump_has_passed_binds_until_the_clock_is_confirmed() {
     let mut partition = with_retention(level::DATES);
     let entry = partition.store_dated();
     let jump = ClockJump { from: partition.time, to: partition.time + TEN_YEARS };
@@ -169,14 +169,19 @@ fn a_retention_that_a_jump_has_passed_binds_while_the_clock_is_in_doubt() {
     partition.set_clock(jump.to);
     partition.jump = Some(jump);
     let error = remove_version(&mut partition, &entry).unwrap_err();
-    assert!(error.message.contains("is locked for another 900 s"), "{error}");
+    assert!(error.message.contains("the clock may be wrong"), "{error}");
     // The next leader has not seen the jump.
     partition.apply_ok(set_versioning(Versioning::Newest(1)));
     partition.store_dated();
     partition.apply_ok(purge(1, None));
     partition.head_object(Which::Number(entry.version));
 
-    partition.set_clock(jump.to + HOUR / 4);
+    partition.set_clock(jump.to + 23 * HOUR);
+    remove_version(&mut partition, &entry).unwrap_err();
+    let mut unconfirmed = partition.clone();
+    unconfirmed.set_clock(jump.to + 25 * HOUR);
+    remove_version(&mut unconfirmed, &entry).unwrap();
+    partition.apply_ok(crate::Command::ConfirmClock);
     remove_version(&mut partition, &entry).unwrap();
 }
 
@@ -188,4 +193,22 @@ fn a_jump_to_just_before_the_end_of_a_retention_ends_it_no_sooner() {
     partition.set_clock(jump.to + 20 * SECOND);
     partition.jump = Some(jump);
     assert_eq!(remove_version(&mut partition, &entry).unwrap_err().kind, ErrorKind::Denied);
+}
+
+#[test]
+fn an_expiry_that_a_jump_has_passed_waits_until_the_clock_is_confirmed() {
+    let mut partition = with_retention(level::DATES);
+    let commit = partition.build_commit(&container(), object().as_str(), 10);
+    let delete_at = Some(partition.time / SECOND + 2 * 24 * 3600);
+    let version = partition.put_commit(crate::Commit { delete_at, ..commit });
+    let jump = ClockJump { from: partition.time, to: partition.time + 3 * ONE_DAY };
+    partition.set_clock(jump.to + HOUR);
+    partition.jump = Some(jump);
+    partition.apply_ok(expire(vec![(object(), version)]));
+    assert_eq!(partition.build_expire(), expire(Vec::new()));
+    let commit = partition.build_commit(&container(), object().as_str(), 10);
+    let if_absent = crate::Commit { precondition: model::Precondition::Absent, ..commit };
+    assert_eq!(partition.expect_error_kind(if_absent), ErrorKind::Precondition);
+    partition.apply_ok(crate::Command::ConfirmClock);
+    assert_eq!(partition.build_expire(), expire(vec![(object(), version)]));
 }

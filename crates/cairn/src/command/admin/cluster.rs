@@ -1,6 +1,6 @@
 //! `cairn cluster`.
 
-use super::{health, min_parity, policies_bind};
+use super::{clock, health, min_parity, policies_bind};
 use crate::{
     arguments::{ClusterAction, ClusterCommand},
     command::common::{jobs::JobTotals, session},
@@ -117,6 +117,9 @@ pub async fn run(command: ClusterCommand, output: Output) -> anyhow::Result<Exit
             }
             if let Some(parity) = args.min_parity {
                 min_parity::run(&client, parity, args.plan, output).await?;
+            }
+            if args.confirm_clock {
+                clock::confirm(&client, args.plan, output).await?;
             }
             return Ok(Exit::Ok);
         }

@@ -20,7 +20,7 @@ use client::{
     Cause, Error, ErrorKind, Job, ListedName, ObjectEntry, ObjectName, PolicyName, Upload,
     UploadId, UploadsQuery, Via, Which,
 };
-use model::{ClusterMap, Liveness, Policy};
+use model::{ClusterMap, Liveness, Policy, clock::ClockSteps};
 use s3::{
     lifecycle::{
         DueActions, DueTransition, ExpiredVersion, LifecycleConfig, LifecycleDay, LifecycleScan,
@@ -80,6 +80,7 @@ struct LifecyclePass<'a> {
     classes: Option<&'a StorageClasses>,
     bucket_policy: Option<&'a PolicyName>,
     day: LifecycleDay,
+    clock_steps: ClockSteps,
     cursor: LifecycleCursor,
 }
 
@@ -95,6 +96,8 @@ pub async fn run_turn(gateway: &Gateway, lease: JobLease) -> Result<(), TurnErro
         false => None,
     };
     let (classes, bucket_policy) = (classes.as_deref(), bucket.storage_policy());
+    // A later jump of the clock ends the lease.
+    let clock_steps = lease.client.cluster().clock().await?.steps;
     let mut pass = LifecyclePass {
         gateway,
         lease,
@@ -102,6 +105,7 @@ pub async fn run_turn(gateway: &Gateway, lease: JobLease) -> Result<(), TurnErro
         classes,
         bucket_policy,
         day: LifecycleDay::of(day),
+        clock_steps,
         cursor,
     };
     match async { Ok(pass.scan_versions().await? && pass.expire_uploads().await?) }.await {
@@ -139,7 +143,8 @@ impl LifecyclePass<'_> {
     async fn scan_versions(&mut self) -> Result<bool, TurnError> {
         let prefix = self.rules.prefix_of_versions().filter(|_| !self.cursor.revisions_done);
         let Some(prefix) = prefix else { return Ok(true) };
-        let mut scan = LifecycleScan::new(self.rules, self.day);
+        let mut scan =
+            LifecycleScan::new(self.rules, self.day).with_clock_steps(self.clock_steps.clone());
         let mut next = Some((self.cursor.key.clone(), None));
         while let Some(marker) = next {
             // The cursor only moves from object to object, so each turn must finish one.
@@ -309,9 +314,9 @@ impl LifecyclePass<'_> {
         self.lease.counts.seen += uploads.len() as u64;
         uploads.retain(|upload| {
             let now = self.lease.safe_now();
-            let end =
-                self.rules.upload_expiry(upload.object.as_str(), upload.age_start(now), self.day);
-            end.is_some_and(|(end, _)| end <= now)
+            let start = upload.age_start(now);
+            let end = self.rules.upload_expiry(upload.object.as_str(), start, self.day);
+            end.is_some_and(|(end, _)| self.clock_steps.is_over(start, end, now))
         });
         while let Some(batch) = self.next_batch(&mut uploads).await? {
             self.abort(batch).await?;

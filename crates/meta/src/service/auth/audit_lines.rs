@@ -284,6 +284,7 @@ fn target(request: &dyn Any) -> Option<String> {
         SetPolicyRequest => m.policy.as_ref()?.name.clone(),
         SetPolicyClassRequest => return target(m.policy.as_ref()?),
         SetGoalRequest => m.goal.as_ref()?.policy.clone(),
+        ConfirmClockRequest => format!("partition {}", m.partition),
         SetMinParityRequest => m.parity.to_string(),
         SetWorkerRequest => m.worker.clone(),
         ChangeMembersRequest => m.nodes.join(","),

@@ -290,6 +290,17 @@ impl Services {
         Ok(v1::Empty {})
     }
 
+    pub(crate) async fn confirm_clock(
+        &self,
+        message: v1::ConfirmClockRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        let partition = self.node.partition(PartitionId(message.partition))?;
+        let request = model::RequestId::try_from(&message.request_id[..])?;
+        drop(partition.linearizable_view().await?);
+        partition.confirm_clock(self.node.now(), Some(request)).await?;
+        Ok(v1::Empty {})
+    }
+
     pub(crate) async fn get_map(
         &self,
         message: v1::GetMapRequest,
@@ -305,7 +316,10 @@ impl Services {
         let view = self.node.directory().local_view();
         let level = state::read::status(&*view).map_err(read_failed)?.feature_level;
         let bind = state::read::policies_bind(&*view).map_err(read_failed)?;
+        let steps = self.node.directory().clock_steps(self.node.now()).map_err(read_failed)?;
         Ok(v1::ClusterMap {
+            clock_steps: steps.0.into_iter().map(Into::into).collect(),
+            log_time_ahead: self.node.log_time_ahead(),
             time,
             small_bytes,
             goals,

@@ -42,8 +42,9 @@ fn check_all(
     if conditions.len() > MAX_CONDITIONS {
         return Err(Reason::TooManyConditions.into());
     }
-    let revision =
-        revisions.visible(cx, which)?.filter(|(_, record)| !record.is_expired(cx.expiry_clock()));
+    // A version that only an unconfirmed jump of the clock has expired must not be replaced as absent.
+    let is_expired = |record: &VersionRecord| record.is_expired(cx.undoubted_clock(record));
+    let revision = revisions.visible(cx, which)?.filter(|(_, record)| !is_expired(record));
     let number = revision.as_ref().map(|(version, _)| *version);
     let version = revision.as_ref().map(|(_, record)| record).filter(|record| !record.is_marker());
     let is_present = version.is_some() || markers && revision.is_some();
@@ -98,7 +99,10 @@ pub(crate) fn check_latest(
     let latest = revisions.current(cx)?;
     let met = match condition {
         Precondition::None => true,
-        Precondition::Absent => is_absent(latest.as_ref(), cx.expiry_clock()),
+        Precondition::Absent => {
+            let clock = latest.as_ref().map_or(0, |(_, record)| cx.undoubted_clock(record));
+            is_absent(latest.as_ref(), clock)
+        }
         Precondition::Version(expected) => {
             [latest.as_ref().map(|(version, _)| *version), revisions.pointer]
                 .contains(&Some(*expected))

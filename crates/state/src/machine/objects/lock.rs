@@ -49,8 +49,9 @@ pub(crate) fn permit_retention(
         return Ok(());
     }
     let seconds = until.saturating_sub(cx.expiry_clock() / 1_000_000);
-    if let (0, Some(jump)) = (seconds, cx.clock_jump()) {
-        let seconds = jump.doubt_left(cx.expiry_clock()).div_ceil(1_000_000);
+    let undoubted_clock = cx.undoubted_clock(record);
+    if seconds == 0 && undoubted_clock < cx.expiry_clock() {
+        let seconds = until.saturating_sub(undoubted_clock / 1_000_000);
         return Err(Reason::RetentionEndedInJump { object: name.clone(), version, seconds });
     }
     Err(Reason::UnderRetention { object: name.clone(), version, mode, seconds })

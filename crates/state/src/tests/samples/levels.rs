@@ -82,6 +82,7 @@ pub(in crate::tests) fn commands_of_level(level: u32) -> Vec<Command> {
             super::redundancy::commands(),
             super::sites::commands(),
             super::tenants::commands(),
+            vec![Command::ConfirmClock],
         ]
         .concat(),
         _ => panic!("level {level} needs samples"),

@@ -235,12 +235,12 @@ async fn has_lock(
     Ok(lock.is_some_and(|lock| requested.default.is_none() || lock == requested))
 }
 
-/// Warns if no other metadata node can correct the clock by which retentions expire.
+/// Warns if no other metadata node can confirm the clock by which retentions expire.
 async fn warn_if_single_clock(client: &Client, output: Output) {
     if client.cluster().cached_map().await.is_ok_and(|map| map.nodes.len() == 1) {
         output.note(
-            "note: this store has only one metadata node, so nothing corrects its clock: if \
-             the clock is set ahead, retention periods expire early",
+            "note: this store has only one metadata node, so a downtime of over 15 minutes \
+             prolongs retentions until you run `cairn cluster set --confirm-clock`",
         );
     }
 }

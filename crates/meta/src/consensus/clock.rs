@@ -1,0 +1,56 @@
+//! What a partition knows of the jumps of its leader's clock.
+
+use super::partition::{Partition, RequestError};
+use model::{RequestId, clock::ClockSteps, level};
+use state::{Command, read};
+
+/// The longest time for which a single node's log has no entry, in microseconds. After a restart, the time since the
+/// last entry counts as a jump.
+const MAX_IDLE: u64 = 5 * 60 * 1_000_000;
+
+impl Partition {
+    /// The time to which the node's `clock` has recently jumped ahead. The clock may be wrong, so deletions that the jump
+    /// has made due must wait.
+    pub fn clock_jump(&self, clock: u64) -> Option<u64> {
+        let seen = self.log_time().clock_jump(clock);
+        // The log knows of a jump before this process started.
+        let jump = seen.or_else(|| read::clock_jump(&*self.local_view()).ok()?)?;
+        jump.is_doubted(clock).then_some(jump.to)
+    }
+
+    /// The unconfirmed steps of the node's `clock`, with a jump that is not in the log yet.
+    pub(crate) fn clock_steps(&self, clock: u64) -> Result<ClockSteps, state::Failure> {
+        let mut steps = read::clock_steps(&*self.local_view())?;
+        let is_recorded = self.feature_level() >= level::DATES;
+        if let Some(jump) = self.log_time().clock_jump(clock).filter(|_| is_recorded) {
+            steps.record(jump.from, jump.to);
+        }
+        Ok(steps)
+    }
+
+    /// Whether other nodes check the leader's clock.
+    pub(crate) fn has_clock_witnesses(&self) -> bool {
+        self.peer_set().voters().len() > 1
+    }
+
+    /// Whether the date of the last entry is too far from the node's `clock`. That date decides which retentions readers
+    /// see.
+    pub(crate) fn has_outdated_date(&self, clock: u64) -> bool {
+        let time = self.log_time();
+        let is_idle = clock > time.last_date().saturating_add(MAX_IDLE);
+        time.has_stepped(clock)
+            || is_idle && (time.clock_jump(clock).is_some() || !self.has_clock_witnesses())
+    }
+
+    /// Counts the time that the node's `clock` has skipped as passed.
+    pub(crate) async fn confirm_clock(
+        &self,
+        clock: u64,
+        request: Option<RequestId>,
+    ) -> Result<(), RequestError> {
+        self.propose(clock, request, Command::ConfirmClock).await?;
+        self.log_time().confirm(clock);
+        // An entry that was built meanwhile may have reported the jump again.
+        self.propose(clock, None, Command::ConfirmClock).await.map(drop)
+    }
+}

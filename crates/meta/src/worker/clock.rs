@@ -1,0 +1,40 @@
+//! Keeps the dates in the logs close to the clock, and confirms a clock that other nodes agree with.
+
+use crate::{
+    consensus::partition::{Partition, RequestError},
+    node::Node,
+};
+use model::level;
+use state::Command;
+use std::time::Duration;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+pub async fn run(node: Node) {
+    loop {
+        for partition in node.partitions.values() {
+            if partition.is_leader()
+                && partition.feature_level() >= level::DATES
+                && let Err(error) = follow_clock(&node, partition).await
+            {
+                let error = model::Error::from(error);
+                tracing::debug!(%error, partition = %partition.id(), "cannot record the clock");
+            }
+        }
+        tokio::time::sleep(CHECK_INTERVAL).await;
+    }
+}
+
+async fn follow_clock(node: &Node, partition: &Partition) -> Result<(), RequestError> {
+    if partition.has_outdated_date(node.now()) {
+        // This command changes nothing but the date.
+        let command = Command::OutboxDelivered { indexes: Vec::new() };
+        partition.propose(node.now(), None, command).await?;
+    }
+    // A leader proposes nothing while its clock differs from that of the others.
+    let has_steps = partition.clock_steps(node.now()).is_ok_and(|steps| !steps.0.is_empty());
+    if has_steps && partition.has_clock_witnesses() && partition.clock_jump(node.now()).is_none() {
+        partition.confirm_clock(node.now(), None).await?;
+    }
+    Ok(())
+}
