@@ -120,8 +120,9 @@ pub struct SupervisedCall {
 
 /// Authorizes and audits calls at a server that accepts users' tokens.
 pub trait UserSupervisor: Supervisor {
-    /// Whether the user of a token is known to have been changed or deleted since the login.
-    fn is_revoked(&self, claims: &Claims) -> bool;
+    /// Whether the user of a token is known to have been changed or deleted since the login, or the token is from a
+    /// wrong clock. A gateway's token for one request `is_delegated`.
+    fn is_revoked(&self, claims: &Claims, is_delegated: bool) -> bool;
 
     /// Records that the gate rejected a call.
     fn record_rejection<'a>(
@@ -220,7 +221,7 @@ impl Gate {
     ) -> Result<(), Error> {
         if let (Caller::User(claims), Some((_, _, supervisor))) = (caller, &self.users)
             && delegation.is_none_or(|delegation| delegation.session.is_none())
-            && supervisor.is_revoked(claims)
+            && supervisor.is_revoked(claims, delegation.is_some())
         {
             return Err(revoked());
         }

@@ -45,12 +45,19 @@ pub struct Claims {
 }
 
 impl Claims {
+    /// Whether the token lasts longer than one that is issued `now` with this `lifetime`, both in seconds.
+    pub fn outlasts(&self, now: u64, lifetime: u64) -> bool {
+        const CLOCK_SKEW: u64 = 60;
+        self.expires.saturating_sub(now) > lifetime.saturating_add(CLOCK_SKEW)
+    }
+
     /// Whether the token lasts so long that the clock must have been ahead at its login. `lifetime` is this process's
-    /// setting, in seconds. Other processes may have a longer one, so every token may last a week.
-    pub fn is_misdated(&self, now: u64, lifetime: u64) -> bool {
+    /// setting. Other processes may have a longer one, so a token may last a week, unless `log_time_ahead` shows that
+    /// the clock went back.
+    pub fn is_misdated(&self, now: u64, lifetime: u64, log_time_ahead: u64) -> bool {
         const WEEK: u64 = 7 * 24 * 3600;
-        const CLOCK_SKEW: u64 = 15 * 60;
-        self.expires.saturating_sub(now) > lifetime.max(WEEK).saturating_add(CLOCK_SKEW)
+        let went_back = log_time_ahead > model::clock::MAX_SKEW;
+        self.outlasts(now, if went_back { lifetime } else { lifetime.max(WEEK) })
     }
 }
 

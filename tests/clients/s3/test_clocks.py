@@ -286,6 +286,20 @@ def test_a_gap_counts_towards_retentions_and_lifecycle_rules_only_once_it_is_con
         apply_rules(2, [])
 
 
+def test_a_clock_that_was_hours_ahead_leaves_no_token_and_cannot_be_confirmed():
+    with serving() as store:
+        user = store.user()
+        restart(store, timedelta(hours=3))
+        put(store, "office", "a", b"")
+        assert b"correct the wrong one" in store.cairn("cluster", "set", "--confirm-clock", code=1)
+        _, old = swiftclient.get_auth(store.ready["swift"] + "/auth/v1.0", user.name, user.password)
+        restart(store)
+        _, new = swiftclient.get_auth(store.ready["swift"] + "/auth/v1.0", user.name, user.password)
+        account = store.ready["swift"] + "/v1/AUTH_main"
+        assert [store.fetch("HEAD", account, headers={"x-auth-token": it}).status for it in (old, new)] == [401, 204]
+        assert b"--confirm-clock" not in store.cairn("cluster", "health")
+
+
 def test_a_clock_that_is_ahead_ends_no_retention_and_leaves_no_token():
     with serving() as store:
         user = store.user()

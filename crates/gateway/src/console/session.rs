@@ -92,7 +92,7 @@ fn claims(request: &ConsoleRequest) -> Result<Option<(Claims, Option<Delegation>
     let cairn_cookies = cookies(request).filter(|(name, _)| name.starts_with("cairn-"));
     let mut valid = cairn_cookies
         .filter_map(|(_, token)| request.settings.keys.console.verify_delegated(token, now))
-        .filter(|(claims, _)| !claims.is_misdated(now, SESSION_SECONDS));
+        .filter(|(claims, _)| !claims.outlasts(now, SESSION_SECONDS));
     // A page on another port cannot replace the cookie, but it can add another user's cookie.
     let message = "the browser sent two sessions, so another site on this host has planted one: delete \
      this host's cookies";

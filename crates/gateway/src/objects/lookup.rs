@@ -145,6 +145,18 @@ impl Gateway {
         Ok(bind)
     }
 
+    /// Looks up by how much log time is ahead of the clock, through the cache.
+    pub(crate) async fn log_time_ahead(&self) -> Result<u64, Error> {
+        let cached = *self.caches.log_time_ahead.lock();
+        if let Some((_, ahead)) = cached.filter(|(at, _)| at.elapsed() < CACHE_TTL) {
+            return Ok(ahead);
+        }
+        let start = Instant::now();
+        let ahead = self.client.cluster().clock().await?.log_time_ahead;
+        *self.caches.log_time_ahead.lock() = Some((start, ahead));
+        Ok(ahead)
+    }
+
     /// A recent map from the leader of the cluster partition, or `None` if the leader does not respond.
     /// Unauthenticated clients can trigger this call, so callers share one request.
     pub(crate) async fn probe(&self) -> Option<Arc<ClusterMap>> {

@@ -138,6 +138,8 @@ pub struct LookupCaches {
     pub policies: Interner<Policy>,
     /// The APIs that bucket policies bind, and the start of that look-up.
     pub policies_bind: Mutex<Option<(Instant, PoliciesBind)>>,
+    /// By how much log time is ahead of the clock.
+    pub log_time_ahead: Mutex<Option<(Instant, u64)>>,
     /// Existing access keys.
     pub access_keys: TtlCache<AccessKeyId, Arc<CachedAccessKey>>,
     /// The keys of account mirrors.
@@ -192,6 +194,7 @@ impl Default for LookupCaches {
             principal_lookups: Budget::new(MAX_PRINCIPAL_LOOKUPS),
             policies: Interner::new("policies", MAX_PARSED_POLICY_BYTES),
             policies_bind: Mutex::default(),
+            log_time_ahead: Mutex::default(),
             access_keys: TtlCache::new("access_keys", 8 * MIB, |_, (_, key)| {
                 let policy_bytes = key.details.key.policy.as_ref().map_or(0, String::len);
                 let bytes = size_of::<CachedAccessKey>() + 2 * NAMES_BYTES + policy_bytes;

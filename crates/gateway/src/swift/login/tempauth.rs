@@ -122,7 +122,10 @@ impl Gateway {
         let Some(claims) = signed.and_then(|signed| self.tokens.verify(signed, now)) else {
             return Ok(None);
         };
-        if claims.is_misdated(now, self.config.token_lifetime.as_secs()) {
+        let lifetime = self.config.token_lifetime.as_secs();
+        if claims.outlasts(now, lifetime)
+            && claims.is_misdated(now, lifetime, self.log_time_ahead().await?)
+        {
             return Ok(None);
         }
         let name = IdentityName::of_user(&claims.user);
