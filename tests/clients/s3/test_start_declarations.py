@@ -3,9 +3,11 @@
 import json
 import pathlib
 import tarfile
+from datetime import timedelta
 
 import pytest
 from harness import Store, User, eventually, raises_s3_error
+from test_clocks import wrong_clock
 
 SECRET = "first-secret"
 READ = {"Effect": "Allow", "Action": "s3:GetObject", "Resource": "*"}
@@ -267,6 +269,7 @@ def test_the_first_start_after_an_upgrade_revives_no_key(user):
 def test_a_start_without_declarations_does_not_count_as_the_first_after_an_upgrade():
     with upgraded("") as store:
         store.declare('[account.acme.user.reader]\nkeys.REVOKED.secret.env = "SECRET"\n')
+        store.environment |= wrong_clock(timedelta(days=30))
         store.restart()
         assert "another secret" in store.unapplied()
         assert "REVOKED" not in store.keys()

@@ -80,12 +80,6 @@ impl Declared {
         Some(self.key_pair.users.first()?.keys.first()?.id.as_str())
     }
 
-    /// Lets a single server, and a gateway beside it, keep what admins did under an earlier release. Must precede the
-    /// upgrade.
-    pub async fn before_upgrade(&self, client: &Client) -> anyhow::Result<()> {
-        StartRun::before_upgrade(client, !self.all.is_empty()).await
-    }
-
     /// Applies the declarations. A failure is an error only for a new store: an existing one must serve its data.
     pub async fn apply(
         &self,

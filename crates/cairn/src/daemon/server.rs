@@ -18,7 +18,7 @@ use super::{
     volumes,
     welcome::ReadyReport,
 };
-use crate::{config::ServerSettings, output::Output};
+use crate::{apply::StartRun, config::ServerSettings, output::Output};
 use ::meta::{Node, Services};
 use anyhow::Context;
 use chunk::{ChunkServer, DirectoryConnection};
@@ -173,7 +173,7 @@ pub async fn run(
                 }
                 Ok(())
             };
-            tokio::try_join!(start_node(node, &client, &declared), Box::pin(replace))?;
+            tokio::try_join!(start_node(node, &client), Box::pin(replace))?;
         }
         let file = data.path().join(Credentials::FILE);
         // A server with credentials has been in a complete cluster, and must start whatever has become of it. A restored
@@ -270,12 +270,12 @@ pub async fn run(
 }
 
 /// Returns once the metadata node is ready.
-async fn start_node(node: &Node, client: &Client, declared: &Declared) -> anyhow::Result<()> {
+async fn start_node(node: &Node, client: &Client) -> anyhow::Result<()> {
     node.bootstrap().await?;
     meta::wait_until_ready(node.clone()).await;
     // With several nodes, an operator upgrades the feature level once all of them run this release.
     if node.is_single() {
-        let recorded = declared.before_upgrade(client).await;
+        let recorded = StartRun::before_upgrade(client).await;
         recorded.context("cannot prepare the store for its upgrade")?;
         auto_upgrade::upgrade(client)
             .await

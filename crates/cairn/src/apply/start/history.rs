@@ -13,9 +13,6 @@ const PREFIX: &str = "set:";
 /// The hexadecimal digits of a digest.
 const DIGITS: usize = 10;
 
-/// In microseconds.
-const DAY: u64 = 24 * 3600 * 1_000_000;
-
 /// The share of the account's properties. A setting that does not fit has an [unknown](Author::Unknown) author.
 const MAX_BYTES: usize = 44 << 10;
 
@@ -43,14 +40,13 @@ pub struct History {
 }
 
 impl History {
-    pub fn new(mut stored: Properties, cluster_key: &str, role: &str, now: u64) -> Self {
+    pub fn new(mut stored: Properties, cluster_key: &str, role: &str) -> Self {
         stored.retain(|key, _| key.starts_with(PREFIX));
         let secrets_key = blake3::derive_key("cairn declared secrets", cluster_key.as_bytes());
         let mark = unrecorded(role);
         let mut history =
             Self { stored, next: BTreeMap::new(), secrets_key, assumes_applied: false };
-        history.assumes_applied =
-            history.was_in_effect(&mark, true) || history.was_in_effect(&mark, now / DAY);
+        history.assumes_applied = history.was_in_effect(&mark, true);
         history.begin(&mark);
         history
     }
@@ -59,11 +55,6 @@ impl History {
     /// history.
     pub fn unrecorded_mark(role: &str) -> (String, String) {
         (key(&unrecorded(role)), digest(true))
-    }
-
-    /// Like [`Self::unrecorded_mark`], but only until the end of the next day.
-    pub fn expiring_mark(role: &str, now: u64) -> (String, String) {
-        (key(&unrecorded(role)), digest(now / DAY) + &digest(now / DAY + 1))
     }
 
     /// In a store that an earlier release may still use, a daemon without a record has last run that release.

@@ -14,7 +14,7 @@ use super::{
     observed::{ObservedState, if_found},
     planner,
 };
-use crate::{failure::chain, identity::now_micros};
+use crate::failure::chain;
 use anyhow::Result;
 use client::Client;
 use history::History;
@@ -62,8 +62,7 @@ impl StartRun {
     async fn history(&self) -> Result<History> {
         let system = if_found(self.client.show_account(&SYSTEM_ACCOUNT.parse()?).await)?;
         let properties = system.map(|account| account.properties).unwrap_or_default();
-        let mut history =
-            History::new(properties, &self.cluster_key, self.role, now_micros(&self.client));
+        let mut history = History::new(properties, &self.cluster_key, self.role);
         if LEVELS_WITHOUT_HISTORY.contains(&self.client.cluster().features().await?.level) {
             history.note_start_before_upgrade(&self.daemon);
         }
@@ -72,18 +71,13 @@ impl StartRun {
 
     /// Marks a single server's store for the next daemon of each role that has declarations, if release 0.3 has run the
     /// store. Only the feature level shows that, so this must precede the upgrade.
-    pub async fn before_upgrade(client: &Client, has_declarations: bool) -> Result<()> {
+    pub async fn before_upgrade(client: &Client) -> Result<()> {
         if client.cluster().features().await?.level != level::IAM {
             return Ok(());
         }
         let system: AccountName = SYSTEM_ACCOUNT.parse()?;
         client.create_account(&system).await?;
-        // The server may have been started once without its declarations. Those that come days later are new.
-        let server = match has_declarations {
-            true => History::unrecorded_mark("server"),
-            false => History::expiring_mark("server", now_micros(client)),
-        };
-        let marks = [server, History::unrecorded_mark("gateway")];
+        let marks = ["server", "gateway"].map(History::unrecorded_mark);
         let update = client.update_account(&system).set_all(marks.into());
         Ok(update.await?)
     }
