@@ -280,6 +280,24 @@ def test_an_equal_object_of_another_copy_does_not_count_as_copied(sites):
     second.wait_for_status("index", "FAILED")
 
 
+@pytest.mark.skipif("CAIRN_RELEASE_BIN" not in os.environ, reason="CAIRN_RELEASE_BIN must name release 0.3")
+def test_an_equal_object_of_another_copy_is_found_after_an_upgrade(sites):
+    with open(os.path.join(sites[0].directory, "cairn.toml")) as file:
+        store = Store(settings=file.read())
+    new, store.binary = store.binary, os.path.abspath(os.environ["CAIRN_RELEASE_BIN"])
+    with store:
+        copy, second = Copy((store, sites[1]), "minio"), Copy((store, sites[1]), "minio")
+        for source in copy, second:
+            source.put("index", b"equal")
+            source.start(copy.rule())
+            source.wait()
+        store.stop()
+        store.binary = new
+        store.start()
+        store.cairn("replication", "verify", second.bucket, "-a", "main", code=1)
+        assert copy.run("verify")["equal"]
+
+
 @pytest.mark.parametrize("is_queued", [False, True])
 def test_a_source_whose_disks_were_rolled_back_pauses(sites, tmp_path, is_queued):
     copy, store = Copy(sites, "minio"), sites[0]
