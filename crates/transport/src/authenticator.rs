@@ -120,9 +120,13 @@ pub struct SupervisedCall {
 
 /// Authorizes and audits calls at a server that accepts users' tokens.
 pub trait UserSupervisor: Supervisor {
-    /// Whether the user of a token is known to have been changed or deleted since the login, or the token is from a
-    /// wrong clock. A gateway's token for one request `is_delegated`.
-    fn is_revoked(&self, claims: &Claims, is_delegated: bool) -> bool;
+    /// Whether the user of a token is known to have been changed or deleted since the login.
+    fn is_revoked(&self, claims: &Claims) -> bool;
+
+    /// Whether a token is from a clock that was ahead. A gateway's token for one request `is_delegated`.
+    fn is_misdated(&self, _claims: &Claims, _is_delegated: bool) -> bool {
+        false
+    }
 
     /// Records that the gate rejected a call.
     fn record_rejection<'a>(
@@ -221,7 +225,8 @@ impl Gate {
     ) -> Result<(), Error> {
         if let (Caller::User(claims), Some((_, _, supervisor))) = (caller, &self.users)
             && delegation.is_none_or(|delegation| delegation.session.is_none())
-            && supervisor.is_revoked(claims, delegation.is_some())
+            && (supervisor.is_misdated(claims, delegation.is_some())
+                || supervisor.is_revoked(claims))
         {
             return Err(revoked());
         }

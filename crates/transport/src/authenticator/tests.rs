@@ -27,7 +27,7 @@ impl Supervisor for Permissive {
 }
 
 impl UserSupervisor for Permissive {
-    fn is_revoked(&self, _: &Claims, _: bool) -> bool {
+    fn is_revoked(&self, _: &Claims) -> bool {
         false
     }
 

@@ -141,14 +141,18 @@ impl NodeSupervisor {
 }
 
 impl UserSupervisor for NodeSupervisor {
-    fn is_revoked(&self, claims: &Claims, is_delegated: bool) -> bool {
+    fn is_revoked(&self, claims: &Claims) -> bool {
+        self.node.is_revoked(claims)
+    }
+
+    fn is_misdated(&self, claims: &Claims, is_delegated: bool) -> bool {
         let lifetime = self.node.config.token_lifetime.as_secs();
         let now = self.node.time() / 1_000_000;
         // The console's tokens last longer, and never leave the gateway. Below that level they look like any other.
         let is_login = !is_delegated && self.node.directory().feature_level() >= model::level::IAM;
         let is_suspect = is_login && claims.outlasts(now, lifetime);
         let log_time_ahead = if is_suspect { self.node.log_time_ahead() } else { 0 };
-        claims.is_misdated(now, lifetime, log_time_ahead) || self.node.is_revoked(claims)
+        claims.is_misdated(now, lifetime, log_time_ahead)
     }
 
     fn record_rejection<'a>(
