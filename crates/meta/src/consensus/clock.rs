@@ -21,8 +21,9 @@ impl Partition {
     /// The unconfirmed steps of the node's `clock`, with a jump that is not in the log yet.
     pub(crate) fn clock_steps(&self, clock: u64) -> Result<ClockSteps, state::Failure> {
         let mut steps = read::clock_steps(&*self.local_view())?;
-        let is_recorded = self.feature_level() >= level::DATES;
-        if let Some(jump) = self.log_time().clock_jump(clock).filter(|_| is_recorded) {
+        if self.feature_level() >= level::DATES
+            && let Some(jump) = self.log_time().clock_jump(clock)
+        {
             steps.record(jump.from, jump.to);
         }
         Ok(steps)
