@@ -116,6 +116,35 @@ def test_a_version_without_a_hash_is_sent_again_and_comes_back_to_the_source(sit
     assert is_readable(a, "log", data) and a.versions() == before
 
 
+@pytest.mark.parametrize("has_unsent_data", [False, True])
+def test_a_version_without_a_hash_comes_back_unless_the_replica_has_older_data(sites, has_unsent_data):
+    a, b = sites
+    data = os.urandom(2 * MIB)
+    for piece in data[:MIB], data[MIB:]:
+        a.cairn("object", "put", BUCKET, "log", "-", "--append", input=piece)
+    a.cairn("object", "set", BUCKET, "log", "-p", "state=sent")
+    a.mirror_to(b)
+    b.kill()
+    if has_unsent_data:
+        a.cairn("object", "truncate", BUCKET, "log", str(MIB))
+        a.cairn("object", "put", BUCKET, "log", "-", "--append", input=os.urandom(MIB))
+    lose_chunks(a)
+    a.cairn("object", "set", BUCKET, "log", "-p", "state=unsent")
+    wait_until_lost(a, "log")
+    b.start()
+
+    def is_healed():
+        assert a.replication("verify", "--read-data")["equal"]
+
+    if has_unsent_data:
+        assert a.replication("verify", "--read-data", code=1)["names"] == ["log"]
+        assert not is_readable(a, "log", data)
+    else:
+        eventually(is_healed, 120)
+        assert is_readable(a, "log", data)
+        assert b.admin.s3.head_object(Bucket=BUCKET, Key="log")["Metadata"] == {"state": "unsent"}
+
+
 def test_a_locked_version_without_a_hash_takes_no_unchecked_bytes(sites):
     a, b = sites
     a.admin.s3.put_object_lock_configuration(Bucket=BUCKET, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})

@@ -54,11 +54,12 @@ impl StoredData<'_> {
         results.into_iter().flatten().collect()
     }
 
-    /// Replaces a version's bytes, or those of a part, with the other site's.
+    /// Replaces a version's bytes, or those of a part, with those of the other site, whose copy has the time `modified`.
     pub async fn heal(
         self,
         object: &OpenObject,
         part: Option<u32>,
+        modified: u64,
         mut source: Source,
     ) -> Result<(), Error> {
         let object = object.object();
@@ -72,7 +73,10 @@ impl StoredData<'_> {
                 bytes[..count].copy_from_slice(&header.split_to(count));
             });
         }
-        self.client.replication(self.account, self.container).heal(object, part, source).await
+        self.client
+            .replication(self.account, self.container)
+            .heal(object, part, modified, source)
+            .await
     }
 }
 

@@ -3,7 +3,7 @@
 //! The versions are decoded from the chunk files before and after the loss of disks, and again when faults have stopped.
 //! A known loss must heal by itself, and any other after a comparison that reads the data. Each site must then have the
 //! bytes that it had before. A version that was appended to or truncated has no hash. It must come back to the source
-//! if it has no lock and the replica has its last change, and may stay lost otherwise.
+//! if it has no lock and the replica has the last change of its data, and may stay lost otherwise.
 
 use crate::sites::{Site, data::StoredVersions};
 use model::{Lock, VersionPosition};
@@ -36,17 +36,23 @@ impl Damage {
     }
 
     fn may_stay_lost(&self, site: Site, at: &VersionPosition, now: &[StoredVersions; 2]) -> bool {
-        let needs_hash = site == Site::B || !returns_without_hash(at, now);
+        let needs_hash = site == Site::B || !self.returns_without_hash(at, now);
         let cannot_be_checked = needs_hash && self.lacks_hash(site, at);
         self.has_lost(site, at) && (cannot_be_checked || self.has_lost(site.other(), at))
     }
-}
 
-fn returns_without_hash(at: &VersionPosition, [source, replica]: &[StoredVersions; 2]) -> bool {
-    source.get(at).zip(replica.get(at)).is_some_and(|(ours, theirs)| {
-        let entry = &ours.shape.entry;
-        entry.lock == Lock::default() && entry.modified == theirs.shape.entry.modified
-    })
+    /// Only metadata changes after the loss, so a replica that was up to date before it still has the data.
+    fn returns_without_hash(&self, at: &VersionPosition, now: &[StoredVersions; 2]) -> bool {
+        let is_mirrored = |[source, replica]: &[StoredVersions; 2]| {
+            let both = source.get(at).zip(replica.get(at));
+            both.is_some_and(|(ours, theirs)| {
+                ours.shape.entry.modified == theirs.shape.entry.modified
+            })
+        };
+        let [source, _] = now;
+        source.get(at).is_some_and(|ours| ours.shape.entry.lock == Lock::default())
+            && (is_mirrored(&self.before) || is_mirrored(now))
+    }
 }
 
 /// Checks the versions on the disks. Those for which `is_due` is false need not have been healed yet.

@@ -52,16 +52,18 @@ impl Replication {
     }
 
     /// Replaces the stored bytes of a version, or of its part with this number. The metadata nodes reject bytes whose
-    /// hash is not the recorded one. A version without a hash must be unchanged, and not locked.
+    /// hash is not the recorded one. A version without a hash must not be locked, and `modified`, the time of the
+    /// copy that `source` reads, must be one that the version has had with its present data.
     #[boxed]
     pub async fn heal(
         &self,
         object: &Object,
         part: Option<u32>,
+        modified: u64,
         source: Source,
     ) -> Result<(), Error> {
         let orphans = Arc::new(OrphanGuard::new(self.client.chunk_servers.clone()));
-        let outcome = Box::pin(self.write_healed(object, part, source, &orphans)).await;
+        let outcome = Box::pin(self.write_healed(object, part, modified, source, &orphans)).await;
         if outcome.is_err() {
             orphans.clean_up().await;
         }
@@ -72,6 +74,7 @@ impl Replication {
         &self,
         object: &Object,
         part: Option<u32>,
+        modified: u64,
         source: Source,
         orphans: &Arc<OrphanGuard>,
     ) -> Result<(), Error> {
@@ -101,7 +104,7 @@ impl Replication {
             version: object.entry.version.0,
             part,
             hash: written.hash.0.to_vec(),
-            modified: object.entry.modified,
+            modified,
             extents: stage_extents(handle, prepared.incarnation, extents).await?,
         };
         let route = handle.route();

@@ -73,7 +73,7 @@ impl SessionCall<'_> {
         self.call.gateway.reserve_transfer(account, Some(&entry.policy), Some(length)).await?;
         // The metadata nodes compare the hash.
         let (source, _) = body.data(length).stored(None, None);
-        self.stored_data().heal(&object, part, source).await?;
+        self.stored_data().heal(&object, part, object.object().entry.modified, source).await?;
         Ok(Reply::Done)
     }
 

@@ -52,7 +52,8 @@ fn heal_whole(
 ) -> Result<(), ApplyError> {
     let is_same = match record.hash {
         Some(hash) => hash == command.hash,
-        None => record.modified == command.modified,
+        None => [Some(record.modified), record.data_modified, record.mirrored]
+            .contains(&Some(command.modified)),
     };
     if !is_same || record.is_drained() || record.is_marker() {
         return Err(other_data(command).into());

@@ -9,7 +9,7 @@ use crate::{
     s3::jobs::replicate::target::{JobError, Losses, SendError, data_ranges},
 };
 use futures::{StreamExt, stream};
-use model::{FailureReason, Object, ObjectName, Version, VersionDetails, VersionPosition};
+use model::{FailureReason, ObjectEntry, ObjectName, Version, VersionDetails, VersionPosition};
 use replication::{
     Session,
     wire::{DataRange, MAX_BATCH, MAX_CHECK_BYTES, MAX_READ_BYTES},
@@ -107,10 +107,11 @@ impl ReplicaWriter<'_> {
                 _ if is_readable => {}
                 Site::Replica if !has_hash => return Err(self.record_loss_without_hash(at)),
                 Site::Source => {
-                    if !has_hash {
-                        self.check_replica_has(object.object()).await?;
-                    }
-                    stored.heal(&object, part, download(self.session.clone(), range)).await?;
+                    let modified =
+                        if has_hash { entry.modified } else { self.time_at_replica(entry).await? };
+                    stored
+                        .heal(&object, part, modified, download(self.session.clone(), range))
+                        .await?;
                 }
                 Site::Replica => {
                     let data = read(&object, offset..offset + length)?;
@@ -121,22 +122,19 @@ impl ReplicaWriter<'_> {
         Ok(())
     }
 
-    /// Rejects the replica's bytes for a version without a hash, unless the last append or truncation has arrived there.
-    async fn check_replica_has(self, object: &Object) -> Result<(), SendError> {
-        let ours = &object.entry;
+    /// The replica's time of modification of a version without a hash. The metadata nodes decide from that time whether
+    /// the last append or truncation has arrived there.
+    async fn time_at_replica(self, ours: &ObjectEntry) -> Result<u64, SendError> {
         let above = Version(ours.version.0.saturating_add(1));
         let pages = self.session.versions(vec![(ours.name.clone(), Some(above))], 1).await?;
-        let is_same = pages.iter().flat_map(|page| &page.entries).any(|theirs| {
+        let found = pages.iter().flat_map(|page| &page.entries).find(|theirs| {
             theirs.version == ours.version
                 && theirs.content == ours.content
                 && theirs.size == ours.size
-                && theirs.modified == ours.modified
         });
-        if is_same {
-            return Ok(());
-        }
         let why = "the replica lacks the last change of a version that has no hash";
-        Err(SendError::failed(FailureReason::Unsupported, why))
+        let missing = || SendError::failed(FailureReason::Unsupported, why);
+        found.map(|theirs| theirs.modified).ok_or_else(missing)
     }
 
     /// Has the queue send a version again that the replica has lost, and returns the error of the healing.
