@@ -134,7 +134,7 @@ impl VersionArchive {
         let account = address.account;
         let name = archived_name(address.object, entry.version.0)?;
         let archived = self.archived_address(address, &name);
-        self.check_not_denied(access, &[(GET, address), (PUT, archived)]).await?;
+        self.check_copy(access, address, archived).await?;
         let link = client
             .link_object(account, address.container, address.object)
             .version(entry.version)

@@ -3,7 +3,7 @@
 use crate::objects::{
     address::VersionAddress,
     archive::{
-        ArchiveMode, DELETE, GET, MAX_ATTEMPTS, PAGE_SIZE, PUT, VersionArchive, archive_older,
+        ArchiveMode, DELETE, MAX_ATTEMPTS, PAGE_SIZE, PUT, VersionArchive, archive_older,
         archived_name, prefix, remove,
     },
     attributes::entry::{self, DELETE_MARKER_TYPE},
@@ -74,7 +74,7 @@ async fn archive_and_delete(
     // The marker must sort after the version, whose number is ahead if a clock was. Names have steps of 10 µs.
     let after_current = current.map_or(0, |current| current.version.0.saturating_add(10));
     let name = archived_name(address.object, access.gateway.env.now_micros().max(after_current))?;
-    archive.check_not_denied(access, &[(PUT, archive.archived_address(address, &name))]).await?;
+    archive.check_not_denied(access, PUT, archive.archived_address(address, &name)).await?;
     let put_marker = client
         .put_object(account, &archive.container, &name, "")
         .autocreate(false)
@@ -139,7 +139,7 @@ async fn restore_previous(
     let (mut archived, mut marker_removed, mut restored) = (None, false, false);
     for entry in entries {
         let archived_address = archive.archived_address(address, &entry.name);
-        archive.check_not_denied(access, &[(DELETE, archived_address)]).await?;
+        archive.check_not_denied(access, DELETE, archived_address).await?;
         if current_name.as_ref() == Some(&entry.name) {
             archived = Some(entry.name);
             continue;
@@ -154,7 +154,7 @@ async fn restore_previous(
             marker_removed = true;
             continue;
         }
-        archive.check_not_denied(access, &[(GET, archived_address), (PUT, address)]).await?;
+        archive.check_copy(access, archived_address, address).await?;
         let Some(previous) = access.reader.head_if_exists(archived_address).await? else {
             continue;
         };

@@ -3,46 +3,108 @@
 //! The gateway moves versions between two containers with its own rights, for two users: the sender of the request, and
 //! the user who set the archive. Neither needs an Allow at that moment, and a Deny for either stops the request.
 
-use super::VersionArchive;
+use super::{GET, PUT, VersionArchive};
 use crate::objects::{address::VersionAddress, cluster_access::ClusterAccess, error::Error};
-use model::{IdentityName, PoliciesBind, Protocol};
+use model::{IdentityKind, IdentityName, PoliciesBind, Protocol, level};
 use s3::access::{AccessRequest, ConditionContext, S3Caller, find_deny};
 
 impl VersionArchive {
-    /// Rejects the request if a policy denies one of these actions.
+    /// Rejects the request if a policy denies the action.
     pub(super) async fn check_not_denied(
         &self,
         access: &ClusterAccess,
-        steps: &[(&'static str, VersionAddress<'_>)],
+        action: &'static str,
+        address: VersionAddress<'_>,
     ) -> Result<(), Error> {
-        let gateway = &access.gateway;
-        let mut setter = None;
-        if let Some(user) = &self.setter {
-            let principal = gateway.principal(&IdentityName::of_user(user)).await?;
-            setter = principal.map(|principal| S3Caller::logged_in(&principal));
+        let denied_to = |who: &str| {
+            Error::ArchiveDenied(format!(
+                "the bucket keeps old versions in a Swift archive, and a policy denies {action} \
+                 in bucket {} to {who}: set the archive again as another user, remove it, or \
+                 change the policy",
+                address.container
+            ))
+        };
+        if is_denied(access, None, action, address).await? {
+            return Err(denied_to("you"));
         }
-        let bind = gateway.policies_bind().await?;
-        let sender = gateway.condition_context(bind);
-        let bind = if sender.protocol == Protocol::S3 { PoliciesBind::All } else { bind };
-        // By Swift's rules, a Deny that tests the unknown tags of an object applies.
-        let sender = ConditionContext { protocol: Protocol::Swift, bind, ..sender };
-        let setter = setter.as_ref().map(|caller| ConditionContext { caller, ..sender });
-        for &(action, VersionAddress { account, container, object, .. }) in steps {
-            let settings = gateway.settings_by_name(account, Some(container)).await?;
-            for (context, who) in [(Some(sender), "you"), (setter, "the user who set the archive")]
-            {
-                let Some(context) = context else { continue };
-                let request = AccessRequest::new(context, action, account, Some(container));
-                let request = AccessRequest { key: Some(object), ..request };
-                if find_deny(&request, &settings).is_some() {
+        if let Some(user) = &self.setter
+            && let Some(setter) = caller(access, &IdentityName::of_user(user)).await?
+            && is_denied(access, Some(&setter), action, address).await?
+        {
+            return Err(denied_to("the user who set the archive"));
+        }
+        Ok(())
+    }
+
+    /// Rejects the request if a policy denies the copy of a version into or out of the archive.
+    pub(super) async fn check_copy(
+        &self,
+        access: &ClusterAccess,
+        from: VersionAddress<'_>,
+        to: VersionAddress<'_>,
+    ) -> Result<(), Error> {
+        self.check_not_denied(access, GET, from).await?;
+        self.check_not_denied(access, PUT, to).await?;
+        if self.setter.is_none() {
+            Box::pin(check_copy_for_all_users(access, from, to)).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Any user may have set an archive that has no recorded user. So the copy must not take anybody past a Deny. A user who
+/// is denied the action in both containers gains nothing.
+async fn check_copy_for_all_users(
+    access: &ClusterAccess,
+    from: VersionAddress<'_>,
+    to: VersionAddress<'_>,
+) -> Result<(), Error> {
+    let client = &access.gateway.client;
+    // Below this level, no policy binds Swift.
+    if client.cluster().cached_features().level < level::IAM {
+        return Ok(());
+    }
+    for account in [Some(from.account), None] {
+        for (name, _) in client.iam().names(account, IdentityKind::User).await? {
+            let name = IdentityName::new(account.cloned(), IdentityKind::User, &name);
+            let Some(user) = caller(access, &name).await? else { continue };
+            for (action, guarded, other) in [(GET, from, to), (PUT, to, from)] {
+                if is_denied(access, Some(&user), action, guarded).await?
+                    && !is_denied(access, Some(&user), action, other).await?
+                {
                     return Err(Error::ArchiveDenied(format!(
                         "the bucket keeps old versions in a Swift archive, and a policy denies \
-                         {action} in bucket {container} to {who}: set the archive again as \
-                         another user, remove it, or change the policy"
+                         {action} in bucket {} to a user who may have set that archive: set the \
+                         archive again, so that its user is recorded",
+                        guarded.container
                     )));
                 }
             }
         }
-        Ok(())
     }
+    Ok(())
+}
+
+async fn caller(access: &ClusterAccess, name: &IdentityName) -> Result<Option<S3Caller>, Error> {
+    let principal = access.gateway.principal(name).await?;
+    Ok(principal.map(|principal| S3Caller::logged_in(&principal)))
+}
+
+/// Whether a policy denies the action to `user`, or else to the sender.
+async fn is_denied(
+    access: &ClusterAccess,
+    user: Option<&S3Caller>,
+    action: &'static str,
+    VersionAddress { account, container, object, .. }: VersionAddress<'_>,
+) -> Result<bool, Error> {
+    let gateway = &access.gateway;
+    let bind = gateway.policies_bind().await?;
+    let settings = gateway.settings_by_name(account, Some(container)).await?;
+    let sender = gateway.condition_context(bind);
+    let bind = if sender.protocol == Protocol::S3 { PoliciesBind::All } else { bind };
+    let caller = user.unwrap_or(sender.caller);
+    // By Swift's rules, a Deny that tests the unknown tags of an object applies.
+    let context = ConditionContext { caller, protocol: Protocol::Swift, bind, ..sender };
+    let request = AccessRequest::new(context, action, account, Some(container));
+    Ok(find_deny(&AccessRequest { key: Some(object), ..request }, &settings).is_some())
 }
