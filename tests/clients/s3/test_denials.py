@@ -9,6 +9,7 @@ from harness import eventually, raises_s3_error, unique
 from test_console import ConsoleSession
 
 DENIED = 4
+CONFLICT = 6
 
 
 @pytest.fixture(scope="module")
@@ -228,6 +229,33 @@ def test_a_later_deny_for_the_user_who_set_an_archive_stops_it(store, main, buck
     main.swift.post_container(bucket, {"x-history-location": archive})
     main.s3.put_object(Bucket=bucket, Key="key")
     assert len(main.keys(archive)) == len(archived) + 1
+
+
+@pytest.mark.parametrize("size", [0, 10, 1_000_000])
+def test_the_command_line_discards_no_version_that_belongs_into_an_archive(store, main, size):
+    bucket, archive, data = main.bucket(), main.bucket(), b"x" * size
+    main.swift.post_container(bucket, {"x-history-location": archive})
+
+    def run(*arguments, code=0):
+        return store.cairn("object", *arguments, "-a", "a", input=data, code=code)
+
+    run("put", bucket, "new", "-")
+    main.s3.put_object(Bucket=bucket, Key="key", Body=b"old")
+    run("put", bucket, "key", "-", code=CONFLICT)
+    run("link", bucket, "new", bucket, "key", code=CONFLICT)
+    run("delete", bucket, "key", code=CONFLICT)
+    run("delete", bucket, "key", "new", code=CONFLICT)
+    assert "Swift archive" in Person(store, "writer").run(f"object put {bucket} key -").stderr
+    assert (main.read(bucket, "key"), main.read(bucket, "new")) == (b"old", data)
+
+    run("delete", bucket, "new", "--version", str(store.json("object", "show", bucket, "new", "-a", "a")["version"]))
+    store.cairn("bucket", "set", bucket, "-a", "a", "--versioning", "unlimited")
+    run("put", bucket, "key", "-")
+    assert main.read(bucket, "key", VersionId="null") == b"old"
+    store.cairn("bucket", "set", bucket, "-a", "a", "--keep-newest", "1")
+    run("put", bucket, "key", "-", code=CONFLICT)
+    store.cairn("bucket", "empty", bucket, "-a", "a", "--all-versions", "--yes")
+    assert main.keys(bucket) == []
 
 
 def test_an_archive_takes_no_version_past_a_deny_for_the_sender(store, main, bucket):

@@ -5,7 +5,7 @@ use super::{
     Services,
     auth::{
         access_keys::restricted_to,
-        caller::{denied_items, extensions},
+        caller::{denied_items, extensions, must_not_replace},
         check::asker,
         rights::{admit, calling_user, highest_right, is_daemon, right_to_see},
         suspensions::ignores_suspensions,
@@ -99,7 +99,7 @@ calls! {
     set_frozen: SetFrozenRequest => Empty;
     prepare: PrepareRequest => PrepareResponse with quota_account;
     stage_page: StagePageRequest => Empty;
-    commit: CommitRequest => CommitResponse with quota_account;
+    commit: CommitRequest => CommitResponse with quota_account, must_not_replace;
     abort: AbortRequest => Empty with is_daemon;
     show_object: LocateRequest => Object;
     locate: LocateRequest => LocateResponse with is_daemon;
@@ -110,8 +110,8 @@ calls! {
     delete_object: DeleteObjectRequest => DeleteObjectResponse;
     delete_objects: DeleteObjectsRequest => DeleteObjectsResponse with denied_items;
     update_object: UpdateObjectRequest => Empty;
-    store_object: StoreObjectRequest => CommitResponse with quota_account;
-    store_small: StoreSmallRequest => SmallResponse with quota_account;
+    store_object: StoreObjectRequest => CommitResponse with quota_account, must_not_replace;
+    store_small: StoreSmallRequest => SmallResponse with quota_account, must_not_replace;
     remove_object: RemoveObjectRequest => Removal;
     remove_objects: RemoveObjectsRequest => RemoveObjectsResponse with denied_items;
     make_current: MakeCurrentRequest => CommitResponse with quota_account;
@@ -136,7 +136,7 @@ calls! {
     uploads_server::Uploads:
     create_upload: CreateUploadRequest => CreateUploadResponse with is_daemon;
     store_part: StorePartRequest => Part with quota_account, is_daemon;
-    complete_upload: CompleteUploadRequest => CommitResponse with quota_account;
+    complete_upload: CompleteUploadRequest => CommitResponse with quota_account, must_not_replace;
     abort_upload: AbortUploadRequest => Empty;
     list_parts: ListPartsRequest => ListPartsResponse;
     list_uploads: ListUploadsRequest => ListUploadsResponse;

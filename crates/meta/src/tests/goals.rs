@@ -86,7 +86,7 @@ impl GoalFixture {
     async fn commit(&self, request: v1::StoreObjectRequest) {
         let request =
             v1::StoreObjectRequest { first_sent: self.inner.request(0).first_sent, ..request };
-        self.inner.services.store_object(request, None).await.unwrap();
+        self.inner.services.store_object(request, None, false).await.unwrap();
     }
 
     fn is_proven(&self) -> bool {
@@ -218,7 +218,7 @@ async fn parts_count_from_the_completion_of_their_upload() {
         etag: format!("{:032}-1", 0),
         ..Default::default()
     };
-    fixture.inner.services.complete_upload(complete, None).await.unwrap();
+    fixture.inner.services.complete_upload(complete, None, false).await.unwrap();
     assert!(!fixture.is_proven());
     let count = fixture.count().await;
     assert_eq!((count.objects, count.rewrite_bytes), (1, SIZE));

@@ -118,7 +118,10 @@ async fn a_late_retry_is_never_applied_and_clock_jumps_block_no_write() {
     for seconds in [0, 50] {
         jump(seconds);
         assert_eq!(fixture.outcome(&first).await, Outcome::Stored(stored.clone()));
-        assert_eq!(fixture.services.store_object(as_chunks.clone(), None).await.unwrap(), stored);
+        assert_eq!(
+            fixture.services.store_object(as_chunks.clone(), None, false).await.unwrap(),
+            stored
+        );
     }
     // The recorded result expires. Afterwards log time stays ahead of the clock.
     for seconds in [3600, 0] {
@@ -129,7 +132,7 @@ async fn a_late_retry_is_never_applied_and_clock_jumps_block_no_write() {
         let again = fixture.outcome(&Store { first_sent: response.log_time, ..new }).await;
         assert!(matches!(again, Outcome::Stored(_)), "{again:?}");
         assert!(matches!(fixture.outcome(&first).await, Outcome::Untimely(_)));
-        let late_commit = fixture.services.store_object(as_chunks.clone(), None).await;
+        let late_commit = fixture.services.store_object(as_chunks.clone(), None, false).await;
         assert_eq!(error_kind(late_commit), ErrorKind::Indeterminate);
     }
     fixture.stop().await;

@@ -51,6 +51,7 @@ impl Services {
         &self,
         message: v1::CommitRequest,
         quota_account: Option<AccountName>,
+        must_not_replace: bool,
     ) -> Result<v1::CommitResponse, RequestError> {
         let (_, _, container) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&container)?;
@@ -79,7 +80,14 @@ impl Services {
         }
         let command = Command::Commit(commit);
         commit_response(
-            self.propose_write(partition, &message.request_id, command, quota_account).await?,
+            self.propose_version(
+                partition,
+                &message.request_id,
+                command,
+                quota_account,
+                must_not_replace,
+            )
+            .await?,
         )
     }
 
@@ -87,6 +95,7 @@ impl Services {
         &self,
         mut message: v1::StoreObjectRequest,
         quota_account: Option<AccountName>,
+        must_not_replace: bool,
     ) -> Result<v1::CommitResponse, RequestError> {
         let (_, _, container) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&container)?;
@@ -101,7 +110,16 @@ impl Services {
         let command = self.store_command(container, message, content)?;
         let reply = match self.result_if_late(partition, &request_id, first_sent).await? {
             Some(reply) => reply,
-            None => self.propose_write(partition, &request_id, command, quota_account).await?,
+            None => {
+                self.propose_version(
+                    partition,
+                    &request_id,
+                    command,
+                    quota_account,
+                    must_not_replace,
+                )
+                .await?
+            }
         };
         // The result may belong to an earlier attempt that sent inline data.
         store_response(partition, &map, policy, reply)

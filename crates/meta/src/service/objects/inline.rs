@@ -50,6 +50,7 @@ impl Services {
         &self,
         message: v1::StoreSmallRequest,
         quota_account: Option<AccountName>,
+        must_not_replace: bool,
     ) -> Result<v1::SmallResponse, RequestError> {
         let request_bytes = message.encoded_len();
         let mut object = message.object.ok_or_else(|| Error::invalid("the object is missing"))?;
@@ -85,7 +86,14 @@ impl Services {
                 });
                 let command =
                     self.store_command(id, object, VersionPayload::Bytes { incarnation, bytes })?;
-                self.propose_write(partition, &request_id, command, quota_account).await?
+                self.propose_version(
+                    partition,
+                    &request_id,
+                    command,
+                    quota_account,
+                    must_not_replace,
+                )
+                .await?
             }
             Err(declined) => match age::recorded_result(&*view, &request_id)? {
                 Some(reply) => reply,

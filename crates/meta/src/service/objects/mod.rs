@@ -1,5 +1,6 @@
 //! Handlers for objects: uploads, reads, updates and deletes.
 
+pub(crate) mod archive;
 pub(crate) mod commit;
 pub(crate) mod data;
 mod data_keys;

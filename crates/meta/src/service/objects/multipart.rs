@@ -128,6 +128,7 @@ impl Services {
         &self,
         message: v1::CompleteUploadRequest,
         quota_account: Option<AccountName>,
+        must_not_replace: bool,
     ) -> Result<v1::CommitResponse, RequestError> {
         let UploadTarget { partition, container, object, upload } =
             self.upload_target(message.upload)?;
@@ -148,7 +149,14 @@ impl Services {
             reserved: None,
         }));
         commit_response(
-            self.propose_write(partition, &message.request_id, command, quota_account).await?,
+            self.propose_version(
+                partition,
+                &message.request_id,
+                command,
+                quota_account,
+                must_not_replace,
+            )
+            .await?,
         )
     }
 

@@ -122,7 +122,7 @@ impl InlineFixture {
     ) -> Result<v1::SmallResponse, RequestError> {
         let content = Some(Bytes::from(vec![0; size]).into());
         self.services
-            .store_small(v1::StoreSmallRequest { object: Some(object), content }, None)
+            .store_small(v1::StoreSmallRequest { object: Some(object), content }, None, false)
             .await
     }
 

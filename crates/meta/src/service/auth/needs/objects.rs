@@ -151,6 +151,7 @@ impl<'a> Needs<'a> {
     }
 
     fn remove(&mut self, scope: Scope<'a>, bypass: bool, item: Option<usize>) {
+        self.deletes_by_name |= matches!(scope, Scope::Object(_, Which::Current));
         let actions =
             [by_version(scope, DELETE, DELETE_VERSION)].into_iter().chain(bypass.then_some(BYPASS));
         self.actions.extend(actions.map(|action| Need { item, ..Need::new(action, scope) }));

@@ -1,0 +1,75 @@
+//! Keeps native calls from discarding the versions that belong into a Swift archive.
+//!
+//! Only gateways fill an archive. So the command line and the libraries may add objects to such a bucket, and delete
+//! versions that they name, but may not overwrite an object or delete it by its name alone.
+
+use crate::{
+    consensus::partition::{Partition, RequestError},
+    service::Services,
+};
+use model::{
+    AccountName, Condition, Container, Error, ErrorKind, Precondition, Subject, Versioning,
+};
+use state::{Command, CommandResponse, CommitMode};
+
+/// Whether only the container's archive would keep a version that is overwritten or deleted.
+pub(crate) fn depends_on_archive(container: &Container) -> bool {
+    let mut archives =
+        s3::archive::LOCATION_KEYS.iter().filter_map(|key| container.properties.get(*key));
+    let keeps_all = matches!(container.versioning, Versioning::Unlimited | Versioning::Keep(_));
+    !keeps_all && archives.any(|name| !name.is_empty())
+}
+
+/// The error for a native call that would discard a version of such a container.
+pub(crate) fn bypass_error() -> Error {
+    let message = "the bucket keeps old versions in a Swift archive, which the command line and the \
+                   libraries cannot fill: overwrite or delete the object with S3, Swift or the \
+                   console. To discard data without archiving it, run `cairn object delete` with \
+                   --version, or `cairn bucket empty` with --all-versions";
+    Error::new(ErrorKind::Conflict, Subject::Object, message)
+}
+
+impl Services {
+    /// Proposes a new version. With `must_not_replace`, the state machine rejects it if the object exists.
+    pub(super) async fn propose_version(
+        &self,
+        partition: &Partition,
+        request_id: &[u8],
+        mut command: Command,
+        quota_account: Option<AccountName>,
+        must_not_replace: bool,
+    ) -> Result<CommandResponse, RequestError> {
+        let is_guarded = must_not_replace && require_absent(&mut command)?;
+        match self.propose_write(partition, request_id, command, quota_account).await {
+            Err(RequestError::Failed(error))
+                if is_guarded && error.kind == ErrorKind::Precondition =>
+            {
+                Err(bypass_error().into())
+            }
+            result => result,
+        }
+    }
+}
+
+/// Makes a command that could replace an object require that there is none. Returns whether the command has changed.
+fn require_absent(command: &mut Command) -> Result<bool, Error> {
+    let replaces = |mode| matches!(mode, CommitMode::Create | CommitMode::Version);
+    let conditions = match command {
+        Command::StoreObject(store) if replaces(store.mode) => &mut store.conditions,
+        Command::CompleteUpload(upload) if replaces(upload.mode) => &mut upload.conditions,
+        Command::Commit(commit) if replaces(commit.mode) => {
+            return match std::mem::replace(&mut commit.precondition, Precondition::Absent) {
+                Precondition::None => Ok(true),
+                Precondition::Absent => Ok(false),
+                Precondition::Version(_) | Precondition::Etag(_) => Err(bypass_error()),
+            };
+        }
+        _ => return Ok(false),
+    };
+    let absent = [Condition::Absent, Condition::Latest(Precondition::Absent)];
+    if conditions.iter().any(|condition| absent.contains(condition)) {
+        return Ok(false);
+    }
+    conditions.push(Condition::Absent);
+    Ok(true)
+}
