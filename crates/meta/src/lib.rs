@@ -28,6 +28,7 @@ pub mod backup;
 mod config;
 mod consensus;
 mod error;
+mod grant_scan;
 mod node;
 pub mod packs;
 mod peers;

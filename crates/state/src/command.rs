@@ -455,6 +455,11 @@ pub enum Command {
     SetBucketSite(Box<SetBucketSite>),
     /// Counts the time that the clock has skipped as passed. Returns `Done`.
     ConfirmClock,
+    /// Suspends the grants to those of these accounts that have no users and IAM roles. Returns `Done`.
+    ///
+    /// This is a part of the upgrade to [`model::level::SUSPENSIONS`]. As for [`Self::RaiseFeatureLevel`], every replica
+    /// must support that level, but the partition need not have it yet.
+    SuspendUnusedGrants(Vec<AccountName>),
 }
 
 impl From<Conversion> for Command {

@@ -300,6 +300,10 @@ fn execute(cx: &mut ApplyContext, command: &Command) -> Result<CommandResponse, 
         Command::SyncObject(command) => replication::sync::sync(cx, command),
         Command::SetSite(command) => sites::set(cx, command),
         Command::SetBucketSite(command) => sites::bucket::set(cx, command),
+        Command::SuspendUnusedGrants(accounts) => {
+            suspension::suspend_unused_grants(cx, accounts)?;
+            Ok(CommandResponse::Done)
+        }
         Command::ConfirmClock => {
             cx.confirm_clock();
             Ok(CommandResponse::Done)

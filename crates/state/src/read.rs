@@ -10,6 +10,7 @@ mod cluster;
 mod container;
 mod cursor;
 mod expiry;
+mod grantees;
 mod iam;
 mod inline;
 mod job;
@@ -49,6 +50,7 @@ pub use container::{
     policies_in_use, show_container, show_snapshot_target,
 };
 pub use expiry::{ExpiryCursor, ExpiryPage, expired, expiry_entries};
+pub use grantees::collect_object_grantees;
 pub use iam::{
     account_of, find_identity, find_kms_key, holder_names, holders, identity_names,
     list_identities, list_kms_keys, numbered_accounts, policies_bind, resolve_principal,

@@ -86,7 +86,15 @@ impl Cluster {
                 level,
             };
             let route = CallRoute::Partition(partition);
-            call!(self.metadata, route, Write, DirectoryClient::raise_level, request).await?;
+            let raise = || {
+                call!(self.metadata, route, Write, DirectoryClient::raise_level, request.clone())
+            };
+            while let Err(error) = raise().await {
+                if !error.to_string().contains(proto::UPGRADE_CONTINUES) {
+                    return Err(error);
+                }
+                tracing::warn!("{}", proto::UPGRADE_CONTINUES);
+            }
             tracing::debug!(%partition, level, "a partition was raised");
         }
         Ok(())

@@ -7,12 +7,13 @@ use super::{BackupReader, VerifiedBackup, check};
 use crate::{
     Config, Error, Seams,
     consensus::raft::{self, LogStore, MAX_BATCH, SnapshotDir},
+    grant_scan::{self, Accounts, GrantScan},
     node::open_log,
     storage::identity::NodeIdentity,
 };
 use boxed::boxed;
 use kvstore::Store;
-use model::{ClusterId, ContainerId, NodeId, PartitionId, clock::is_future, level};
+use model::{ClusterId, ClusterMap, ContainerId, NodeId, PartitionId, clock::is_future, level};
 use serde::Serialize;
 use state::{BeginRecovery, Command, Entry, Failure, InitCluster, read};
 use std::{collections::BTreeMap, path::Path, sync::Arc};
@@ -182,6 +183,20 @@ impl StateEditor {
         Ok(applied.reply.map(drop)?)
     }
 
+    fn suspensions_of_former_accounts(&self, map: &ClusterMap) -> Result<Vec<Command>, Failure> {
+        let mut named = Accounts::new();
+        for partition in &map.partitions {
+            let view = self.stores[&partition.id].snapshot();
+            let mut next = Some(GrantScan::START);
+            while let Some(scan) = next {
+                next = scan.step(&*view, &mut named)?;
+            }
+        }
+        grant_scan::suspensions(named, |account| {
+            Ok(self.stores[&map.slots.partition_of(account.slot())].snapshot())
+        })
+    }
+
     /// Raises the feature level and begins the recovery in every partition. The partitions of a backup were captured at
     /// different times, so it then refreshes each container's entry in its account's listing, including the entries of
     /// containers that no longer exist.
@@ -193,6 +208,13 @@ impl StateEditor {
             )
             .into());
         };
+        let directory = PartitionId::DIRECTORY;
+        if read::status(&*self.stores[&directory].snapshot())?.feature_level < level::SUSPENSIONS {
+            let time = self.unreached_time(directory, begin.backup_time)?;
+            for command in self.suspensions_of_former_accounts(&map)? {
+                self.apply_at(directory, time, command)?;
+            }
+        }
         for id in Vec::from_iter(self.stores.keys().copied()) {
             let time = self.unreached_time(id, begin.backup_time)?;
             self.apply_at(id, time, Command::RaiseFeatureLevel { level: level::HIGHEST })?;

@@ -299,7 +299,9 @@ impl Partition {
         // A node proposes these commands once at startup, and must be able to start and serve reads on a full disk.
         let is_startup_command = matches!(
             command,
-            state::Command::RaiseFeatureLevel { .. } | state::Command::UpdateNode { .. }
+            state::Command::RaiseFeatureLevel { .. }
+                | state::Command::SuspendUnusedGrants(_)
+                | state::Command::UpdateNode { .. }
         );
         if !is_startup_command {
             self.inner.space.check().await?;

@@ -26,7 +26,7 @@ pub(crate) use replica::LEASE;
 use crate::{
     Config, Error,
     consensus::{
-        partition::{DEADLINE, Partition},
+        partition::{DEADLINE, Partition, RequestError},
         raft::SnapshotDir,
     },
     node::{
@@ -53,7 +53,7 @@ use std::{
     },
     time::Duration,
 };
-use tokio::sync::mpsc;
+use tokio::{sync::mpsc, task::JoinHandle};
 use transport::Keys;
 use wal::Wal;
 
@@ -104,6 +104,8 @@ pub struct NodeState {
     pub(crate) vaults: vaults::VaultReports,
     /// For each partition, a log time before which no job is due.
     pub(crate) first_due: Mutex<BTreeMap<PartitionId, u64>>,
+    /// The task that reads all ACLs for an upgrade, until a request has taken its result.
+    pub(crate) grant_scan: tokio::sync::Mutex<Option<JoinHandle<Result<(), RequestError>>>>,
     pub(crate) wal: Wal,
     pub(crate) space: Arc<SpaceMonitor>,
     pub(crate) fatal: mpsc::UnboundedSender<Error>,

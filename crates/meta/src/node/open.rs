@@ -107,6 +107,7 @@ impl Node {
                 received_peer_set: Mutex::default(),
                 is_announcing: AtomicBool::new(false),
                 is_removed: AtomicBool::new(false),
+                grant_scan: Default::default(),
                 first_due: Mutex::default(),
                 config,
                 seams,

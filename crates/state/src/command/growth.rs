@@ -42,6 +42,7 @@ impl Command {
                 | Self::PutAccessKey(_)
                 | Self::PutExpiringKey(_)
                 | Self::SetSuspended(_)
+                | Self::SuspendUnusedGrants(_)
                 | Self::DeleteAccessKey(_)
                 | Self::ReleaseBucket { .. }
                 | Self::PutDocument(PutDocument { bytes: None, .. })

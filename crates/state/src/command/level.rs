@@ -33,6 +33,7 @@ impl Command {
             | Self::RepairsDone { .. }
             | Self::Swap(_)
             | Self::RaiseFeatureLevel { .. }
+            | Self::SuspendUnusedGrants(_)
             | Self::RegisterVolume(_)
             | Self::UpdateNode { .. }
             | Self::Purge(_)

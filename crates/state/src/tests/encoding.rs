@@ -29,7 +29,8 @@ fn entries() -> Vec<Entry> {
 fn entries_of_all_levels() -> Vec<(u32, Entry)> {
     let later =
         (2..=level::HIGHEST).map(|level| (level, entries_of(samples::commands_of_level(level))));
-    let all = [(0, entries())].into_iter().chain(later);
+    let of_upgrade = entries_of(vec![Command::SuspendUnusedGrants(vec!["a".parse().unwrap()])]);
+    let all = [(0, entries()), (0, of_upgrade)].into_iter().chain(later);
     all.flat_map(|(level, entries)| entries.into_iter().map(move |entry| (level, entry))).collect()
 }
 
@@ -83,7 +84,7 @@ fn every_command_reads_back() {
     numbers.sort_unstable();
     numbers.dedup();
     // Every command needs a sample. When you add a command, add its sample and increase this count.
-    assert_eq!(numbers, (0..108).collect::<Vec<u8>>());
+    assert_eq!(numbers, (0..109).collect::<Vec<u8>>());
 }
 
 #[test]

@@ -286,6 +286,13 @@ impl Services {
             .into());
         }
         let partition = self.node.partition(PartitionId(partition))?;
+        if partition.id() == PartitionId::DIRECTORY
+            && level >= level::SUSPENSIONS
+            && partition.feature_level() < level::SUSPENSIONS
+        {
+            partition.check_is_leader()?;
+            self.suspend_grants_of_former_accounts().await?;
+        }
         self.propose(partition, &request_id, Command::RaiseFeatureLevel { level }).await?;
         Ok(v1::Empty {})
     }

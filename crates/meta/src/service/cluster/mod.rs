@@ -1,6 +1,7 @@
 //! Handlers for the cluster itself: the map, goals, membership, peer calls, workers, lost objects and recovery.
 
 pub(crate) mod directory;
+mod former_accounts;
 mod goal;
 pub(crate) mod lost;
 pub(crate) mod members;

@@ -1,5 +1,6 @@
 //! Parsing and evaluating container and account ACLs. No I/O.
 
+use model::AccountName;
 use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 
@@ -111,10 +112,22 @@ impl ContainerAcl {
         groups.iter().any(|group| self.groups.contains(group))
     }
 
+    /// The accounts that the entries can stand for.
+    pub fn accounts(&self) -> impl Iterator<Item = AccountName> {
+        self.groups.iter().filter_map(|group| account_of(group))
+    }
+
     /// Whether the ACL lists one of these roles, ignoring case.
     pub fn admits_role(&self, roles: &[&str]) -> bool {
         self.groups.iter().any(|group| roles.iter().any(|role| role.eq_ignore_ascii_case(group)))
     }
+}
+
+/// The account in a group of the form `ACCOUNT`, `ACCOUNT:USER`, or Keystone's `*:ACCOUNT:USER`.
+fn account_of(group: &str) -> Option<AccountName> {
+    let group = group.strip_prefix("*:").filter(|id| id.contains(':')).unwrap_or(group);
+    let account = group.split_once(':').map_or(group, |(account, _)| account);
+    if account.starts_with(['.', '*']) { None } else { account.parse().ok() }
 }
 
 fn host_of(url: &str) -> Option<String> {
@@ -173,6 +186,12 @@ impl AccountAcl {
     /// Whether it grants nothing.
     pub fn is_empty(&self) -> bool {
         self.admin.is_empty() && self.read_write.is_empty() && self.read_only.is_empty()
+    }
+
+    /// The accounts that the entries can stand for.
+    pub fn accounts(&self) -> impl Iterator<Item = AccountName> {
+        let groups = self.admin.iter().chain(&self.read_write).chain(&self.read_only);
+        groups.filter_map(|group| account_of(group))
     }
 
     /// The highest level granted to any of these groups.

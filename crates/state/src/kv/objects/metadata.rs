@@ -5,7 +5,7 @@ use super::version::VersionRecord;
 use crate::{
     Fatal,
     added::AddedField,
-    kv::{Record, RecordKey, get, put},
+    kv::{Record, RecordKey, decode, get, put},
     txn::Txn,
 };
 use kvstore::Read;
@@ -78,6 +78,12 @@ pub(crate) fn read_all(
             Ok((description, VersionAccess::default()))
         }
     }
+}
+
+/// Decodes only the ACL of a metadata record.
+pub(crate) fn decode_grants(key: &[u8], value: &[u8]) -> Result<Option<Vec<Grant>>, Fatal> {
+    let record: MetadataRecord = decode(key, value)?;
+    Ok(record.more.and_then(|(.., AddedField(access))| access.grants))
 }
 
 /// Stores metadata partly in the version record, which the caller writes, and the rest in a separate record of

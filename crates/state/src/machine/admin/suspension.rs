@@ -13,7 +13,7 @@ use crate::{
     },
     machine::ApplyContext,
 };
-use model::{IdentityKind, IdentityName};
+use model::{AccountName, IdentityKind, IdentityName};
 
 pub(crate) fn set(
     cx: &mut ApplyContext,
@@ -47,21 +47,28 @@ pub(crate) fn set(
 /// Earlier releases kept no record of an account's deletion, but its number stayed. So an account that has a number, and
 /// has no users and IAM roles left, counts as deleted.
 pub(crate) fn suspend_grants_of_former_accounts(cx: &mut ApplyContext) -> Result<(), Fatal> {
-    let mut former = Vec::new();
+    let mut accounts = Vec::new();
     for pair in kv::scan(&cx.txn, &iam::numbers()) {
         let (key, value) = pair?;
-        let account = kv::decode::<NumberedAccount>(&key, &value)?.name;
-        let users = kv::admin::user::account_prefix(Some(&account));
+        accounts.push(kv::decode::<NumberedAccount>(&key, &value)?.name);
+    }
+    suspend_unused_grants(cx, &accounts)
+}
+
+/// Suspends the grants to those of the accounts that have no users and IAM roles.
+pub(crate) fn suspend_unused_grants(
+    cx: &mut ApplyContext,
+    accounts: &[AccountName],
+) -> Result<(), Fatal> {
+    let record = SuspensionRecord { is_suspended: true, count: 1, index: cx.index, reserved: None };
+    for account in accounts {
+        let users = kv::admin::user::account_prefix(Some(account));
         let roles =
             iam::same_kind(&IdentityName::new(Some(account.clone()), IdentityKind::Role, ""));
         let holder = kv::scan(&cx.txn, &users).chain(kv::scan(&cx.txn, &roles)).next();
         if holder.transpose()?.is_none() {
-            former.push(account);
+            kv::put(&mut cx.txn, suspension::grants_key(account), &record)?;
         }
-    }
-    let record = SuspensionRecord { is_suspended: true, count: 1, index: cx.index, reserved: None };
-    for account in former {
-        kv::put(&mut cx.txn, suspension::grants_key(&account), &record)?;
     }
     Ok(())
 }
