@@ -42,6 +42,8 @@ RELEASES: dict[str, dict[str, Callable[[str, str, str], None]]] = {
         "back": third.back,
         "s3": second.s3,
         "rights": third.rights,
+        "archives": third.swift_archives,
+        "deleted": third.deleted_accounts,
     },
 }
 

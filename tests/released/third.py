@@ -4,6 +4,8 @@ from pathlib import Path
 
 import rights_store
 import second
+from processes import Server, expect
+from s3_store import ask, client, key_pair, policy
 
 ARCHIVE = str(Path(__file__).with_name("f114170.tar.xz"))
 LEVEL = 12
@@ -23,3 +25,74 @@ def rights(old: str, new: str, scratch: str) -> None:
     """a new store with identities, KMS keys, a goal and a replica answers as before"""
     rights_store.make(old, f"{scratch}/store.tar.xz")
     rights_store.check(new, f"{scratch}/store.tar.xz")
+
+
+def create_admin(server: Server, account: str) -> str:
+    user = f"{account}:admin"
+    access_key, secret_key = key_pair(user)
+    server.cli("user", "create", user, "--role", "admin", "--key", f"key of {user}")
+    server.cli("key", "create", user, "--access-key", access_key, "--secret-key", secret_key)
+    return user
+
+
+def deleted_accounts(old: str, new: str, scratch: str) -> None:
+    """the name of an account that was deleted without a trace inherits no grant"""
+    deleted, data = ["bypolicy", "bybucket", "byobject"], f"{scratch}/store"
+    with Server(old, data) as server:
+        s3 = client(server, create_admin(server, "acme"))
+        for account in [*deleted, "stays"]:
+            server.cli("account", "create", account)
+        s3.create_bucket(Bucket="shared", GrantRead="id=bybucket, id=stays")
+        listing = policy(Action="s3:ListBucket", Principal={"AWS": "bypolicy"}, Resource="arn:aws:s3:::shared")
+        s3.put_bucket_policy(Bucket="shared", Policy=listing)
+        # The grant is not in the first page of records.
+        for number in range(1100):
+            s3.put_object(Bucket="shared", Key=str(number))
+        s3.put_object(Bucket="shared", Key="last", GrantRead="id=byobject")
+        for account in deleted:
+            server.cli("account", "delete", account)
+
+    def may_read(server: Server, account: str) -> bool:
+        s3 = client(server, f"{account}:admin")
+        answers = [ask(s3.list_objects_v2, Bucket="shared"), ask(s3.get_object, Bucket="shared", Key="last")]
+        return answers != ["AccessDenied", "AccessDenied"]
+
+    with Server(new, data) as server:
+        for account in [*deleted, "stays"]:
+            create_admin(server, account)
+            expect(may_read(server, account) == (account == "stays"), f"the grants of {account} are wrong")
+        for account in deleted:
+            server.cli("account", "set", account, "--inherit-grants")
+    with Server(new, data) as server:
+        expect(all(may_read(server, account) for account in deleted), "--inherit-grants has no effect")
+
+
+def swift_archives(old: str, new: str, scratch: str) -> None:
+    """a Swift archive without a recorded user takes nobody past a Deny"""
+    data = f"{scratch}/store"
+    set_archive = ("bucket", "set", "live", "--account", "acme", "--property", "swift:x-history-location=past")
+    with Server(old, data) as server:
+        s3 = client(server, create_admin(server, "acme"))
+        for bucket in ("live", "past"):
+            s3.create_bucket(Bucket=bucket)
+        server.cli(*set_archive)
+
+    def put_twice(server: Server, key: str) -> list[bool]:
+        s3 = client(server, "acme:admin")
+        return [isinstance(ask(s3.put_object, Bucket="live", Key=key, Body="data"), dict) for _ in range(2)]
+
+    with Server(new, data) as server:
+        denies = {"reader": ("s3:PutObject", "*"), "outsider": ("s3:GetObject", "arn:aws:s3:::live/secret/*")}
+        for name, (action, resource) in denies.items():
+            deny = policy(Effect="Deny", Action=action, Resource=resource)
+            server.cli("user", "create", f"acme:{name}", "--role", "writer", "--key", f"key of {name}")
+            server.cli("iam", "policy", "put", f"acme:{name}", "-", data=deny.encode())
+            server.cli("iam", "user", "set", f"acme:{name}", "--attach", name)
+        expect(put_twice(server, "open/a") == [True, True], "a Deny in both buckets has stopped the archive")
+        expect(put_twice(server, "secret/a") == [True, False], "the archive has taken a version past a Deny")
+        s3 = client(server, "acme:admin")
+        expect(ask(s3.delete_object, Bucket="live", Key="secret/a") == "AccessDenied", "a deletion was archived")
+        expect(s3.list_objects_v2(Bucket="past")["KeyCount"] == 1, "the archive has the wrong versions")
+        server.cli(*set_archive)
+    with Server(new, data) as server:
+        expect(put_twice(server, "secret/a") == [True, True], "setting the archive again has no effect")
