@@ -16,22 +16,22 @@ impl VersionArchive {
         action: &'static str,
         address: VersionAddress<'_>,
     ) -> Result<(), Error> {
-        let denied_to = |who: &str| {
+        let denied_to = |who: &str, remedy: &str| {
             Error::ArchiveDenied(format!(
                 "the bucket keeps old versions in a Swift archive, and a policy denies {action} \
-                 in bucket {} to {who}: set the archive again as another user, remove it, or \
-                 change the policy",
+                 in bucket {} to {who}: {remedy}, or change the policy",
                 address.container
             ))
         };
         if is_denied(access, None, action, address).await? {
-            return Err(denied_to("you"));
+            return Err(denied_to("you", "remove the archive"));
         }
         if let Some(user) = &self.setter
             && let Some(setter) = caller(access, &IdentityName::of_user(user)).await?
             && is_denied(access, Some(&setter), action, address).await?
         {
-            return Err(denied_to("the user who set the archive"));
+            let remedy = "set the archive again as another user, remove it";
+            return Err(denied_to("the user who set the archive", remedy));
         }
         Ok(())
     }
