@@ -211,7 +211,9 @@ def test_a_later_deny_for_the_user_who_set_an_archive_stops_it(store, main, buck
         assert setter.swift("POST", bucket, {"x-history-location": archive}) == 204
     else:
         assert setter.run(f"bucket set {bucket} -p swift:x-history-location={archive}").returncode == 0
-    assert setter.run(f"bucket set {bucket} -p swift:archive-user={main.name} -p colour=red").returncode == 0
+    for change in f"set {bucket} -p swift:archive-user={main.name}", f"unset {bucket} -p swift:archive-user":
+        assert "set the archive again" in setter.run(f"bucket {change}").stderr
+    assert setter.run(f"bucket set {bucket} -p swift:archive-user={setter.name} -p colour=red").returncode == 0
     name = unique("deny")
     deny = statement("Deny", "s3:GetObject", f"arn:aws:s3:::{bucket}/*")
     store.cairn("iam", "policy", "put", f"a:{name}", "-", input=document(deny).encode())
@@ -243,6 +245,8 @@ def test_the_command_line_discards_no_version_that_belongs_into_an_archive(store
     main.s3.put_object(Bucket=bucket, Key="key", Body=b"old")
     run("put", bucket, "key", "-", code=CONFLICT)
     run("link", bucket, "new", bucket, "key", code=CONFLICT)
+    run("truncate", bucket, "key", "0", code=CONFLICT)
+    run("drain", bucket, "key", "--yes", code=CONFLICT)
     run("delete", bucket, "key", code=CONFLICT)
     run("delete", bucket, "key", "new", code=CONFLICT)
     assert "Swift archive" in Person(store, "writer").run(f"object put {bucket} key -").stderr

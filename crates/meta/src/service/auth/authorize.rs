@@ -144,7 +144,7 @@ impl UserCall<'_> {
             && decider(&bucket).check(&Need::new("s3:GetBucketAcl", Scope::Bucket)).is_ok();
         user.depends_on_tags = s3::access::needs_object_tags(&user.context(), &bucket.settings);
         let must_not_replace = self.would_bypass_archive(&bucket)?;
-        if must_not_replace && self.needs.deletes_by_name {
+        if must_not_replace && self.needs.discards_object {
             return Err(archive::bypass_error().into());
         }
         Ok(AuthorizedUser { sees_grants, denied_items, must_not_replace, ..user })
@@ -156,7 +156,7 @@ impl UserCall<'_> {
         let is_native = self.call.origin.protocol == Protocol::Native
             && self.node.directory().feature_level() >= level::IAM;
         match &bucket.name {
-            Some((id, _)) if is_native && (self.needs.deletes_by_name || self.needs.has(PUT)) => {
+            Some((id, _)) if is_native && (self.needs.discards_object || self.needs.has(PUT)) => {
                 match state::read::show_container(&*bucket.view, id) {
                     Err(state::Failure::Rejected(_)) => Ok(false),
                     found => Ok(archive::depends_on_archive(&found.map_err(read_failed)?)),

@@ -109,8 +109,8 @@ pub(super) struct Needs<'a> {
     pub(super) preconditions: Vec<(&'static str, &'a str)>,
     /// Whether the bucket's encryption settings apply to `data`.
     pub(super) stores_data: bool,
-    /// Whether the request deletes an object without naming a version.
-    pub(super) deletes_by_name: bool,
+    /// Whether the request truncates or drains a version, or deletes an object without naming a version.
+    pub(super) discards_object: bool,
     /// Whether the request opens the bucket to anonymous callers.
     pub(super) publishes: bool,
     /// Whether the request makes gateways decrypt objects, under any KMS key of the account.

@@ -15,6 +15,7 @@ pub(crate) mod snapshot;
 use super::{
     Services,
     auth::properties::{self, PropertyOwner},
+    objects::archive::{changes_only_setter, check_setter_stays},
     parse_container, property_changes_from, read_failed, unexpected_result,
 };
 use crate::consensus::partition::{Partition, RequestError};
@@ -232,6 +233,10 @@ impl Services {
             Some(name) => Some(Some(self.parse_known_policy(&name)?)),
         };
         let mut properties = property_changes_from(message.properties)?;
+        if setter.is_some() && changes_only_setter(&properties) {
+            let record = state::read::show_container(&*partition.linearizable_view().await?, &id);
+            check_setter_stays(&properties, &record.map_err(read_failed)?.properties)?;
+        }
         if PropertyOwner::Container.needs_narrowing(&properties, highest_right) {
             let record = state::read::show_container(&*partition.linearizable_view().await?, &id);
             // The command reports a missing container.
@@ -239,7 +244,7 @@ impl Services {
             PropertyOwner::Container.narrow(&mut properties, present, highest_right);
         }
         archive::record_setter(&mut properties.set, setter.as_ref());
-        if setter.is_some() {
+        if properties.set.contains_key(archive::SETTER_KEY) && setter.is_some() {
             properties.remove.retain(|key| key != archive::SETTER_KEY);
         }
         self.check_replica_properties(&id, &name, &properties).await?;

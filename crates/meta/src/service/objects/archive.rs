@@ -1,21 +1,22 @@
 //! Keeps native calls from discarding the versions that belong into a Swift archive.
 //!
 //! Only gateways fill an archive. So the command line and the libraries may add objects to such a bucket, and delete
-//! versions that they name, but may not overwrite an object or delete it by its name alone.
+//! versions that they name, but may not overwrite or truncate an object, or delete it by its name alone.
 
 use crate::{
     consensus::partition::{Partition, RequestError},
     service::Services,
 };
 use model::{
-    AccountName, Condition, Container, Error, ErrorKind, Precondition, Subject, Versioning,
+    AccountName, Condition, Container, Error, ErrorKind, Precondition, Properties, Subject,
+    Versioning,
 };
-use state::{Command, CommandResponse, CommitMode};
+use s3::archive::{LOCATION_KEYS, SETTER_KEY};
+use state::{Command, CommandResponse, CommitMode, PropertyChanges};
 
 /// Whether only the container's archive would keep a version that is overwritten or deleted.
 pub(crate) fn depends_on_archive(container: &Container) -> bool {
-    let mut archives =
-        s3::archive::LOCATION_KEYS.iter().filter_map(|key| container.properties.get(*key));
+    let mut archives = LOCATION_KEYS.iter().filter_map(|key| container.properties.get(*key));
     let keeps_all = matches!(container.versioning, Versioning::Unlimited | Versioning::Keep(_));
     !keeps_all && archives.any(|name| !name.is_empty())
 }
@@ -24,9 +25,35 @@ pub(crate) fn depends_on_archive(container: &Container) -> bool {
 pub(crate) fn bypass_error() -> Error {
     let message = "the bucket keeps old versions in a Swift archive, which the command line and the \
                    libraries cannot fill: overwrite or delete the object with S3, Swift or the \
-                   console. To discard data without archiving it, run `cairn object delete` with \
-                   --version, or `cairn bucket empty` with --all-versions";
+                   console. To discard data without archiving it, run `cairn object delete BUCKET \
+                   OBJECT --version VERSION` or `cairn bucket empty BUCKET --all-versions`";
     Error::new(ErrorKind::Conflict, Subject::Object, message)
+}
+
+/// Whether a change names the archive's user, and sets no archive.
+pub(crate) fn changes_only_setter(changes: &PropertyChanges) -> bool {
+    let names_setter =
+        changes.set.contains_key(SETTER_KEY) || changes.remove.iter().any(|key| key == SETTER_KEY);
+    names_setter && !LOCATION_KEYS.iter().any(|key| changes.set.contains_key(*key))
+}
+
+/// Rejects such a change, unless it repeats the present user or removes the archive too.
+pub(crate) fn check_setter_stays(
+    changes: &PropertyChanges,
+    present: &Properties,
+) -> Result<(), Error> {
+    let stays =
+        |key: &&str| present.contains_key(*key) && !changes.remove.iter().any(|it| it == key);
+    let is_allowed = match changes.set.get(SETTER_KEY) {
+        Some(user) => present.get(SETTER_KEY) == Some(user),
+        None => changes.clear || !LOCATION_KEYS.iter().any(stays),
+    };
+    if is_allowed {
+        return Ok(());
+    }
+    Err(Error::invalid(format!(
+        "{SETTER_KEY} records who has set the Swift archive: to change it, set the archive again as that user"
+    )))
 }
 
 impl Services {
