@@ -28,7 +28,6 @@ pub mod backup;
 mod config;
 mod consensus;
 mod error;
-mod grant_scan;
 mod node;
 pub mod packs;
 mod peers;

@@ -10,7 +10,6 @@ mod cluster;
 mod container;
 mod cursor;
 mod expiry;
-mod grantees;
 mod iam;
 mod inline;
 mod job;
@@ -50,10 +49,10 @@ pub use container::{
     policies_in_use, show_container, show_snapshot_target,
 };
 pub use expiry::{ExpiryCursor, ExpiryPage, expired, expiry_entries};
-pub use grantees::collect_object_grantees;
 pub use iam::{
-    account_of, find_identity, find_kms_key, holder_names, holders, identity_names,
-    list_identities, list_kms_keys, numbered_accounts, policies_bind, resolve_principal,
+    account_of, collect_object_grantees, find_identity, find_kms_key, holder_names, holders,
+    identity_names, list_identities, list_kms_keys, numbered_accounts, policies_bind,
+    resolve_principal,
 };
 pub use job::{due_jobs, events, jobs, jobs_of};
 pub use members::{invalid_token, members, token};

@@ -7,9 +7,11 @@ use super::{BackupReader, VerifiedBackup, check};
 use crate::{
     Config, Error, Seams,
     consensus::raft::{self, LogStore, MAX_BATCH, SnapshotDir},
-    grant_scan::{self, Accounts, GrantScan},
     node::open_log,
-    storage::identity::NodeIdentity,
+    storage::{
+        grant_scan::{self, Accounts, GrantScan},
+        identity::NodeIdentity,
+    },
 };
 use boxed::boxed;
 use kvstore::Store;

@@ -6,6 +6,7 @@ pub(crate) mod applied_state;
 pub(crate) mod boot_records;
 pub(crate) mod free_space;
 pub(crate) mod goal_watch;
+pub(crate) mod grant_scan;
 pub(crate) mod hang;
 pub(crate) mod identity;
 pub(crate) mod log_time;

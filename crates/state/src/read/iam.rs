@@ -1,7 +1,9 @@
 //! Identities, account numbers and KMS keys.
 
+mod grantees;
 mod names;
 
+pub use grantees::collect_object_grantees;
 pub use names::{holder_names, identity_names};
 
 use super::{are_grants_suspended, cluster::all, find_user, list_users, recovery};

@@ -2,8 +2,8 @@
 
 use crate::{
     consensus::partition::RequestError,
-    grant_scan::{self, Accounts, GrantScan},
     service::{Services, read_failed},
+    storage::grant_scan::{self, Accounts, GrantScan},
 };
 use model::{AccountName, Error};
 use std::time::Duration;
