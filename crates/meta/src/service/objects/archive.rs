@@ -45,7 +45,7 @@ pub(crate) fn check_setter_stays(
     let stays =
         |key: &&str| present.contains_key(*key) && !changes.remove.iter().any(|it| it == key);
     let is_allowed = match changes.set.get(SETTER_KEY) {
-        Some(user) => present.get(SETTER_KEY) == Some(user),
+        Some(user) => present.get(SETTER_KEY) == Some(user) && stays(&SETTER_KEY),
         None => changes.clear || !LOCATION_KEYS.iter().any(stays),
     };
     if is_allowed {
@@ -99,4 +99,21 @@ fn require_absent(command: &mut Command) -> Result<bool, Error> {
     }
     conditions.push(Condition::Absent);
     Ok(true)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn repeating_the_user_of_an_archive_does_not_permit_its_removal() {
+        let setter = (SETTER_KEY.to_owned(), "acme:alice".to_owned());
+        let location = (LOCATION_KEYS[0].to_owned(), "past".to_owned());
+        let present = Properties::from([setter.clone(), location]);
+        let mut changes =
+            PropertyChanges { clear: false, remove: Vec::new(), set: Properties::from([setter]) };
+        assert!(check_setter_stays(&changes, &present).is_ok());
+        changes.remove.push(SETTER_KEY.to_owned());
+        assert!(check_setter_stays(&changes, &present).is_err());
+    }
 }
