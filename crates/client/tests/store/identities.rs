@@ -56,7 +56,8 @@ async fn a_restore_of_an_old_backup_suspends_the_grants_to_names_without_an_acco
 
 async fn store_with_old_grants() -> StoreFixture {
     let cluster = StoreFixture::start_at_level_1().await;
-    let (client, acme) = (&cluster.client, account("acme"));
+    let client = &cluster.client;
+    let acme = account("acme");
     client.cluster().raise(11).await.unwrap();
     client.create_account(&account("exists")).await.unwrap();
     cluster.create_user("old", Role::Reader, "has-user").await;
