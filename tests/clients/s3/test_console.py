@@ -9,7 +9,7 @@ import boto3
 import pytest
 import requests
 from basics import unique
-from daemon import Daemon, binary
+from daemon import Daemon, binary, in_memory
 
 PART = 64 << 20
 SAME_ORIGIN = {"Sec-Fetch-Site": "same-origin"}
@@ -17,7 +17,7 @@ SAME_ORIGIN = {"Sec-Fetch-Site": "same-origin"}
 
 @pytest.fixture(scope="module")
 def server():
-    with Daemon(binary()) as daemon:
+    with Daemon(binary(), parent=in_memory()) as daemon:
         for user, role in (("a:admin", "admin"), ("a:writer", "writer"), ("a:reader", "reader"), ("b:admin", "admin")):
             daemon.cairn("user", "create", user, "--role", role, "--key", "a key")
         yield daemon
