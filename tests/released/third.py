@@ -36,13 +36,14 @@ def create_admin(server: Server, account: str) -> str:
 
 
 def deleted_accounts(old: str, new: str, scratch: str) -> None:
-    """the name of an account that was deleted without a trace inherits no grant"""
+    """the name of an account that has no user left, or was deleted without a trace, inherits no grant"""
     deleted, data = ["bypolicy", "bybucket", "byobject"], f"{scratch}/store"
     with Server(old, data) as server:
         s3 = client(server, create_admin(server, "acme"))
-        for account in [*deleted, "stays"]:
+        for account in [*deleted, "emptied"]:
             server.cli("account", "create", account)
-        s3.create_bucket(Bucket="shared", GrantRead="id=bybucket, id=stays")
+        server.cli("user", "create", "stays:first", "--role", "reader")
+        s3.create_bucket(Bucket="shared", GrantRead="id=bybucket, id=emptied, id=stays")
         listing = policy(Action="s3:ListBucket", Principal={"AWS": "bypolicy"}, Resource="arn:aws:s3:::shared")
         s3.put_bucket_policy(Bucket="shared", Policy=listing)
         # The grant is not in the first page of records.
@@ -57,6 +58,7 @@ def deleted_accounts(old: str, new: str, scratch: str) -> None:
         answers = [ask(s3.list_objects_v2, Bucket="shared"), ask(s3.get_object, Bucket="shared", Key="last")]
         return answers != ["AccessDenied", "AccessDenied"]
 
+    deleted.append("emptied")
     with Server(new, data) as server:
         for account in [*deleted, "stays"]:
             create_admin(server, account)

@@ -43,12 +43,12 @@ async fn a_user_keeps_its_identity_through_an_upgrade_and_a_restore() {
 }
 
 #[tokio::test]
-async fn an_upgrade_suspends_the_grants_to_names_without_an_account() {
+async fn an_upgrade_suspends_the_grants_to_names_without_a_user() {
     check_grants_are_suspended(store_with_old_grants().await.upgrade().await).await;
 }
 
 #[tokio::test]
-async fn a_restore_of_an_old_backup_suspends_the_grants_to_names_without_an_account() {
+async fn a_restore_of_an_old_backup_suspends_the_grants_to_names_without_a_user() {
     let cluster = store_with_old_grants().await;
     let backup = cluster.node.backup().unwrap().try_collect::<Vec<_>>().await.unwrap().concat();
     check_grants_are_suspended(cluster.restore(&backup, manual_packer()).await).await;
@@ -78,8 +78,8 @@ async fn store_with_old_grants() -> StoreFixture {
 }
 
 async fn check_grants_are_suspended(cluster: StoreFixture) {
-    let deleted = ["grantee", "owner", "reader", "writer", "keystone", "auditor"];
-    for name in deleted.into_iter().chain(["acme", "exists", "has-user", "unnamed"]) {
+    let deleted = ["grantee", "owner", "reader", "writer", "keystone", "auditor", "exists"];
+    for name in deleted.into_iter().chain(["acme", "has-user", "unnamed"]) {
         cluster.create_user("u", Role::Reader, name).await;
         let user = new(User, &format!("{name}:u")).name;
         let policies = cluster.client.iam().resolve(&user).await.unwrap().unwrap().policies;

@@ -194,9 +194,7 @@ impl StateEditor {
                 next = scan.step(&*view, &mut named)?;
             }
         }
-        grant_scan::suspensions(named, |account| {
-            Ok(self.stores[&map.slots.partition_of(account.slot())].snapshot())
-        })
+        Ok(grant_scan::suspensions(named))
     }
 
     /// Raises the feature level and begins the recovery in every partition. The partitions of a backup were captured at

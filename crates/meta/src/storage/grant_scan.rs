@@ -1,10 +1,10 @@
 //! Finds the accounts that earlier releases have deleted, for an upgrade or a restore.
 //!
 //! Releases 0.1 and 0.2 kept no trace of such an account, except for the grants to its name. So the scan reads all ACLs
-//! and bucket policies, and each name in them that has no account counts as deleted.
+//! and bucket policies, and each name in them that has no user and no IAM role counts as deleted.
 
 use kvstore::Read;
-use model::{AccountName, ContainerId, DocumentKind, ErrorKind, Grantee};
+use model::{AccountName, ContainerId, DocumentKind, Grantee};
 use s3::{
     access::{
         Principal,
@@ -56,23 +56,11 @@ impl GrantScan {
     }
 }
 
-/// The directory's commands for the names that have no account. `view_of` reads the partition of an account.
-pub(crate) fn suspensions(
-    named: Accounts,
-    view_of: impl Fn(&AccountName) -> Result<Box<dyn Read>, Failure>,
-) -> Result<Vec<Command>, Failure> {
-    let mut former = Vec::new();
-    for account in named {
-        match read::show_account(&*view_of(&account)?, &account) {
-            Ok(_) => {}
-            Err(Failure::Rejected(error)) if error.kind == ErrorKind::NotFound => {
-                former.push(account)
-            }
-            Err(failure) => return Err(failure),
-        }
-    }
-    let batches = former.chunks(PAGE_ACCOUNTS as usize);
-    Ok(batches.map(|accounts| Command::SuspendUnusedGrants(accounts.to_vec())).collect())
+/// The directory's commands that suspend the grants to those of the names that have no users and IAM roles.
+pub(crate) fn suspensions(named: Accounts) -> Vec<Command> {
+    let named = Vec::from_iter(named);
+    let batches = named.chunks(PAGE_ACCOUNTS as usize);
+    batches.map(|accounts| Command::SuspendUnusedGrants(accounts.to_vec())).collect()
 }
 
 /// Reads one page of accounts, and returns the marker of the next.

@@ -5,7 +5,7 @@ use crate::{
     service::{Services, read_failed},
     storage::grant_scan::{self, Accounts, GrantScan},
 };
-use model::{AccountName, Error};
+use model::Error;
 use std::time::Duration;
 
 /// How long a request waits for the scan, which goes on without the request.
@@ -40,9 +40,7 @@ impl Services {
                 tokio::task::yield_now().await;
             }
         }
-        let view_of =
-            |account: &AccountName| Ok(self.node.partition_for_account(account)?.local_view());
-        for command in grant_scan::suspensions(named, view_of).map_err(read_failed)? {
+        for command in grant_scan::suspensions(named) {
             self.propose(self.node.directory(), &self.new_request_id(), command).await?;
         }
         Ok(())
