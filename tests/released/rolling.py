@@ -43,6 +43,7 @@ RELEASES: dict[str, dict[str, Callable[[str, str, str], None]]] = {
         "s3": second.s3,
         "rights": third.rights,
         "archives": third.swift_archives,
+        "gateway": third.old_gateway_archives,
         "deleted": third.deleted_accounts,
     },
 }

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import rights_store
 import second
-from processes import Server, expect
+from processes import ANY_PORT, Daemon, Http, Server, expect
 from s3_store import ask, client, key_pair, policy
 
 ARCHIVE = str(Path(__file__).with_name("f114170.tar.xz"))
@@ -98,3 +98,26 @@ def swift_archives(old: str, new: str, scratch: str) -> None:
         server.cli(*set_archive)
     with Server(new, data) as server:
         expect(put_twice(server, "secret/a") == [True, True], "setting the archive again has no effect")
+
+
+def old_gateway_archives(old: str, new: str, scratch: str) -> None:
+    """the old gateway still fills Swift archives, and restores from them"""
+    data = f"{scratch}/store"
+    with Server(new, data) as server:
+        user = create_admin(server, "acme")
+        listen = ["--listen", ANY_PORT, "--admin-listen", ANY_PORT, "--cdn-listen", "none"]
+        place = ["--meta", server.daemon.ready()["address"], "--secret", f"{data}/secret"]
+        with Daemon(old, f"{scratch}/gateway", "gateway", *listen, *place) as gateway:
+            swift = Http(gateway.ready()["swift"])
+            token = swift.login(user, f"key of {user}")
+            for mode, left in (("versions", 0), ("history", 3)):
+                live, past = f"/v1/AUTH_acme/{mode}", f"/v1/AUTH_acme/{mode}-past"
+                swift.ok("PUT", past, token)
+                swift.ok("PUT", live, token | {f"X-{mode}-Location": f"{mode}-past"})
+                for body in b"first", b"second":
+                    swift.ok("PUT", f"{live}/o", token, body)
+                swift.ok("DELETE", f"{live}/o", token)
+                if mode == "versions":
+                    expect(swift.ok("GET", f"{live}/o", token)[1] == b"first", "the first version was not restored")
+                    swift.ok("DELETE", f"{live}/o", token)
+                expect(len(swift.ok("GET", past, token)[1].split()) == left, f"{past} has the wrong versions")

@@ -101,6 +101,12 @@ impl Client {
         self.with_connections(self.inner.metadata.within_quotas(), self.inner.chunk_servers.clone())
     }
 
+    /// Returns a client for a gateway, which moves overwritten and deleted versions into Swift archives itself.
+    #[doc(hidden)]
+    pub fn of_gateway(&self) -> Client {
+        self.with_connections(self.inner.metadata.of_gateway(), self.inner.chunk_servers.clone())
+    }
+
     /// Returns the user and its base role, as of the client's last login. Returns `None` before the first call, and for
     /// a client with the cluster secret or a fixed token.
     pub fn logged_in_user(&self) -> Option<model::User> {

@@ -32,6 +32,9 @@ pub const LEVEL_HEADER: &str = "x-cairn-level";
 /// The header that marks a daemon's metadata call as made for a user to whom account quotas apply.
 pub const QUOTA_HEADER: &str = "x-cairn-quota";
 
+/// The header that marks a daemon's metadata call as a gateway's, which fills Swift archives itself.
+pub const GATEWAY_HEADER: &str = "x-cairn-gateway";
+
 /// The binary header in which a link or a snapshot names its source, for the audit log.
 pub const COPY_OF_HEADER: &str = "x-cairn-copy-of-bin";
 

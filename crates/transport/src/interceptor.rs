@@ -15,6 +15,7 @@ pub struct AuthInterceptor {
     bearer: Bearer,
     trace: Option<MetadataValue<Ascii>>,
     within_quotas: bool,
+    is_gateway: bool,
     copy_of: Option<MetadataValue<Binary>>,
 }
 
@@ -22,7 +23,12 @@ impl AuthInterceptor {
     /// Sends `bearer` and `trace`. With `within_quotas`, account quotas apply to the calls.
     pub fn new(bearer: Bearer, trace: Option<&TraceId>, within_quotas: bool) -> Self {
         let trace = trace.and_then(|trace| trace.as_str().parse().ok());
-        Self { bearer, trace, within_quotas, copy_of: None }
+        Self { bearer, trace, within_quotas, is_gateway: false, copy_of: None }
+    }
+
+    /// Sets whether the calls are marked as a gateway's.
+    pub fn of_gateway(self, is_gateway: bool) -> Self {
+        Self { is_gateway, ..self }
     }
 
     /// Names the source of the copy that the calls make.
@@ -44,6 +50,9 @@ impl Interceptor for AuthInterceptor {
         }
         if self.within_quotas {
             request.metadata_mut().insert(proto::QUOTA_HEADER, MetadataValue::from_static("1"));
+        }
+        if self.is_gateway {
+            request.metadata_mut().insert(proto::GATEWAY_HEADER, MetadataValue::from_static("1"));
         }
         if let Some(source) = &self.copy_of {
             request.metadata_mut().insert_bin(proto::COPY_OF_HEADER, source.clone());

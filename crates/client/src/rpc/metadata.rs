@@ -110,6 +110,8 @@ pub(crate) struct MetadataRpc {
     absolute_deadline: Option<Instant>,
     /// Whether account quotas apply to the calls, regardless of the caller's role.
     within_quotas: bool,
+    /// Whether the calls are marked as a gateway's.
+    is_gateway: bool,
     /// The source of the copy that the calls make.
     copy_of: Option<Arc<str>>,
 }
@@ -161,6 +163,7 @@ impl MetadataRpc {
             trace: None,
             absolute_deadline: None,
             within_quotas: false,
+            is_gateway: false,
             copy_of: None,
         }
     }
@@ -207,6 +210,11 @@ impl MetadataRpc {
         Self { within_quotas: true, ..self.with_deadline(self.absolute_deadline) }
     }
 
+    /// Returns a handle whose calls are marked as a gateway's.
+    pub(crate) fn of_gateway(&self) -> Self {
+        Self { is_gateway: true, ..self.with_deadline(self.absolute_deadline) }
+    }
+
     /// Returns a handle whose calls name the source of a copy, for the audit log.
     pub(crate) fn copy_of(&self, source: String) -> Arc<Self> {
         Arc::new(Self {
@@ -228,6 +236,7 @@ impl MetadataRpc {
             trace: self.trace.clone(),
             absolute_deadline: deadline,
             within_quotas: self.within_quotas,
+            is_gateway: self.is_gateway,
             copy_of: self.copy_of.clone(),
         }
     }
@@ -486,7 +495,9 @@ impl MetadataRpc {
             }
         };
         let bearer = self.session.bearer().clone();
-        let credentials = AuthInterceptor::new(bearer, self.trace.as_ref(), self.within_quotas);
-        Ok(InterceptedService::new(channel, credentials.copy_of(self.copy_of.as_deref())))
+        let credentials = AuthInterceptor::new(bearer, self.trace.as_ref(), self.within_quotas)
+            .of_gateway(self.is_gateway)
+            .copy_of(self.copy_of.as_deref());
+        Ok(InterceptedService::new(channel, credentials))
     }
 }

@@ -1,7 +1,7 @@
 //! Deleting objects, purging old versions, and emptying (flushing) containers.
 
 use crate::cluster::{StoreFixture, account, container, object, read, test_data, wait_for};
-use cairn_client::{Error, Versioning};
+use cairn_client::{Error, Precondition, Versioning};
 use std::time::Duration;
 
 #[tokio::test]
@@ -91,4 +91,39 @@ async fn flush_empties_a_container_and_keeps_its_properties() {
     wait_for("deletion of the flushed chunks", || cluster.chunk_file_count() == 0).await;
     client.delete_container(&acme, &stones).await.unwrap();
     cluster.stop().await;
+}
+
+#[tokio::test]
+async fn the_cluster_secret_discards_no_version_that_belongs_into_a_swift_archive() {
+    for cluster in [StoreFixture::start_at_level_1().await, StoreFixture::start().await] {
+        let (client, acme, stones) = (&cluster.client, account("acme"), container("stones"));
+        let name = object("cairn");
+        let stored = client.put_object(&acme, &stones, &name, "old").await.unwrap();
+        let update = client.update_container(&acme, &stones);
+        update.set("swift:x-history-location", "past").await.unwrap();
+
+        let unchanged = Precondition::Version(stored.version);
+        let put = |size| client.put_object(&acme, &stones, &name, test_data(size));
+        let delete = || client.delete_object(&acme, &stones, &name);
+        let errors = [
+            put(3).await.unwrap_err(),
+            put(3).keep_latest().await.unwrap_err(),
+            put(300_000).await.unwrap_err(),
+            put(3).precondition(unchanged.clone()).await.unwrap_err(),
+            delete().await.unwrap_err(),
+            delete().precondition(unchanged).await.unwrap_err(),
+            cluster.delete_as_release_0_1("cairn", None).await.unwrap_err().into(),
+            client.truncate_object(&acme, &stones, &name, 1).await.unwrap_err(),
+            client.drain_object(&acme, &stones, &name).await.unwrap_err(),
+        ];
+        for error in errors {
+            assert!(error.to_string().contains("Swift archive"), "{error}");
+        }
+        assert_eq!(read(client, &acme, &stones, &name).await.unwrap(), "old");
+        delete().version(stored.version).await.unwrap();
+        let stored = put(3).await.unwrap();
+        // An older gateway names the version that it has archived.
+        cluster.delete_as_release_0_1("cairn", Some(stored.version.0)).await.unwrap();
+        cluster.stop().await;
+    }
 }

@@ -89,6 +89,7 @@ impl Gateway {
             quota_level: FeatureLevelCheck::new(level::QUOTAS),
             user_index_level: FeatureLevelCheck::new(model::level::USER_INDEX),
         };
+        let client = client.of_gateway();
         Self { shared: Arc::new(shared), client, reservation: Weak::new(), scope: None }
     }
 

@@ -5,7 +5,7 @@ use super::{
     Services,
     auth::{
         access_keys::restricted_to,
-        caller::{denied_items, extensions, must_not_replace},
+        caller::{denied_items, extensions},
         check::asker,
         rights::{admit, calling_user, highest_right, is_daemon, right_to_see},
         suspensions::ignores_suspensions,
@@ -15,7 +15,7 @@ use super::{
     cluster::recovery::BackupStream,
     compat::{part_links::predates_reencoding, rejected_requests::LegacyRequest},
     error_status,
-    objects::quota::quota_account,
+    objects::{archive::writer, quota::quota_account},
 };
 use metrics::{Counter, Histogram};
 use proto::v1::*;
@@ -99,21 +99,21 @@ calls! {
     set_frozen: SetFrozenRequest => Empty;
     prepare: PrepareRequest => PrepareResponse with quota_account;
     stage_page: StagePageRequest => Empty;
-    commit: CommitRequest => CommitResponse with quota_account, must_not_replace;
+    commit: CommitRequest => CommitResponse with quota_account, writer;
     abort: AbortRequest => Empty with is_daemon;
     show_object: LocateRequest => Object;
     locate: LocateRequest => LocateResponse with is_daemon;
     keep_content: KeepContentRequest => KeepContentResponse;
     resolve_content: ResolveContentRequest => ResolveContentResponse;
-    truncate_object: TruncateObjectRequest => CommitResponse;
-    drain_object: DrainObjectRequest => Empty;
-    delete_object: DeleteObjectRequest => DeleteObjectResponse;
-    delete_objects: DeleteObjectsRequest => DeleteObjectsResponse with denied_items;
+    truncate_object: TruncateObjectRequest => CommitResponse with writer;
+    drain_object: DrainObjectRequest => Empty with writer;
+    delete_object: DeleteObjectRequest => DeleteObjectResponse with writer;
+    delete_objects: DeleteObjectsRequest => DeleteObjectsResponse with denied_items, writer;
     update_object: UpdateObjectRequest => Empty;
-    store_object: StoreObjectRequest => CommitResponse with quota_account, must_not_replace;
-    store_small: StoreSmallRequest => SmallResponse with quota_account, must_not_replace;
-    remove_object: RemoveObjectRequest => Removal;
-    remove_objects: RemoveObjectsRequest => RemoveObjectsResponse with denied_items;
+    store_object: StoreObjectRequest => CommitResponse with quota_account, writer;
+    store_small: StoreSmallRequest => SmallResponse with quota_account, writer;
+    remove_object: RemoveObjectRequest => Removal with writer;
+    remove_objects: RemoveObjectsRequest => RemoveObjectsResponse with denied_items, writer;
     make_current: MakeCurrentRequest => CommitResponse with quota_account;
     describe_object: DescribeObjectRequest => CommitResponse;
     lock_object: LockObjectRequest => CommitResponse;
@@ -136,7 +136,7 @@ calls! {
     uploads_server::Uploads:
     create_upload: CreateUploadRequest => CreateUploadResponse with is_daemon;
     store_part: StorePartRequest => Part with quota_account, is_daemon;
-    complete_upload: CompleteUploadRequest => CommitResponse with quota_account, must_not_replace;
+    complete_upload: CompleteUploadRequest => CommitResponse with quota_account, writer;
     abort_upload: AbortUploadRequest => Empty;
     list_parts: ListPartsRequest => ListPartsResponse;
     list_uploads: ListUploadsRequest => ListUploadsResponse;

@@ -4,6 +4,7 @@ use super::{
     harness::{TEST_TIMEOUT, data_partition},
     small::fixture::{InlineFixture, request_id},
 };
+use crate::service::objects::archive::Writer;
 use crate::worker::{PartitionLeader, census::CensusWorker};
 use model::{
     Error, ErrorKind, Extent, Failures, Goal, GoalCount, Metachunk, Method, Policy, VolumeId,
@@ -86,7 +87,7 @@ impl GoalFixture {
     async fn commit(&self, request: v1::StoreObjectRequest) {
         let request =
             v1::StoreObjectRequest { first_sent: self.inner.request(0).first_sent, ..request };
-        self.inner.services.store_object(request, None, false).await.unwrap();
+        self.inner.services.store_object(request, None, Writer::Native).await.unwrap();
     }
 
     fn is_proven(&self) -> bool {
@@ -218,7 +219,7 @@ async fn parts_count_from_the_completion_of_their_upload() {
         etag: format!("{:032}-1", 0),
         ..Default::default()
     };
-    fixture.inner.services.complete_upload(complete, None, false).await.unwrap();
+    fixture.inner.services.complete_upload(complete, None, Writer::Native).await.unwrap();
     assert!(!fixture.is_proven());
     let count = fixture.count().await;
     assert_eq!((count.objects, count.rewrite_bytes), (1, SIZE));

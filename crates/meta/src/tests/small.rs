@@ -4,6 +4,7 @@ pub(super) mod fixture;
 mod packs;
 
 use super::harness::data_partition;
+use crate::service::objects::archive::Writer;
 use crate::{
     consensus::partition::RequestError,
     node::backlog::{MAX_UNLOGGED_BYTES, MAX_UNPACKED_BYTES},
@@ -119,7 +120,7 @@ async fn a_late_retry_is_never_applied_and_clock_jumps_block_no_write() {
         jump(seconds);
         assert_eq!(fixture.outcome(&first).await, Outcome::Stored(stored.clone()));
         assert_eq!(
-            fixture.services.store_object(as_chunks.clone(), None, false).await.unwrap(),
+            fixture.services.store_object(as_chunks.clone(), None, Writer::Native).await.unwrap(),
             stored
         );
     }
@@ -132,7 +133,8 @@ async fn a_late_retry_is_never_applied_and_clock_jumps_block_no_write() {
         let again = fixture.outcome(&Store { first_sent: response.log_time, ..new }).await;
         assert!(matches!(again, Outcome::Stored(_)), "{again:?}");
         assert!(matches!(fixture.outcome(&first).await, Outcome::Untimely(_)));
-        let late_commit = fixture.services.store_object(as_chunks.clone(), None, false).await;
+        let late_commit =
+            fixture.services.store_object(as_chunks.clone(), None, Writer::Native).await;
         assert_eq!(error_kind(late_commit), ErrorKind::Indeterminate);
     }
     fixture.stop().await;

@@ -8,18 +8,14 @@ mod response;
 use super::{
     caller::{AuthorizedUser, DeniedItems, denial},
     encryption,
-    needs::{Need, Needs, PUT, PUT_ACL, Scope},
+    needs::{Need, Needs, PUT_ACL, Scope},
     rights::check_account,
     rights_cache::RightsCache,
     service_needs,
 };
-use crate::{
-    consensus::partition::RequestError,
-    node::Node,
-    service::{objects::archive, read_failed},
-};
+use crate::{consensus::partition::RequestError, node::Node, service::read_failed};
 use bucket::{BucketDecider, BucketView};
-use model::{AccountName, ContainerId, ContainerName, PoliciesBind, Protocol, Right, level};
+use model::{AccountName, ContainerId, ContainerName, PoliciesBind, Right};
 use proto::{ResourceNames, v1};
 use std::{any::Any, collections::BTreeMap, sync::Arc, time::Duration};
 use transport::{AdmittedCall, Claims, SupervisedCall, denied};
@@ -143,27 +139,7 @@ impl UserCall<'_> {
         let sees_grants = self.shows_properties()
             && decider(&bucket).check(&Need::new("s3:GetBucketAcl", Scope::Bucket)).is_ok();
         user.depends_on_tags = s3::access::needs_object_tags(&user.context(), &bucket.settings);
-        let must_not_replace = self.would_bypass_archive(&bucket)?;
-        if must_not_replace && self.needs.discards_object {
-            return Err(archive::bypass_error().into());
-        }
-        Ok(AuthorizedUser { sees_grants, denied_items, must_not_replace, ..user })
-    }
-
-    /// Whether this is a native write or deletion in a bucket whose old versions only a Swift archive keeps.
-    fn would_bypass_archive(&self, bucket: &BucketView) -> Result<bool, RequestError> {
-        // Below this level, the console's calls look like native ones.
-        let is_native = self.call.origin.protocol == Protocol::Native
-            && self.node.directory().feature_level() >= level::IAM;
-        match &bucket.name {
-            Some((id, _)) if is_native && (self.needs.discards_object || self.needs.has(PUT)) => {
-                match state::read::show_container(&*bucket.view, id) {
-                    Err(state::Failure::Rejected(_)) => Ok(false),
-                    found => Ok(archive::depends_on_archive(&found.map_err(read_failed)?)),
-                }
-            }
-            _ => Ok(false),
-        }
+        Ok(AuthorizedUser { sees_grants, denied_items, ..user })
     }
 
     /// Rejects a user whom a policy denies decrypting with one of the account's KMS keys.

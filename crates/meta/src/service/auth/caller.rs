@@ -22,8 +22,6 @@ pub(super) struct AuthorizedUser {
     pub(super) denied_items: DeniedItems,
     /// Whether the decision depends on the tags of an object.
     pub(super) depends_on_tags: bool,
-    /// Whether an overwrite would bypass the bucket's Swift archive.
-    pub(super) must_not_replace: bool,
 }
 
 impl AuthorizedUser {
@@ -35,7 +33,6 @@ impl AuthorizedUser {
             sees_grants: false,
             denied_items: DeniedItems::new(),
             depends_on_tags: false,
-            must_not_replace: false,
         }
     }
 
@@ -86,10 +83,6 @@ pub(crate) fn check_kms(
 /// The extensions that [`check_kms`] reads.
 pub(crate) fn extensions<T>(request: &Request<T>) -> Extensions {
     request.extensions().clone()
-}
-
-pub(crate) fn must_not_replace<T>(request: &Request<T>) -> bool {
-    request.extensions().get::<AuthorizedUser>().is_some_and(|user| user.must_not_replace)
 }
 
 pub(crate) fn denied_items<T>(request: &Request<T>) -> DeniedItems {

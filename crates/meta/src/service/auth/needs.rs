@@ -13,7 +13,7 @@ use s3::access::{is_cairn_action, is_cairn_action_in_bucket, is_on_object};
 pub(super) const GET: &str = "s3:GetObject";
 pub(super) const GET_VERSION: &str = "s3:GetObjectVersion";
 pub(super) const PUT_ACL: &str = "s3:PutBucketAcl";
-pub(super) const PUT: &str = "s3:PutObject";
+const PUT: &str = "s3:PutObject";
 const PUT_HOLD: &str = "s3:PutObjectLegalHold";
 const PUT_REPLICATION: &str = "s3:PutReplicationConfiguration";
 const BYPASS: &str = "s3:BypassGovernanceRetention";
@@ -109,8 +109,6 @@ pub(super) struct Needs<'a> {
     pub(super) preconditions: Vec<(&'static str, &'a str)>,
     /// Whether the bucket's encryption settings apply to `data`.
     pub(super) stores_data: bool,
-    /// Whether the request truncates or drains a version, or deletes an object without naming a version.
-    pub(super) discards_object: bool,
     /// Whether the request opens the bucket to anonymous callers.
     pub(super) publishes: bool,
     /// Whether the request makes gateways decrypt objects, under any KMS key of the account.

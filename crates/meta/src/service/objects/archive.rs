@@ -5,24 +5,92 @@
 
 use crate::{
     consensus::partition::{Partition, RequestError},
-    service::Services,
+    service::{Services, auth::rights::is_daemon, compat::predates, read_failed},
 };
 use model::{
-    AccountName, Condition, Container, Error, ErrorKind, Precondition, Properties, Subject,
-    Versioning,
+    AccountName, Condition, Container, ContainerId, Error, ErrorKind, Precondition, Properties,
+    Subject, Versioning, level,
 };
 use s3::archive::{LOCATION_KEYS, SETTER_KEY};
-use state::{Command, CommandResponse, CommitMode, PropertyChanges};
+use state::{Command, CommandResponse, CommitMode, Failure, PropertyChanges};
+use tonic::Request;
+
+/// Who changes an object, as far as archives are concerned.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Writer {
+    /// A gateway, which fills archives.
+    Gateway,
+    /// A gateway or an application of release 0.3 or older, with the cluster secret. Their calls look alike, so both
+    /// may discard only a version that they name, which suffices for such a gateway in a bucket without versioning.
+    OlderDaemon,
+    /// The command line, or an application.
+    Native,
+}
+
+pub(crate) fn writer<T>(request: &Request<T>) -> Writer {
+    if !is_daemon(request) {
+        Writer::Native
+    } else if request.metadata().contains_key(proto::GATEWAY_HEADER) {
+        Writer::Gateway
+    } else if predates(request.metadata(), level::MARKED_GATEWAYS) {
+        Writer::OlderDaemon
+    } else {
+        Writer::Native
+    }
+}
+
+impl Writer {
+    /// Rejects a call that discards data without archiving it.
+    pub(super) fn check_discard(
+        self,
+        partition: &Partition,
+        container: &ContainerId,
+    ) -> Result<(), RequestError> {
+        if self.would_bypass_archive(partition, container)? {
+            return Err(bypass_error().into());
+        }
+        Ok(())
+    }
+
+    fn would_bypass_archive(
+        self,
+        partition: &Partition,
+        container: &ContainerId,
+    ) -> Result<bool, RequestError> {
+        if self == Self::Gateway {
+            return Ok(false);
+        }
+        partition.check_is_leader()?;
+        match state::read::show_container(&*partition.local_view(), container) {
+            Err(Failure::Rejected(_)) => Ok(false),
+            found => Ok(depends_on_archive(&found.map_err(read_failed)?)),
+        }
+    }
+
+    /// Whether a call with these conditions may come from an older gateway that has dealt with the archive.
+    pub(super) fn has_archived(self, conditions: &[Condition]) -> bool {
+        conditions.iter().any(|condition| match condition {
+            Condition::Version(_) => self == Self::OlderDaemon,
+            Condition::Latest(precondition) => self.has_archived_by(precondition),
+            _ => false,
+        })
+    }
+
+    /// As [`Self::has_archived`], for the calls of release 0.1.
+    pub(super) fn has_archived_by(self, precondition: &Precondition) -> bool {
+        self == Self::OlderDaemon && matches!(precondition, Precondition::Version(_))
+    }
+}
 
 /// Whether only the container's archive would keep a version that is overwritten or deleted.
-pub(crate) fn depends_on_archive(container: &Container) -> bool {
+fn depends_on_archive(container: &Container) -> bool {
     let mut archives = LOCATION_KEYS.iter().filter_map(|key| container.properties.get(*key));
     let keeps_all = matches!(container.versioning, Versioning::Unlimited | Versioning::Keep(_));
     !keeps_all && archives.any(|name| !name.is_empty())
 }
 
 /// The error for a native call that would discard a version of such a container.
-pub(crate) fn bypass_error() -> Error {
+fn bypass_error() -> Error {
     let message = "the bucket keeps old versions in a Swift archive, which the command line and the \
                    libraries cannot fill: overwrite or delete the object with S3, Swift or the \
                    console. To discard data without archiving it, run `cairn object delete BUCKET \
@@ -57,15 +125,19 @@ pub(crate) fn check_setter_stays(
 }
 
 impl Services {
-    /// Proposes a new version. With `must_not_replace`, the state machine rejects it if the object exists.
+    /// Proposes a new version. If an overwrite would bypass an archive, the state machine rejects it.
     pub(super) async fn propose_version(
         &self,
         partition: &Partition,
         request_id: &[u8],
         mut command: Command,
         quota_account: Option<AccountName>,
-        must_not_replace: bool,
+        writer: Writer,
     ) -> Result<CommandResponse, RequestError> {
+        let must_not_replace = match replaced_in(&command, writer) {
+            Some(container) => writer.would_bypass_archive(partition, container)?,
+            None => false,
+        };
         let is_guarded = must_not_replace && require_absent(&mut command)?;
         match self.propose_write(partition, request_id, command, quota_account).await {
             Err(RequestError::Failed(error))
@@ -78,13 +150,29 @@ impl Services {
     }
 }
 
-/// Makes a command that could replace an object require that there is none. Returns whether the command has changed.
+/// The container in which a command could replace an object that the writer has not archived.
+fn replaced_in(command: &Command, writer: Writer) -> Option<&ContainerId> {
+    let (container, mode, is_archived) = match command {
+        Command::StoreObject(it) => (&it.container, it.mode, writer.has_archived(&it.conditions)),
+        Command::CompleteUpload(it) => (&it.container, it.mode, false),
+        Command::Commit(it) => (&it.container, it.mode, writer.has_archived_by(&it.precondition)),
+        _ => return None,
+    };
+    let replaces = match mode {
+        CommitMode::Create | CommitMode::Version => true,
+        // Only a gateway moves the kept version into the archive afterwards.
+        CommitMode::Keep => writer == Writer::Native,
+        CommitMode::Append => false,
+    };
+    (replaces && !is_archived).then_some(container)
+}
+
+/// Makes a command require that its object does not exist. Returns whether the command has changed.
 fn require_absent(command: &mut Command) -> Result<bool, Error> {
-    let replaces = |mode| matches!(mode, CommitMode::Create | CommitMode::Version);
     let conditions = match command {
-        Command::StoreObject(store) if replaces(store.mode) => &mut store.conditions,
-        Command::CompleteUpload(upload) if replaces(upload.mode) => &mut upload.conditions,
-        Command::Commit(commit) if replaces(commit.mode) => {
+        Command::StoreObject(store) => &mut store.conditions,
+        Command::CompleteUpload(upload) => &mut upload.conditions,
+        Command::Commit(commit) => {
             return match std::mem::replace(&mut commit.precondition, Precondition::Absent) {
                 Precondition::None => Ok(true),
                 Precondition::Absent => Ok(false),

@@ -1,5 +1,6 @@
 //! Committing uploads as versions: staged pages, commits and aborts.
 
+use super::archive::Writer;
 use super::inline::store_response;
 use crate::{
     consensus::partition::RequestError,
@@ -51,7 +52,7 @@ impl Services {
         &self,
         message: v1::CommitRequest,
         quota_account: Option<AccountName>,
-        must_not_replace: bool,
+        writer: Writer,
     ) -> Result<v1::CommitResponse, RequestError> {
         let (_, _, container) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&container)?;
@@ -80,14 +81,8 @@ impl Services {
         }
         let command = Command::Commit(commit);
         commit_response(
-            self.propose_version(
-                partition,
-                &message.request_id,
-                command,
-                quota_account,
-                must_not_replace,
-            )
-            .await?,
+            self.propose_version(partition, &message.request_id, command, quota_account, writer)
+                .await?,
         )
     }
 
@@ -95,7 +90,7 @@ impl Services {
         &self,
         mut message: v1::StoreObjectRequest,
         quota_account: Option<AccountName>,
-        must_not_replace: bool,
+        writer: Writer,
     ) -> Result<v1::CommitResponse, RequestError> {
         let (_, _, container) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&container)?;
@@ -111,14 +106,7 @@ impl Services {
         let reply = match self.result_if_late(partition, &request_id, first_sent).await? {
             Some(reply) => reply,
             None => {
-                self.propose_version(
-                    partition,
-                    &request_id,
-                    command,
-                    quota_account,
-                    must_not_replace,
-                )
-                .await?
+                self.propose_version(partition, &request_id, command, quota_account, writer).await?
             }
         };
         // The result may belong to an earlier attempt that sent inline data.

@@ -1,5 +1,6 @@
 //! Calls on the data of an existing version: look it up by content id, truncate it, or discard it (`drain_object`).
 
+use super::archive::Writer;
 use super::commit::{commit_response, extent_from};
 use crate::{
     consensus::partition::RequestError,
@@ -25,9 +26,11 @@ impl Services {
     pub(crate) async fn truncate_object(
         &self,
         message: v1::TruncateObjectRequest,
+        writer: Writer,
     ) -> Result<v1::CommitResponse, RequestError> {
         let (_, _, container) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&container)?;
+        writer.check_discard(partition, &container)?;
         let blobs = message.expected_blobs.iter().map(|blob| BlobId::try_from(&blob[..]));
         let tail = message.tail.map(extent_from).transpose()?;
         tail.iter().try_for_each(|tail| self.check_chunk_map(tail))?;
@@ -50,10 +53,12 @@ impl Services {
     pub(crate) async fn drain_object(
         &self,
         message: v1::DrainObjectRequest,
+        writer: Writer,
     ) -> Result<v1::Empty, RequestError> {
         let (_, _, container) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&container)?;
         let object: ObjectName = message.object.parse()?;
+        writer.check_discard(partition, &container)?;
         let command = Command::Drain(Drain {
             container,
             object,

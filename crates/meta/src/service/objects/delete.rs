@@ -1,6 +1,7 @@
 //! Deletes objects, one or many per call. The `delete_*` RPCs date from release 0.1; the `remove_*` RPCs add
 //! conditions, version ids and object lock.
 
+use super::archive::Writer;
 use crate::{
     consensus::partition::{Partition, RequestError},
     service::{Services, auth::caller::DeniedItems, parse_container, unexpected_result},
@@ -8,7 +9,7 @@ use crate::{
 use futures::future::join_all;
 use model::{
     ContainerId, Error, ErrorKind, ObjectName, PolicyName, Precondition, RequestId, Subject,
-    Version,
+    Version, Which,
 };
 use proto::{
     convert::{conditions_from, rules_from, which_from},
@@ -23,6 +24,7 @@ impl Services {
     pub(crate) async fn delete_object(
         &self,
         message: v1::DeleteObjectRequest,
+        writer: Writer,
     ) -> Result<v1::DeleteObjectResponse, RequestError> {
         let (_, _, container) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&container)?;
@@ -36,6 +38,9 @@ impl Services {
             precondition: message.precondition.unwrap_or_default().into(),
             delete_grace: self.delete_grace_micros(),
         };
+        if command.version.is_none() && !writer.has_archived_by(&command.precondition) {
+            writer.check_discard(partition, &container)?;
+        }
         self.delete(partition, &message.request_id, command).await
     }
 
@@ -43,9 +48,11 @@ impl Services {
         &self,
         message: v1::DeleteObjectsRequest,
         denied: DeniedItems,
+        writer: Writer,
     ) -> Result<v1::DeleteObjectsResponse, RequestError> {
         let (_, _, container) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&container)?;
+        writer.check_discard(partition, &container)?;
         let deletions = message.objects.into_iter().enumerate().map(|(index, object)| {
             let request_id = derived_id(&message.request_id, index);
             self.delete_named(partition, container, request_id, object)
@@ -63,10 +70,11 @@ impl Services {
     pub(crate) async fn remove_object(
         &self,
         message: v1::RemoveObjectRequest,
+        writer: Writer,
     ) -> Result<v1::Removal, RequestError> {
         let (_, _, container) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&container)?;
-        let command = Command::RemoveObject(RemoveObject {
+        let removal = RemoveObject {
             container,
             object: message.object.parse().map_err(object_error)?,
             conditions: conditions_from(message.conditions).map_err(object_error)?,
@@ -76,8 +84,11 @@ impl Services {
             bypass: message.bypass,
             delete_grace: self.delete_grace_micros(),
             cause: message.cause.map(TryInto::try_into).transpose()?,
-        });
-        match self.propose(partition, &message.request_id, command).await? {
+        };
+        if removal.which == Which::Current && !writer.has_archived(&removal.conditions) {
+            writer.check_discard(partition, &container)?;
+        }
+        match self.propose(partition, &message.request_id, Command::RemoveObject(removal)).await? {
             CommandResponse::Removed(removal) => Ok(removal.into()),
             other => Err(unexpected_result(other)),
         }
@@ -87,11 +98,12 @@ impl Services {
         &self,
         message: v1::RemoveObjectsRequest,
         denied: DeniedItems,
+        writer: Writer,
     ) -> Result<v1::RemoveObjectsResponse, RequestError> {
         use v1::remove_objects_response::{Outcome, outcome};
         parse_container(&message.account, &message.container)?;
         let removals = message.items.into_iter().enumerate().map(|(index, item)| {
-            self.remove_object(v1::RemoveObjectRequest {
+            let request = v1::RemoveObjectRequest {
                 request_id: derived_id(&message.request_id, index),
                 account: message.account.clone(),
                 container: message.container.clone(),
@@ -102,7 +114,8 @@ impl Services {
                 cause: message.cause.clone(),
                 mark_missing: message.mark_missing,
                 bypass: message.bypass,
-            })
+            };
+            self.remove_object(request, writer)
         });
         let outcomes = run_deletions(removals, denied).await?.into_iter().map(|reply| Outcome {
             outcome: Some(match reply {

@@ -7,6 +7,7 @@
 pub(super) mod age;
 pub(super) mod intake;
 
+use super::archive::Writer;
 use super::{
     commit::commit_response,
     prepare::{check_frozen, check_quota},
@@ -50,7 +51,7 @@ impl Services {
         &self,
         message: v1::StoreSmallRequest,
         quota_account: Option<AccountName>,
-        must_not_replace: bool,
+        writer: Writer,
     ) -> Result<v1::SmallResponse, RequestError> {
         let request_bytes = message.encoded_len();
         let mut object = message.object.ok_or_else(|| Error::invalid("the object is missing"))?;
@@ -86,14 +87,7 @@ impl Services {
                 });
                 let command =
                     self.store_command(id, object, VersionPayload::Bytes { incarnation, bytes })?;
-                self.propose_version(
-                    partition,
-                    &request_id,
-                    command,
-                    quota_account,
-                    must_not_replace,
-                )
-                .await?
+                self.propose_version(partition, &request_id, command, quota_account, writer).await?
             }
             Err(declined) => match age::recorded_result(&*view, &request_id)? {
                 Some(reply) => reply,

@@ -1,5 +1,6 @@
 //! The `Uploads` service: multipart uploads, and the chunks of the versions that they become.
 
+use super::archive::Writer;
 use super::commit::{commit_response, mode_from, reject_pack};
 use crate::{
     consensus::partition::{Partition, RequestError},
@@ -128,7 +129,7 @@ impl Services {
         &self,
         message: v1::CompleteUploadRequest,
         quota_account: Option<AccountName>,
-        must_not_replace: bool,
+        writer: Writer,
     ) -> Result<v1::CommitResponse, RequestError> {
         let UploadTarget { partition, container, object, upload } =
             self.upload_target(message.upload)?;
@@ -149,14 +150,8 @@ impl Services {
             reserved: None,
         }));
         commit_response(
-            self.propose_version(
-                partition,
-                &message.request_id,
-                command,
-                quota_account,
-                must_not_replace,
-            )
-            .await?,
+            self.propose_version(partition, &message.request_id, command, quota_account, writer)
+                .await?,
         )
     }
 

@@ -1,5 +1,6 @@
 //! A node that accepts inline data, with volumes that exist only in the map.
 
+use crate::service::objects::archive::Writer;
 use crate::{
     Services,
     consensus::partition::RequestError,
@@ -122,7 +123,11 @@ impl InlineFixture {
     ) -> Result<v1::SmallResponse, RequestError> {
         let content = Some(Bytes::from(vec![0; size]).into());
         self.services
-            .store_small(v1::StoreSmallRequest { object: Some(object), content }, None, false)
+            .store_small(
+                v1::StoreSmallRequest { object: Some(object), content },
+                None,
+                Writer::Native,
+            )
             .await
     }
 

@@ -147,12 +147,10 @@ impl<'a> Needs<'a> {
     }
 
     fn discard_data(&mut self, scope: Scope<'a>) {
-        self.discards_object = true;
         self.add_all(&[DELETE_VERSION, DELETE, PUT], scope);
     }
 
     fn remove(&mut self, scope: Scope<'a>, bypass: bool, item: Option<usize>) {
-        self.discards_object |= matches!(scope, Scope::Object(_, Which::Current));
         let actions =
             [by_version(scope, DELETE, DELETE_VERSION)].into_iter().chain(bypass.then_some(BYPASS));
         self.actions.extend(actions.map(|action| Need { item, ..Need::new(action, scope) }));
