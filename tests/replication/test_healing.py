@@ -99,21 +99,23 @@ def test_a_known_loss_is_healed_at_the_next_contact(sites):
         eventually(check, 120)
 
 
-def test_a_version_without_a_hash_is_sent_again_and_comes_back_to_the_source(sites):
+@pytest.mark.parametrize("is_locked", [False, True])
+def test_an_appended_version_comes_back_to_either_site(sites, is_locked):
     a, b = sites
     data = os.urandom(2 * MIB)
+    a.admin.s3.put_object_lock_configuration(Bucket=BUCKET, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
     for piece in data[:MIB], data[MIB:]:
         a.cairn("object", "put", BUCKET, "log", "-", "--append", input=piece)
+    if is_locked:
+        until = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=1)
+        a.admin.s3.put_object_retention(
+            Bucket=BUCKET, Key="log", Retention={"Mode": "COMPLIANCE", "RetainUntilDate": until})
+    before = a.versions()
     a.mirror_to(b)
-    before = b.versions()
-    lose_chunks(b)
-    assert a.replication("verify", "--read-data", code=1)["names"] == ["log"]
-    assert a.replication("verify", "--read-data")["equal"]
-    assert is_readable(b, "log", data) and b.versions() == before
-
-    lose_chunks(a)
-    assert a.replication("verify", "--read-data")["equal"]
-    assert is_readable(a, "log", data) and a.versions() == before
+    for site in b, a:
+        lose_chunks(site)
+        assert a.replication("verify", "--read-data")["equal"]
+        assert is_readable(site, "log", data) and site.versions() == before
 
 
 @pytest.mark.parametrize("has_unsent_data", [False, True])
@@ -145,15 +147,19 @@ def test_a_version_without_a_hash_comes_back_unless_the_replica_has_older_data(s
         assert b.admin.s3.head_object(Bucket=BUCKET, Key="log")["Metadata"] == {"state": "unsent"}
 
 
-def test_a_locked_version_without_a_hash_takes_no_unchecked_bytes(sites):
+def test_a_locked_version_takes_no_bytes_from_before_its_last_change(sites):
     a, b = sites
     a.admin.s3.put_object_lock_configuration(Bucket=BUCKET, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
     for _ in range(2):
         a.cairn("object", "put", BUCKET, "log", "-", "--append", input=os.urandom(MIB))
-    a.admin.s3.put_object_legal_hold(Bucket=BUCKET, Key="log", LegalHold={"Status": "ON"})
     a.mirror_to(b)
+    b.kill()
+    a.cairn("object", "truncate", BUCKET, "log", str(MIB))
+    a.cairn("object", "put", BUCKET, "log", "-", "--append", input=os.urandom(MIB))
+    a.admin.s3.put_object_legal_hold(Bucket=BUCKET, Key="log", LegalHold={"Status": "ON"})
     lose_chunks(a)
     wait_until_lost(a, "log")
+    b.start()
     assert a.replication("verify", code=1)["names"] == ["log"]
     environment = a.environment | {"CAIRN_CREDENTIALS": a.ready["credentials"]}
     notes = subprocess.run([a.binary, "cluster", "lost"], env=environment, capture_output=True, text=True).stderr

@@ -460,6 +460,16 @@ pub enum Command {
     /// This is a part of the upgrade to [`model::level::SUSPENSIONS`]. As for [`Self::RaiseFeatureLevel`], every replica
     /// must support that level, but the partition need not have it yet.
     SuspendUnusedGrants(Vec<AccountName>),
+    /// Records the hash that checks the healing of a version that has none of its own. Does nothing if the version is
+    /// gone, has a hash, or may have other data by now. Returns `Done`.
+    RecordMirrorHash {
+        /// The version.
+        at: VersionKey,
+        /// The BLAKE3 of its stored bytes.
+        hash: model::Hash,
+        /// Its time of modification when those bytes were located.
+        modified: u64,
+    },
 }
 
 impl From<Conversion> for Command {

@@ -309,6 +309,9 @@ fn execute(cx: &mut ApplyContext, command: &Command) -> Result<CommandResponse, 
             Ok(CommandResponse::Done)
         }
         Command::HealData(command) => replication::heal::heal(cx, command),
+        Command::RecordMirrorHash { at, hash, modified } => {
+            replication::heal::record_mirror_hash(cx, at, *hash, *modified)
+        }
         Command::VerifyData { container, incarnation } => {
             replication::data_check::request(cx, container, *incarnation)
         }

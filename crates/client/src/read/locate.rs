@@ -106,17 +106,15 @@ pub(crate) async fn fetch_metadata(
     Ok(response.try_into()?)
 }
 
-/// When the data of a version was last changed, at the latest. `None` if the metadata has no record of that.
-pub(crate) async fn fetch_data_modified(
+/// The description of a version as the metadata node sends it, with the fields that [`Object`] lacks.
+pub(crate) async fn fetch_shown(
     handle: &ContainerHandle,
     object: &ObjectName,
     which: Which,
-) -> Result<Option<u64>, Error> {
+) -> Result<v1::Object, Error> {
     let request = base_request(handle, object, which);
     let metadata = &handle.metadata;
-    let response =
-        call!(metadata, handle.route(), Read, MetadataClient::show_object, request).await?;
-    Ok(response.data_modified)
+    call!(metadata, handle.route(), Read, MetadataClient::show_object, request).await
 }
 
 /// Locates a revision.

@@ -2,7 +2,7 @@
 
 use client::{AccountName, Client, ContainerName, Error, OpenObject, Source};
 use futures::{StreamExt, TryStreamExt, stream};
-use model::VersionPosition;
+use model::{Hash, ObjectEntry, VersionPosition};
 use replication::{Cipher, wire::DataRange};
 
 /// Maximum number of ranges that are checked concurrently.
@@ -41,7 +41,15 @@ impl StoredData<'_> {
     pub async fn unreadable(self, ranges: Vec<DataRange>) -> Vec<VersionPosition> {
         let check = |range: DataRange| async move {
             let result = match self.open(&range.at).await {
-                Ok(object) => check(&object, range.offset, range.length).await,
+                Ok(object) => {
+                    // An earlier release may have mirrored the version. The checks report what cannot be read.
+                    if range.offset == 0
+                        && let Err(error) = Box::pin(self.record_mirror_hash(&object)).await
+                    {
+                        tracing::debug!(object = %range.at.name, %error, "cannot record the hash of a version");
+                    }
+                    check(&object, range.offset, range.length).await
+                }
                 Err(error) => Err(error),
             };
             match result {
@@ -52,6 +60,24 @@ impl StoredData<'_> {
         let checks = Vec::from_iter(ranges.into_iter().map(check));
         let results: Vec<_> = stream::iter(checks).buffered(CONCURRENT_CHECKS).collect().await;
         results.into_iter().flatten().collect()
+    }
+
+    /// Reads a version that was appended to or truncated, and records the hash that lets it be healed under a lock.
+    pub async fn record_mirror_hash(self, object: &OpenObject) -> Result<(), Error> {
+        let entry = &object.object().entry;
+        if has_hash(entry) || entry.size == 0 {
+            return Ok(());
+        }
+        let at = VersionPosition { name: entry.name.clone(), version: entry.version };
+        let replication = self.client.replication(self.account, self.container);
+        if replication.has_mirror_hash(&at).await? {
+            return Ok(());
+        }
+        let (mut download, mut hasher) = (object.read([0..])?, blake3::Hasher::new());
+        while let Some(bytes) = download.try_next().await? {
+            hasher.update(&bytes);
+        }
+        replication.record_mirror_hash(&at, entry.modified, Hash(hasher.finalize().into())).await
     }
 
     /// Replaces a version's bytes, or those of a part, with those of the other site, whose copy has the time `modified`.
@@ -78,6 +104,11 @@ impl StoredData<'_> {
             .heal(object, part, modified, source)
             .await
     }
+}
+
+/// Whether a version, or each of its parts, has a hash of its own.
+pub fn has_hash(entry: &ObjectEntry) -> bool {
+    entry.hash.is_some() || entry.parts.is_some()
 }
 
 /// Reads a range, as far as the version reaches. A whole version is also verified against its hash.

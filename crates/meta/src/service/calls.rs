@@ -177,6 +177,7 @@ calls! {
     update_session: UpdateSessionRequest => Empty;
     sync_object: SyncObjectRequest => SmallResponse with quota_account;
     heal_data: HealDataRequest => Empty;
+    record_mirror_hash: RecordMirrorHashRequest => Empty;
     record_data_check: RecordDataCheckRequest => Empty;
     list_version_details: ListVersionDetailsRequest => DetailsPage;
     look_up_aliases: LookUpAliasesRequest => LookUpAliasesResponse;

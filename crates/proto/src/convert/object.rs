@@ -142,6 +142,7 @@ impl From<Object> for v1::Object {
             extents,
             chunk_method: o.method.map(|method| method.to_string()),
             data_modified: None,
+            has_mirror_hash: false,
         }
     }
 }

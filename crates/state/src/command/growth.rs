@@ -50,6 +50,7 @@ impl Command {
                 | Self::RecordJob(_)
                 | Self::RecordReplication(_)
                 | Self::RecordDataCheck { .. }
+                | Self::RecordMirrorHash { .. }
                 | Self::VerifyData { .. }
                 | Self::SetReplica(_)
                 | Self::SetSite(_)

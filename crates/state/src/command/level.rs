@@ -164,7 +164,9 @@ impl Command {
             Self::PutExpiringKey(_) => level::KEY_EXPIRY,
             Self::SetSite(_) | Self::SetBucketSite(_) => level::SITES,
             Self::HealData(command) => level::HEALING.max(method(command.extent.method)),
-            Self::VerifyData { .. } | Self::RecordDataCheck { .. } => level::HEALING,
+            Self::VerifyData { .. }
+            | Self::RecordDataCheck { .. }
+            | Self::RecordMirrorHash { .. } => level::HEALING,
             Self::SetSuspended(command) => match command.target {
                 SuspensionTarget::User(_)
                 | SuspensionTarget::Account(_)

@@ -75,7 +75,7 @@ pub struct HealData {
     pub part: Option<u32>,
     /// The BLAKE3 of the new bytes, which must equal the recorded one.
     pub hash: model::Hash,
-    /// For a version without a hash, its time of modification at the other site. The version must have had that time here
+    /// For a version without any hash, its time of modification at the other site. The version must have had that time here
     /// with its present data. It must not be locked, because nothing proves that its bytes stay the same.
     pub modified: u64,
     /// The new chunks.

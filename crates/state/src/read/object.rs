@@ -337,3 +337,14 @@ pub fn data_modified(
 ) -> Result<Option<u64>, Failure> {
     Ok(version::exact(view, container, name, version)?.and_then(|record| record.data_modified))
 }
+
+/// Whether replication has recorded a hash for a version that has none of its own.
+pub fn has_mirror_hash(
+    view: &dyn Read,
+    container: &ContainerId,
+    name: &ObjectName,
+    version: Version,
+) -> Result<bool, Failure> {
+    let record = version::exact(view, container, name, version)?;
+    Ok(record.is_some_and(|record| record.mirror_hash.is_some()))
+}

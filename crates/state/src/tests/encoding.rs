@@ -84,7 +84,7 @@ fn every_command_reads_back() {
     numbers.sort_unstable();
     numbers.dedup();
     // Every command needs a sample. When you add a command, add its sample and increase this count.
-    assert_eq!(numbers, (0..109).collect::<Vec<u8>>());
+    assert_eq!(numbers, (0..110).collect::<Vec<u8>>());
 }
 
 #[test]
@@ -125,7 +125,7 @@ fn formats_of_later_levels_stay_as_they_are() {
         ["cc2866196c815ad0", "46c676f5b41ac6dc"],
         ["f59ba2b0c7acd584", "7851980cdaf891b0"],
         ["a353815c1caf2415", "6e6e2ba35b5b264c"],
-        ["6d94761a0573030c", "530947b6dd16617e"],
+        ["75871590ab88ec1d", "6476be8ccd28ca64"],
     ];
     assert_eq!(digests.collect::<Vec<_>>(), recorded);
 }

@@ -2,11 +2,10 @@
 //!
 //! The versions are decoded from the chunk files before and after the loss of disks, and again when faults have stopped.
 //! A known loss must heal by itself, and any other after a comparison that reads the data. Each site must then have the
-//! bytes that it had before. A version that was appended to or truncated has no hash. It must come back to the source
-//! if it has no lock and the replica has the last change of its data, and may stay lost otherwise.
+//! bytes that it had before.
 
 use crate::sites::{Site, data::StoredVersions};
-use model::{Lock, VersionPosition};
+use model::VersionPosition;
 
 /// The data of both sites around a loss of disks.
 pub struct Damage {
@@ -25,8 +24,9 @@ impl Damage {
     /// Whether both sites have lost a version without a hash. The source then tries to send it again, and reports its
     /// name as failed until the version is deleted.
     pub fn blocks_a_name(&self) -> bool {
-        let is_lost = |at| Site::BOTH.iter().all(|site| self.has_lost(*site, at));
-        self.after[Site::B as usize].keys().any(|at| is_lost(at) && self.lacks_hash(Site::B, at))
+        self.after[Site::B as usize]
+            .keys()
+            .any(|at| self.may_stay_lost(at) && self.lacks_hash(Site::B, at))
     }
 
     fn lacks_hash(&self, site: Site, at: &VersionPosition) -> bool {
@@ -35,23 +35,8 @@ impl Damage {
         })
     }
 
-    fn may_stay_lost(&self, site: Site, at: &VersionPosition, now: &[StoredVersions; 2]) -> bool {
-        let needs_hash = site == Site::B || !self.returns_without_hash(at, now);
-        let cannot_be_checked = needs_hash && self.lacks_hash(site, at);
-        self.has_lost(site, at) && (cannot_be_checked || self.has_lost(site.other(), at))
-    }
-
-    /// Only metadata changes after the loss, so a replica that was up to date before it still has the data.
-    fn returns_without_hash(&self, at: &VersionPosition, now: &[StoredVersions; 2]) -> bool {
-        let is_mirrored = |[source, replica]: &[StoredVersions; 2]| {
-            let both = source.get(at).zip(replica.get(at));
-            both.is_some_and(|(ours, theirs)| {
-                ours.shape.entry.modified == theirs.shape.entry.modified
-            })
-        };
-        let [source, _] = now;
-        source.get(at).is_some_and(|ours| ours.shape.entry.lock == Lock::default())
-            && (is_mirrored(&self.before) || is_mirrored(now))
+    fn may_stay_lost(&self, at: &VersionPosition) -> bool {
+        Site::BOTH.iter().all(|site| self.has_lost(*site, at))
     }
 }
 
@@ -67,10 +52,7 @@ pub fn check(
             if version.bytes.is_some() && before.is_some_and(|it| it.bytes != version.bytes) {
                 return Some(format!("site {site:?} has other bytes of {at:?} than before"));
             }
-            if version.bytes.is_none()
-                && is_due(site, at)
-                && !damage.may_stay_lost(site, at, stored)
-            {
+            if version.bytes.is_none() && is_due(site, at) && !damage.may_stay_lost(at) {
                 return Some(format!("{at:?} was whole at one site, but stays lost at {site:?}"));
             }
         }

@@ -207,9 +207,7 @@ impl Operator {
                     continue;
                 }
                 if version.bytes.is_none() {
-                    let at_both = damage.has_lost(site.other(), &at);
-                    let why = if at_both { "at both sites" } else { "without a hash" };
-                    self.observer.count(&format!("versions lost {why}"));
+                    self.observer.count("versions lost at both sites");
                     continue;
                 }
                 self.observer.count(&format!("versions healed at site {site:?}"));
@@ -218,6 +216,7 @@ impl Operator {
                 let kinds = [
                     ("packed", shape.is_packed),
                     ("multipart", shape.entry.parts.is_some()),
+                    ("appended", shape.entry.hash.is_none() && shape.entry.parts.is_none()),
                     ("encrypted", shape.is_encrypted),
                     ("locked", retention.is_some_and(|it| it.mode == LockMode::Compliance)),
                 ];

@@ -174,7 +174,7 @@ async fn note_mirrors(client: &Client, objects: &[LostObject], output: Output) {
             let remedy = match is_replica {
                 true => format!(
                     "`cairn replication verify {bucket} -a {account} --read-data` at its source \
-                     sends it again"
+                     sends it again, unless it has a compliance lock"
                 ),
                 false => {
                     "its lock admits no unchecked bytes, so download it from its mirror".to_owned()
@@ -182,7 +182,7 @@ async fn note_mirrors(client: &Client, objects: &[LostObject], output: Output) {
             };
             output.note(&crate::output::printable(&format!(
                 "note: version {} of {account}/{bucket}/{} is not healed, because it was appended to \
-                 or truncated and has no hash: {remedy}",
+                 or truncated, and the mirror has recorded no hash of it: {remedy}",
                 lost.version, lost.object
             )));
         }
@@ -203,7 +203,11 @@ async fn can_be_healed(client: &Client, lost: &LostObject, is_replica: bool) -> 
     let entry = object.entry;
     let now = crate::identity::now_micros(client) / 1_000_000;
     let is_locked = entry.lock.hold || entry.lock.retention.is_some_and(|it| it.until > now);
-    entry.hash.is_some() || entry.parts.is_some() || !(is_replica || is_locked)
+    if entry.hash.is_some() || entry.parts.is_some() || !(is_replica || is_locked) {
+        return true;
+    }
+    let at = model::VersionPosition { name: entry.name, version: entry.version };
+    client.replication(&lost.account, &lost.container).has_mirror_hash(&at).await.unwrap_or(true)
 }
 
 /// Lists the objects that the census or a repair found unreadable. The census finds them as soon as volumes are down;

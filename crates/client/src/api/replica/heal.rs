@@ -3,6 +3,7 @@
 use crate::{
     Error, Replication, Source,
     admin::replication::replication_call,
+    read::locate::fetch_shown,
     rpc::{container_handle::ContainerHandle, metadata::call},
     write::{
         blob::BlobWrite, chunk_map::stage_extents, commit_outcome::commit_or_abort,
@@ -11,8 +12,8 @@ use crate::{
 };
 use boxed::boxed;
 use model::{
-    ContainerId, DataCheck, EncryptionMark, HEALING_SESSION, JobId, Object, Version,
-    VersionPosition, level::HEALING,
+    ContainerId, DataCheck, EncryptionMark, HEALING_SESSION, Hash, JobId, Object, Version,
+    VersionPosition, Which, level::HEALING,
 };
 use proto::v1::{self, directory_client::DirectoryClient, replicas_client::ReplicasClient};
 use std::{collections::BTreeSet, sync::Arc};
@@ -52,7 +53,7 @@ impl Replication {
     }
 
     /// Replaces the stored bytes of a version, or of its part with this number. The metadata nodes reject bytes whose
-    /// hash is not the recorded one. A version without a hash must not be locked, and `modified`, the time of the
+    /// hash is not the recorded one. A version without any hash must not be locked, and `modified`, the time of the
     /// copy that `source` reads, must be one that the version has had with its present data.
     #[boxed]
     pub async fn heal(
@@ -112,6 +113,41 @@ impl Replication {
             call!(metadata, route, Write, ReplicasClient::heal_data, request.clone(), HEALING).await
         };
         commit_or_abort(handle, &[prepared.blob], orphans, send).await.map(drop)
+    }
+
+    /// Records the hash of the stored bytes that a version without a hash had at its time `modified`. Does nothing
+    /// below feature level 13.
+    #[boxed]
+    pub async fn record_mirror_hash(
+        &self,
+        at: &VersionPosition,
+        modified: u64,
+        hash: Hash,
+    ) -> Result<(), Error> {
+        self.handle.metadata.map().await?;
+        if self.handle.metadata.known_features().level < HEALING {
+            return Ok(());
+        }
+        replication_call!(
+            self.handle,
+            Write,
+            ReplicasClient::record_mirror_hash,
+            RecordMirrorHashRequest {
+                request_id: self.handle.metadata.request_id(),
+                object: at.name.to_string(),
+                version: at.version.0,
+                hash: hash.0.to_vec(),
+                modified,
+            }
+        )?;
+        Ok(())
+    }
+
+    /// Whether such a hash is recorded for the version's present data.
+    #[boxed]
+    pub async fn has_mirror_hash(&self, at: &VersionPosition) -> Result<bool, Error> {
+        let shown = fetch_shown(&self.handle, &at.name, Which::Number(at.version)).await?;
+        Ok(shown.has_mirror_hash)
     }
 
     /// Adds to what the running comparison has checked.

@@ -21,7 +21,7 @@ use crate::{
 use cipher::WrappingKey;
 use model::{
     ContentId, CurrentVersion, EncryptionMark, Hash, ObjectName, Part, UploadId, Version,
-    VersionAttributes,
+    VersionAttributes, VersionPosition,
 };
 use proto::{
     convert::current_to,
@@ -157,7 +157,7 @@ impl SyncObject {
         self
     }
 
-    /// Stores the source without its BLAKE3, like an object that was appended to.
+    /// Stores the source like an object that was appended to: only healing knows its BLAKE3.
     pub fn without_hash(mut self) -> Self {
         self.stores_hash = false;
         self
@@ -246,6 +246,12 @@ impl SyncObject {
         let blob_write =
             BlobWrite { client, handle, object, prepared, content, orphans, shrinks: false };
         let written = blob_write.run(source, self.computes_md5).await?;
+        let without_hash = match &unfinished {
+            Some((attributes, _)) if !self.stores_hash => {
+                Some((attributes.version, attributes.modified))
+            }
+            _ => None,
+        };
         if let Some((attributes, plaintext)) = unfinished {
             self.finish(attributes, plaintext, &written)?;
         }
@@ -256,7 +262,16 @@ impl SyncObject {
         self.set_data(Kind::Chunks(Chunks { blob, policy, extents }));
         let request = &self.request;
         let send = |metadata| session.send(metadata, request);
-        commit_or_abort(handle, &[prepared.blob], orphans, send).await.map(drop)
+        commit_or_abort(handle, &[prepared.blob], orphans, send).await?;
+        if let Some((version, modified)) = without_hash {
+            let at = VersionPosition { name: self.object.clone(), version };
+            let replication = crate::Replication { client: client.clone(), handle: handle.clone() };
+            // The version is stored, so no error may be returned. A check of the data adds a missing hash.
+            if let Err(error) = replication.record_mirror_hash(&at, modified, written.hash).await {
+                tracing::warn!(%error, object = %at.name, "cannot record the hash of a replicated version");
+            }
+        }
+        Ok(())
     }
 
     /// Runs the callback, and puts the attributes and the digests into the request.

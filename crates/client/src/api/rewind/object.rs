@@ -1,9 +1,7 @@
 //! Rewinds one object.
 
 use super::history::History;
-use crate::{
-    Client, Error, Source, read::locate::fetch_data_modified, write::encrypt::needs_encryption,
-};
+use crate::{Client, Error, Source, read::locate::fetch_shown, write::encrypt::needs_encryption};
 use boxed::boxed;
 use model::{
     Condition, Container, Notes, Object, ObjectEntry, ObjectName, Precondition, Protection,
@@ -85,7 +83,7 @@ impl ObjectRewind<'_> {
     async fn has_same_data(&self, entry: &ObjectEntry) -> Result<bool, Error> {
         let handle = self.client.handle(&self.container.account, &self.container.name);
         let changed =
-            fetch_data_modified(&handle, &entry.name, Which::Number(entry.version)).await?;
+            fetch_shown(&handle, &entry.name, Which::Number(entry.version)).await?.data_modified;
         if let Some(changed) = changed {
             return Ok(changed <= self.to);
         }

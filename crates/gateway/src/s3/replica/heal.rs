@@ -16,6 +16,9 @@ use s3::access::AccessRequest;
 /// The memory for each byte that is read: the bytes, the message and its frame.
 const MEMORY_FACTOR: u64 = 4;
 
+/// A time that no version has had. A replica takes only bytes that a hash checks.
+const NO_TIME: u64 = u64::MAX;
+
 impl SessionCall<'_> {
     /// The versions that this site knows to be unreadable.
     pub async fn lost(&self) -> Result<Reply> {
@@ -66,14 +69,11 @@ impl SessionCall<'_> {
         if length > entry.size {
             return Err(ReplicaError::rejected("the data is longer than the version"));
         }
-        if entry.hash.is_none() && entry.parts.is_none() {
-            return Err(ReplicaError::rejected("the version has no hash to check the data with"));
-        }
         let account = self.bucket.account();
         self.call.gateway.reserve_transfer(account, Some(&entry.policy), Some(length)).await?;
         // The metadata nodes compare the hash.
         let (source, _) = body.data(length).stored(None, None);
-        self.stored_data().heal(&object, part, object.object().entry.modified, source).await?;
+        self.stored_data().heal(&object, part, NO_TIME, source).await?;
         Ok(Reply::Done)
     }
 

@@ -37,8 +37,12 @@ impl Services {
         } else {
             read::data_modified(&*view, &container, &name, entry.version).map_err(read_failed)?
         };
+        let has_mirror_hash = entry.hash.is_none()
+            && entry.parts.is_none()
+            && read::has_mirror_hash(&*view, &container, &name, entry.version)
+                .map_err(read_failed)?;
         let object = if is_gateway { object.into() } else { self.object_to_proto(object)? };
-        Ok(v1::Object { data_modified, ..object })
+        Ok(v1::Object { data_modified, has_mirror_hash, ..object })
     }
 
     pub(crate) async fn locate(

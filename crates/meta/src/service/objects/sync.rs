@@ -92,6 +92,22 @@ impl Services {
         Ok(v1::Empty {})
     }
 
+    pub(crate) async fn record_mirror_hash(
+        &self,
+        message: v1::RecordMirrorHashRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let object = message.object.parse()?;
+        let command = Command::RecordMirrorHash {
+            at: state::VersionKey { container, object, version: Version(message.version) },
+            hash: model::Hash::try_from(&message.hash[..])?,
+            modified: message.modified,
+        };
+        let partition = self.node.partition_for_container(&container)?;
+        self.propose(partition, &message.request_id, command).await?;
+        Ok(v1::Empty {})
+    }
+
     fn synced_body(
         &self,
         container: &Container,

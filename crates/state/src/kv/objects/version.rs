@@ -60,10 +60,10 @@ pub(crate) struct VersionRecord {
     /// No change of its data is later than this log time. Absent until the version is changed in place.
     #[serde(skip)]
     pub(crate) data_modified: Option<u64>,
-    /// For a version without a hash: an earlier `modified` with the present data, at which its name was not queued for
-    /// replication. A replica may still have that time. Absent if it equals `data_modified`.
+    /// For a version without a hash: the BLAKE3 of its present data, once replication has sent or received that. Only
+    /// healing uses it, because `hash` is part of the ETag.
     #[serde(skip)]
-    pub(crate) mirrored: Option<u64>,
+    pub(crate) mirror_hash: Option<Hash>,
     /// Set if the default retention began while log time was ahead of the clock.
     #[serde(skip)]
     pub(crate) later_retention: Option<LaterRetention>,
@@ -147,11 +147,12 @@ impl Record for VersionRecord {
             return postcard::to_extend(&(flat, UNUSED), vec![1]);
         };
         let rest = (links, self.lock, &self.notes, &self.checksum, self.copied_pointer);
-        // The owner, the overhead, the foreign attributes, the two times and `mirrored` are each in the reserved option
-        // after the previous one.
-        let has_times = self.data_modified.is_some() || self.later_retention.is_some();
-        let mirrored = self.mirrored.map(|time| (time, None::<Reserved>));
-        let times = (self.data_modified, self.later_retention, mirrored);
+        // The owner, the overhead, the foreign attributes, the two times and `mirror_hash` are each in the reserved
+        // option after the previous one.
+        let mirror_hash = self.mirror_hash.map(|hash| (hash, None::<Reserved>));
+        let has_times =
+            self.data_modified.is_some() || self.later_retention.is_some() || mirror_hash.is_some();
+        let times = (self.data_modified, self.later_retention, mirror_hash);
         let has_foreign = self.foreign != Foreign::default() || has_times;
         let foreign = has_foreign.then_some((&self.foreign, has_times.then_some(times)));
         let has_more = self.overhead > 0 || has_foreign;
@@ -175,9 +176,9 @@ impl Record for VersionRecord {
         (self.overhead, foreign) = Option::unwrap_or_default(more);
         let times;
         (self.foreign, times) = Option::unwrap_or_default(foreign);
-        let mirrored: Option<(u64, Option<Reserved>)>;
-        (self.data_modified, self.later_retention, mirrored) = Option::unwrap_or_default(times);
-        self.mirrored = mirrored.map(|(time, _)| time);
+        let mirror_hash: Option<(Hash, Option<Reserved>)>;
+        (self.data_modified, self.later_retention, mirror_hash) = Option::unwrap_or_default(times);
+        self.mirror_hash = mirror_hash.map(|(hash, _)| hash);
         (self.copied_pointer, self.owner) = (copied_pointer, owner);
         Ok(rest)
     }
@@ -338,7 +339,7 @@ impl VersionRecord {
             overhead: 0,
             foreign: Foreign::default(),
             data_modified: None,
-            mirrored: None,
+            mirror_hash: None,
             later_retention: None,
         }
     }

@@ -43,7 +43,7 @@ pub(crate) fn update(
         let mut revision = revisions.version(cx, command.version.into())?;
         if command.is_empty() {
             lock::permit(cx, (object.name, revision.0), &revision.1, false)?;
-            revisions::metadata_changed(cx, object, &mut revision.1)?;
+            revisions::metadata_changed(cx, &mut revision.1);
             let version = revision.0;
             let kind =
                 if revision.1.is_multipart() { EventKind::Completed } else { EventKind::Stored };
@@ -112,7 +112,7 @@ fn write(
         return Ok(());
     }
     if redirects_of(&after.properties) != redirects_of(&before.properties) {
-        revisions::data_changed(cx, record);
+        revisions::served_data_changed(cx, record);
     }
     let modifies = after != Description { tags: after.tags.clone(), ..before };
     if modifies {
@@ -120,7 +120,7 @@ fn write(
     }
     if modifies || delete_at != record.delete_at {
         record.delete_at = delete_at;
-        revisions::metadata_changed(cx, revisions.object, record)?;
+        revisions::metadata_changed(cx, record);
     }
     Ok(revisions.change(cx, revision.clone(), Some(after))?)
 }

@@ -30,7 +30,7 @@ use crate::{
             },
         },
         properties,
-        replication::{alias, queue},
+        replication::alias,
     },
     machine::{
         ApplyContext,
@@ -72,32 +72,24 @@ pub(crate) enum NextCurrent {
 
 /// Records an append, a truncation or the discarding of a version's data.
 pub(crate) fn data_changed(cx: &ApplyContext, record: &mut VersionRecord) {
+    record.mirror_hash = None;
+    served_data_changed(cx, record);
+}
+
+/// Records that readers of a version get other bytes from now on.
+pub(crate) fn served_data_changed(cx: &ApplyContext, record: &mut VersionRecord) {
     record.modified = cx.date();
     if cx.partition.feature_level >= level::DATA_TIMES {
         record.data_modified = Some(record.modified);
-        record.mirrored = None;
     }
 }
 
-/// Records a change that leaves a version's data as it is, so that a rewind can still restore the data, and a replica can
-/// still heal it.
-pub(crate) fn metadata_changed(
-    cx: &ApplyContext,
-    object: ObjectAddress,
-    record: &mut VersionRecord,
-) -> Result<(), Fatal> {
+/// Records a change that leaves a version's data as it is, so that a rewind can still restore the data.
+pub(crate) fn metadata_changed(cx: &ApplyContext, record: &mut VersionRecord) {
     if cx.partition.feature_level >= level::DATA_TIMES {
-        let data_modified = *record.data_modified.get_or_insert(record.modified);
-        if record.hash.is_none()
-            && !record.is_multipart()
-            && record.modified != data_modified
-            && queue::pointer(&cx.txn, object.container, object.name)?.is_none()
-        {
-            record.mirrored = Some(record.modified);
-        }
+        record.data_modified.get_or_insert(record.modified);
     }
     record.modified = cx.date();
-    Ok(())
 }
 
 /// Removes up to `limit` delete markers from a container that holds nothing else. Returns whether none remain.

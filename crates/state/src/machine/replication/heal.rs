@@ -1,7 +1,7 @@
 //! Replaces lost data with equal bytes from another site.
 
 use crate::{
-    CommandResponse, HealData, PartId,
+    CommandResponse, HealData, PartId, VersionKey,
     error::ApplyError,
     kv::{
         self,
@@ -18,12 +18,16 @@ use crate::{
             extents::{self, VersionRef},
             remove, transitions,
         },
-        objects::lock,
+        containers::container,
+        objects::{
+            lock,
+            revisions::{self, ObjectAddress},
+        },
         packs::{inline, pack},
     },
     reason::Reason,
 };
-use model::Method;
+use model::{Hash, Method, Rules};
 use std::slice;
 
 pub(crate) fn heal(
@@ -45,20 +49,54 @@ pub(crate) fn heal(
     Ok(CommandResponse::Done)
 }
 
+pub(crate) fn record_mirror_hash(
+    cx: &mut ApplyContext,
+    at: &VersionKey,
+    hash: Hash,
+    modified: u64,
+) -> Result<CommandResponse, ApplyError> {
+    let found = version::exact(&cx.txn, &at.container, &at.object, at.version)?;
+    let needs_hash = |record: &VersionRecord| {
+        matches!(record.body, VersionBody::Extents(_))
+            && record.hash.or(record.mirror_hash).is_none()
+            && had_present_data_at(record, modified)
+    };
+    let Some(mut record) = found.filter(needs_hash) else { return Ok(CommandResponse::Done) };
+    if record.links.is_some() {
+        record.mirror_hash = Some(hash);
+        extents::write_version(cx, VersionRef::from(at), &record)?;
+    } else if container::writable(cx, &at.container).is_ok() {
+        // Format 1 has no place for the hash, and only a change of the object converts it.
+        let object = ObjectAddress { container: &at.container, name: &at.object };
+        revisions::edit(cx, object, Rules::S3, |cx, revisions| {
+            if let Some((version, mut record)) = revisions.find(cx, at.version)? {
+                record.mirror_hash = Some(hash);
+                revisions.change(cx, (version, record), None)?;
+            }
+            Ok(())
+        })?;
+    }
+    Ok(CommandResponse::Done)
+}
+
+fn had_present_data_at(record: &VersionRecord, modified: u64) -> bool {
+    record.modified == modified || record.data_modified == Some(modified)
+}
+
 fn heal_whole(
     cx: &mut ApplyContext,
     command: &HealData,
     mut record: VersionRecord,
 ) -> Result<(), ApplyError> {
-    let is_same = match record.hash {
+    let recorded = record.hash.or(record.mirror_hash);
+    let is_same = match recorded {
         Some(hash) => hash == command.hash,
-        None => [Some(record.modified), record.data_modified, record.mirrored]
-            .contains(&Some(command.modified)),
+        None => had_present_data_at(&record, command.modified),
     };
     if !is_same || record.is_drained() || record.is_marker() {
         return Err(other_data(command).into());
     }
-    if record.hash.is_none() {
+    if recorded.is_none() {
         lock::permit(cx, (&command.at.object, command.at.version), &record, false)?;
     }
     let weakens = pack::weakens(cx, &record, command.extent.method, lock::Rating::ByParity)?;

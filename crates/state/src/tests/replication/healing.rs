@@ -1,7 +1,7 @@
 //! Healing replaces a version's chunks, and nothing else.
 
 use crate::{
-    Command, HealData, LockObject, VersionKey,
+    Command, Commit, CommitMode, HealData, LockObject, VersionKey,
     kv::objects::version,
     tests::{
         harness::{TestPartition, blob, extent},
@@ -62,4 +62,73 @@ fn other_bytes_less_parity_and_a_missing_version_are_rejected() {
     };
     weaker.extent.method = Method::Erasure { data: 3, parity: 1 };
     assert_eq!(partition.expect_error(Command::HealData(weaker)).kind, ErrorKind::Denied);
+}
+
+impl TestPartition {
+    fn append(&mut self, size: u64) {
+        let commit = self.build_commit(&container(), "o", size);
+        self.apply_ok(Commit { mode: CommitMode::Append, ..commit });
+    }
+
+    fn build_mirror_hash(&self, hash: Hash) -> Command {
+        let entry = self.head_object(Which::Current).entry;
+        let at = VersionKey { container: container(), object: object(), version: entry.version };
+        Command::RecordMirrorHash { at, hash, modified: entry.modified }
+    }
+}
+
+fn with_appended_version() -> (TestPartition, Version) {
+    let mut partition = TestPartition::at_highest_level(Versioning::Unlimited);
+    partition.apply_ok(lock_container(None));
+    partition.append(60);
+    partition.append(40);
+    let version = partition.head_object(Which::Current).entry.version;
+    (partition, version)
+}
+
+#[test]
+fn a_locked_version_without_a_hash_takes_only_bytes_that_have_its_first_mirror_hash() {
+    let (mut partition, version) = with_appended_version();
+    partition.apply_ok(LockObject { hold: Some(true), ..lock_object(Which::Current) });
+    let before = partition.head_object(Which::Current).entry;
+    let Command::HealData(mut unchecked) = partition.build_heal(version, 100, HASH) else {
+        unreachable!()
+    };
+    unchecked.modified = before.modified;
+    assert_eq!(partition.expect_error(Command::HealData(unchecked)).kind, ErrorKind::Denied);
+
+    let other = Hash([8; 32]);
+    partition.apply_ok(partition.build_mirror_hash(HASH));
+    partition.apply_ok(partition.build_mirror_hash(other));
+    let error = partition.expect_error(partition.build_heal(version, 100, other));
+    assert_eq!(error.kind, ErrorKind::Conflict);
+    partition.apply_ok(partition.build_heal(version, 100, HASH));
+    assert_eq!(partition.head_object(Which::Current).entry, before);
+}
+
+#[test]
+fn an_append_drops_the_mirror_hash_and_a_late_command_does_not_restore_it() {
+    let (mut partition, version) = with_appended_version();
+    let has_hash = |partition: &TestPartition| {
+        crate::read::has_mirror_hash(&partition.memory, &container(), &object(), version).unwrap()
+    };
+    let record = partition.build_mirror_hash(HASH);
+    partition.apply_ok(record.clone());
+    assert!(has_hash(&partition));
+    partition.append(1);
+    assert!(!has_hash(&partition));
+    partition.apply_ok(record);
+    assert!(!has_hash(&partition));
+}
+
+#[test]
+fn a_version_that_release_0_1_has_appended_to_gets_a_mirror_hash() {
+    let (mut partition, _) = TestPartition::with_container(Versioning::Unlimited);
+    partition.append(60);
+    partition.append(40);
+    partition.apply_ok(Command::RaiseFeatureLevel { level: model::level::HIGHEST });
+    let before = partition.head_object(Which::Current).entry;
+    partition.apply_ok(partition.build_mirror_hash(HASH));
+    partition.apply_ok(partition.build_heal(before.version, 100, HASH));
+    assert_eq!(partition.head_object(Which::Current).entry, before);
 }

@@ -1,10 +1,10 @@
 //! The commands of feature level 13 that heal and check data.
 
 use crate::{
-    Command,
+    Command, VersionKey,
     tests::{
         harness::TestPartition,
-        objects::container,
+        objects::{container, object},
         replication::{TAKE, start, step},
     },
 };
@@ -24,9 +24,15 @@ pub(super) fn commands() -> Vec<Command> {
     check.versions_read = 3;
     check.source_losses = true;
     let incarnation = partition.incarnation(&container());
+    let at = VersionKey {
+        container: container(),
+        object: object(),
+        version: super::levels::LEGACY_VERSION,
+    };
     vec![
         partition.build_heal(super::levels::LEGACY_VERSION, 1, Hash([7; 32])),
         Command::VerifyData { container: container(), incarnation },
         Command::RecordDataCheck { container: container(), holder: taken.holder, check },
+        Command::RecordMirrorHash { at, hash: Hash([8; 32]), modified: 1 },
     ]
 }

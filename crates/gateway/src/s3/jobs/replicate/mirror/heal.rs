@@ -92,7 +92,7 @@ impl ReplicaWriter<'_> {
         let stored = self.source.stored_data();
         let object = stored.open(at).await?;
         let entry = &object.object().entry;
-        let has_hash = entry.parts.is_some() || entry.hash.is_some();
+        let has_hash = stored_data::has_hash(entry);
         for HashedRange { part, offset, length } in stored_data::hashed_ranges(&object).await? {
             let range = DataRange { at: at.clone(), offset, length };
             // A site's list of losses may be from a time when its volumes were down.
@@ -105,7 +105,6 @@ impl ReplicaWriter<'_> {
             };
             match site {
                 _ if is_readable => {}
-                Site::Replica if !has_hash => return Err(self.record_loss_without_hash(at)),
                 Site::Source => {
                     let modified =
                         if has_hash { entry.modified } else { self.time_at_replica(entry).await? };
@@ -115,7 +114,18 @@ impl ReplicaWriter<'_> {
                 }
                 Site::Replica => {
                     let data = read(&object, offset..offset + length)?;
-                    self.session.heal(at.clone(), part, length, data).await?;
+                    let healed = async {
+                        if !has_hash {
+                            self.time_at_replica(entry).await?;
+                        }
+                        Ok(self.session.heal(at.clone(), part, length, data).await?)
+                    };
+                    match healed.await {
+                        Err(SendError::Failed(_)) if !has_hash => {
+                            return Err(self.record_loss_without_hash(at));
+                        }
+                        result => result?,
+                    }
                 }
             }
         }
@@ -143,7 +153,8 @@ impl ReplicaWriter<'_> {
         if lost.len() < MAX_BATCH {
             lost.insert(at.clone());
         }
-        let why = "a version that was appended to or truncated has no hash to check the data with";
+        let why =
+            "the replica has no hash of the version's present data, so the version is sent again";
         SendError::failed(FailureReason::Unsupported, why)
     }
 }

@@ -198,10 +198,13 @@ impl ReplicaWriter<'_> {
         // Appends and truncations keep the content id, and drop the hash.
         let is_same = (found.content, found.hash) == (entry.content, entry.hash)
             && (entry.hash.is_some() || found.modified == entry.modified);
+        if !is_same {
+            return Err(unreadable("the version changed"));
+        }
+        // Before the transfer, so that no version at the replica lacks its hash here.
+        Box::pin(self.source.stored_data().record_mirror_hash(&object)).await?;
         // The replica verifies the hash.
-        is_same
-            .then(|| object.without_hash_check())
-            .ok_or_else(|| unreadable("the version changed"))
+        Ok(object.without_hash_check())
     }
 }
 
