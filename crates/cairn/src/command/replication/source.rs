@@ -104,7 +104,12 @@ async fn report_contact(
     mut status: ReplicationStatus,
     wait: Duration,
 ) -> Result<()> {
-    if !wait.is_zero() {
+    if wait.is_zero() {
+        bucket.output.note(&format!(
+            "note: the rule is stored, but nothing has checked its remote yet: see `cairn replication status {}`",
+            bucket.arguments()
+        ));
+    } else {
         status =
             bucket.watch(&status, wait, &|now| now.connected.is_some() || is_stuck(now)).await?;
         ensure!(!is_stuck(&status), "the rule is stored, but {}", activity(&status));
