@@ -37,7 +37,7 @@ def create_admin(server: Server, account: str) -> str:
 
 def deleted_accounts(old: str, new: str, scratch: str) -> None:
     """the name of an account that has no user left, or was deleted without a trace, inherits no grant"""
-    deleted, data = ["bypolicy", "bybucket", "byobject"], f"{scratch}/store"
+    deleted, data = ["bypolicy", "bybucket", "byobject", "bycondition"], f"{scratch}/store"
     with Server(old, data) as server:
         s3 = client(server, create_admin(server, "acme"))
         for account in [*deleted, "emptied"]:
@@ -46,6 +46,10 @@ def deleted_accounts(old: str, new: str, scratch: str) -> None:
         s3.create_bucket(Bucket="shared", GrantRead="id=bybucket, id=emptied, id=stays")
         listing = policy(Action="s3:ListBucket", Principal={"AWS": "bypolicy"}, Resource="arn:aws:s3:::shared")
         s3.put_bucket_policy(Bucket="shared", Policy=listing)
+        s3.create_bucket(Bucket="tested")
+        condition = {"StringEquals": {"aws:PrincipalAccount": "bycondition"}}
+        listing = policy(Action="s3:ListBucket", Principal="*", Resource="arn:aws:s3:::tested", Condition=condition)
+        s3.put_bucket_policy(Bucket="tested", Policy=listing)
         # The grant is not in the first page of records.
         for number in range(1100):
             s3.put_object(Bucket="shared", Key=str(number))
@@ -55,8 +59,9 @@ def deleted_accounts(old: str, new: str, scratch: str) -> None:
 
     def may_read(server: Server, account: str) -> bool:
         s3 = client(server, f"{account}:admin")
-        answers = [ask(s3.list_objects_v2, Bucket="shared"), ask(s3.get_object, Bucket="shared", Key="last")]
-        return answers != ["AccessDenied", "AccessDenied"]
+        answers = [ask(s3.list_objects_v2, Bucket=bucket) for bucket in ("shared", "tested")]
+        answers.append(ask(s3.get_object, Bucket="shared", Key="last"))
+        return answers != ["AccessDenied"] * 3
 
     deleted.append("emptied")
     with Server(new, data) as server:

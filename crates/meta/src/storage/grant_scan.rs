@@ -15,6 +15,7 @@ use s3::{
     },
     settings::BucketSettings,
 };
+use serde_json::Value;
 use state::{Command, Failure, read};
 use std::collections::BTreeSet;
 
@@ -107,6 +108,12 @@ fn collect_from_containers(
                 named.insert(account);
             }
         }
+        if let Some(policy) = &settings.policy {
+            collect_from_conditions(
+                &serde_json::from_str(policy.text()).unwrap_or_default(),
+                named,
+            );
+        }
         for principal in settings.policy.iter().flat_map(|policy| policy.principals()) {
             named.extend(match principal {
                 Principal::Account(account) => Some(account.clone()),
@@ -117,4 +124,43 @@ fn collect_from_containers(
         }
     }
     Ok(next)
+}
+
+/// Collects the accounts that a policy's conditions name, with the keys that release 0.2 has for them.
+fn collect_from_conditions(json: &Value, named: &mut Accounts) {
+    for item in json.as_array().into_iter().flatten() {
+        collect_from_conditions(item, named);
+    }
+    for (key, value) in json.as_object().into_iter().flatten() {
+        // The position of the account between the colons of a value.
+        let position = match key.to_ascii_lowercase().as_str() {
+            "aws:principalaccount" | "aws:userid" => 0,
+            "aws:principalarn" => 4,
+            _ => {
+                collect_from_conditions(value, named);
+                continue;
+            }
+        };
+        for value in value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice) {
+            let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+            named.extend(text.split(':').nth(position).and_then(|name| name.parse().ok()));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_condition_key_for_a_caller_names_an_account() {
+        let policy = serde_json::json!({"Statement": [{"Condition": {
+            "StringEquals": {"AWS:PrincipalAccount": ["a", 7], "aws:username": "no"},
+            "StringLike": {"aws:userid": "b:*"},
+            "ArnLike": {"aws:PrincipalArn": "arn:aws:iam::c:user/*"},
+        }}]});
+        let mut named = Accounts::new();
+        collect_from_conditions(&policy, &mut named);
+        assert_eq!(Vec::from_iter(named.iter().map(AccountName::as_str)), ["7", "a", "b", "c"]);
+    }
 }
