@@ -253,8 +253,11 @@ def test_the_command_line_discards_no_version_that_belongs_into_an_archive(store
     assert (main.read(bucket, "key"), main.read(bucket, "new")) == (b"old", data)
 
     run("delete", bucket, "new", "--version", str(store.json("object", "show", bucket, "new", "-a", "a")["version"]))
+    old_version = store.json("object", "show", bucket, "key", "-a", "a")["version"]
     store.cairn("bucket", "set", bucket, "-a", "a", "--versioning", "unlimited")
     run("put", bucket, "key", "-")
+    run("truncate", bucket, "key", "0", "--version", str(old_version), code=CONFLICT)
+    run("drain", bucket, "key", "--yes", code=CONFLICT)
     assert main.read(bucket, "key", VersionId="null") == b"old"
     store.cairn("bucket", "set", bucket, "-a", "a", "--keep-newest", "1")
     run("put", bucket, "key", "-", code=CONFLICT)

@@ -52,19 +52,46 @@ impl Writer {
         Ok(())
     }
 
+    /// Rejects a truncation or a drain, from which no versioning keeps the data.
+    pub(super) fn check_cut(
+        self,
+        partition: &Partition,
+        container: &ContainerId,
+    ) -> Result<(), RequestError> {
+        if self.container_with_archive(partition, container)?.is_some() {
+            return Err(bypass_error().into());
+        }
+        Ok(())
+    }
+
+    /// Whether only an archive that this writer does not fill would keep a version that is overwritten or deleted.
     fn would_bypass_archive(
         self,
         partition: &Partition,
         container: &ContainerId,
     ) -> Result<bool, RequestError> {
+        let container = self.container_with_archive(partition, container)?;
+        let keeps_all =
+            |versioning| matches!(versioning, Versioning::Unlimited | Versioning::Keep(_));
+        Ok(container.is_some_and(|container| !keeps_all(container.versioning)))
+    }
+
+    /// The container, if it has an archive that this writer does not fill.
+    fn container_with_archive(
+        self,
+        partition: &Partition,
+        id: &ContainerId,
+    ) -> Result<Option<Container>, RequestError> {
         if self == Self::Gateway {
-            return Ok(false);
+            return Ok(None);
         }
         partition.check_is_leader()?;
-        match state::read::show_container(&*partition.local_view(), container) {
-            Err(Failure::Rejected(_)) => Ok(false),
-            found => Ok(depends_on_archive(&found.map_err(read_failed)?)),
-        }
+        let container = match state::read::show_container(&*partition.local_view(), id) {
+            Err(Failure::Rejected(_)) => return Ok(None),
+            found => found.map_err(read_failed)?,
+        };
+        let mut archives = LOCATION_KEYS.iter().filter_map(|key| container.properties.get(*key));
+        Ok(archives.any(|name| !name.is_empty()).then_some(container))
     }
 
     /// Whether a call with these conditions may come from an older gateway that has dealt with the archive.
@@ -80,13 +107,6 @@ impl Writer {
     pub(super) fn has_archived_by(self, precondition: &Precondition) -> bool {
         self == Self::OlderDaemon && matches!(precondition, Precondition::Version(_))
     }
-}
-
-/// Whether only the container's archive would keep a version that is overwritten or deleted.
-fn depends_on_archive(container: &Container) -> bool {
-    let mut archives = LOCATION_KEYS.iter().filter_map(|key| container.properties.get(*key));
-    let keeps_all = matches!(container.versioning, Versioning::Unlimited | Versioning::Keep(_));
-    !keeps_all && archives.any(|name| !name.is_empty())
 }
 
 /// The error for a native call that would discard a version of such a container.

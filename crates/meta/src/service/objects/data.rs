@@ -30,7 +30,7 @@ impl Services {
     ) -> Result<v1::CommitResponse, RequestError> {
         let (_, _, container) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&container)?;
-        writer.check_discard(partition, &container)?;
+        writer.check_cut(partition, &container)?;
         let blobs = message.expected_blobs.iter().map(|blob| BlobId::try_from(&blob[..]));
         let tail = message.tail.map(extent_from).transpose()?;
         tail.iter().try_for_each(|tail| self.check_chunk_map(tail))?;
@@ -58,7 +58,7 @@ impl Services {
         let (_, _, container) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&container)?;
         let object: ObjectName = message.object.parse()?;
-        writer.check_discard(partition, &container)?;
+        writer.check_cut(partition, &container)?;
         let command = Command::Drain(Drain {
             container,
             object,
