@@ -166,6 +166,19 @@ def test_a_locked_version_takes_no_bytes_from_before_its_last_change(sites):
     assert "log is not healed" in notes and "can come back" not in notes
 
 
+def test_an_append_to_a_lost_version_leaves_all_bytes_at_one_of_the_sites(sites):
+    a, b = sites
+    data = os.urandom(MIB)
+    a.put("log", data)
+    a.mirror_to(b)
+    lose_chunks(a)
+    output = a.cairn("object", "put", BUCKET, "log", "-", "--append", input=b"tail")
+    assert b"the new bytes survive 2 losses" in output
+    assert a.replication("verify", "--read-data", code=1)["names"] == ["log"]
+    assert is_readable(b, "log", data)
+    assert a.cairn("object", "get", BUCKET, "log", "-", "--range", f"{MIB}-") == b"tail"
+
+
 def test_a_version_that_both_sites_have_lost_is_a_difference(sites):
     a, b = sites
     a.put("film", os.urandom(2 * MIB))

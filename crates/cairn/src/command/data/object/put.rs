@@ -147,7 +147,12 @@ impl UploadView<'_> {
             n => format!("{n} losses"),
         };
         let has_chunks = *size > 0 && !self.waiting;
-        let losses = if has_chunks { format!(", survives {losses}") } else { String::new() };
+        let losses = match (has_chunks, &self.etag) {
+            (false, _) => String::new(),
+            (true, Some(_)) => format!(", survives {losses}"),
+            // An append does not check the earlier data.
+            (true, None) => format!(", the new bytes survive {losses}"),
+        };
         let (object, container) = (printable(self.object), printable(self.container));
         let (bytes, total) = (words::format_bytes(*size), words::format_bytes(*total));
         let mut text = match &self.etag {
