@@ -79,7 +79,7 @@ class Daemon:
         done = subprocess.run([self.binary, *map(str, arguments)], input=input, capture_output=True,
                               env=self.environment | {"CAIRN_CREDENTIALS": self.ready["credentials"]},
                               timeout=TIMEOUT_SECONDS)
-        assert done.returncode == code, (arguments, done.returncode, done.stderr)
+        assert done.returncode == code, f"{arguments}: {done.returncode}, {done.stderr!r}\n{log_errors(self.log())}"
         return done.stderr if code else done.stdout
 
     def json(self, *arguments, **more):
