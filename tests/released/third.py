@@ -1,10 +1,12 @@
 """Upgrades from the third release, f114170."""
 
+import contextlib
 from pathlib import Path
 
 import rights_store
 import second
-from processes import ANY_PORT, Daemon, Http, Server, expect
+from cluster import ROOT, Cluster
+from processes import Server, eventually, expect
 from s3_store import ask, client, key_pair, policy
 
 ARCHIVE = str(Path(__file__).with_name("f114170.tar.xz"))
@@ -106,23 +108,34 @@ def swift_archives(old: str, new: str, scratch: str) -> None:
 
 
 def old_gateway_archives(old: str, new: str, scratch: str) -> None:
-    """the old gateway still fills Swift archives, and restores from them"""
-    data = f"{scratch}/store"
-    with Server(new, data) as server:
-        user = create_admin(server, "acme")
-        listen = ["--listen", ANY_PORT, "--admin-listen", ANY_PORT, "--cdn-listen", "none"]
-        place = ["--meta", server.daemon.ready()["address"], "--secret", f"{data}/secret"]
-        with Daemon(old, f"{scratch}/gateway", "gateway", *listen, *place) as gateway:
-            swift = Http(gateway.ready()["swift"])
-            token = swift.login(user, f"key of {user}")
-            for mode, left in (("versions", 0), ("history", 3)):
-                live, past = f"/v1/AUTH_acme/{mode}", f"/v1/AUTH_acme/{mode}-past"
-                swift.ok("PUT", past, token)
-                swift.ok("PUT", live, token | {f"X-{mode}-Location": f"{mode}-past"})
-                for body in b"first", b"second":
-                    swift.ok("PUT", f"{live}/o", token, body)
+    """the old gateway fills Swift archives until the level is raised, and then discards no version"""
+    with contextlib.ExitStack() as stack:
+        cluster = Cluster(old, new, scratch, stack)
+        eventually("the old release has raised its cluster", lambda: second.level(cluster) == LEVEL, pause=0.5)
+        for daemon in (*cluster.metas, cluster.gateways[1]):
+            cluster.replace(daemon)
+        swift, token = cluster.old.swift, cluster.token
+        for mode, left in (("versions", 0), ("history", 3)):
+            live, past = f"{ROOT}/{mode}", f"{ROOT}/{mode}-past"
+            swift.ok("PUT", past, token)
+            swift.ok("PUT", live, token | {f"X-{mode}-Location": f"{mode}-past"})
+            for body in b"first", b"second":
+                swift.ok("PUT", f"{live}/o", token, body)
+            swift.ok("DELETE", f"{live}/o", token)
+            if mode == "versions":
+                expect(swift.ok("GET", f"{live}/o", token)[1] == b"first", "the first version was not restored")
                 swift.ok("DELETE", f"{live}/o", token)
-                if mode == "versions":
-                    expect(swift.ok("GET", f"{live}/o", token)[1] == b"first", "the first version was not restored")
-                    swift.ok("DELETE", f"{live}/o", token)
-                expect(len(swift.ok("GET", past, token)[1].split()) == left, f"{past} has the wrong versions")
+            expect(len(swift.ok("GET", past, token)[1].split()) == left, f"{past} has the wrong versions")
+            swift.ok("PUT", f"{live}/o", token, b"third")
+
+        cluster.new.cli("cluster", "upgrade")
+        for method, mode in ("PUT", "versions"), ("DELETE", "versions"), ("PUT", "history"):
+            reply = swift.ask(method, f"{ROOT}/{mode}/o", token, b"")
+            expect(reply.status == 409, f"the old gateway answers {method} in {mode} with {reply}")
+            expect(swift.ok("GET", f"{ROOT}/{mode}/o", token)[1] == b"third", "the old gateway has changed the object")
+        # This deletion names the version that the gateway has archived.
+        swift.ok("DELETE", f"{ROOT}/history/o", token)
+        archived = swift.ok("GET", f"{ROOT}/history-past", token)[1].decode().split()
+        bodies = [swift.ok("GET", f"{ROOT}/history-past/{name}", token)[1] for name in archived]
+        expect(bodies.count(b"third") == 1, f"the archive has {bodies}")
+        cluster.new.swift.ok("PUT", f"{ROOT}/versions/o", token, b"fourth")

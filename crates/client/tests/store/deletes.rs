@@ -95,7 +95,9 @@ async fn flush_empties_a_container_and_keeps_its_properties() {
 
 #[tokio::test]
 async fn the_cluster_secret_discards_no_version_that_belongs_into_a_swift_archive() {
-    for cluster in [StoreFixture::start_at_level_1().await, StoreFixture::start().await] {
+    let clusters =
+        [(StoreFixture::start_at_level_1().await, false), (StoreFixture::start().await, true)];
+    for (cluster, is_upgraded) in clusters {
         let (client, acme, stones) = (&cluster.client, account("acme"), container("stones"));
         let name = object("cairn");
         let stored = client.put_object(&acme, &stones, &name, "old").await.unwrap();
@@ -122,8 +124,10 @@ async fn the_cluster_secret_discards_no_version_that_belongs_into_a_swift_archiv
         assert_eq!(read(client, &acme, &stones, &name).await.unwrap(), "old");
         delete().version(stored.version).await.unwrap();
         let stored = put(3).await.unwrap();
-        // An older gateway names the version that it has archived.
-        cluster.delete_as_release_0_1("cairn", Some(stored.version.0)).await.unwrap();
+        // An older gateway names the version that it has archived. So may any older program.
+        let deleted = cluster.delete_as_release_0_1("cairn", Some(stored.version.0)).await;
+        assert_eq!(deleted.is_err(), is_upgraded, "{deleted:?}");
+        assert_eq!(read(client, &acme, &stones, &name).await.is_ok(), is_upgraded);
         cluster.stop().await;
     }
 }

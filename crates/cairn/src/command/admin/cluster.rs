@@ -199,6 +199,12 @@ async fn upgrade(
              can no longer serve it"
         ));
         cluster.raise(supported).await?;
+        if current < model::level::MARKED_GATEWAYS {
+            output.note(
+                "note: restart any gateway that still runs 0.3 or older: it can no longer overwrite \
+                 objects in buckets with a Swift archive",
+            );
+        }
     }
     output.show(&UpgradeResult { from: current, to: supported.max(current) }, |upgraded| {
         match upgraded {

@@ -20,8 +20,8 @@ use tonic::Request;
 pub(crate) enum Writer {
     /// A gateway, which fills archives.
     Gateway,
-    /// A gateway or an application of release 0.3 or older, with the cluster secret. Their calls look alike, so both
-    /// may discard only a version that they name, which suffices for such a gateway in a bucket without versioning.
+    /// A gateway or an application of release 0.3 or older, with the cluster secret. Their calls look alike, so during an
+    /// upgrade both may discard a version that they name, which suffices for such a gateway in a bucket without versioning.
     OlderDaemon,
     /// The command line, or an application.
     Native,
@@ -40,6 +40,12 @@ pub(crate) fn writer<T>(request: &Request<T>) -> Writer {
 }
 
 impl Writer {
+    /// From feature level 13 on, only a gateway that marks its calls counts as one.
+    pub(super) fn in_partition(self, partition: &Partition) -> Self {
+        let is_upgraded = partition.feature_level() >= level::MARKED_GATEWAYS;
+        if self == Self::OlderDaemon && is_upgraded { Self::Native } else { self }
+    }
+
     /// Rejects a call that discards data without archiving it.
     pub(super) fn check_discard(
         self,
@@ -111,8 +117,8 @@ impl Writer {
 
 /// The error for a native call that would discard a version of such a container.
 fn bypass_error() -> Error {
-    let message = "the bucket keeps old versions in a Swift archive, which the command line and the \
-                   libraries cannot fill: overwrite or delete the object with S3, Swift or the \
+    let message = "the bucket keeps old versions in a Swift archive, which only gateways of release 0.4 \
+                   or later can fill: overwrite or delete the object with S3, Swift or the \
                    console. To discard data without archiving it, run `cairn object delete BUCKET \
                    OBJECT --version VERSION` or `cairn bucket empty BUCKET --all-versions`";
     Error::new(ErrorKind::Conflict, Subject::Object, message)
@@ -154,6 +160,7 @@ impl Services {
         quota_account: Option<AccountName>,
         writer: Writer,
     ) -> Result<CommandResponse, RequestError> {
+        let writer = writer.in_partition(partition);
         let must_not_replace = match replaced_in(&command, writer) {
             Some(container) => writer.would_bypass_archive(partition, container)?,
             None => false,

@@ -38,6 +38,7 @@ impl Services {
             precondition: message.precondition.unwrap_or_default().into(),
             delete_grace: self.delete_grace_micros(),
         };
+        let writer = writer.in_partition(partition);
         if command.version.is_none() && !writer.has_archived_by(&command.precondition) {
             writer.check_discard(partition, &container)?;
         }
@@ -85,6 +86,7 @@ impl Services {
             delete_grace: self.delete_grace_micros(),
             cause: message.cause.map(TryInto::try_into).transpose()?,
         };
+        let writer = writer.in_partition(partition);
         if removal.which == Which::Current && !writer.has_archived(&removal.conditions) {
             writer.check_discard(partition, &container)?;
         }
