@@ -124,23 +124,24 @@ impl Replication {
         modified: u64,
         hash: Hash,
     ) -> Result<(), Error> {
-        self.handle.metadata.map().await?;
-        if self.handle.metadata.known_features().level < HEALING {
-            return Ok(());
+        let ContainerHandle { metadata, account, container, .. } = &self.handle;
+        let request = v1::RecordMirrorHashRequest {
+            request_id: metadata.request_id(),
+            account: account.to_string(),
+            container: container.to_string(),
+            object: at.name.to_string(),
+            version: at.version.0,
+            hash: hash.0.to_vec(),
+            modified,
+        };
+        // The partition decides, because the level in the cached map is outdated just after an upgrade.
+        let route = self.handle.route();
+        match call!(metadata, route, Write, ReplicasClient::record_mirror_hash, request, HEALING)
+            .await
+        {
+            Err(error) if !error.needs_level() => Err(error),
+            _ => Ok(()),
         }
-        replication_call!(
-            self.handle,
-            Write,
-            ReplicasClient::record_mirror_hash,
-            RecordMirrorHashRequest {
-                request_id: self.handle.metadata.request_id(),
-                object: at.name.to_string(),
-                version: at.version.0,
-                hash: hash.0.to_vec(),
-                modified,
-            }
-        )?;
-        Ok(())
     }
 
     /// Whether such a hash is recorded for the version's present data.
