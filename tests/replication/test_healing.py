@@ -8,6 +8,7 @@ import signal
 import subprocess
 
 import pytest
+from daemon import binary
 from harness import MIB, eventually
 from sites import BUCKET, two_sites
 
@@ -116,6 +117,39 @@ def test_an_appended_version_comes_back_to_either_site(sites, is_locked):
         lose_chunks(site)
         assert a.replication("verify", "--read-data")["equal"]
         assert is_readable(site, "log", data) and site.versions() == before
+
+
+@pytest.mark.skipif("CAIRN_RELEASE_BIN" not in os.environ, reason="CAIRN_RELEASE_BIN must name release 0.3")
+@pytest.mark.parametrize("first", ["lock", "lock and read", "heal and lock"])
+def test_a_locked_appended_version_that_the_last_release_has_mirrored_comes_back(first):
+    """Reading the data records the hash at both sites. Without a hash, the replica gets the version again."""
+    release, data = os.path.abspath(os.environ["CAIRN_RELEASE_BIN"]), os.urandom(2 * MIB)
+    with two_sites(binaries=(release, release)) as (a, b):
+        a.admin.s3.put_object_lock_configuration(
+            Bucket=BUCKET, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
+        for piece in data[:MIB], data[MIB:]:
+            a.cairn("object", "put", BUCKET, "log", "-", "--append", input=piece)
+        a.mirror_to(b)
+        for site in b, a:
+            site.stop()
+            site.binary = binary()
+            site.start()
+
+        def is_equal():
+            assert a.replication("verify", "--read-data")["equal"]
+
+        if first == "heal and lock":
+            lose_chunks(a)
+            is_equal()
+        a.admin.s3.put_object_legal_hold(Bucket=BUCKET, Key="log", LegalHold={"Status": "ON"})
+        a.catch_up()
+        before = a.versions()
+        if first == "lock and read":
+            is_equal()
+        for site in (b,) if first == "lock" else (a, b):
+            lose_chunks(site)
+            eventually(is_equal, 120)
+            assert is_readable(site, "log", data) and site.versions() == before
 
 
 @pytest.mark.parametrize("has_unsent_data", [False, True])

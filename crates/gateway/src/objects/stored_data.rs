@@ -1,6 +1,6 @@
 //! Reads, checks and replaces the stored bytes of versions, for the healing between two sites.
 
-use client::{AccountName, Client, ContainerName, Error, OpenObject, Source};
+use client::{AccountName, Client, ContainerName, Error, OpenObject, Replication, Source};
 use futures::{StreamExt, TryStreamExt, stream};
 use model::{Hash, ObjectEntry, VersionPosition};
 use replication::{Cipher, wire::DataRange};
@@ -37,47 +37,58 @@ impl StoredData<'_> {
         Box::pin(get.version(at.version).cipher_text().open()).await
     }
 
-    /// Reads ranges, and returns the versions that cannot be read. A version that is gone is not among them.
-    pub async fn unreadable(self, ranges: Vec<DataRange>) -> Vec<VersionPosition> {
-        let check = |range: DataRange| async move {
-            let result = match self.open(&range.at).await {
-                Ok(object) => {
-                    // An earlier release may have mirrored the version. The checks report what cannot be read.
-                    if range.offset == 0
-                        && let Err(error) = Box::pin(self.record_mirror_hash(&object)).await
-                    {
-                        tracing::debug!(object = %range.at.name, %error, "cannot record the hash of a version");
-                    }
-                    check(&object, range.offset, range.length).await
-                }
-                Err(error) => Err(error),
-            };
-            match result {
-                Ok(()) | Err(Error::NoSuchObject(_) | Error::Drained(_)) => None,
-                Err(_) => Some(range.at),
-            }
+    /// Reads ranges, and returns the versions that cannot be read. A version that is gone is not among them. Records
+    /// missing hashes too, since an earlier release may have mirrored a version, and fails if that fails.
+    pub async fn unreadable(self, ranges: Vec<DataRange>) -> Result<Vec<VersionPosition>, Error> {
+        let checks = Vec::from_iter(ranges.into_iter().map(|range| self.check_range(range)));
+        let results: Vec<_> =
+            stream::iter(checks).buffered(CONCURRENT_CHECKS).try_collect().await?;
+        Ok(results.into_iter().flatten().collect())
+    }
+
+    /// Returns the version if the range is unreadable.
+    async fn check_range(self, range: DataRange) -> Result<Option<VersionPosition>, Error> {
+        let read = async {
+            let object = self.open(&range.at).await?;
+            check(&object, range.offset, range.length).await?;
+            let hash = if range.offset == 0 { self.missing_hash(&object).await? } else { None };
+            Ok(hash.map(|hash| (object.object().entry.modified, hash)))
         };
-        let checks = Vec::from_iter(ranges.into_iter().map(check));
-        let results: Vec<_> = stream::iter(checks).buffered(CONCURRENT_CHECKS).collect().await;
-        results.into_iter().flatten().collect()
+        match Box::pin(read).await {
+            Ok(Some((modified, hash))) => {
+                self.replication().record_mirror_hash(&range.at, modified, hash).await?;
+                Ok(None)
+            }
+            Ok(None) | Err(Error::NoSuchObject(_) | Error::Drained(_)) => Ok(None),
+            Err(_) => Ok(Some(range.at)),
+        }
     }
 
     /// Reads a version that was appended to or truncated, and records the hash that lets it be healed under a lock.
     pub async fn record_mirror_hash(self, object: &OpenObject) -> Result<(), Error> {
+        let Some(hash) = self.missing_hash(object).await? else { return Ok(()) };
         let entry = &object.object().entry;
-        if has_hash(entry) || entry.size == 0 {
-            return Ok(());
-        }
-        let at = VersionPosition { name: entry.name.clone(), version: entry.version };
-        let replication = self.client.replication(self.account, self.container);
-        if replication.has_mirror_hash(&at).await? {
-            return Ok(());
+        self.replication().record_mirror_hash(&position(entry), entry.modified, hash).await
+    }
+
+    /// Computes the hash of a version that has data, and neither a hash of its own nor a recorded one.
+    async fn missing_hash(self, object: &OpenObject) -> Result<Option<Hash>, Error> {
+        let entry = &object.object().entry;
+        if has_hash(entry)
+            || entry.size == 0
+            || self.replication().has_mirror_hash(&position(entry)).await?
+        {
+            return Ok(None);
         }
         let (mut download, mut hasher) = (object.read([0..])?, blake3::Hasher::new());
         while let Some(bytes) = download.try_next().await? {
             hasher.update(&bytes);
         }
-        replication.record_mirror_hash(&at, entry.modified, Hash(hasher.finalize().into())).await
+        Ok(Some(Hash(hasher.finalize().into())))
+    }
+
+    fn replication(self) -> Replication {
+        self.client.replication(self.account, self.container)
     }
 
     /// Replaces a version's bytes, or those of a part, with those of the other site, whose copy has the time `modified`.
@@ -99,11 +110,12 @@ impl StoredData<'_> {
                 bytes[..count].copy_from_slice(&header.split_to(count));
             });
         }
-        self.client
-            .replication(self.account, self.container)
-            .heal(object, part, modified, source)
-            .await
+        self.replication().heal(object, part, modified, source).await
     }
+}
+
+fn position(entry: &ObjectEntry) -> VersionPosition {
+    VersionPosition { name: entry.name.clone(), version: entry.version }
 }
 
 /// Whether a version, or each of its parts, has a hash of its own.

@@ -35,7 +35,7 @@ impl SessionCall<'_> {
             .gateway
             .reserve(Some(self.bucket.account()), bytes.min(MAX_READ_BYTES * MEMORY_FACTOR))
             .await?;
-        Ok(Reply::Lost(self.stored_data().unreadable(ranges).await))
+        Ok(Reply::Lost(self.stored_data().unreadable(ranges).await?))
     }
 
     /// Returns stored bytes. The right to write a replica does not include that.

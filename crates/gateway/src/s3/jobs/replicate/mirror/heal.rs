@@ -48,10 +48,33 @@ impl ReplicaWriter<'_> {
         self,
         versions: &[&VersionDetails],
     ) -> Result<Vec<ObjectName>, JobError> {
+        let (here, there) = self.check_both_sites(versions).await?;
+        let lost = BTreeSet::from_iter(here.iter().chain(&there).cloned());
+        let mut remaining = self.heal_all(here, there, None).await;
+        // Only a check that succeeds records a missing hash.
+        let lacks_hash = |version: &&VersionDetails| {
+            !stored_data::has_hash(&version.entry)
+                && lost.contains(&version.position())
+                && !remaining.contains(&version.entry.name)
+        };
+        let healed = Vec::from_iter(versions.iter().copied().filter(lacks_hash));
+        let (here, there) = self.check_both_sites(&healed).await?;
+        remaining.extend(here.into_iter().chain(there).map(|at| at.name));
+        Ok(remaining)
+    }
+
+    /// The versions that the source cannot read, and those that the replica cannot.
+    async fn check_both_sites(
+        self,
+        versions: &[&VersionDetails],
+    ) -> Result<(Vec<VersionPosition>, Vec<VersionPosition>), JobError> {
         let ranges = data_ranges(versions);
         let here = self.source.stored_data().unreadable(ranges.clone());
         let (here, there) = futures::join!(here, check_replica(self.session, ranges));
-        Ok(self.heal_all(here, there?, None).await)
+        let here = here.map_err(|error| {
+            JobError::retry(FailureReason::Other, &format!("cannot record a hash: {error}"))
+        })?;
+        Ok((here, there?))
     }
 
     /// Returns a name for each version that is not healed.
