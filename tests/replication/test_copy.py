@@ -243,7 +243,8 @@ def test_a_tenants_rule_to_a_forbidden_remote_is_not_kept(sites, tmp_path):
     credentials.touch(0o600)
     credentials.write_text(f'address = "{store.ready["address"]}"\nuser = "{tenant.name}"\nkey = "{tenant.password}"\n')
     start = ("replication", "start", bucket, "--to", "minio/stolen", "--credentials", credentials)
-    assert b"the rule is not stored" in store.cairn(*start, code=1)
+    for options in (), ("--wait", "0s"):
+        assert b"there is no remote minio for account tenant" in store.cairn(*start, *options, code=2)
     assert bucket not in store.cairn("cluster", "health").decode()
 
 

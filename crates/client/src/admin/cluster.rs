@@ -3,7 +3,7 @@
 use crate::{
     Client, Error, Replications,
     admin::gateway_workers::GatewayReports,
-    rpc::metadata::{CallRoute, DIRECTORY, MAX_MESSAGE_BYTES, MetadataRpc, call},
+    rpc::metadata::{CallRoute, DIRECTORY, MAX_MESSAGE_BYTES, MetadataRpc, NodeChannel, call},
 };
 use boxed::boxed;
 use diagnosis::{
@@ -201,19 +201,49 @@ impl Cluster {
     pub async fn report_vault(&self, status: &VaultStatus) -> Result<(), Error> {
         let VaultStatus { vault, gateway, failure, token_seconds } = status.clone();
         let request = v1::VaultStatus { vault, gateway, failure, token_seconds };
-        let nodes = self.cached_map().await?.nodes.clone();
-        let reports = nodes.into_iter().map(|node| self.send_vault_status(node, request.clone()));
-        stream::iter(reports).buffer_unordered(MAX_CONCURRENT_NODES).count().await;
-        Ok(())
-    }
-
-    async fn send_vault_status(&self, node: Node, request: v1::VaultStatus) {
-        let send = |channel| {
+        self.send_to_every_node(|channel| {
             let request = request.clone();
             async move { UpkeepClient::new(channel).report_vault(request).await }
-        };
+        })
+        .await
+    }
+
+    /// The same for the remotes in a gateway's settings, each with the accounts that may use it.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn report_remotes(
+        &self,
+        gateway: &str,
+        remotes: &[(String, Vec<AccountName>)],
+    ) -> Result<(), Error> {
+        let remotes = remotes.iter().map(|(name, accounts)| v1::report_remotes_request::Remote {
+            name: name.clone(),
+            accounts: accounts.iter().map(AccountName::to_string).collect(),
+        });
+        let request =
+            v1::ReportRemotesRequest { gateway: gateway.to_owned(), remotes: remotes.collect() };
+        self.send_to_every_node(|channel| {
+            let request = request.clone();
+            async move { UpkeepClient::new(channel).report_remotes(request).await }
+        })
+        .await
+    }
+
+    async fn send_to_every_node<F>(
+        &self,
+        send: impl Fn(NodeChannel) -> F + Sync,
+    ) -> Result<(), Error>
+    where
+        F: Future<Output = Result<tonic::Response<v1::Empty>, tonic::Status>> + Send,
+    {
+        let map = self.cached_map().await?;
+        let send = &send;
+        let attempts = Vec::from_iter(map.nodes.iter().map(|node| async move {
+            self.metadata.attempt(&node.address, self.status_deadline(), send).await
+        }));
         // `cairn cluster health` reports a node that does not respond.
-        let _ = self.metadata.attempt(&node.address, self.status_deadline(), &send).await;
+        stream::iter(attempts).buffer_unordered(MAX_CONCURRENT_NODES).count().await;
+        Ok(())
     }
 
     pub(crate) fn status_deadline(&self) -> Instant {

@@ -14,6 +14,7 @@ pub(crate) mod packer;
 mod policies;
 pub(crate) mod quotas;
 pub(crate) mod registry;
+mod remotes;
 mod replica;
 mod time;
 mod vaults;
@@ -102,6 +103,7 @@ pub struct NodeState {
     pub(crate) policies: PoliciesInUse,
     pub(crate) ledgers: QuotaLedgers,
     pub(crate) vaults: vaults::VaultReports,
+    pub(crate) remotes: remotes::RemoteReports,
     /// For each partition, a log time before which no job is due.
     pub(crate) first_due: Mutex<BTreeMap<PartitionId, u64>>,
     /// The task that reads all ACLs for an upgrade, until a request has taken its result.

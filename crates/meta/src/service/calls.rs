@@ -267,6 +267,7 @@ calls! {
     upkeep_server::Upkeep:
     get_upkeep: GetUpkeepRequest => UpkeepReport;
     report_vault: VaultStatus => Empty;
+    report_remotes: ReportRemotesRequest => Empty;
     report_workers: ReportWorkersRequest => ReportWorkersResponse;
     set_worker: SetWorkerRequest => SetWorkerResponse;
     set_goal: SetGoalRequest => Empty;

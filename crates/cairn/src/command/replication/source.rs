@@ -7,12 +7,11 @@ use super::{
 use crate::{
     apply::replication::{begins_deleting, changes_target, rule, selection_text},
     arguments::StartArgs,
-    command::common::session,
     failure::usage,
     output::{printable, words::format_count},
 };
 use anyhow::{Result, ensure};
-use model::{ErrorKind, FailureReason, PauseReason, ReplicationMode, ReplicationStatus};
+use model::{ErrorKind, PauseReason, ReplicationMode, ReplicationStatus};
 use std::time::Duration;
 
 pub async fn start(bucket: &Bucket, args: &StartArgs) -> Result<()> {
@@ -38,26 +37,11 @@ pub async fn start(bucket: &Bucket, args: &StartArgs) -> Result<()> {
         return Err(bucket.error(ErrorKind::Conflict, &text));
     }
     let status = bucket.replication.start(rule).await.map_err(advise_on_denial)?;
-    let has_connected = status.peer.is_some();
     if let Some(old) = old.filter(|old| old.rule != status.rule).map(|old| old.rule) {
         let text = format!("{} to {}/{}", selection_text(&old), old.remote, old.bucket);
         bucket.output.note(&format!("note: replaced the rule for {}", printable(&text)));
     }
-    let outcome = report_contact(bucket, status, args.wait.0).await;
-    if outcome.is_err() && !has_connected && !session::is_operator(&bucket.client) {
-        reject_unknown_remote(bucket).await?;
-    }
-    outcome
-}
-
-/// Removes a rule whose remote the account may not use, as S3 rejects it. Only gateways know all remotes.
-async fn reject_unknown_remote(bucket: &Bucket) -> Result<()> {
-    let error = bucket.replication.status().await?.and_then(|status| status.error);
-    let Some(error) = error.filter(|error| error.reason == FailureReason::UnknownRemote) else {
-        return Ok(());
-    };
-    bucket.replication.stop().await?;
-    anyhow::bail!("the rule is not stored: {}", printable(&error.message))
+    report_contact(bucket, status, args.wait.0).await
 }
 
 /// Not even an operator may export what a policy denies.

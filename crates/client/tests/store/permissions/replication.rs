@@ -48,6 +48,12 @@ async fn replication_bypasses_no_policy_and_is_audited() {
     assert_denied(admin.changes(&Default::default()).await);
 
     set_policy(&cluster, &[statement("Allow", "s3:*", "*")]).await;
+    let remotes = |of| [(rule().remote, vec![account(of)]), ("c".to_owned(), vec![acme.clone()])];
+    client.cluster().report_remotes("gateway", &remotes("other")).await.unwrap();
+    let error = admin.start(rule()).await.unwrap_err();
+    assert!(error.to_string().contains("there is no remote b for account acme"), "{error}");
+    assert_eq!(admin.status().await.unwrap(), None);
+    client.cluster().report_remotes("gateway", &remotes("acme")).await.unwrap();
     admin.start(rule()).await.unwrap();
     client.freeze_container(&acme, &name).await.unwrap();
     assert_denied(admin.accept(mirror, true).await);

@@ -6,7 +6,7 @@ use crate::{
 };
 use boxed::boxed;
 use client::JobKind;
-use futures::future::join5;
+use futures::future::{join, join5};
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -14,6 +14,9 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The interval after a failed report, as with metadata nodes of an older release.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The interval between the reports of the remotes.
+const REMOTES_INTERVAL: Duration = Duration::from_secs(3);
 
 /// Applies lifecycle rules, delivers notifications and replicates buckets, together with the cluster's other gateways.
 /// Health reports show the gateway as `name`. Never returns. If the future is dropped, other gateways resume its jobs
@@ -30,13 +33,27 @@ pub async fn run(gateway: Gateway, name: String) {
     };
     let GatewayWorkers { lifecycle, notifications, replication, .. } = &gateway.workers;
     join5(
-        reports,
+        join(reports, report_remotes(&gateway, &name)),
         schedule::run(lifecycle.clone(), || BucketJobs::new(&gateway, JobKind::Lifecycle)),
         schedule::run(notifications.clone(), || BucketJobs::new(&gateway, JobKind::Notifications)),
         schedule::run(replication.clone(), || ReplicationJobs::new(&gateway)),
         account::run(&gateway),
     )
     .await;
+}
+
+/// Lets the metadata nodes reject a native call's rule to a remote that its account may not use, as S3 does.
+async fn report_remotes(gateway: &Gateway, name: &str) {
+    let remotes = gateway.config.s3.remotes.iter();
+    let remotes = Vec::from_iter(remotes.map(|it| (it.name.clone(), it.accounts.clone())));
+    let cluster = ClusterAccess::of_gateway(gateway).client().cluster();
+    loop {
+        let (result, ()) =
+            join(cluster.report_remotes(name, &remotes), sleep(REMOTES_INTERVAL)).await;
+        if let Err(error) = result {
+            tracing::debug!(%error, "cannot report the remotes");
+        }
+    }
 }
 
 /// Returns the pause before the next report.

@@ -32,6 +32,14 @@ impl Services {
         Ok(v1::Empty {})
     }
 
+    pub(crate) async fn report_remotes(
+        &self,
+        message: v1::ReportRemotesRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        self.node.remotes.record(message);
+        Ok(v1::Empty {})
+    }
+
     pub(crate) async fn report_workers(
         &self,
         message: v1::ReportWorkersRequest,

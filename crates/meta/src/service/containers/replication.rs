@@ -83,8 +83,14 @@ impl Services {
         highest_right: model::Right,
     ) -> Result<v1::StepResponse, RequestError> {
         let action = message.action.ok_or_else(|| Error::invalid("the action is missing"))?;
-        let (_, _, id) = parse_container(&message.account, &message.container)?;
+        let (account, _, id) = parse_container(&message.account, &message.container)?;
         self.check_may_change_rule(&id, &action, highest_right).await?;
+        // A gateway has checked the remote itself, and an operator can still add it.
+        if let v1::set_replication_request::Action::Start(rule) = &action
+            && highest_right < model::Right::Cluster
+        {
+            self.check_may_use_remote(&account, &rule.remote).await?;
+        }
         let (partition, container) = self.existing_container(&id).await?;
         let incarnation = container.incarnation;
         let command = match action {

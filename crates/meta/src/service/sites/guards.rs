@@ -5,7 +5,8 @@ use crate::{
     service::{Services, auth::properties::require, read_failed},
 };
 use model::{
-    AccountName, ContainerId, ContainerName, DocumentKind, Error, ErrorKind, Right, Subject,
+    AccountName, AccountNumber, ContainerId, ContainerName, DocumentKind, Error, ErrorKind, Right,
+    Subject,
     sites::{MirrorRole, SourceSettings, account_remote},
 };
 use proto::v1::set_replication_request::Action;
@@ -45,6 +46,28 @@ impl Services {
             Action::Resume(_) | Action::Verify(_) | Action::VerifyData(_) => return Ok(()),
         };
         self.check_may_change_role(id, joins_account_mirror, highest_right).await
+    }
+
+    /// Rejects a remote that neither the directory nor the settings of a gateway give to the account.
+    pub(crate) async fn check_may_use_remote(
+        &self,
+        account: &AccountName,
+        name: &str,
+    ) -> Result<(), RequestError> {
+        let directory = self.node.directory();
+        if directory.feature_level() >= model::level::SITES {
+            self.catch_up(directory).await?;
+        }
+        let sites = read::sites(&*directory.local_view(), Some(AccountNumber::of(account)));
+        let is_stored = sites.map_err(read_failed)?.remotes.iter().any(|it| it.name == name);
+        if !is_stored && self.node.remotes.rule_out(name, account)? {
+            return Err(Error::invalid(format!(
+                "there is no remote {name} for account {account}: an operator adds it with \
+                 `cairn remote add {name} URL --key-file FILE -a {account}`"
+            ))
+            .into());
+        }
+        Ok(())
     }
 
     /// Whether the account has a mirror, in any role.
