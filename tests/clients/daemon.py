@@ -17,6 +17,9 @@ FREE_PORTS = {name: "127.0.0.1:0" for name in ("CAIRN_LISTEN", "CAIRN_SWIFT_LIST
 # The maximum time for a debug build on a busy machine to start, stop, or run a command.
 TIMEOUT_SECONDS = 120
 
+# The same for one call of a command that must succeed. The default of ten seconds would make every test a timed one.
+CALL_TIMEOUT = "50s"
+
 
 def in_memory():
     """Returns a tmpfs directory if it has enough free space. On some disks, deleting a store takes ten seconds."""
@@ -76,8 +79,9 @@ class Daemon:
 
     def cairn(self, *arguments, code=0, input=b""):
         """Runs the command line as the first operator. Returns stdout, or stderr if the expected `code` is not 0."""
+        timeout = {} if code else {"CAIRN_TIMEOUT": CALL_TIMEOUT}
         done = subprocess.run([self.binary, *map(str, arguments)], input=input, capture_output=True,
-                              env=self.environment | {"CAIRN_CREDENTIALS": self.ready["credentials"]},
+                              env=timeout | self.environment | {"CAIRN_CREDENTIALS": self.ready["credentials"]},
                               timeout=TIMEOUT_SECONDS)
         assert done.returncode == code, f"{arguments}: {done.returncode}, {done.stderr!r}\n{log_errors(self.log())}"
         return done.stderr if code else done.stdout
