@@ -66,7 +66,7 @@ pub use data::replica::{
 };
 pub use data::replication::{
     Change, ChangeOutcome, ChangesQuery, ComparedRange, Comparison, ContainerRole, DataCheck,
-    FailureReason, MAX_STEP_NAMES, PauseReason, ReplicationAction, ReplicationFailure,
+    FailureReason, LostCursor, MAX_STEP_NAMES, PauseReason, ReplicationAction, ReplicationFailure,
     ReplicationMode, ReplicationRule, ReplicationState, ReplicationStatus, ReplicationStep,
 };
 pub use data::revision::{

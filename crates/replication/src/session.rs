@@ -10,10 +10,10 @@ use boxed::boxed;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use http::Method;
-use model::{Checkpoints, Hash, JobId, ObjectName, Peer, Version, VersionPosition};
+use model::{Checkpoints, Hash, JobId, LostCursor, ObjectName, Peer, Version, VersionPosition};
 use provider::api::{ApiClient, ApiRequest, ByteStream};
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     io,
     sync::{
         Arc,
@@ -295,7 +295,21 @@ impl Session {
         if !self.can_heal() {
             return Ok(None);
         }
-        lost(self.call("lost", Call::Lost).await?).map(Some)
+        // The replica reads the chunks of each suspect, so one response for all of them would come too late.
+        let mut lost = BTreeSet::new();
+        let mut cursor = LostCursor::default();
+        while lost.len() < MAX_BATCH {
+            let Reply::LostPage(page, next) = self.call("lost", Call::Lost(cursor)).await? else {
+                return Err(unexpected());
+            };
+            lost.extend(page);
+            match next {
+                None => break,
+                Some(next) if next <= cursor => return Err(unexpected()),
+                Some(next) => cursor = next,
+            }
+        }
+        Ok(Some(lost.into_iter().take(MAX_BATCH).collect()))
     }
 
     /// Has the replica read up to 1,000 ranges of together [`wire::MAX_CHECK_BYTES`]. Returns the unreadable versions.

@@ -7,8 +7,8 @@ use crate::{
     error::{Error, ErrorKind, Result},
 };
 use model::{
-    Checkpoints, ContainerLock, Hash, JobId, ObjectName, Peer, UploadId, Version, VersionPosition,
-    Versioning, sites::SourceSettings,
+    Checkpoints, ContainerLock, Hash, JobId, LostCursor, ObjectName, Peer, UploadId, Version,
+    VersionPosition, Versioning, sites::SourceSettings,
 };
 use serde::{Deserialize, Deserializer, Serialize, de};
 use std::fmt;
@@ -136,7 +136,7 @@ pub enum Call {
         complete_up_to: Option<u64>,
         checkpoint: u64,
     },
-    Lost,
+    Lost(LostCursor),
     Check(Vec<DataRange>),
     Read(DataRange),
     Heal {
@@ -172,6 +172,7 @@ pub enum Reply {
     Account(AccountReply),
     Replaced(bool),
     Configured(Vec<String>),
+    LostPage(Vec<VersionPosition>, Option<LostCursor>),
 }
 
 /// Limits a batch while it is decoded, because a change can be a hundred times larger in memory than on the wire.

@@ -4,8 +4,8 @@
 //! status, so add variants only at the end, and give them a feature level.
 
 use crate::{
-    AccountName, Checkpoints, ContainerLock, ContainerName, JobId, ObjectName, Peer, Version,
-    VersionPosition, Versioning,
+    AccountName, BlobId, Checkpoints, ContainerLock, ContainerName, JobId, ObjectName, Peer,
+    Version, VersionPosition, Versioning,
 };
 use serde::{Deserialize, Serialize};
 
@@ -230,6 +230,15 @@ pub struct Comparison {
     pub extra: u64,
     /// The first 20 names that differed.
     pub names: Vec<ObjectName>,
+}
+
+/// Where a listing of a container's unreadable versions continues. The default is its start.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct LostCursor {
+    /// Whether the listing has passed from the findings of repair to those of the census.
+    pub counted: bool,
+    /// The last metachunk that was checked.
+    pub after: Option<(BlobId, u32)>,
 }
 
 /// What a [`Comparison`] has checked beyond metadata. Gateways of release 0.3 check nothing more.

@@ -127,6 +127,12 @@ fn each_incident_ends_with_equal_sites() {
     }
 }
 
+/// In this seed, the replica needs longer to confirm all its losses than the source waits for one response.
+#[test]
+fn a_replica_that_confirms_its_losses_slowly_is_healed() {
+    assert_eq!(run(1285, &Options::replication()).violations, []);
+}
+
 #[test]
 fn detects_a_change_that_is_not_queued() {
     assert_fires_with("is not queued", Invariant::Queued, with_unqueued_changes());

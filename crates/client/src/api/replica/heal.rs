@@ -12,8 +12,8 @@ use crate::{
 };
 use boxed::boxed;
 use model::{
-    ContainerId, DataCheck, EncryptionMark, HEALING_SESSION, Hash, JobId, Object, Version,
-    VersionPosition, Which, level::HEALING,
+    BlobId, ContainerId, DataCheck, EncryptionMark, HEALING_SESSION, Hash, JobId, LostCursor,
+    Object, Version, VersionPosition, Which, level::HEALING,
 };
 use proto::v1::{self, directory_client::DirectoryClient, replicas_client::ReplicasClient};
 use std::{collections::BTreeSet, sync::Arc};
@@ -23,33 +23,53 @@ impl Replication {
     /// Returns up to `limit` of the container's versions that repair or the census found unreadable, in order.
     #[boxed]
     pub async fn lost(&self, limit: usize) -> Result<Vec<VersionPosition>, Error> {
-        let ContainerHandle { metadata, account, container, .. } = &self.handle;
-        let id = ContainerId::of(account, container);
-        let partition = metadata.map().await?.slots.partition_of(id.slot()).0;
-        let route = self.handle.route();
         let mut lost = BTreeSet::new();
-        for counted in [false, true] {
-            let mut after = None;
-            while lost.len() < limit {
-                let only_in = Some(id.0.to_vec());
-                let request = v1::ListLostObjectsRequest { partition, after, counted, only_in };
-                let page =
-                    call!(metadata, route, Read, DirectoryClient::list_lost_objects, request)
-                        .await?;
-                for object in page.objects {
-                    if object.account == account.as_str() && object.container == container.as_str()
-                    {
-                        let name = object.object.parse()?;
-                        lost.insert(VersionPosition { name, version: Version(object.version) });
-                    }
-                }
-                after = page.next;
-                if after.is_none() {
-                    break;
-                }
-            }
+        let mut next = Some(LostCursor::default());
+        while let Some(cursor) = next
+            && lost.len() < limit
+        {
+            let (page, after_page) = self.lost_page(cursor).await?;
+            lost.extend(page);
+            next = after_page;
         }
         Ok(lost.into_iter().take(limit).collect())
+    }
+
+    /// The unreadable versions that a metadata node confirms in about a second, and where the listing continues.
+    #[boxed]
+    pub async fn lost_page(
+        &self,
+        cursor: LostCursor,
+    ) -> Result<(Vec<VersionPosition>, Option<LostCursor>), Error> {
+        let LostCursor { counted, after } = cursor;
+        let ContainerHandle { metadata, account, container, .. } = &self.handle;
+        let id = ContainerId::of(account, container);
+        let request = v1::ListLostObjectsRequest {
+            partition: metadata.map().await?.slots.partition_of(id.slot()).0,
+            after: after
+                .map(|(blob, metachunk)| v1::LostMetachunk { blob: blob.0.to_vec(), metachunk }),
+            counted,
+            only_in: Some(id.0.to_vec()),
+        };
+        let route = self.handle.route();
+        let page =
+            call!(metadata, route, Read, DirectoryClient::list_lost_objects, request).await?;
+        let mut lost = Vec::new();
+        for object in page.objects {
+            if object.account == account.as_str() && object.container == container.as_str() {
+                let name = object.object.parse()?;
+                lost.push(VersionPosition { name, version: Version(object.version) });
+            }
+        }
+        let next = match page.next {
+            Some(last) => {
+                let after = Some((BlobId::try_from(&last.blob[..])?, last.metachunk));
+                Some(LostCursor { counted, after })
+            }
+            None if counted => None,
+            None => Some(LostCursor { counted: true, after: None }),
+        };
+        Ok((lost, next))
     }
 
     /// Replaces the stored bytes of a version, or of its part with this number. The metadata nodes reject bytes whose

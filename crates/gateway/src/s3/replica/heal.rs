@@ -6,7 +6,7 @@ use super::{
     session::SessionCall,
 };
 use crate::objects::stored_data::StoredData;
-use model::{ReplicaStatus, VersionPosition};
+use model::{LostCursor, ReplicaStatus, VersionPosition};
 use replication::{
     ErrorKind,
     wire::{DataRange, MAX_BATCH, MAX_CHECK_BYTES, MAX_READ_BYTES, Reply},
@@ -20,9 +20,12 @@ const MEMORY_FACTOR: u64 = 4;
 const NO_TIME: u64 = u64::MAX;
 
 impl SessionCall<'_> {
-    /// The versions that this site knows to be unreadable.
-    pub async fn lost(&self) -> Result<Reply> {
-        Ok(Reply::Lost(self.replica.lost(MAX_BATCH).await?))
+    /// A page of the versions that this site knows to be unreadable.
+    pub async fn lost(&self, cursor: LostCursor) -> Result<Reply> {
+        let (mut versions, next) = self.replica.lost_page(cursor).await?;
+        // A page has all objects of a pack. The source stops at this number.
+        versions.truncate(MAX_BATCH);
+        Ok(Reply::LostPage(versions, next))
     }
 
     /// Reads ranges, and names the versions that cannot be read.

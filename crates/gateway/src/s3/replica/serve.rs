@@ -73,7 +73,7 @@ async fn run(
     let event = |action, name| event_on(action, Some(bucket.account()), Some(bucket.name()), name);
     let event = match &message {
         Call::List { .. } | Call::Versions { .. } | Call::Digest { .. } => event(LIST_ACTION, None),
-        Call::Lost | Call::Check(_) => event(LIST_ACTION, None),
+        Call::Lost(_) | Call::Check(_) => event(LIST_ACTION, None),
         Call::Read(range) => event("s3:GetObjectVersion", Some(&range.at.name)),
         Call::Heal { at, .. } => event(ACTION, Some(&at.name)),
         Call::Sync(_) | Call::Put(..) | Call::Configure { .. } => event(ACTION, None),
@@ -100,7 +100,7 @@ async fn run(
         }
         Call::AbortUploads => session.abort_uploads().boxed(),
         Call::Configure { settings, is_behind } => session.configure(settings, is_behind).boxed(),
-        Call::Lost => session.lost().boxed(),
+        Call::Lost(cursor) => session.lost(cursor).boxed(),
         Call::Check(ranges) => session.check(ranges).boxed(),
         Call::Read(range) => session.read_data(range).boxed(),
         Call::Heal { at, part, length } => session.heal(at, part, length, body).boxed(),
