@@ -8,7 +8,7 @@ use crate::{
     node::chunk_rpc::{MISSING, VerifyResult},
     service::{Services, read_failed},
 };
-use futures::future::join_all;
+use futures::{StreamExt, future::join_all, stream};
 use kvstore::Read;
 use model::{
     BlobId, ChunkName, ClusterMap, ContainerId, Liveness, ObjectName, PartitionId, SmallPlace,
@@ -31,6 +31,9 @@ const PAGE_SIZE: usize = 1000;
 
 /// A page also ends with the metachunk that takes it past this time, so that the response comes in time.
 const PAGE_TIME: Duration = Duration::from_secs(1);
+
+/// How many objects of a damaged pack are read concurrently. A page cannot end within a pack, which has thousands.
+const CONCURRENT_READS: usize = 16;
 
 /// A chunk that is not verified in this time counts as unavailable, as it would for a reader.
 const VERIFY_TIMEOUT: Duration = Duration::from_secs(8);
@@ -114,16 +117,13 @@ impl Services {
             return Vec::new();
         }
         let may_decode = count(ChunkState::Intact) + count(ChunkState::Damaged) >= geometry.data();
-        let mut unreadable = Vec::new();
-        for SuspectObject { object, range } in suspect.objects {
-            let Some(range) = range else {
-                unreadable.push(object);
-                continue;
-            };
+        let chunks = &chunks;
+        let length = suspect.metachunk.locations.length;
+        let if_unreadable = |SuspectObject { object, range }| async move {
+            let Some(range) = range else { return Some(object) };
             // A packed object needs only the data chunks that hold its bytes.
-            let stripes = geometry.range(suspect.metachunk.locations.length, range);
             let mut needed: Vec<&ChunkState> = Vec::new();
-            for stripe in stripes {
+            for stripe in geometry.range(length, range) {
                 needed.extend(stripe.fragments().filter_map(|(position, _)| chunks.get(position)));
             }
             let is_readable = if needed.iter().all(|state| **state == ChunkState::Intact) {
@@ -134,11 +134,11 @@ impl Services {
             } else {
                 false
             };
-            if !is_readable {
-                unreadable.push(object);
-            }
-        }
-        unreadable
+            (!is_readable).then_some(object)
+        };
+        let checks: Vec<_> = suspect.objects.into_iter().map(if_unreadable).collect();
+        let checked: Vec<_> = stream::iter(checks).buffered(CONCURRENT_READS).collect().await;
+        checked.into_iter().flatten().collect()
     }
 
     /// The state of each chunk, by position.
