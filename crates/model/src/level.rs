@@ -89,6 +89,9 @@ pub const IAM_STORAGE_LIMIT: u32 = 13;
 /// The feature level from which dates follow the leader's clock while log time is ahead of it.
 pub const DATES: u32 = 13;
 
+/// The feature level from which a log entry can have a log time after which its command is rejected.
+pub const EXPIRING_ENTRIES: u32 = 13;
+
 /// The feature level from which users and accounts can be suspended.
 pub const SUSPENSIONS: u32 = 13;
 

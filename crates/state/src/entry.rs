@@ -22,6 +22,8 @@ pub struct Entry {
     pub ahead: u64,
     /// A recent jump of the proposer's clock. Entries below feature level 13 do not carry it.
     pub jump: Option<ClockJump>,
+    /// The log time after which the command is rejected. Entries below feature level 13 do not carry it.
+    pub expires: Option<u64>,
     /// The client's idempotency key, under which the reply is stored.
     pub request: Option<RequestId>,
     /// The command.
@@ -74,8 +76,12 @@ impl Entry {
         }
         let encoded = EntryBody { time: self.time, request: self.request, command: &self.command };
         let buffer = Vec::with_capacity(TYPICAL_ENTRY_BYTES + self.command.inline_data_bytes());
-        let bytes = match self.jump {
-            Some(jump) if level >= level::DATES => {
+        let lifetime = self.expires.map(|expires| expires.saturating_sub(self.time));
+        let bytes = match (lifetime, self.jump) {
+            (Some(lifetime), jump) if level >= level::EXPIRING_ENTRIES => {
+                postcard::to_io(&(4u8, self.ahead, jump, lifetime, encoded), buffer)
+            }
+            (_, Some(jump)) if level >= level::DATES => {
                 postcard::to_io(&(3u8, self.ahead, jump, encoded), buffer)
             }
             _ if level >= level::VERSIONS => postcard::to_io(&(2u8, self.ahead, encoded), buffer),
@@ -103,19 +109,22 @@ impl Entry {
         let fail = |reason: String| Fatal::Entry { reason };
         let (format, body) = bytes.split_first().ok_or_else(|| fail("it is empty".into()))?;
         let clock = match format {
-            1 => Ok((0, None, body)),
-            2 => postcard::take_from_bytes(body).map(|(ahead, rest)| (ahead, None, rest)),
+            1 => Ok((0, None, None, body)),
+            2 => postcard::take_from_bytes(body).map(|(ahead, rest)| (ahead, None, None, rest)),
             3 => postcard::take_from_bytes(body)
-                .map(|((ahead, jump), rest)| (ahead, Some(jump), rest)),
+                .map(|((ahead, jump), rest)| (ahead, Some(jump), None, rest)),
+            4 => postcard::take_from_bytes(body)
+                .map(|((ahead, jump, lifetime), rest)| (ahead, jump, Some(lifetime), rest)),
             _ => return Err(fail(format!("its format {format} is unknown"))),
         };
-        let (ahead, jump, body) = clock.map_err(|e| fail(e.to_string()))?;
+        let (ahead, jump, lifetime, body) = clock.map_err(|e| fail(e.to_string()))?;
         let (EntryBody { time, request, command }, rest) =
             postcard::take_from_bytes::<EntryBody<Command>>(body)
                 .map_err(|e| fail(e.to_string()))?;
         if !rest.is_empty() {
             return Err(fail(format!("{} bytes follow it", rest.len())));
         }
-        Ok(Self { index, time, ahead, jump, request, command })
+        let expires = lifetime.map(|lifetime: u64| time.saturating_add(lifetime));
+        Ok(Self { index, time, ahead, jump, expires, request, command })
     }
 }

@@ -142,6 +142,10 @@ pub(crate) fn run(view: &dyn Read, entry: &Entry) -> Result<(Changes, Reply), Fa
     }
     let reply = match request::recall(&cx, entry)? {
         Some(reply) => reply,
+        // The rejection is not recorded, because the client may send the request again.
+        None if entry.expires.is_some_and(|expires| cx.now() > expires) => {
+            Err(model::Error::unavailable("the request expired before it reached the log"))
+        }
         None => {
             let result = attempt(&mut cx, &entry.command)?;
             request::record(&mut cx, entry, result)?

@@ -178,7 +178,15 @@ impl StateEditor {
         let index = raft::sequence(self.last_index(), self.commands as usize % MAX_BATCH);
         let (store, entry) = (
             &self.stores[&id],
-            Entry { index, time, ahead: time - self.now, jump: None, request: None, command },
+            Entry {
+                index,
+                time,
+                ahead: time - self.now,
+                jump: None,
+                expires: None,
+                request: None,
+                command,
+            },
         );
         let applied = state::apply(&*store.snapshot(), &entry)?;
         store.write(applied.changes)?;

@@ -319,7 +319,7 @@ impl Partition {
         let depends_on_expiry = level < level::VERSIONS && command.depends_on_expiry();
         let ahead = time.saturating_sub(clock);
         let jump = applied_state.time.clock_jump(clock);
-        let entry = state::Entry { index: 0, time, ahead, jump, request, command };
+        let entry = state::Entry { index: 0, time, ahead, jump, expires: None, request, command };
         let entry = EncodedEntry(Bytes::from(entry.encode(level)?));
         let (reply_to, receiver) = oneshot::channel();
         let pending = PendingCommand {

@@ -192,6 +192,7 @@ mod tests {
             time: u64::MAX,
             ahead: u64::MAX,
             jump: None,
+            expires: None,
             request: None,
             command,
         };

@@ -40,6 +40,7 @@ fn entries_of(commands: Vec<Command>) -> Vec<Entry> {
         time: START + index,
         ahead: 0,
         jump: None,
+        expires: None,
         request: (index % 2 == 0).then_some(RequestId([index as u8; 16])),
         command,
     };
@@ -103,8 +104,15 @@ fn formats_of_later_levels_stay_as_they_are() {
         let (mut entries, mut records) = (Vec::new(), Vec::new());
         for (index, command) in (index + 1..).zip(samples::commands_of_level(level)) {
             let request = Some(RequestId([index as u8; 16]));
-            let entry =
-                Entry { index, time: START + index, ahead: 3, jump: None, request, command };
+            let entry = Entry {
+                index,
+                time: START + index,
+                ahead: 3,
+                jump: None,
+                expires: None,
+                request,
+                command,
+            };
             entries.push(entry.encode(level).unwrap());
             let applied = apply(&memory, &entry).unwrap();
             assert!(applied.reply.is_ok(), "{entry:?}: {:?}", applied.reply);
@@ -154,7 +162,7 @@ fn an_oversized_entry_is_rejected() {
         let mut page = super::harness::pages(&c, partition.incarnation(&c), &extent).remove(0);
         page.metachunks = extent.metachunks;
         let command = Command::StagePage(Box::new(page));
-        Entry { index: 1, time: START, ahead: 0, jump: None, request: None, command }
+        Entry { index: 1, time: START, ahead: 0, jump: None, expires: None, request: None, command }
     };
     assert!(entry(1).encode(0).unwrap().len() <= MAX_ENTRY_BYTES / 8);
     assert_eq!(entry(80).encode(0).unwrap_err().kind, ErrorKind::Exhausted);
@@ -165,14 +173,30 @@ fn an_entry_that_would_not_decode_is_not_proposed() {
     let mut policy = Policy::built_in().remove(0);
     policy.method = Method::Erasure { data: 30, parity: 3 };
     let command = Command::SetPolicy { policy, make_default: false };
-    let entry = Entry { index: 1, time: START, ahead: 0, jump: None, request: None, command };
+    let entry = Entry {
+        index: 1,
+        time: START,
+        ahead: 0,
+        jump: None,
+        expires: None,
+        request: None,
+        command,
+    };
     assert_eq!(entry.encode(0).unwrap_err().kind, ErrorKind::Invalid);
 }
 
 #[test]
 fn a_feature_level_that_is_unknown_halts() {
     let command = Command::RaiseFeatureLevel { level: level::HIGHEST + 1 };
-    let entry = Entry { index: 1, time: START, ahead: 0, jump: None, request: None, command };
+    let entry = Entry {
+        index: 1,
+        time: START,
+        ahead: 0,
+        jump: None,
+        expires: None,
+        request: None,
+        command,
+    };
     assert_eq!(entry.encode(0).unwrap_err().kind, ErrorKind::Invalid);
     let halted = apply(&MemoryView::default(), &entry);
     assert!(matches!(halted, Err(Fatal::FeatureLevel { .. })));

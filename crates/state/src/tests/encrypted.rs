@@ -125,8 +125,15 @@ fn a_key_that_an_older_leader_logged_is_applied_as_that_release_does() {
     let (mut partition, id) = TestPartition::with_container(Versioning::Suspended);
     partition.apply_ok(Command::RaiseFeatureLevel { level: 11 });
     let command = encrypt(partition.build_store(Rules::S3, 5)).into();
-    let entry =
-        Entry { index: 9, time: partition.time, ahead: 0, jump: None, request: None, command };
+    let entry = Entry {
+        index: 9,
+        time: partition.time,
+        ahead: 0,
+        jump: None,
+        expires: None,
+        request: None,
+        command,
+    };
     assert_eq!(entry.encode(11).unwrap_err().kind, ErrorKind::Unavailable);
     partition.memory.write(apply(&partition.memory, &entry).unwrap().changes);
     assert_sizes(&partition, &id, 5, 5);

@@ -64,11 +64,20 @@ pub(super) struct TestPartition {
     pub(super) ahead: u64,
     /// The jump of the clock that the next entry reports.
     pub(super) jump: Option<model::clock::ClockJump>,
+    /// When the next entry expires.
+    pub(super) expires: Option<u64>,
 }
 
 impl TestPartition {
     pub(super) fn new() -> Self {
-        Self { memory: MemoryView::default(), index: 0, time: START, ahead: 0, jump: None }
+        Self {
+            memory: MemoryView::default(),
+            index: 0,
+            time: START,
+            ahead: 0,
+            jump: None,
+            expires: None,
+        }
     }
 
     /// A partition at feature level 0 with the empty container `c` of account `a`, and that container's id.
@@ -90,6 +99,7 @@ impl TestPartition {
             time: self.time,
             ahead: self.ahead,
             jump: self.jump.take(),
+            expires: self.expires.take(),
             request,
             command,
         };

@@ -87,7 +87,7 @@ impl Run {
             self.accepted.extend(name.split(['(', ' ']).next().map(str::to_owned));
         }
         assert_eq!(reply.map_err(|e| e.kind), expected, "{command:?}");
-        self.log.push(Entry { index, time, ahead: 0, jump: None, request, command });
+        self.log.push(Entry { index, time, ahead: 0, jump: None, expires: None, request, command });
     }
 
     fn request(&mut self, choice: usize) -> Option<RequestId> {

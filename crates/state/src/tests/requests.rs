@@ -29,6 +29,30 @@ fn a_retry_gets_the_first_reply() {
 }
 
 #[test]
+fn an_attempt_that_log_time_has_passed_changes_nothing_and_can_be_repeated() {
+    let (mut partition, c) = TestPartition::with_container(Versioning::Unlimited);
+    partition.apply_ok(Command::RaiseFeatureLevel { level: model::level::EXPIRING_ENTRIES });
+    let proposed = partition.time;
+    partition.time += 2_000;
+    partition.put(&c, "o", 10);
+    let attempt = |partition: &mut TestPartition, lifetime: u64| {
+        partition.time = proposed;
+        partition.expires = Some(proposed + lifetime);
+        partition.try_run(Some(request_id(1)), delete(&c, "o", None)).unwrap()
+    };
+    assert_eq!(attempt(&mut partition, 1_000).unwrap_err().kind, ErrorKind::Unavailable);
+    assert_eq!(partition.versions(&c, "o").len(), 1);
+    let applied = attempt(&mut partition, 3_000).unwrap();
+    assert_eq!(partition.versions(&c, "o").len(), 2);
+    assert_eq!(
+        attempt(&mut partition, 1_000).unwrap(),
+        applied,
+        "a late retry gets the first reply"
+    );
+    partition.check_hash();
+}
+
+#[test]
 fn a_retry_gets_the_first_rejection() {
     let (mut partition, c) = TestPartition::with_container(Versioning::Unlimited);
     let first = partition.try_run(Some(request_id(1)), delete(&c, "o", None)).unwrap();

@@ -191,6 +191,7 @@ fn ten_thousand_metachunks_are_put_read_truncated_discarded_and_deleted() {
             time: 1,
             ahead: 0,
             jump: None,
+            expires: None,
             request: None,
             command: stage(&page),
         };

@@ -272,6 +272,7 @@ impl Run {
                 time,
                 ahead: 0,
                 jump: None,
+                expires: None,
                 request: None,
                 command,
             });
