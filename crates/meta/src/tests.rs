@@ -6,6 +6,7 @@ mod admission;
 mod clocks;
 mod cluster_time;
 mod disk;
+mod expiry;
 mod free_space;
 mod goals;
 mod hangs;

@@ -35,6 +35,15 @@ pub const QUOTA_HEADER: &str = "x-cairn-quota";
 /// The header that marks a daemon's metadata call as a gateway's, which fills Swift archives itself.
 pub const GATEWAY_HEADER: &str = "x-cairn-gateway";
 
+/// The header with the time after which an attempt must change nothing: microseconds since 1970, by the receiver's clock.
+pub const EXPIRES_HEADER: &str = "x-cairn-expires";
+
+/// The trailer with the node's clock, in the errors of attempts that expire.
+pub const CLOCK_TRAILER: &str = "x-cairn-clock";
+
+/// For how long after it was sent an attempt may change metadata.
+pub const ATTEMPT_LIFETIME: std::time::Duration = std::time::Duration::from_secs(10);
+
 /// The binary header in which a link or a snapshot names its source, for the audit log.
 pub const COPY_OF_HEADER: &str = "x-cairn-copy-of-bin";
 

@@ -17,18 +17,24 @@ pub struct AuthInterceptor {
     within_quotas: bool,
     is_gateway: bool,
     copy_of: Option<MetadataValue<Binary>>,
+    expires: Option<u64>,
 }
 
 impl AuthInterceptor {
     /// Sends `bearer` and `trace`. With `within_quotas`, account quotas apply to the calls.
     pub fn new(bearer: Bearer, trace: Option<&TraceId>, within_quotas: bool) -> Self {
         let trace = trace.and_then(|trace| trace.as_str().parse().ok());
-        Self { bearer, trace, within_quotas, is_gateway: false, copy_of: None }
+        Self { bearer, trace, within_quotas, is_gateway: false, copy_of: None, expires: None }
     }
 
     /// Sets whether the calls are marked as a gateway's.
     pub fn of_gateway(self, is_gateway: bool) -> Self {
         Self { is_gateway, ..self }
+    }
+
+    /// Sets the time after which the calls must change nothing, by the server's clock.
+    pub fn expiring_at(self, expires: Option<u64>) -> Self {
+        Self { expires, ..self }
     }
 
     /// Names the source of the copy that the calls make.
@@ -56,6 +62,9 @@ impl Interceptor for AuthInterceptor {
         }
         if let Some(source) = &self.copy_of {
             request.metadata_mut().insert_bin(proto::COPY_OF_HEADER, source.clone());
+        }
+        if let Some(expires) = self.expires {
+            request.metadata_mut().insert(proto::EXPIRES_HEADER, expires.into());
         }
         Ok(request)
     }

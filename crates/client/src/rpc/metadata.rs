@@ -4,6 +4,7 @@
 //! until the deadline. A server that is silent for a second may be hung or just busy, so the others are tried
 //! concurrently and the first response wins. A retried mutation keeps its request ID and is applied only once.
 
+mod expiry;
 mod failover;
 mod inline_limits;
 mod map_cache;
@@ -114,6 +115,8 @@ pub(crate) struct MetadataRpc {
     is_gateway: bool,
     /// The source of the copy that the calls make.
     copy_of: Option<Arc<str>>,
+    /// When the attempt that this handle sends expires, by its server's clock.
+    expires: Option<u64>,
 }
 
 impl std::ops::Deref for MetadataRpc {
@@ -136,6 +139,8 @@ pub(crate) struct MetadataConnections {
     map: Mutex<CachedMap>,
     /// The cluster time, from the timestamps in cluster maps.
     pub(crate) time: ClusterTime,
+    /// The clocks of the servers that have reported theirs.
+    clocks: Mutex<BTreeMap<String, ClusterTime>>,
 }
 
 impl MetadataRpc {
@@ -156,6 +161,7 @@ impl MetadataRpc {
             unresponsive: Mutex::default(),
             map: Mutex::default(),
             time: ClusterTime::default(),
+            clocks: Mutex::default(),
         };
         Self {
             shared: Arc::new(shared),
@@ -165,6 +171,7 @@ impl MetadataRpc {
             within_quotas: false,
             is_gateway: false,
             copy_of: None,
+            expires: None,
         }
     }
 
@@ -238,6 +245,7 @@ impl MetadataRpc {
             within_quotas: self.within_quotas,
             is_gateway: self.is_gateway,
             copy_of: self.copy_of.clone(),
+            expires: None,
         }
     }
 
@@ -331,7 +339,12 @@ impl MetadataRpc {
         };
         let (current_route, send) = (&current_route, &send);
         let try_server = |address: String| async move {
-            let response = self.attempt(&address, deadline, send).await;
+            let response = match effect {
+                CallEffect::Read => self.attempt(&address, deadline, send).await,
+                CallEffect::Write => {
+                    self.expiring(&address).attempt(&address, deadline, send).await
+                }
+            };
             let leader = match &response {
                 Ok(_) => Some(address),
                 Err(failure) if failure.retryable => {
@@ -406,8 +419,9 @@ impl MetadataRpc {
             may_be_applied: false,
             leader: None,
         })?;
+        let sent_at = Instant::now();
         let mut sent = pin!(send(channel));
-        let reply = match timeout_at(deadline.min(Instant::now() + HEDGE_DELAY), &mut sent).await {
+        let reply = match timeout_at(deadline.min(sent_at + HEDGE_DELAY), &mut sent).await {
             Ok(reply) => {
                 self.unresponsive.lock().remove(address);
                 Ok(reply)
@@ -420,6 +434,7 @@ impl MetadataRpc {
         match reply {
             Ok(Ok(response)) => Ok(response.into_inner()),
             Ok(Err(status)) => {
+                self.record_clock(address, &status, sent_at);
                 let mut failure = AttemptError::from_status(&status);
                 if failure.retryable {
                     failure.error.message = format!("{address}: {}", failure.error.message);
@@ -497,7 +512,8 @@ impl MetadataRpc {
         let bearer = self.session.bearer().clone();
         let credentials = AuthInterceptor::new(bearer, self.trace.as_ref(), self.within_quotas)
             .of_gateway(self.is_gateway)
-            .copy_of(self.copy_of.as_deref());
+            .copy_of(self.copy_of.as_deref())
+            .expiring_at(self.expires);
         Ok(InterceptedService::new(channel, credentials))
     }
 }

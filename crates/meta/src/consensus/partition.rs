@@ -283,15 +283,27 @@ impl Partition {
         request: Option<RequestId>,
         command: state::Command,
     ) -> Result<state::CommandResponse, RequestError> {
+        self.propose_within(clock, None, request, command).await
+    }
+
+    /// Like [`Self::propose`], for a command that is rejected once log time has advanced by `lifetime` microseconds.
+    pub async fn propose_within(
+        &self,
+        clock: u64,
+        lifetime: Option<u64>,
+        request: Option<RequestId>,
+        command: state::Command,
+    ) -> Result<state::CommandResponse, RequestError> {
         self.check_is_leader()?;
         self.inner.admission.check_log()?;
-        self.await_unless_disk_hangs(true, self.append(clock, request, command)).await
+        self.await_unless_disk_hangs(true, self.append(clock, lifetime, request, command)).await
     }
 
     /// Appends a command to the log, and waits for its result.
     async fn append(
         &self,
         clock: u64,
+        lifetime: Option<u64>,
         request: Option<RequestId>,
         command: state::Command,
     ) -> Result<state::CommandResponse, RequestError> {
@@ -319,7 +331,8 @@ impl Partition {
         let depends_on_expiry = level < level::VERSIONS && command.depends_on_expiry();
         let ahead = time.saturating_sub(clock);
         let jump = applied_state.time.clock_jump(clock);
-        let entry = state::Entry { index: 0, time, ahead, jump, expires: None, request, command };
+        let expires = lifetime.map(|lifetime| time.saturating_add(lifetime));
+        let entry = state::Entry { index: 0, time, ahead, jump, expires, request, command };
         let entry = EncodedEntry(Bytes::from(entry.encode(level)?));
         let (reply_to, receiver) = oneshot::channel();
         let pending = PendingCommand {

@@ -59,16 +59,17 @@ macro_rules! calls {
                     request: Request<$request>,
                 ) -> Result<Response<$response>, Status> {
                     let started = tokio::time::Instant::now();
+                    let services = self.for_call(&request);
                     let legacy_request = LegacyRequest::of(&request);
                     $($(let $fact = $fact(&request);)+)?
                     let message = admit(request).map_err(error_status)?;
                     if let Some(legacy_request) = legacy_request {
                         self.check_legacy_request(legacy_request).await.map_err(error_status)?;
                     }
-                    let result = Services::$name(self, message $($(, $fact)+)?).await;
+                    let result = Services::$name(&services, message $($(, $fact)+)?).await;
                     static METRICS: CallMetrics = CallMetrics::new(stringify!($name));
                     METRICS.record(started.elapsed(), result.is_ok());
-                    result.map(Response::new).map_err(error_status)
+                    result.map(Response::new).map_err(|error| services.with_clock(error_status(error)))
                 }
             )*
         }

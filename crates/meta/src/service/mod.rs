@@ -9,6 +9,7 @@ mod calls;
 mod cluster;
 mod compat;
 mod containers;
+mod expiry;
 mod iam;
 pub(crate) mod objects;
 mod sites;
@@ -26,9 +27,15 @@ use tonic::{Status, metadata::MetadataValue};
 #[derive(Clone)]
 pub struct Services {
     pub(crate) node: Node,
+    /// When the call that this clone serves expires, by the node's clock.
+    expires: Option<u64>,
 }
 
 impl Services {
+    pub(crate) fn new(node: Node) -> Self {
+        Self { node, expires: None }
+    }
+
     /// The routes of all services of a node.
     pub fn routes(node: Node) -> tonic::service::Routes {
         use v1::{
@@ -40,7 +47,7 @@ impl Services {
             sites_server::SitesServer, upkeep_server::UpkeepServer, uploads_server::UploadsServer,
             users_server::UsersServer,
         };
-        let services = Self { node };
+        let services = Self::new(node);
         tonic::service::Routes::new(MetadataServer::new(services.clone()))
             .add_service(DirectoryServer::new(services.clone()))
             .add_service(UploadsServer::new(services.clone()))
@@ -91,7 +98,7 @@ impl Services {
         if command.grows() {
             self.node.space.check_growth().await?;
         }
-        partition.propose(self.node.now(), Some(request), command).await
+        self.propose_in_time(partition, Some(request), command).await
     }
 }
 

@@ -24,7 +24,7 @@ async fn an_account_with_a_user_is_deleted_only_once_the_user_can_be_suspended()
     }))
     .await;
 
-    let services = Services { node: node.clone() };
+    let services = Services::new(node.clone());
     let request =
         v1::DeleteAccountRequest { request_id: vec![1; 16], account: "account-00000".into() };
     let error = model::Error::from(services.delete_account(request.clone()).await.unwrap_err());

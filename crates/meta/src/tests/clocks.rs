@@ -26,7 +26,7 @@ async fn after_a_clock_was_ahead() -> (NodeCluster, Vec<RunningNode>, Node) {
         request_id: vec![1; 16],
         ..Default::default()
     };
-    assert!(Services { node: node.clone() }.create_container(request, None).await.unwrap().created);
+    assert!(Services::new(node.clone()).create_container(request, None).await.unwrap().created);
     set_ahead(&cluster, 0);
     let log_time = read::status(&*data_partition(&node).local_view()).unwrap().log_time;
     assert!(log_time > clock() + HOUR * 1_000_000, "log time is not ahead");
@@ -155,7 +155,7 @@ async fn a_lock_object_has_one_holder_until_it_expires_by_the_clock() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_container_can_be_frozen_for_a_while_and_thaws() {
     let (_cluster, nodes, node) = after_a_clock_was_ahead().await;
-    let services = Services { node: node.clone() };
+    let services = Services::new(node.clone());
     let (account, container) = ("a".to_owned(), "c".to_owned());
     let lease = v1::set_frozen_request::Lease { job: vec![7; 16], lasts: 500_000 };
     let freeze = v1::SetFrozenRequest {

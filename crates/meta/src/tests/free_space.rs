@@ -45,7 +45,7 @@ async fn a_nearly_full_disk_accepts_only_deletes_and_a_full_one_nothing() {
     let cluster = NodeCluster::new(1);
     let nodes = cluster.start().await;
     let node = leader(&nodes).await;
-    let services = Services { node: node.clone() };
+    let services = Services::new(node.clone());
     let create = |container: &str| {
         services.create_container(
             v1::CreateContainerRequest {
@@ -107,7 +107,7 @@ async fn a_nearly_full_disk_accepts_only_deletes_and_a_full_one_nothing() {
 async fn volumes_register_while_the_disk_is_nearly_full() {
     let cluster = NodeCluster::new(1);
     let nodes = cluster.start().await;
-    let services = Services { node: leader(&nodes).await };
+    let services = Services::new(leader(&nodes).await);
     set_free(&cluster, &services.node, 255 * MIB).await;
     for (number, address) in [(1, "first:1"), (2, "second:1")] {
         let volume = v1::RegisterVolumeRequest {

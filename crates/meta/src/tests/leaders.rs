@@ -112,7 +112,7 @@ async fn a_follower_whose_disk_is_full_points_to_the_leader() {
         ..Default::default()
     };
     let error =
-        Services { node: (*follower).clone() }.create_container(request, None).await.unwrap_err();
+        Services::new((*follower).clone()).create_container(request, None).await.unwrap_err();
     assert!(matches!(error, RequestError::NotLeader { proposed: false, .. }), "{error:?}");
     drop(leader_node);
     close_all(nodes).await;
@@ -124,7 +124,7 @@ async fn a_retried_multi_step_deletion_keeps_a_recreated_container() {
     let cluster = NodeCluster::new(1);
     let nodes = cluster.start().await;
     let node = leader(&nodes).await;
-    let services = Services { node: node.clone() };
+    let services = Services::new(node.clone());
     let (account, container) = ("a".to_owned(), "c".to_owned());
     let create_request = |id: u8| proto::v1::CreateContainerRequest {
         account: account.clone(),

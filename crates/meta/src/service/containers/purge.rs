@@ -83,14 +83,14 @@ impl Services {
                 })
             });
         let (mut versions, mut markers) = (0, 0);
-        let proposed = commands.map(|command| partition.propose(self.node.now(), None, command));
+        let proposed = commands.map(|command| self.propose_in_time(partition, None, command));
         for reply in join_all(proposed).await {
             versions += u32::from(unless_changed(reply)?.is_some());
         }
         for mut purge in deleted {
             loop {
                 let command = Command::Purge(purge.clone());
-                let reply = partition.propose(self.node.now(), None, command).await;
+                let reply = self.propose_in_time(partition, None, command).await;
                 let Some(reply) = unless_changed(reply)? else { break };
                 let CommandResponse::Purged {
                     versions: more_versions,

@@ -71,7 +71,7 @@ impl InlineFixture {
         let cluster = NodeCluster::new(1);
         cluster.free.set(1 << 40);
         let nodes = cluster.start().await;
-        let services = Services { node: nodes[0].node.clone() };
+        let services = Services::new(nodes[0].node.clone());
         wait_for("leaders", || services.node.ready().is_ok()).await;
         for number in 1..=6 {
             let volume = v1::RegisterVolumeRequest {

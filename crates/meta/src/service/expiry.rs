@@ -1,0 +1,66 @@
+//! Attempts that expire. A request that the network has delayed must not overwrite what its client has written since.
+
+use super::Services;
+use crate::consensus::partition::{Partition, RequestError};
+use model::{Error, RequestId};
+use proto::{ATTEMPT_LIFETIME, CLOCK_TRAILER, EXPIRES_HEADER};
+use state::{Command, CommandResponse};
+use tonic::{Request, Status};
+
+/// By how many microseconds a client's estimate of this node's clock may be ahead.
+const MAX_CLOCK_ERROR: u64 = 1_000_000;
+
+impl Services {
+    /// A clone for one call.
+    pub(super) fn for_call<T>(&self, request: &Request<T>) -> Self {
+        let header = request.metadata().get(EXPIRES_HEADER);
+        let expires = header.and_then(|value| value.to_str().ok()?.parse().ok());
+        Self { node: self.node.clone(), expires }
+    }
+
+    /// Adds the node's clock to the error of an attempt that expires, so that the next attempt has the right time.
+    pub(super) fn with_clock(&self, mut status: Status) -> Status {
+        if self.expires.is_some() {
+            status.metadata_mut().insert(CLOCK_TRAILER, self.node.now().into());
+        }
+        status
+    }
+
+    /// Proposes a command, unless the call has expired.
+    pub(super) async fn propose_in_time(
+        &self,
+        partition: &Partition,
+        request: Option<RequestId>,
+        command: Command,
+    ) -> Result<CommandResponse, RequestError> {
+        let clock = self.node.now();
+        let lifetime = match self.expires {
+            Some(expires) if !may_be_late(&command) => Some(remaining_lifetime(expires, clock)?),
+            _ => None,
+        };
+        partition.propose_within(clock, lifetime, request, command).await
+    }
+}
+
+/// Whether a command overwrites nothing of a client. All but the abort follow a scan that can outlast any attempt.
+fn may_be_late(command: &Command) -> bool {
+    matches!(
+        command,
+        Command::Abort { .. }
+            | Command::CorrectCounters(_)
+            | Command::RaiseFeatureLevel { .. }
+            | Command::SuspendUnusedGrants(_)
+    )
+}
+
+/// The microseconds until an attempt expires. An expiry that is too far ahead would be no bound, and is rejected too.
+fn remaining_lifetime(expires: u64, clock: u64) -> Result<u64, Error> {
+    let longest = ATTEMPT_LIFETIME.as_micros() as u64 + MAX_CLOCK_ERROR;
+    expires.checked_sub(clock).filter(|remaining| *remaining <= longest).ok_or_else(|| {
+        Error::unavailable(format!(
+            "the request took more than {} s to reach the log, or the node's clock has changed: check the \
+             network and the load of the metadata nodes",
+            ATTEMPT_LIFETIME.as_secs()
+        ))
+    })
+}
