@@ -9,7 +9,7 @@ use crate::{
         chunk_servers::ChunkClient,
         container_handle::ContainerHandle,
         context::{ClientContext, UploadDefaults},
-        metadata::MetadataRpc,
+        metadata::{MetadataRpc, WaitingCaller},
         session::{AuthSession, ClientIdentity},
     },
 };
@@ -105,6 +105,15 @@ impl Client {
     #[doc(hidden)]
     pub fn of_gateway(&self) -> Client {
         self.with_connections(self.inner.metadata.of_gateway(), self.inner.chunk_servers.clone())
+    }
+
+    /// Returns a client for one request at a gateway. It begins no change once `caller` has gone.
+    #[doc(hidden)]
+    pub fn for_caller(&self, caller: Arc<dyn WaitingCaller>) -> Client {
+        self.with_connections(
+            self.inner.metadata.for_caller(caller),
+            self.inner.chunk_servers.clone(),
+        )
     }
 
     /// Returns the user and its base role, as of the client's last login. Returns `None` before the first call, and for

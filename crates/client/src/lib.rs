@@ -243,6 +243,8 @@ pub use read::{
     sparse::SparseFile,
 };
 pub use rpc::chunk_servers::{ChunkFooter, ChunkState, VolumeRef};
+#[doc(hidden)]
+pub use rpc::metadata::WaitingCaller;
 pub use timings::{Stages, Timings};
 pub use write::{
     commit::Changed,

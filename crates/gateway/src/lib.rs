@@ -31,6 +31,7 @@ pub mod swift;
 pub use crate::http::{
     media_type,
     outbound::OutboundNetwork,
+    presence::SocketState,
     server::ClientConnection,
     tls::{TlsCertificate, TlsError},
 };

@@ -89,7 +89,7 @@ pub async fn serve(
         let scope = RequestScope::new(&info, protocol, &gateway.config.audit);
         request.body_mut().pace = Some(scope.clone());
         let reservation = MemoryReservation::new(info.remote);
-        let gateway = gateway.for_request(&scope, &reservation);
+        let gateway = gateway.for_request(&scope, &reservation, request.extensions_mut().remove());
         let console_state = console_state.clone();
         async move {
             let mut response = match kind {

@@ -1,7 +1,7 @@
 //! Clients that disconnect during a request, and servers that stop or crash during one.
 
 use super::{RawConnection, TIMEOUT, TestGateway};
-use crate::harness::{Scene, eventually, seeded_bytes};
+use crate::harness::{Scene, eventually, get, seeded_bytes};
 use rustix::process::Signal;
 use std::sync::{
     Mutex,
@@ -50,16 +50,55 @@ fn aborted_upload_leaves_no_object_and_no_chunk(gateway: &TestGateway) {
     gateway.assert_still_works();
 }
 
-fn copy_completes_after_the_client_disconnects(gateway: &TestGateway) {
-    let bytes = seeded_bytes(3, 20_000_000);
-    gateway.put("c/from", &bytes);
-    let mut connection = RawConnection::connect(&gateway.address);
-    // A range is copied by reading and writing its data, not by sharing chunks.
-    let headers = "x-copy-from: c/from\r\nrange: bytes=1-\r\n";
-    connection.send(gateway.request("PUT", "c/copy", headers, b""));
-    drop(connection);
-    eventually("the copy exists", TIMEOUT, || (gateway.head_status("c/copy") == 200).then_some(()));
-    assert!(gateway.send("GET", "c/copy", "", b"").body == bytes[1..]);
+/// The kernel accepts the requests, and their ends, while the gateway is suspended.
+fn only_a_client_that_still_listens_changes_anything(gateway: &TestGateway) {
+    let large = seeded_bytes(3, 200_000);
+    let requests = |prefix: &str| {
+        let path = |name: &str| format!("c/{prefix}-{name}");
+        gateway.put(&path("deleted"), b"kept");
+        [
+            gateway.request("DELETE", &path("deleted"), "", b""),
+            gateway.request("PUT", &path("small"), "", b"small"),
+            gateway.request("PUT", &path("copy"), "x-copy-from: c/from\r\n", b""),
+            gateway.request(
+                "PUT",
+                &path("range"),
+                "x-copy-from: c/from\r\nrange: bytes=1-\r\n",
+                b"",
+            ),
+        ]
+    };
+    let statuses = |prefix: &str| {
+        ["deleted", "small", "copy", "range"]
+            .map(|name| gateway.head_status(&format!("c/{prefix}-{name}")))
+    };
+    gateway.put("c/from", &large);
+    let abandoned = requests("closed");
+    let awaited = requests("half-closed");
+    let send = |request: Vec<u8>| {
+        let mut connection = RawConnection::connect(&gateway.address);
+        connection.send(request);
+        connection.shutdown_write();
+        connection
+    };
+    gateway.server.freeze();
+    drop(abandoned.map(send));
+    let listening = awaited.map(send);
+    gateway.server.signal(Signal::CONT);
+    assert_eq!(
+        listening.map(|mut connection| connection.read_response().status),
+        [204, 201, 201, 201]
+    );
+    assert_eq!(statuses("half-closed"), [404, 200, 200, 200]);
+    eventually("the abandoned requests have ended", TIMEOUT, || {
+        let metrics = get(&gateway.admin, "/metrics").1;
+        let failed = metrics.lines().filter(|line| {
+            line.starts_with("cairn_gateway_requests_total") && line.contains("503")
+        });
+        let counts = failed.filter_map(|line| line.rsplit_once(' ')?.1.parse::<u32>().ok());
+        (counts.sum::<u32>() == 4).then_some(())
+    });
+    assert_eq!(statuses("closed"), [200, 404, 404, 404]);
 }
 
 fn graceful_shutdown_finishes_requests_in_flight(
@@ -193,7 +232,7 @@ fn disconnects_and_shutdowns_leave_no_garbage_and_lose_no_data() {
     let scene = Scene::new();
     let gateway = TestGateway::start(&scene, &[]);
     aborted_upload_leaves_no_object_and_no_chunk(&gateway);
-    copy_completes_after_the_client_disconnects(&gateway);
+    only_a_client_that_still_listens_changes_anything(&gateway);
     let gateway = graceful_shutdown_finishes_requests_in_flight(&scene, gateway);
     uploads_are_atomic_and_durable_across_a_crash(&scene, gateway);
 }

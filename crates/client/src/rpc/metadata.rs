@@ -4,15 +4,18 @@
 //! until the deadline. A server that is silent for a second may be hung or just busy, so the others are tried
 //! concurrently and the first response wins. A retried mutation keeps its request ID and is applied only once.
 
+mod caller;
 mod expiry;
 mod failover;
 mod inline_limits;
 mod map_cache;
 mod rejection;
 
+pub use caller::WaitingCaller;
 pub(crate) use rejection::{AttemptError, explain_older_release};
 
 use crate::{Error, random::RandomSource, rpc::session::AuthSession};
+use caller::{CALLER_HAS_GONE, Outage};
 use failover::{CallFailure, HEDGE_DELAY, MAX_BACKOFF};
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 use map_cache::CachedMap;
@@ -23,7 +26,10 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     future::Future,
     pin::pin,
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 use tokio::time::{Instant, timeout_at};
@@ -117,6 +123,10 @@ pub(crate) struct MetadataRpc {
     copy_of: Option<Arc<str>>,
     /// When the attempt that this handle sends expires, by its server's clock.
     expires: Option<u64>,
+    /// The client of a gateway for which the calls are made.
+    caller: Option<Arc<dyn WaitingCaller>>,
+    /// Whether the calls give up early on a partition that has long been out of reach.
+    fails_fast: bool,
 }
 
 impl std::ops::Deref for MetadataRpc {
@@ -136,6 +146,8 @@ pub(crate) struct MetadataConnections {
     leaders: Mutex<BTreeMap<PartitionId, String>>,
     /// Servers that did not respond to their last call within the hedge delay. They are tried last.
     unresponsive: Mutex<BTreeSet<String>>,
+    /// The partitions whose calls get no response from a leader.
+    outages: Mutex<BTreeMap<PartitionId, Outage>>,
     map: Mutex<CachedMap>,
     /// The cluster time, from the timestamps in cluster maps.
     pub(crate) time: ClusterTime,
@@ -159,6 +171,7 @@ impl MetadataRpc {
             channels: Mutex::default(),
             leaders: Mutex::default(),
             unresponsive: Mutex::default(),
+            outages: Mutex::default(),
             map: Mutex::default(),
             time: ClusterTime::default(),
             clocks: Mutex::default(),
@@ -171,6 +184,8 @@ impl MetadataRpc {
             within_quotas: false,
             is_gateway: false,
             copy_of: None,
+            caller: None,
+            fails_fast: false,
             expires: None,
         }
     }
@@ -197,9 +212,9 @@ impl MetadataRpc {
         ))
     }
 
-    /// Returns a handle without the absolute deadline, to determine an outcome after that deadline has passed.
+    /// Returns a handle that can determine an outcome after the absolute deadline has passed, or the caller has gone.
     pub(crate) fn without_deadline(&self) -> Arc<Self> {
-        Arc::new(self.with_deadline(None))
+        Arc::new(Self { caller: None, ..self.with_deadline(None) })
     }
 
     /// Returns a handle that sends this trace ID with all calls.
@@ -245,6 +260,8 @@ impl MetadataRpc {
             within_quotas: self.within_quotas,
             is_gateway: self.is_gateway,
             copy_of: self.copy_of.clone(),
+            caller: self.caller.clone(),
+            fails_fast: self.fails_fast,
             expires: None,
         }
     }
@@ -338,13 +355,25 @@ impl MetadataRpc {
             self.servers(&map, partition, start)
         };
         let (current_route, send) = (&current_route, &send);
+        let is_abandoned = &AtomicBool::new(false);
         let try_server = |address: String| async move {
             let response = match effect {
                 CallEffect::Read => self.attempt(&address, deadline, send).await,
                 CallEffect::Write => {
-                    self.expiring(&address).attempt(&address, deadline, send).await
+                    // The expiry comes first, because this process may be suspended after it has checked the caller.
+                    let expiring = self.expiring(&address);
+                    if self.has_caller_gone().await {
+                        is_abandoned.store(true, Ordering::Relaxed);
+                        let error = AttemptError::not_sent(Error::unavailable(CALLER_HAS_GONE));
+                        return Err(AttemptError { retryable: false, ..error });
+                    }
+                    expiring.attempt(&address, deadline, send).await
                 }
             };
+            let partition = current_route().1;
+            if response.as_ref().err().is_none_or(AttemptError::is_from_leader) {
+                self.outages.lock().remove(&partition);
+            }
             let leader = match &response {
                 Ok(_) => Some(address),
                 Err(failure) if failure.retryable => {
@@ -352,20 +381,24 @@ impl MetadataRpc {
                 }
                 Err(_) => return response,
             };
-            self.record_leader(current_route().1, leader);
+            self.record_leader(partition, leader);
             response
         };
-        let CallFailure { last_error: failure, may_be_applied } =
-            match self.call_with_failover(deadline, servers, try_server).await {
-                Ok((_, response)) => return Ok(response),
-                Err(call_failure) => call_failure,
-            };
+        let outcome = tokio::select! {
+            biased;
+            outcome = self.call_with_failover(deadline, servers, try_server) => outcome,
+            error = self.until_pointless(route.partition(&initial_map), effect) => return Err(error),
+        };
+        let CallFailure { last_error: failure, may_be_applied } = match outcome {
+            Ok((_, response)) => return Ok(response),
+            Err(call_failure) => call_failure,
+        };
         // A write that was sent without a response may still be applied, even if other servers reject it.
         let may_be_applied = may_be_applied && effect == CallEffect::Write;
         if failure.retryable {
             return Err(self.gave_up_error(failure.error, may_be_applied));
         }
-        let is_final = failure.is_partition_verdict();
+        let is_final = failure.is_partition_verdict() && !is_abandoned.load(Ordering::Relaxed);
         let error = Error::from(failure.error);
         Err(match may_be_applied && !is_final {
             true => Error::indeterminate(format!("an earlier attempt got no response; {error}")),

@@ -1,5 +1,6 @@
 //! Metadata calls against scripted servers: leader changes, lost responses, and their effect on uploads.
 
+mod caller;
 mod small;
 
 use crate::{Client, Condition, Error, Precondition, Versioning};

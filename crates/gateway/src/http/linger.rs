@@ -178,6 +178,11 @@ pub fn lend<S>(stream: S) -> (LentStream<S>, oneshot::Receiver<S>) {
 }
 
 impl<S: Unpin> LentStream<S> {
+    /// The stream.
+    pub fn get_ref(&self) -> &S {
+        self.stream.as_ref().expect("the stream is present until the wrapper is dropped")
+    }
+
     fn stream(&mut self) -> Pin<&mut S> {
         Pin::new(self.stream.as_mut().expect("the stream is present until the wrapper is dropped"))
     }

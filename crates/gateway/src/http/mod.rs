@@ -11,6 +11,7 @@ pub mod media_type;
 pub mod outbound;
 pub mod pace;
 pub mod path;
+pub mod presence;
 pub mod query;
 pub mod range;
 pub mod read_ahead;

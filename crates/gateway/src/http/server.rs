@@ -5,11 +5,13 @@ use crate::{
     http::{
         access_log, forwarded,
         linger::{self, RequestBody, UnreadFlag},
+        presence::{SocketState, WatchedStream},
         request_info::RequestInfo,
         request_metrics::RequestMetrics,
         tls::TlsCertificate,
     },
 };
+use client::WaitingCaller;
 use futures::FutureExt;
 use http::{Request, Response};
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
@@ -18,13 +20,14 @@ use hyper_util::{
     server::graceful::Watcher,
 };
 use model::iam::TlsVersion;
+use rustix::event::{PollFd, PollFlags, Timespec};
 use s3::access::CidrRange;
 use std::{future::Future, io, net::IpAddr, sync::Arc, time::Duration};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::TcpStream,
 };
-use tokio_rustls::rustls::ProtocolVersion;
+use tokio_rustls::{rustls::ProtocolVersion, server::TlsStream};
 use tokio_util::task::TaskTracker;
 use transport::{Body, Io, Listener};
 
@@ -41,6 +44,11 @@ pub trait ClientConnection: Io {
     /// # Errors
     /// The connection is already closed.
     fn set_send_timeout(&self, timeout: Duration) -> io::Result<()>;
+
+    /// Whether the client has closed the connection, even if not all its data has been read.
+    fn state(&self) -> SocketState {
+        SocketState::Open
+    }
 }
 
 impl ClientConnection for TcpStream {
@@ -55,6 +63,21 @@ impl ClientConnection for TcpStream {
         // Zero would select the system default.
         let millis = u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX).max(1);
         Ok(rustix::net::sockopt::set_tcp_user_timeout(self, millis)?)
+    }
+
+    /// Asks the kernel. After a suspension of the process, the runtime may not have seen the socket's events yet.
+    fn state(&self) -> SocketState {
+        let mut sockets = [PollFd::new(self, PollFlags::RDHUP)];
+        // A failure leaves no events. A poll that does not wait is never interrupted.
+        let _ = rustix::event::poll(&mut sockets, Some(&Timespec::default()));
+        let events = sockets[0].revents();
+        if events.intersects(PollFlags::ERR | PollFlags::HUP) {
+            SocketState::Broken
+        } else if events.contains(PollFlags::RDHUP) {
+            SocketState::Finished
+        } else {
+            SocketState::Open
+        }
     }
 }
 
@@ -104,9 +127,9 @@ pub async fn serve<L, A, F>(
     transport::accept(transport::MAX_CONNECTIONS, listener, serve, shutdown, drain_timeout).await;
 }
 
-async fn serve_connection<A, F>(
+async fn serve_connection<C: ClientConnection, A, F>(
     settings: Arc<ListenerSettings>,
-    stream: impl ClientConnection,
+    stream: C,
     handler: A,
     watcher: Watcher,
 ) where
@@ -124,7 +147,10 @@ async fn serve_connection<A, F>(
     };
     let (stream, returned) = linger::lend(stream);
     let is_still_sending = match settings.tls.clone() {
-        None => serve_requests(settings, stream, remote, None, handler, watcher).await,
+        None => {
+            let state_of = |stream: &linger::LentStream<C>| stream.get_ref().state();
+            serve_requests(settings, stream, state_of, remote, None, handler, watcher).await
+        }
         Some(tls) => {
             match tokio::time::timeout(idle_timeout, tls.acceptor().accept(stream)).await {
                 Ok(Ok(stream)) => {
@@ -133,7 +159,11 @@ async fn serve_connection<A, F>(
                         Some(ProtocolVersion::TLSv1_3) => Some(TlsVersion::V1_3),
                         _ => None,
                     };
-                    serve_requests(settings, stream, remote, version, handler, watcher).await
+                    let state_of = |stream: &TlsStream<linger::LentStream<C>>| {
+                        stream.get_ref().0.get_ref().state()
+                    };
+                    serve_requests(settings, stream, state_of, remote, version, handler, watcher)
+                        .await
                 }
                 Ok(Err(error)) => {
                     tracing::debug!(%error, "the TLS handshake with a client failed");
@@ -151,14 +181,15 @@ async fn serve_connection<A, F>(
     }
 }
 
-/// Serves a connection's requests in order. A handler that is not ready at its first poll moves to its own task and
-/// finishes even if the client disconnects, so that nothing is left half done. The connection counts against the
-/// connection limit until these tasks end.
+/// Serves a connection's requests in order. A handler that is not ready at its first poll moves to its own task. If the
+/// client disconnects, the handler begins no further change, but still cleans up and writes its audit lines. The
+/// connection counts against the connection limit until these tasks end.
 ///
 /// Returns whether the client may still be sending a request that already has its response.
 async fn serve_requests<S, A, F>(
     settings: Arc<ListenerSettings>,
     stream: S,
+    state_of: fn(&S) -> SocketState,
     peer: IpAddr,
     tls_version: Option<TlsVersion>,
     handler: A,
@@ -173,7 +204,10 @@ where
     let tasks = TaskTracker::new();
     let metrics = RequestMetrics::default();
     let unread = UnreadFlag::default();
-    let service = service_fn(|request: Request<Incoming>| {
+    let (stream, presence) = WatchedStream::new(stream, state_of);
+    let service = service_fn(|mut request: Request<Incoming>| {
+        presence.set_handling(true);
+        request.extensions_mut().insert::<Arc<dyn WaitingCaller>>(presence.clone());
         let url = (settings.public_url.as_deref(), settings.tls.is_some());
         let remote = forwarded::client_address(peer, request.headers(), &settings.trusted_proxies);
         let mut info = RequestInfo::new(request.headers(), remote, url, &settings.env);
@@ -187,11 +221,14 @@ where
         // `Err` is not a failure: it holds the task of a handler that is still running.
         let ready_or_spawned =
             handling.as_mut().now_or_never().ok_or_else(|| tasks.spawn(handling));
+        let presence = presence.clone();
         async move {
-            match ready_or_spawned {
+            let response = match ready_or_spawned {
                 Ok(response) => Ok(response),
                 Err(task) => task.await,
-            }
+            };
+            presence.set_handling(false);
+            response
         }
     });
     let served = http1::Builder::new()

@@ -16,7 +16,7 @@ use crate::{
         workers::GatewayWorkers,
     },
 };
-use client::Client;
+use client::{Client, WaitingCaller};
 use std::{
     ops::Deref,
     sync::{Arc, Weak},
@@ -144,11 +144,15 @@ impl Gateway {
         &self,
         scope: &Arc<RequestScope>,
         reservation: &Arc<MemoryReservation>,
+        caller: Option<Arc<dyn WaitingCaller>>,
     ) -> Self {
-        let client = match scope.id.parse() {
+        let mut client = match scope.id.parse() {
             Ok(trace) => self.client.traced(trace),
             Err(_) => self.client.clone(),
         };
+        if let Some(caller) = caller {
+            client = client.for_caller(caller);
+        }
         Self {
             shared: self.shared.clone(),
             client,

@@ -34,6 +34,11 @@ impl AttemptError {
         }
     }
 
+    /// Whether the error shows that the partition is within reach.
+    pub(super) fn is_from_leader(&self) -> bool {
+        !self.retryable || self.error.subject == Subject::Volume
+    }
+
     /// Whether this is the partition's final verdict. Other errors imply nothing about earlier attempts.
     pub(super) fn is_partition_verdict(&self) -> bool {
         !self.is_auth_failure() && !self.is_server_specific()
