@@ -278,6 +278,7 @@ impl ClientBuilder {
             self.seeds,
             self.deadline,
             self.random,
+            servers.links.clone(),
         );
         let memory = self.memory.map_or_else(TransferMemory::process_wide, TransferMemory::new);
         let metadata = Arc::new(metadata);

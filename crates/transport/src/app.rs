@@ -81,6 +81,9 @@ pub struct PlaintextMarker;
 #[derive(Debug, Clone, Copy)]
 pub struct PeerAddress(pub IpAddr);
 
+/// The header of a liveness check that the server returns, so that packets of full size travel both ways.
+pub const PADDING: header::HeaderName = header::HeaderName::from_static("x-cairn-padding");
+
 const TLS_REQUIRED: &str = "this cluster requires TLS: pass `--cluster-tls used` to daemons and commands that use \
  the cluster secret, and add the public key line from `cairn secret status FILE` to credentials \
  files";
@@ -213,7 +216,13 @@ impl App {
         B::Error: std::error::Error + Send + Sync + 'static,
     {
         match request.uri().path() {
-            "/health/live" => return text(StatusCode::OK, "live\n"),
+            "/health/live" => {
+                let mut response = text(StatusCode::OK, "live\n");
+                if let Some(padding) = request.headers_mut().remove(PADDING) {
+                    response.headers_mut().insert(PADDING, padding);
+                }
+                return response;
+            }
             "/health/ready" => {
                 return match (self.0.health)() {
                     Ok(()) => text(StatusCode::OK, self.readiness_text()),

@@ -32,7 +32,8 @@ mod token;
 mod trace;
 
 pub use app::{
-    App, Body, BoxError, Health, HttpHandler, PeerAddress, PlaintextMarker, Warnings, full_body,
+    App, Body, BoxError, Health, HttpHandler, PADDING, PeerAddress, PlaintextMarker, Warnings,
+    full_body,
 };
 pub use authenticator::{
     AdmittedCall, Bearer, Caller, Gate, Seconds, SupervisedCall, UserSupervisor, denied, revoked,

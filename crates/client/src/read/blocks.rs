@@ -1,11 +1,12 @@
 //! Streams the blocks of one chunk from its server and verifies each on arrival.
 
-use crate::{VolumeRef, rpc::chunk_servers::ChunkClient};
+use crate::{Error, VolumeRef, rpc::chunk_servers::ChunkClient};
+use bytes::Bytes;
 use http_body_util::BodyExt;
-use model::{BlobId, ChunkName};
+use model::{BlobId, ChunkName, Method};
 use std::{ops::Range, sync::Arc, time::Duration};
-use stripe::read::{BlockBuffer, ChunkLoss, Fragment};
-use stripe::{BlockSeed, Stripe};
+use stripe::read::{BlockBuffer, ChunkLoss, Fragment, PositionMask, StripeData, StripeReader};
+use stripe::{BlockSeed, Stripe, StripeRange};
 use tokio::time::{Instant, timeout};
 
 /// Idle timeout of a chunk read.
@@ -114,4 +115,36 @@ impl BlockStream {
         self.blocks.push(data);
         Ok(())
     }
+}
+
+/// The positions that hold a range of a stripe. Any copy counts as the first position.
+pub(crate) fn needed_positions(method: Method, range: &StripeRange) -> PositionMask {
+    match method {
+        Method::Copies { .. } => 1,
+        Method::Erasure { .. } => range.fragments().fold(0, |mask, (j, _)| mask | 1 << j),
+    }
+}
+
+/// The bytes of a range of the stripe that `reader` has just read.
+pub(crate) fn stripe_slices(
+    reader: &StripeReader<BlockStream>,
+    method: Method,
+    range: &StripeRange,
+    data: &StripeData,
+) -> Result<Vec<Bytes>, Error> {
+    let mut slices = Vec::new();
+    match (data, method) {
+        (StripeData::Direct(copy), Method::Copies { .. }) => {
+            reader.fragment(*copy)?.append_range(range.range.clone(), &mut slices);
+        }
+        (StripeData::Direct(_), Method::Erasure { .. }) => {
+            for (j, within) in range.fragments() {
+                reader.fragment(j)?.append_range(within, &mut slices);
+            }
+        }
+        (StripeData::Decoded(fragments, _), _) => {
+            slices.extend(range.fragments().map(|(j, within)| fragments[j].slice(within)));
+        }
+    }
+    Ok(slices)
 }

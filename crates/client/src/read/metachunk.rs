@@ -4,7 +4,7 @@ use crate::{
     Error, VolumeRef,
     counters::Counters,
     read::{
-        blocks::{BlockStream, ChunkSource},
+        blocks::{BlockStream, ChunkSource, needed_positions, stripe_slices},
         reader::{ChunkLocations, ReadContext, ReaderSink, replaced_error},
     },
 };
@@ -27,7 +27,7 @@ pub(crate) struct MetachunkReader<'a> {
     origin: BlobId,
     length: u64,
     losses: Vec<(usize, ChunkLoss)>,
-    /// Positions whose volume is down, or has failed recently.
+    /// Positions whose volume is down, has failed recently, or has a poor link.
     degraded: PositionMask,
     /// The last stripe of the range. Each GET requests the blocks up to this stripe.
     last_stripe: Option<Stripe>,
@@ -112,7 +112,7 @@ impl<'a> MetachunkReader<'a> {
         order.sort_by_cached_key(|position| {
             let volume = self.source(*position).map(|s| s.volume);
             let rank = volume.map(|v| {
-                let degraded = !v.up || health.failed_recently(v.id);
+                let degraded = self.context.servers.is_degraded(&v);
                 (degraded, health.latency(v.id).as_millis(), std::cmp::Reverse(v.score))
             });
             (*position >= data, rank.is_none(), rank, *position)
@@ -121,10 +121,9 @@ impl<'a> MetachunkReader<'a> {
     }
 
     fn find_degraded(&self) -> PositionMask {
-        let health = &self.context.servers.health;
         let is_degraded = |p: &usize| {
             let volume = self.source(*p).map(|s| s.volume);
-            volume.is_some_and(|v| !v.up || health.failed_recently(v.id))
+            volume.is_some_and(|v| self.context.servers.is_degraded(&v))
         };
         (0..self.method.width()).filter(is_degraded).fold(0, |mask, p| mask | 1 << p)
     }
@@ -135,12 +134,7 @@ impl<'a> MetachunkReader<'a> {
         reader: &mut StripeReader<BlockStream>,
         stripe_range: &StripeRange,
     ) -> Result<Vec<Bytes>, Error> {
-        let is_replicated = matches!(self.method, Method::Copies { .. });
-        let needed = if is_replicated {
-            1
-        } else {
-            stripe_range.fragments().fold(0, |mask, (j, _)| mask | 1 << j)
-        };
+        let needed = needed_positions(self.method, stripe_range);
         let (context, avoid) = (self.context, self.degraded);
         let delay = context
             .servers
@@ -154,23 +148,14 @@ impl<'a> MetachunkReader<'a> {
         {
             context.servers.health.record_failure(source.volume.id);
         }
-        let mut slices = Vec::new();
-        match data {
-            StripeData::Direct(copy) if is_replicated => {
-                reader.fragment(copy)?.append_range(stripe_range.range.clone(), &mut slices)
-            }
-            StripeData::Direct(_) => {
-                for (j, range) in stripe_range.fragments() {
-                    reader.fragment(j)?.append_range(range, &mut slices);
-                }
+        match (&data, self.method) {
+            (StripeData::Direct(_), Method::Copies { .. }) => {}
+            (StripeData::Direct(_), Method::Erasure { .. }) => {
                 self.check_stripe_checksums(&stripe_range.stripe, reader.fragments());
             }
-            StripeData::Decoded(data, _) => {
-                Counters::add(&context.counters.stripes_decoded, 1);
-                slices.extend(stripe_range.fragments().map(|(j, range)| data[j].slice(range)));
-            }
+            (StripeData::Decoded(..), _) => Counters::add(&context.counters.stripes_decoded, 1),
         }
-        Ok(slices)
+        stripe_slices(reader, self.method, stripe_range, &data)
     }
 
     /// Records damage for fragments whose data is intact but whose stored stripe checksum is wrong: they can be read

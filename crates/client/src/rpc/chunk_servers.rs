@@ -1,7 +1,8 @@
 //! HTTP requests to chunk servers, each for a single chunk.
 
 use crate::rpc::{
-    body_queue::QueuedBody, capabilities::CapabilitySet, volume_health::VolumeTracker,
+    body_queue::QueuedBody, capabilities::CapabilitySet, links::LinkTracker,
+    volume_health::VolumeTracker,
 };
 use bytes::Bytes;
 use http::{HeaderValue, Method, Request, Response, StatusCode, header};
@@ -172,9 +173,11 @@ impl ChunkPutError {
 }
 
 /// The client for all chunk servers of a cluster, shared by all operations.
+#[derive(Clone)]
 pub(crate) struct ChunkClient {
     pool: HttpPool,
     pub(crate) health: Arc<VolumeTracker>,
+    pub(crate) links: Arc<LinkTracker>,
     /// The trace ID sent with all requests, if set.
     pub(crate) trace: Option<TraceId>,
     /// The account that reads and writes are charged to. Chunk servers share their memory among accounts.
@@ -240,19 +243,23 @@ async fn read_failure(response: Response<impl http_body::Body<Data = Bytes> + Un
 
 impl ChunkClient {
     pub(crate) fn new(pool: HttpPool) -> Self {
-        Self { pool, health: Arc::default(), trace: None, account: AccountTag::default() }
+        let links = Arc::new(LinkTracker::new(pool.clone()));
+        Self { pool, health: Arc::default(), links, trace: None, account: AccountTag::default() }
     }
 
     /// Returns a handle that sends this trace ID with all requests.
     pub(crate) fn traced(&self, trace: &TraceId) -> Self {
-        let (pool, health) = (self.pool.traced(trace), self.health.clone());
-        Self { pool, health, trace: Some(trace.clone()), account: self.account }
+        Self { pool: self.pool.traced(trace), trace: Some(trace.clone()), ..self.clone() }
     }
 
     /// Returns a handle for the transfers of one account.
     pub(crate) fn for_account(&self, account: &AccountName) -> Arc<Self> {
-        let (pool, health, trace) = (self.pool.clone(), self.health.clone(), self.trace.clone());
-        Arc::new(Self { pool, health, trace, account: AccountTag::of(account.as_str()) })
+        Arc::new(Self { account: AccountTag::of(account.as_str()), ..self.clone() })
+    }
+
+    /// Whether reads should use a volume only if they must: it is down, has just failed, or has a poor link.
+    pub(crate) fn is_degraded(&self, volume: &VolumeRef) -> bool {
+        !volume.up || self.health.failed_recently(volume.id) || self.links.is_poor(&volume.address)
     }
 
     async fn send(
@@ -291,7 +298,10 @@ impl ChunkClient {
         };
         let response = sent.map_err(|error| ChunkPutError::new(error_chain(&error)))?;
         match response.status() {
-            StatusCode::CREATED => Ok(()),
+            StatusCode::CREATED => {
+                self.links.record_stored(&volume.address);
+                Ok(())
+            }
             status => {
                 let full = status == StatusCode::INSUFFICIENT_STORAGE;
                 Err(ChunkPutError { full, reason: error_message(response).await })

@@ -14,7 +14,11 @@ mod rejection;
 pub use caller::WaitingCaller;
 pub(crate) use rejection::{AttemptError, explain_older_release};
 
-use crate::{Error, random::RandomSource, rpc::session::AuthSession};
+use crate::{
+    Error,
+    random::RandomSource,
+    rpc::{links::LinkTracker, session::AuthSession},
+};
 use caller::{CALLER_HAS_GONE, Outage};
 use failover::{CallFailure, HEDGE_DELAY, MAX_BACKOFF};
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
@@ -149,6 +153,7 @@ pub(crate) struct MetadataConnections {
     /// The partitions whose calls get no response from a leader.
     outages: Mutex<BTreeMap<PartitionId, Outage>>,
     map: Mutex<CachedMap>,
+    pub(crate) links: Arc<LinkTracker>,
     /// The cluster time, from the timestamps in cluster maps.
     pub(crate) time: ClusterTime,
     /// The clocks of the servers that have reported theirs.
@@ -162,6 +167,7 @@ impl MetadataRpc {
         seeds: Vec<String>,
         deadline: Duration,
         random: RandomSource,
+        links: Arc<LinkTracker>,
     ) -> Self {
         let shared = MetadataConnections {
             connector,
@@ -173,6 +179,7 @@ impl MetadataRpc {
             unresponsive: Mutex::default(),
             outages: Mutex::default(),
             map: Mutex::default(),
+            links,
             time: ClusterTime::default(),
             clocks: Mutex::default(),
         };

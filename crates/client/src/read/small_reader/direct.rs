@@ -35,7 +35,7 @@ pub(super) async fn read(
     }
 }
 
-/// Splits a range into chunk ranges. Returns `None` if a chunk is absent, or its volume is down or failed recently.
+/// Splits a range into chunk ranges. Returns `None` if a chunk is absent, or its volume is degraded.
 fn pieces<'a>(
     servers: &ChunkClient,
     volumes: &'a [VolumeRef],
@@ -50,7 +50,7 @@ fn pieces<'a>(
         let usable_volume = |position: usize| {
             let id = (*metachunk.volumes.get(position)?)?;
             let volume = volumes.iter().find(|volume| volume.id == id)?;
-            (volume.up && !health.failed_recently(id)).then_some((position, volume))
+            (!servers.is_degraded(volume)).then_some((position, volume))
         };
         let best_copy = || {
             (0..metachunk.volumes.len()).filter_map(usable_volume).min_by_key(|copy| rank(copy.1))

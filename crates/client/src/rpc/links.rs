@@ -1,0 +1,200 @@
+//! The state of the network between this process and each server.
+//!
+//! A probe is a liveness check that needs no disk, so it distinguishes a server that is busy from one that is out of
+//! reach. Daemons probe all servers in turn. Other clients probe only the servers of an upload that takes long.
+
+use bytes::Bytes;
+use http::{HeaderValue, Request};
+use http_body_util::{BodyExt, Limited};
+use parking_lot::Mutex;
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    sync::Arc,
+    time::Duration,
+};
+use tokio::time::{Instant, timeout};
+use transport::{HttpPool, PADDING};
+
+/// The size of a probe and of its response: more than a jumbo frame, and enough to notice a link of 10 Mbit/s.
+static FULL_SIZE: [u8; 16 * 1024] = [b'x'; 16 * 1024];
+
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The shortest interval between two probes of a server.
+const MIN_PROBE_INTERVAL: Duration = Duration::from_millis(900);
+
+/// For how long after its start a failed probe counts.
+const FAULT_LIFETIME: Duration = Duration::from_secs(10);
+
+/// A link is slow if this many probes in a row took longer than both `MIN_SLOW_ROUND_TRIP` and `SLOW_FACTOR` times
+/// those of the fastest link.
+const SAMPLES: usize = 3;
+const MIN_SLOW_ROUND_TRIP: Duration = Duration::from_millis(15);
+const SLOW_FACTOR: u32 = 5;
+
+/// Why a probe failed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum LinkFault {
+    /// The connection was refused or closed, as by a server that is stopping.
+    Refused,
+    /// No response arrived.
+    Silent,
+    /// Only a small probe got a response, as with a wrong MTU.
+    LosesLargePackets,
+}
+
+#[derive(Default)]
+struct Link {
+    /// The times of the last successful probes.
+    round_trips: VecDeque<Duration>,
+    /// The result of the last probe if it failed, and when that probe started.
+    fault: Option<(LinkFault, Instant)>,
+    /// The number of probes that have failed in a row.
+    failures: u32,
+    /// Whether the link was slow at its last probe.
+    is_slow: bool,
+    probed_at: Option<Instant>,
+    is_probing: bool,
+    /// When the server last acknowledged a chunk.
+    stored_at: Option<Instant>,
+}
+
+impl Link {
+    /// The fault that the last probe found, if that started after `since`. A probe also fails on a link that is
+    /// full of chunks, which is no fault.
+    fn fault_since(&self, since: Option<Instant>) -> Option<LinkFault> {
+        let (fault, started) = self.fault?;
+        let is_recent = started.elapsed() < FAULT_LIFETIME && Some(started) >= since;
+        let is_only_full = fault != LinkFault::Refused && self.stored_at > Some(started);
+        (is_recent && !is_only_full).then_some(fault)
+    }
+
+    fn is_unreachable(&self) -> bool {
+        self.fault_since(None).is_some_and(|fault| fault != LinkFault::Refused)
+    }
+
+    fn best_round_trip(&self) -> Option<Duration> {
+        self.round_trips.iter().min().copied()
+    }
+}
+
+/// The results of the probes, by address.
+pub(crate) struct LinkTracker {
+    pool: HttpPool,
+    links: Mutex<BTreeMap<String, Link>>,
+}
+
+impl LinkTracker {
+    pub(crate) fn new(pool: HttpPool) -> Self {
+        Self { pool, links: Mutex::default() }
+    }
+
+    /// Probes a server in the background, unless it was just probed.
+    pub(crate) fn probe(self: &Arc<Self>, address: &str) {
+        let started = Instant::now();
+        let mut links = self.links.lock();
+        let link = links.entry(address.to_owned()).or_default();
+        if link.is_probing || link.probed_at.is_some_and(|at| started - at < MIN_PROBE_INTERVAL) {
+            return;
+        }
+        link.is_probing = true;
+        link.probed_at = Some(started);
+        tokio::spawn(self.clone().run_probe(address.to_owned(), started));
+    }
+
+    async fn run_probe(self: Arc<Self>, address: String, started: Instant) {
+        let outcome = self.exchange(&address, &FULL_SIZE).await;
+        self.record(&address, started, outcome);
+        if outcome == Err(LinkFault::Silent) {
+            let small = timeout(PROBE_TIMEOUT / 4, self.exchange(&address, &[])).await;
+            let fault = match small {
+                Ok(Ok(_)) => LinkFault::LosesLargePackets,
+                _ => LinkFault::Silent,
+            };
+            self.update(&address, |link| link.fault = Some((fault, started)));
+        }
+        self.update(&address, |link| link.is_probing = false);
+    }
+
+    /// Returns the time until the response. Its status does not matter, since a proxy may reject so large a header.
+    async fn exchange(&self, address: &str, padding: &'static [u8]) -> Result<Duration, LinkFault> {
+        let started = Instant::now();
+        let exchange = async {
+            let padding = HeaderValue::from_maybe_shared(Bytes::from_static(padding)).ok()?;
+            let request = Request::get("/health/live").header(PADDING, padding);
+            let request = request.body(transport::full_body(Bytes::new())).ok()?;
+            let body = self.pool.send(address, request).await.ok()?.into_body();
+            // The connection is reused only after its body was read.
+            drop(Limited::new(body, FULL_SIZE.len()).collect().await);
+            Some(started.elapsed())
+        };
+        timeout(PROBE_TIMEOUT, exchange).await.or(Err(LinkFault::Silent))?.ok_or(LinkFault::Refused)
+    }
+
+    fn record(&self, address: &str, started: Instant, outcome: Result<Duration, LinkFault>) {
+        let mut links = self.links.lock();
+        let others = links.iter().filter(|(other, _)| *other != address);
+        let fastest_other = others.filter_map(|(_, link)| link.best_round_trip()).min();
+        let Some(link) = links.get_mut(address) else { return };
+        match outcome {
+            Ok(round_trip) => {
+                link.fault = None;
+                link.failures = 0;
+                link.round_trips.truncate(SAMPLES - 1);
+                link.round_trips.push_front(round_trip);
+            }
+            Err(fault) => {
+                // A wrong MTU stays the diagnosis until a small probe fails too.
+                let fault = match (fault, link.fault) {
+                    (LinkFault::Silent, Some((known @ LinkFault::LosesLargePackets, _))) => known,
+                    _ => fault,
+                };
+                link.fault = Some((fault, started));
+                link.failures = link.failures.saturating_add(1);
+                link.round_trips.clear();
+            }
+        }
+        let bound = fastest_other.map(|other| (other * SLOW_FACTOR).max(MIN_SLOW_ROUND_TRIP));
+        link.is_slow = link.round_trips.len() == SAMPLES
+            && bound.is_some_and(|bound| link.best_round_trip() > Some(bound));
+    }
+
+    fn update(&self, address: &str, change: impl FnOnce(&mut Link)) {
+        if let Some(link) = self.links.lock().get_mut(address) {
+            change(link);
+        }
+    }
+
+    /// Records that a server has acknowledged a chunk.
+    pub(crate) fn record_stored(&self, address: &str) {
+        self.update(address, |link| link.stored_at = Some(Instant::now()));
+    }
+
+    /// Whether a probe that started after `since` has failed.
+    pub(crate) fn has_failed_since(&self, address: &str, since: Instant) -> bool {
+        self.links.lock().get(address).is_some_and(|link| link.fault_since(Some(since)).is_some())
+    }
+
+    /// The servers on which a chunk would wait for its timeout. They are probed again, so that they do not stay in
+    /// this set for longer than their fault lasts.
+    pub(crate) fn unreachable(self: &Arc<Self>) -> BTreeSet<String> {
+        let addresses: BTreeSet<String> = {
+            let links = self.links.lock();
+            links
+                .iter()
+                .filter(|(_, link)| link.is_unreachable())
+                .map(|(address, _)| address.clone())
+                .collect()
+        };
+        addresses.iter().for_each(|address| self.probe(address));
+        addresses
+    }
+
+    /// Whether reads should prefer other servers.
+    pub(crate) fn is_poor(&self, address: &str) -> bool {
+        self.links.lock().get(address).is_some_and(|link| {
+            link.is_unreachable()
+                || link.is_slow && link.probed_at.is_some_and(|at| at.elapsed() < FAULT_LIFETIME)
+        })
+    }
+}
