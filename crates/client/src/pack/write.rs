@@ -123,7 +123,7 @@ impl StreamedBlob {
         };
         let method = prepared.policy.method;
         let quorum = if self.needs_all_chunks { method.width() } else { method.quorum() };
-        let writer = blob_write.writer(Arc::new(placer), self.source.size, false, quorum)?;
+        let writer = blob_write.writer(Arc::new(placer), self.source.size, false, quorum, None)?;
         let Some(hash) = self.hash else {
             return Ok(prepared.extent(Box::pin(writer.write_unhashed(self.source)).await?));
         };

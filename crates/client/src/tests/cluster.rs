@@ -7,7 +7,7 @@ use crate::{
     read::reader::{self, ChunkLocations, ReadContext, ReadMetadata},
     rpc::chunk_servers::ChunkClient,
     write::{
-        metachunk::{MetachunkPlacement, WriteContext},
+        metachunk::{MetachunkPlacement, Relocation, WriteContext},
         orphans::OrphanGuard,
         writer::{MetachunkPlacer, ObjectWriter, SOURCE_STALL_TIMEOUT, WriteSpec, WrittenData},
     },
@@ -130,6 +130,8 @@ pub(super) struct ChunkFixture {
     pub(super) md5: bool,
     /// How long a source may take to fill a stripe before its metachunk is closed.
     pub(super) stall_timeout: Duration,
+    /// Whether writes move away from volumes that fail.
+    pub(super) relocates: bool,
     address: String,
     volume_count: u32,
 }
@@ -192,6 +194,7 @@ impl ChunkFixture {
             locate_calls: Arc::default(),
             md5: true,
             stall_timeout: SOURCE_STALL_TIMEOUT,
+            relocates: false,
             address,
             volume_count: count,
         }
@@ -254,12 +257,20 @@ impl ChunkFixture {
             length: source.size,
             stall_timeout: self.stall_timeout,
         };
+        let candidates = self.volumes();
         let context = WriteContext {
             servers: self.servers.clone(),
             counters: self.counters.clone(),
             orphans: Arc::new(OrphanGuard::new(self.servers.clone())),
             blob: BLOB,
             quorum: policy.method.quorum(),
+            relocation: self.relocates.then(|| Relocation {
+                readable_from: policy.method.data(),
+                volumes: Box::new(move || {
+                    candidates.iter().map(|v| (v.id, v.address.clone())).collect()
+                }),
+            }),
+            disturbed: Default::default(),
             failed: Default::default(),
             error: Default::default(),
         };
@@ -271,6 +282,7 @@ impl ChunkFixture {
         let writer = ObjectWriter::new(spec, Arc::new(context), Arc::new(placer), memory, first)?;
         let written = writer.write(source).await?;
         orphans.disarm();
+        orphans.rearm_unreferenced();
         Ok(written)
     }
 
@@ -409,9 +421,13 @@ impl MetachunkPlacer for FixedPlacer {
     fn place(
         &self,
         count: u32,
-        _: Vec<VolumeId>,
+        avoid: Vec<VolumeId>,
     ) -> BoxFuture<'static, Result<Vec<MetachunkPlacement>, Error>> {
-        futures::future::ready(Ok(self.placements(count))).boxed()
+        let mut volumes = self.volumes.clone();
+        volumes.retain(|volume| !avoid.contains(&volume.id));
+        let mut placements = Self { volumes, width: self.width }.placements(count);
+        placements.iter_mut().for_each(|placement| placement.write_id.0 += avoid.len() as u64);
+        futures::future::ready(Ok(placements)).boxed()
     }
 }
 

@@ -185,6 +185,30 @@ async fn a_volume_that_breaks_or_hangs_in_the_middle_is_dropped() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_metachunk_below_its_quorum_is_written_again_on_other_volumes() {
+    // The volumes break in the middle of the upload, and in its last stripe.
+    for (method, size) in [
+        ("ec/algo=rs_vand,k=2,m=2", 128 * BLOCK + 5),
+        ("ec/algo=rs_vand,k=2,m=2", 4 * BLOCK - 5),
+        ("plain/nb_copy=3", 64 * BLOCK + 5),
+    ] {
+        let mut cluster = ChunkFixture::new(6).await;
+        cluster.relocates = true;
+        let policy = policy(method, 512);
+        let data = test_data(size);
+        cluster.inject_fault(1, VolumeFault::BreakPut(100_000));
+        cluster.inject_fault(3, VolumeFault::BreakPut(100_000));
+        let written = cluster.write(&policy, data.clone()).await.unwrap();
+        let width = policy.method.width();
+        assert!(written.metachunks.iter().all(|m| m.durable() == width), "{written:?}");
+        assert_eq!(written.md5.unwrap()[..], Md5::digest(&data)[..]);
+        let object = cluster.object(&policy, &written);
+        assert!(cluster.read(&object, 0..size as u64).await.0.unwrap() == data);
+        wait_for_file_count(&cluster, written.metachunks.len() * width).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn spare_replaces_a_volume_that_never_requests_the_body() {
     let cluster = ChunkFixture::new(5).await;
     cluster.inject_fault(1, VolumeFault::HangPut(0));

@@ -4,14 +4,14 @@ use crate::{
     Error,
     rpc::{container_handle::ContainerHandle, context::ClientContext},
     write::{
-        metachunk::WriteContext,
+        metachunk::{Relocation, WriteContext},
         orphans::OrphanGuard,
         prepare::{MetadataPlacer, PreparedBlob},
         source::Source,
         writer::{MetachunkPlacer, ObjectWriter, SOURCE_STALL_TIMEOUT, WriteSpec, WrittenData},
     },
 };
-use model::{BlobId, ObjectName};
+use model::{Administrative, BlobId, ObjectName};
 use std::sync::Arc;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -42,7 +42,20 @@ impl BlobWrite<'_> {
             ..MetadataPlacer::new(self.handle)
         };
         let quorum = prepared.policy.method.quorum();
-        self.writer(Arc::new(placer), source.size, md5, quorum)?.write(source).await
+        let metadata = self.handle.metadata.clone();
+        let policy = prepared.policy.name.clone();
+        // The cached map may still list a volume as down that has returned, so liveness does not count.
+        let volumes = move || {
+            let Some(map) = metadata.known_map() else { return Vec::new() };
+            let pool = map.pool_of(&policy);
+            let usable = pool.iter().filter(|volume| volume.administrative == Administrative::In);
+            usable.map(|volume| (volume.id, volume.address.clone())).collect()
+        };
+        let relocation =
+            Relocation { readable_from: prepared.policy.method.data(), volumes: Box::new(volumes) };
+        self.writer(Arc::new(placer), source.size, md5, quorum, Some(relocation))?
+            .write(source)
+            .await
     }
 
     /// Creates a writer that calls `placer` once the prepared placements are used up.
@@ -52,6 +65,7 @@ impl BlobWrite<'_> {
         length: Option<u64>,
         md5: bool,
         quorum: usize,
+        relocation: Option<Relocation>,
     ) -> Result<ObjectWriter, Error> {
         let prepared = self.prepared;
         let spec = WriteSpec {
@@ -70,6 +84,8 @@ impl BlobWrite<'_> {
             orphans: self.orphans.clone(),
             blob: prepared.blob,
             quorum,
+            relocation,
+            disturbed: Default::default(),
             failed: CancellationToken::new(),
             error: Default::default(),
         };

@@ -22,7 +22,7 @@ use futures::{
 use model::{BlobId, ChunkName, VolumeId, WriteId};
 use parking_lot::Mutex;
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     ops::ControlFlow,
     sync::{
         Arc,
@@ -31,7 +31,7 @@ use std::{
     time::Duration,
 };
 use tokio::{
-    sync::mpsc,
+    sync::{Notify, mpsc},
     time::{Instant, MissedTickBehavior, interval_at},
 };
 use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
@@ -84,13 +84,38 @@ pub(crate) struct WriteContext {
     pub(crate) orphans: Arc<OrphanGuard>,
     pub(crate) blob: BlobId,
     pub(crate) quorum: usize,
+    /// `None` if each metachunk must stay on the volumes where it began.
+    pub(crate) relocation: Option<Relocation>,
+    /// Notified when a metachunk loses a volume or is about to, if the upload can move.
+    pub(crate) disturbed: Notify,
     /// Cancelled when any metachunk fails.
     pub(crate) failed: CancellationToken,
     /// The error of the first failed metachunk.
     pub(crate) error: Mutex<Option<Error>>,
 }
 
+/// What an upload needs to write a metachunk again on other volumes.
+pub(crate) struct Relocation {
+    /// The number of chunks from which a metachunk can be read.
+    pub(crate) readable_from: usize,
+    /// Lists the volumes that may accept chunks, with the addresses of their servers.
+    pub(crate) volumes: Box<dyn Fn() -> Vec<(VolumeId, String)> + Send + Sync>,
+}
+
 impl WriteContext {
+    /// The number of chunks that a metachunk needs after these failures.
+    fn minimum(&self, failures: &[VolumeFailure], unreachable: &BTreeSet<String>) -> usize {
+        let Some(relocation) = &self.relocation else { return self.quorum };
+        if failures.is_empty() && unreachable.is_empty() {
+            return self.quorum;
+        }
+        let mut volumes = (relocation.volumes)();
+        volumes.retain(|(id, address)| {
+            !unreachable.contains(address) && failures.iter().all(|failure| failure.volume != *id)
+        });
+        if volumes.len() >= self.quorum { relocation.readable_from } else { self.quorum }
+    }
+
     fn fail(&self, error: Error) {
         self.error.lock().get_or_insert(error);
         self.failed.cancel();
@@ -105,7 +130,7 @@ impl WriteContext {
 
 /// The result of writing a metachunk.
 pub(crate) struct MetachunkOutcome {
-    /// The volume of each position whose chunk is durable.
+    /// The volume of each position whose chunk is durable. With a [`Relocation`], these may be fewer than the quorum.
     pub(crate) volumes: Vec<Option<VolumeId>>,
     /// Volume failures that the write tolerated.
     pub(crate) failures: Vec<VolumeFailure>,
@@ -193,6 +218,11 @@ struct WritePlanDriver {
     failures: Vec<VolumeFailure>,
     /// Every chunk whose PUT was started, with its volume.
     started_chunks: Vec<(VolumeRef, ChunkName)>,
+    opened_at: Instant,
+    /// The positions whose servers have asked for the body.
+    connected: BTreeSet<usize>,
+    /// Whether the upload has been asked to end this metachunk.
+    is_disturbed: bool,
 }
 
 impl WritePlanDriver {
@@ -219,6 +249,9 @@ impl WritePlanDriver {
             ready_tx,
             failures: Vec::new(),
             started_chunks: Vec::new(),
+            opened_at: Instant::now(),
+            connected: BTreeSet::new(),
+            is_disturbed: false,
         }
     }
 
@@ -238,11 +271,58 @@ impl WritePlanDriver {
                     ControlFlow::Break(outcome) => return outcome,
                 }
             }
-            let event = self.next_event(&mut ticks).await;
-            commands = match event {
-                Some(event) => plan.handle(self.time.read(), event),
-                None => Vec::new(),
+            commands = Vec::new();
+            if let Some(event) = self.next_event(&mut ticks).await {
+                match event {
+                    WriteEvent::Connected(position) => drop(self.connected.insert(position)),
+                    WriteEvent::Acknowledged(_) => {}
+                    WriteEvent::Failed(_) | WriteEvent::Progress { .. } => {
+                        self.check_servers(&mut plan)
+                    }
+                }
+                commands = plan.handle(self.time.read(), event);
+                if plan.alive() < self.context.quorum {
+                    self.disturb();
+                }
+            }
+        }
+    }
+
+    /// Probes the servers of a write that has a failure or takes long, and informs the plan.
+    fn check_servers(&mut self, plan: &mut WritePlan) {
+        if plan.remote {
+            return;
+        }
+        let links = &self.context.servers.links;
+        let mut is_losing_server = false;
+        for position in 0..self.attempts.len() {
+            let Some(volume) = self.volume_of(position).and_then(|id| self.volumes.get(&id)) else {
+                continue;
             };
+            if self.opened_at.elapsed() >= TICK {
+                links.probe(&volume.address);
+            }
+            is_losing_server |= self.is_streaming(position)
+                && links.has_failed_since(&volume.address, self.opened_at);
+        }
+        let unreachable = links.unreachable();
+        let volumes = self.volumes.values().filter(|volume| unreachable.contains(&volume.address));
+        plan.unreachable = volumes.map(|volume| volume.id).collect();
+        plan.minimum = self.context.minimum(&self.failures, &unreachable);
+        if is_losing_server {
+            self.disturb();
+        }
+    }
+
+    /// Whether a position has begun to receive data, and more is to come.
+    fn is_streaming(&self, position: usize) -> bool {
+        self.connected.contains(&position) && !self.queues[position].is_ended()
+    }
+
+    /// Asks the upload to end this metachunk, and to go on with a new placement.
+    fn disturb(&mut self) {
+        if self.context.relocation.is_some() && !std::mem::replace(&mut self.is_disturbed, true) {
+            self.context.disturbed.notify_one();
         }
     }
 
@@ -318,6 +398,9 @@ impl WritePlanDriver {
             WriteCommand::Drop { position, stalled } => {
                 if stalled {
                     self.cancel(position, "the transfer stalled");
+                }
+                if self.is_streaming(position) {
+                    self.disturb();
                 }
                 self.attempts[position] = None;
                 self.queues[position].close();

@@ -6,11 +6,16 @@
 //! The limit is two seconds if a spare can replace it or a quorum is already durable, unless the others were slow too.
 //! A position that the quorum may need gets 30 seconds: dropping it would fail a write to servers that are only busy.
 //!
-//! The plan waits for every position. It succeeds if a quorum acknowledged, and fails as soon as a quorum is
+//! A position whose server is known to be unreachable gets one second, unless the write would fail without it.
+//!
+//! The plan waits for every position. It succeeds if the `minimum` acknowledged, and fails as soon as that is
 //! impossible.
 
 use model::VolumeId;
-use std::{collections::VecDeque, time::Duration};
+use std::{
+    collections::{BTreeSet, VecDeque},
+    time::Duration,
+};
 
 /// How long a position may stall while a quorum advances.
 pub(crate) const STALL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -22,6 +27,9 @@ const SLOWDOWN_FACTOR: u32 = 4;
 
 /// How long a position may stall if the quorum may need it.
 const NEEDED_STALL_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How long a position may stall if its server is unreachable.
+const UNREACHABLE_STALL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long a position on a remote volume may stall.
 const REMOTE_STALL_TIMEOUT: Duration = Duration::from_secs(60);
@@ -51,9 +59,9 @@ pub(crate) enum WriteCommand {
     Open { position: usize, volume: VolumeId },
     /// Drop a position.
     Drop { position: usize, stalled: bool },
-    /// Every position is acknowledged or dropped, and a quorum is durable on these volumes.
+    /// Every position is acknowledged or dropped, and the minimum is durable on these volumes.
     Succeed(Vec<Option<VolumeId>>),
-    /// A quorum is no longer possible.
+    /// The minimum is no longer possible.
     Fail,
 }
 
@@ -80,6 +88,11 @@ struct PositionProgress {
 #[derive(Debug)]
 pub(crate) struct WritePlan {
     quorum: usize,
+    /// The number of chunks without which the write fails: the quorum, or fewer if the metachunk can be written again
+    /// from them.
+    pub(crate) minimum: usize,
+    /// The volumes whose servers are unreachable.
+    pub(crate) unreachable: BTreeSet<VolumeId>,
     positions: Vec<PositionProgress>,
     spares: VecDeque<VolumeId>,
     /// The longest time that a position took to open, or to be acknowledged after its last byte.
@@ -116,6 +129,8 @@ impl WritePlan {
         (
             Self {
                 quorum,
+                minimum: quorum,
+                unreachable: BTreeSet::new(),
                 positions,
                 spares,
                 slowest_step: slowest,
@@ -129,6 +144,11 @@ impl WritePlan {
     /// The number of acknowledged chunks.
     pub(crate) fn durable(&self) -> usize {
         self.positions.iter().filter(|p| p.state == PositionState::Acknowledged).count()
+    }
+
+    /// The number of positions that are not dropped.
+    pub(crate) fn alive(&self) -> usize {
+        self.positions.iter().filter(|p| p.state != PositionState::Dropped).count()
     }
 
     /// Handles an event, and returns the commands to execute.
@@ -180,8 +200,10 @@ impl WritePlan {
         commands: &mut Vec<WriteCommand>,
     ) {
         let Some(position) = self.positions.get_mut(index) else { return };
+        let reachable_spare =
+            self.spares.iter().position(|spare| !self.unreachable.contains(spare));
         match position.state {
-            PositionState::Opening => match self.spares.pop_front() {
+            PositionState::Opening => match self.spares.remove(reachable_spare.unwrap_or(0)) {
                 Some(volume) => {
                     position.volume = volume;
                     position.last_progress = now;
@@ -239,6 +261,11 @@ impl WritePlan {
                 REMOTE_UPLOAD_TIMEOUT
             }
             _ if self.remote => REMOTE_STALL_TIMEOUT,
+            _ if self.unreachable.contains(&position.volume)
+                && (replaceable || self.has_minimum_within_reach()) =>
+            {
+                UNREACHABLE_STALL_TIMEOUT
+            }
             false => NEEDED_STALL_TIMEOUT,
             true if replaceable || self.durable() >= self.quorum => {
                 (self.slowest_step * SLOWDOWN_FACTOR).clamp(MIN_STALL_TIMEOUT, STALL_TIMEOUT)
@@ -248,10 +275,20 @@ impl WritePlan {
         now.saturating_sub(position.last_progress) >= timeout
     }
 
+    fn has_minimum_within_reach(&self) -> bool {
+        let counts = |p: &&PositionProgress| match p.state {
+            PositionState::Acknowledged => true,
+            PositionState::Dropped => false,
+            PositionState::Opening | PositionState::Streaming => {
+                !self.unreachable.contains(&p.volume)
+            }
+        };
+        self.positions.iter().filter(counts).count() >= self.minimum
+    }
+
     /// Emits `Fail` or `Succeed` once the outcome is decided.
     fn settle(&mut self, commands: &mut Vec<WriteCommand>) {
-        let is_alive = |p: &&PositionProgress| p.state != PositionState::Dropped;
-        if self.positions.iter().filter(is_alive).count() < self.quorum {
+        if self.alive() < self.minimum {
             self.finished = true;
             commands.push(WriteCommand::Fail);
             return;

@@ -82,8 +82,9 @@ impl MetadataPlacer {
     pub(crate) async fn prepare(
         &self,
         count: u32,
-        avoid: Vec<VolumeId>,
+        mut avoid: Vec<VolumeId>,
     ) -> Result<PreparedBlob, Error> {
+        avoid.extend(self.unreachable_volumes());
         let request = v1::PrepareRequest {
             account: self.handle.account.to_string(),
             container: self.handle.container.to_string(),
@@ -107,6 +108,17 @@ impl MetadataPlacer {
             .await
             .map_err(|error| error.with_write_size(self.size))?;
         PreparedBlob::new(response, sent_at)
+    }
+
+    /// The volumes that this process cannot reach. Empty if that is most of them: then the fault is probably here,
+    /// such as a pause of the process.
+    fn unreachable_volumes(&self) -> Vec<VolumeId> {
+        let metadata = &self.handle.metadata;
+        let servers = metadata.links.unreachable();
+        let Some(map) = metadata.known_map() else { return Vec::new() };
+        let unreachable = map.volumes.iter().filter(|volume| servers.contains(&volume.address));
+        let ids: Vec<_> = unreachable.map(|volume| volume.id).collect();
+        if 2 * ids.len() > map.volumes.len() { Vec::new() } else { ids }
     }
 }
 

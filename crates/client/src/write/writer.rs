@@ -1,5 +1,7 @@
 //! Writes an object's data: cuts the source into stripes, and groups the stripes into metachunks.
 
+mod rewrite;
+
 use crate::{
     Error, VolumeFailure,
     memory::{TransferMemory, TransferWindow},
@@ -14,7 +16,11 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use model::{AccountName, BlobId, ContainerName, Hash, Metachunk, ObjectName, Policy, VolumeId};
 use multimd5::Md5Stream;
-use std::{collections::VecDeque, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+    time::Duration,
+};
 use stripe::{StoredFooter, StripeGeometry};
 use tokio::{
     io::AsyncRead,
@@ -33,6 +39,12 @@ pub(crate) const SOURCE_STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Maximum number of metachunks that await acknowledgement while a later one is written.
 const MAX_FINISHING_METACHUNKS: usize = 2;
+
+/// How often an upload ends a metachunk early because of a server. A version's metachunks are limited.
+const MAX_MOVES: u32 = 100;
+
+/// For how long an upload avoids a volume that has failed. A restarted server is soon needed again.
+const AVOID_DURATION: Duration = Duration::from_secs(10);
 
 /// Maximum number of metachunks placed by one call.
 pub(crate) const MAX_PLACEMENTS: u32 = 16;
@@ -82,6 +94,17 @@ struct OpenMetachunk {
     bytes: u64,
 }
 
+impl OpenMetachunk {
+    fn stored_on(&self, volumes: Vec<Option<VolumeId>>) -> Metachunk {
+        Metachunk {
+            length: self.bytes,
+            write: self.placement.write_id,
+            volumes,
+            rewritten: Vec::new(),
+        }
+    }
+}
+
 /// Writes the data of one object or part.
 pub(crate) struct ObjectWriter {
     spec: WriteSpec,
@@ -99,6 +122,10 @@ pub(crate) struct ObjectWriter {
     finishing: VecDeque<OpenMetachunk>,
     /// The number of the next metachunk.
     next_number: u32,
+    /// The volumes that have failed, and when the writer learned of it.
+    failed_at: BTreeMap<VolumeId, Instant>,
+    /// How often the upload has moved to other volumes.
+    moves: u32,
     /// The result so far.
     written: WrittenData,
 }
@@ -134,6 +161,8 @@ impl ObjectWriter {
             next_placement_count: 1,
             finishing: VecDeque::new(),
             next_number: 0,
+            failed_at: BTreeMap::new(),
+            moves: 0,
             written: done,
         })
     }
@@ -189,14 +218,38 @@ impl ObjectWriter {
         }
         self.check_length(true)?;
         self.close_metachunk(active.take()).await?;
+        self.finish_all().await
+    }
+
+    async fn finish_all(&mut self) -> Result<(), Error> {
         while !self.finishing.is_empty() {
             self.finish_oldest().await?;
         }
         Ok(())
     }
 
+    /// Ends the current metachunk, and discards the placements that were made before a server failed or began to stop.
+    async fn move_to_other_volumes(&mut self, active: Option<OpenMetachunk>) -> Result<(), Error> {
+        self.moves += 1;
+        self.close_metachunk(active).await?;
+        self.finish_all().await?;
+        self.placements.clear();
+        self.placement_task = None;
+        Ok(())
+    }
+
+    fn recently_failed_volumes(&self) -> Vec<VolumeId> {
+        let recent = self.failed_at.iter().filter(|(_, at)| at.elapsed() < AVOID_DURATION);
+        recent.map(|(volume, _)| *volume).collect()
+    }
+
+    fn record_failures(&mut self, failures: Vec<VolumeFailure>) {
+        self.failed_at.extend(failures.iter().map(|failure| (failure.volume, Instant::now())));
+        self.written.failures.extend(failures);
+    }
+
     /// Fills a stripe, and returns false if the source ended. Opens a metachunk as soon as its first byte arrives. If
-    /// the source stalls, closes the current metachunk; the next one then opens when the stripe is full.
+    /// the source stalls or a server is lost, closes the current metachunk; the next one then opens when the stripe is full.
     async fn fill(
         &mut self,
         source: &mut (impl AsyncRead + Unpin + ?Sized),
@@ -206,12 +259,23 @@ impl ObjectWriter {
         let mut stall_deadline = Some(Instant::now() + self.spec.stall_timeout);
         while !input.is_full() {
             let before = input.bytes();
-            let read = input.read(source);
-            let more = match stall_deadline {
-                Some(stall_deadline) if active.is_some() => {
-                    timeout_at(stall_deadline, read).await.ok()
+            let read = async {
+                match stall_deadline {
+                    Some(stall_deadline) if active.is_some() => {
+                        timeout_at(stall_deadline, input.read(source)).await.ok()
+                    }
+                    _ => Some(input.read(source).await),
                 }
-                _ => Some(read.await),
+            };
+            let more = tokio::select! {
+                biased;
+                () = self.context.disturbed.notified(), if self.moves < MAX_MOVES => None,
+                more = read => Some(more),
+            };
+            let Some(more) = more else {
+                stall_deadline = None;
+                Box::pin(self.move_to_other_volumes(active.take())).await?;
+                continue;
             };
             let Some(more) = more else {
                 stall_deadline = None;
@@ -265,9 +329,13 @@ impl ObjectWriter {
         };
         let number = self.next_number;
         self.next_number += 1;
-        let writer = MetachunkWriter::open(self.context.clone(), number, &placed);
+        Ok(self.open_at(number, placed))
+    }
+
+    fn open_at(&self, number: u32, placement: MetachunkPlacement) -> OpenMetachunk {
+        let writer = MetachunkWriter::open(self.context.clone(), number, &placement);
         let checksums = MetachunkChecksums::new(self.context.blob, number, self.spec.policy.method);
-        Ok(OpenMetachunk { number, placement: placed, writer, checksums, stripes: 0, bytes: 0 })
+        OpenMetachunk { number, placement, writer, checksums, stripes: 0, bytes: 0 }
     }
 
     /// Requests more placements. The number doubles each time, because a long upload is likely to continue.
@@ -279,7 +347,7 @@ impl ObjectWriter {
             .map_or(u64::MAX, |remaining_bytes| remaining_bytes.div_ceil(metachunk).max(1));
         let count = u64::from(self.next_placement_count).min(metachunks_needed) as u32;
         self.next_placement_count = (self.next_placement_count * 2).min(MAX_PLACEMENTS);
-        let avoid = self.written.failures.iter().map(|f| f.volume).collect();
+        let avoid = self.recently_failed_volumes();
         AbortOnDropHandle::new(tokio::spawn(self.placer.place(count, avoid)))
     }
 
@@ -331,15 +399,19 @@ impl ObjectWriter {
             self.next_number = active.number;
             return Ok(());
         }
-        let footers: Vec<Bytes> = (0..self.spec.policy.method.width() as u8)
-            .map(|position| Bytes::from(self.footer(&active, position).encode()))
-            .collect();
-        active.writer.end(footers);
+        self.send_footers(&active);
         self.finishing.push_back(active);
         while self.finishing.len() > MAX_FINISHING_METACHUNKS {
             self.finish_oldest().await?;
         }
         Ok(())
+    }
+
+    fn send_footers(&self, metachunk: &OpenMetachunk) {
+        let footers: Vec<Bytes> = (0..self.spec.policy.method.width() as u8)
+            .map(|position| Bytes::from(self.footer(metachunk, position).encode()))
+            .collect();
+        metachunk.writer.end(footers);
     }
 
     fn footer(&self, active: &OpenMetachunk, position: u8) -> StoredFooter {
@@ -364,13 +436,12 @@ impl ObjectWriter {
         let Some(oldest) = self.finishing.front_mut() else { return Ok(()) };
         let outcome = oldest.writer.wait().await?;
         let Some(oldest) = self.finishing.pop_front() else { return Ok(()) };
-        self.written.failures.extend(outcome.failures);
-        self.written.metachunks.push(Metachunk {
-            length: oldest.bytes,
-            write: oldest.placement.write_id,
-            volumes: outcome.volumes,
-            rewritten: Vec::new(),
-        });
+        self.record_failures(outcome.failures);
+        let mut metachunk = oldest.stored_on(outcome.volumes);
+        if metachunk.durable() < self.context.quorum {
+            metachunk = Box::pin(self.rewrite(oldest, &metachunk)).await?;
+        }
+        self.written.metachunks.push(metachunk);
         Ok(())
     }
 }

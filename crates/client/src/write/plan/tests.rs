@@ -68,6 +68,22 @@ fn remote_volume_gets_more_time_for_a_chunk_that_the_quorum_needs() {
     }
 }
 
+#[test]
+fn unreachable_positions_are_dropped_early_only_if_the_write_can_go_on() {
+    for (minimum, seconds, outcome) in
+        [(2, 1, succeed_on(&[1, 2, 0, 0])), (3, 30, WriteCommand::Fail)]
+    {
+        let mut plan = plan(3, 4, &[]);
+        plan.minimum = minimum;
+        plan.unreachable = [VolumeId(3), VolumeId(4)].into();
+        let no_progress_at = |at| (at, progress(10, true, &[10, 10, 5, 5]));
+        let start = (0..4).map(WriteEvent::Connected).chain((0..2).map(WriteEvent::Acknowledged));
+        let events = start.map(|event| (0, event)).chain([0, seconds - 1].map(no_progress_at));
+        assert_eq!(run(&mut plan, events), []);
+        assert_eq!(run(&mut plan, [no_progress_at(seconds)]).last(), Some(&outcome));
+    }
+}
+
 /// A description, the quorum, the spares, the events (each with its time in seconds) for three positions, and the
 /// expected commands.
 type PlanCase = (&'static str, usize, &'static [u32], Vec<(u64, WriteEvent)>, Vec<WriteCommand>);

@@ -6,8 +6,8 @@ use proto::v1;
 use std::collections::BTreeSet;
 use transport::{ANY_VOLUME, Verbs, denied};
 
-/// The rights of an uploading client to its chunks. Each deletion also needs [`Services::release_chunk`].
-const WRITER_VERBS: Verbs = Verbs::PUT.and(Verbs::DELETE);
+/// The rights of an uploading client to its chunks, which it reads to write them again elsewhere. Each deletion also needs [`Services::release_chunk`].
+const WRITER_VERBS: Verbs = Verbs::PUT.and(Verbs::GET).and(Verbs::DELETE);
 
 /// The rights of a client that makes a server-side copy to the chunks of that copy.
 const COPIER_VERBS: Verbs = Verbs::COPY.and(Verbs::DELETE);

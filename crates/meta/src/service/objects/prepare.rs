@@ -169,6 +169,10 @@ impl Services {
         {
             return Ok(placement);
         }
+        // The volumes to avoid may have returned since, and without them the write cannot succeed.
+        if matches!(failure, placement::Error::TooFew { avoided: 1.., .. }) {
+            return self.place_in_class(map, goals, policy, class, &[]);
+        }
         let (full_volumes, error) =
             (pool.iter().filter(|v| v.is_full()).count(), Error::from(failure.clone()));
         let class = class.map(|class| format!(" (class {class})"));
