@@ -14,6 +14,7 @@
 //! - `tally`: the census of one partition; `survey`: the reports of all partitions.
 //! - `health`, `finding`, `warning`, `workers`: the verdict, and the conditions that need attention.
 //! - `plan`, `stop`: the effect of a drain, rebuild, rebalance or host stop.
+//! - `links`: the hosts that reach each other poorly or not at all.
 //! - `goal`: the plan for a redundancy goal, and whether a goal is met.
 //! - `replication`: the state of a bucket's copy at another site.
 //! - [`declarations`]: the reports of daemons that could not apply all their declarations.
@@ -33,6 +34,7 @@ mod finding;
 mod gateway_workers;
 mod goal;
 mod health;
+mod links;
 mod packing;
 mod plan;
 mod problem;
@@ -59,6 +61,7 @@ pub use finding::{Finding, VolumeName};
 pub use gateway_workers::GatewayWorker;
 pub use goal::{GoalPlan, GoalRequest, GoalStatus};
 pub use health::{DomainHealth, Health, PolicyHealth, Room, Verdict};
+pub use links::{FaultyLink, LinkFault, link_warnings, remove_link_symptoms};
 pub use plan::{DrainPlan, Obstacle, RebalancePlan, RebuildPlan};
 pub use problem::{Kind, Problem};
 pub use rebuild::RebuildProgress;

@@ -1,7 +1,7 @@
 //! Whether a host may be switched off now.
 
-use crate::{NodeStatus, Survey, leaders, survey::volumes_in};
-use model::{Node, NodeId, PartitionId, PolicyName};
+use crate::{NodeStatus, Survey, Warning, leaders, links::host_name, survey::volumes_in};
+use model::{Liveness, Node, NodeId, PartitionId, PolicyName};
 use serde::Serialize;
 use std::collections::BTreeSet;
 
@@ -64,8 +64,14 @@ impl Survey {
     }
 
     /// Whether a host may stop: a site, rack or host by its full name, or a metadata node's address.
-    /// The survey must have the status of the nodes.
+    /// The survey must have the status of the nodes. Of the network, it knows only which heartbeats arrive; see
+    /// [`Self::may_stop_with`].
     pub fn may_stop(&self, host: &str) -> StopVerdict {
+        self.may_stop_with(host, &[])
+    }
+
+    /// Like [`Self::may_stop`], but also with the broken links among `warnings`.
+    pub fn may_stop_with(&self, host: &str, warnings: &[Warning]) -> StopVerdict {
         // A server's remote volumes stop with it, whatever their locations.
         let is_on_host = |address: &str| address == host || strip_port(address) == host;
         let is_served_remote = |remote: &model::Volume| {
@@ -96,7 +102,9 @@ impl Survey {
                     && health.policies.iter().all(|row| row.now.losses >= stopping().count() as i32)
             }
         };
-        objections.extend((!stays_readable).then_some(Objection::Unreadable));
+        if !stays_readable || !self.broken_links_without(host, warnings).is_empty() {
+            objections.push(Objection::Unreadable);
+        }
 
         let configured =
             leaders(&self.nodes).into_values().flat_map(|(_, replica)| &replica.policies);
@@ -116,6 +124,43 @@ impl Survey {
             }
         }
         StopVerdict { host: host.to_owned(), objections }
+    }
+
+    /// The broken links that would remain if a host stopped. If no daemon has reported one, a missing heartbeat counts.
+    pub(crate) fn broken_links_without(&self, host: &str, warnings: &[Warning]) -> Vec<Warning> {
+        let stays = |name: &String| {
+            let is_in_domain =
+                volumes_in(&self.map, host).any(|volume| volume.location.host() == name);
+            let is_at_address =
+                name == host || strip_port(name) == host || *name == host_name(&self.map, host);
+            !is_in_domain && !is_at_address
+        };
+        let remaining = |warning: &Warning| {
+            let mut warning = warning.clone();
+            let Warning::LinkBroken { host, others, .. } = &mut warning else { return None };
+            others.retain(stays);
+            (stays(host) && !others.is_empty()).then_some(warning)
+        };
+        let reported: Vec<_> = warnings.iter().filter_map(remaining).collect();
+        if !reported.is_empty() {
+            return reported;
+        }
+        let unheard_by = |status: &NodeStatus| {
+            let volumes = status.unheard.iter().filter_map(|id| self.map.volume(*id));
+            let is_heard_elsewhere =
+                |id| self.nodes.iter().any(|other| !other.unheard.contains(&id));
+            let running = volumes
+                .filter(|volume| volume.liveness == Liveness::Up && is_heard_elsewhere(volume.id));
+            let others: BTreeSet<_> =
+                running.map(|volume| host_name(&self.map, &volume.address)).collect();
+            let host = host_name(&self.map, &self.map.node(status.id)?.address);
+            remaining(&Warning::LinkBroken {
+                host,
+                others: Vec::from_iter(others),
+                large_packets_only: false,
+            })
+        };
+        Vec::from_iter(self.nodes.iter().find_map(unheard_by))
     }
 
     /// Whether every partition keeps a majority without a site, rack or host, by its full name.

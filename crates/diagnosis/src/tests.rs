@@ -2,6 +2,7 @@
 
 mod goals;
 mod health;
+mod links;
 
 use super::*;
 use Kind::*;

@@ -134,6 +134,24 @@ pub enum Warning {
         /// The time that is left.
         seconds: u64,
     },
+    /// A host that is running cannot reach others that are running.
+    #[non_exhaustive]
+    LinkBroken {
+        /// The host, or the address of a daemon.
+        host: String,
+        /// The hosts that it cannot reach.
+        others: Vec<String>,
+        /// Whether small messages arrive.
+        large_packets_only: bool,
+    },
+    /// Most other hosts reach a host many times more slowly than they reach each other.
+    #[non_exhaustive]
+    HostSlow {
+        /// The host.
+        host: String,
+        /// The milliseconds that 16 KiB take to the host and back.
+        millis: u32,
+    },
     /// A worker that runs in gateways is paused. It has the kind of the finding about other workers.
     #[non_exhaustive]
     #[serde(rename = "worker_paused")]
@@ -262,6 +280,11 @@ impl Warning {
         Some(Self::AccountMirrorFailed { account: mirror.account, problem })
     }
 
+    /// Whether the warning is about a broken link, which makes the cluster unhealthy.
+    pub fn is_broken_link(&self) -> bool {
+        matches!(self, Self::LinkBroken { .. })
+    }
+
     /// The name of its kind in JSON and in metrics.
     pub fn kind(&self) -> &'static str {
         match self {
@@ -280,6 +303,8 @@ impl Warning {
             Self::DeclarationsUnapplied { .. } => "declarations_unapplied",
             Self::GatewayWorkerPaused { .. } => "worker_paused",
             Self::GatewayWorkerFailing { .. } => "worker_failing",
+            Self::LinkBroken { .. } => "link_broken",
+            Self::HostSlow { .. } => "host_slow",
             Self::VaultFailing { .. } => "vault_failing",
             Self::VaultTokenExpiring { .. } => "vault_token_expiring",
             Self::ReplicationBehind { .. } => "replication_behind",

@@ -30,6 +30,9 @@ pub async fn run(
 
     let server = volumes::open(data.path(), &address, &config.chunk, true).await?;
     let connector = config.tls.connector(&keys.secret);
+    let client =
+        client::Client::builder().seeds(config.meta.clone()).access_key(keys.daemon.clone());
+    let client = client.connector(connector.clone()).build()?;
     let directory = DirectoryConnection::new(connector.clone(), keys.daemon.clone(), config.meta);
     let directory = Arc::new(directory.with_volumes(server.volumes().clone()));
 
@@ -49,6 +52,7 @@ pub async fn run(
             error = volumes::heartbeat_failure(&mut heartbeats) => error,
             never = reload.serve(&server, &directory) => never,
             never = replacement::run(&server, &directory) => never,
+            never = process::watch_links(&client, &address) => never,
         }
     };
     let start = async {

@@ -86,6 +86,7 @@ pub async fn run(
     let stop = StopSignal::draining(config.shutdown_timeout);
     let mut process = DaemonProcess::start(admin, app, stop.clone())?;
     let endpoints = listeners.endpoints.clone();
+    let name = format!("gateway {}", listeners.name());
     process.add_listeners(listeners.start(&gateway, &stop));
     let start = async {
         let map = loop {
@@ -116,6 +117,7 @@ pub async fn run(
     };
     let failure = async {
         tokio::select! {
+            never = process::watch_links(&client, &name) => never,
             never = poll_map(&client, &latest_map) => never,
             never = Box::pin(declared.watch()) => never,
         }

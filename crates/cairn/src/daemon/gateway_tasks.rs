@@ -116,14 +116,19 @@ impl GatewayTasks {
         Gateway::new(settings, client, keys.gateway.clone(), seams)
     }
 
-    /// Serves until stopped. The task finishes after the last request.
-    pub fn start(self, gateway: &Gateway, stop: &StopSignal) -> JoinHandle<()> {
-        let mut tasks = JoinSet::new();
+    /// The gateway's host and first port.
+    pub fn name(&self) -> String {
         let first_address =
             self.listeners.first().and_then(|(_, listener)| listener.local_addr().ok());
         let port = first_address.map_or(0, |address| address.port());
-        let name = format!("{}:{port}", crate::config::host_name());
-        if first_address.is_some() {
+        format!("{}:{port}", crate::config::host_name())
+    }
+
+    /// Serves until stopped. The task finishes after the last request.
+    pub fn start(self, gateway: &Gateway, stop: &StopSignal) -> JoinHandle<()> {
+        let mut tasks = JoinSet::new();
+        let name = self.name();
+        if !self.is_disabled() {
             let name = name.clone();
             let gateway = gateway.clone();
             let stopped = stop.wait();

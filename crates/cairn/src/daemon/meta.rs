@@ -70,7 +70,7 @@ pub async fn run(config: MetaSettings, output: Output) -> anyhow::Result<()> {
                 "cannot upgrade the new cluster's feature level: run `cairn cluster upgrade`"
             );
         }
-        let ready = ReadyReport::new("meta", address, data.path().to_path_buf());
+        let ready = ReadyReport::new("meta", address.clone(), data.path().to_path_buf());
         ready.print(output).context("cannot write to standard output")?;
         tokio::time::sleep(FIRST_VOLUMES_TIMEOUT).await;
         node.set_awaits_volumes(false);
@@ -83,7 +83,7 @@ pub async fn run(config: MetaSettings, output: Output) -> anyhow::Result<()> {
         Ok(())
     };
     let outcome = tokio::select! {
-        outcome = process.run(start, std::future::pending()) => outcome,
+        outcome = process.run(start, process::watch_links(&client, &address)) => outcome,
         error = wait_for_fatal_error(failures) => return Err(error),
     };
     process

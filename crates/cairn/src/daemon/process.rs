@@ -65,6 +65,11 @@ pub fn watch_memory(memory: Budget) {
     });
 }
 
+/// Probes and reports the links of the daemon with this address or name; never returns.
+pub async fn watch_links(client: &client::Client, daemon: &str) -> anyhow::Error {
+    match client.cluster().watch_links(daemon).await {}
+}
+
 /// The gauge whose label has the fingerprints of the secrets that a daemon runs with.
 pub const SECRET_GAUGE: &str = "cairn_secret_info";
 

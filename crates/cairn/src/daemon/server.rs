@@ -161,6 +161,7 @@ pub async fn run(
             never = reload.serve(&server, &directory) => never,
             never = Box::pin(declared.watch()) => never,
             never = replacement::run(&server, &directory) => never,
+            never = process::watch_links(&client, &address) => never,
         }
     };
     let start = async {

@@ -134,7 +134,7 @@ impl Cluster {
         }
     }
 
-    /// The warnings about access control, gateways, log time and replication, and about the audit logs of the nodes
+    /// The warnings about access control, links, gateways, log time and replication, and about the audit logs of the nodes
     /// that responded to this client's survey.
     #[boxed]
     pub async fn access_warnings(&self, survey: &Survey) -> Vec<Warning> {
@@ -147,7 +147,10 @@ impl Cluster {
         let mut vaults = BTreeMap::new();
         let mut log_time_ahead = 0;
         let mut workers = GatewayReports::default();
-        for (node, status) in self.refetch_statuses(survey).await {
+        let (nodes, statuses): (Vec<_>, Vec<_>) =
+            self.refetch_statuses(survey).await.into_iter().unzip();
+        warnings.extend(super::links::link_warnings(&survey.map, &statuses));
+        for (node, status) in nodes.into_iter().zip(statuses) {
             log_time_ahead = log_time_ahead.max(status.log_time_ahead);
             if !status.audit_trouble.is_empty() {
                 warnings.push(Warning::AuditLogFailing { node, reason: status.audit_trouble });
@@ -229,7 +232,7 @@ impl Cluster {
         .await
     }
 
-    async fn send_to_every_node<F>(
+    pub(super) async fn send_to_every_node<F>(
         &self,
         send: impl Fn(NodeChannel) -> F + Sync,
     ) -> Result<(), Error>
@@ -250,7 +253,7 @@ impl Cluster {
         self.metadata.call_deadline().min(Instant::now() + STATUS_TIMEOUT)
     }
 
-    async fn fetch_node_status(&self, node: &Node) -> Result<v1::NodeStatus, Error> {
+    pub(super) async fn fetch_node_status(&self, node: &Node) -> Result<v1::NodeStatus, Error> {
         let send = |channel| async move {
             DirectoryClient::new(channel)
                 .max_decoding_message_size(MAX_MESSAGE_BYTES)

@@ -9,6 +9,7 @@ pub(crate) mod goal;
 pub(crate) mod iam;
 pub(crate) mod job;
 pub(crate) mod level;
+mod links;
 pub(crate) mod maintenance;
 pub(crate) mod members;
 pub(crate) mod recovery;

@@ -32,6 +32,9 @@ const SAMPLES: usize = 3;
 const MIN_SLOW_ROUND_TRIP: Duration = Duration::from_millis(15);
 const SLOW_FACTOR: u32 = 5;
 
+/// A fault is reported after this many failed probes in a row. One can fail because this process was paused.
+const MIN_REPORTED_FAILURES: u32 = 2;
+
 /// Why a probe failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LinkFault {
@@ -76,6 +79,11 @@ impl Link {
     fn best_round_trip(&self) -> Option<Duration> {
         self.round_trips.iter().min().copied()
     }
+}
+
+/// The round trip above which a link is slow, given that of the fastest link.
+fn slow_bound(fastest: Duration) -> Duration {
+    (fastest * SLOW_FACTOR).max(MIN_SLOW_ROUND_TRIP)
 }
 
 /// The results of the probes, by address.
@@ -154,7 +162,7 @@ impl LinkTracker {
                 link.round_trips.clear();
             }
         }
-        let bound = fastest_other.map(|other| (other * SLOW_FACTOR).max(MIN_SLOW_ROUND_TRIP));
+        let bound = fastest_other.map(slow_bound);
         link.is_slow = link.round_trips.len() == SAMPLES
             && bound.is_some_and(|bound| link.best_round_trip() > Some(bound));
     }
@@ -188,6 +196,40 @@ impl LinkTracker {
         };
         addresses.iter().for_each(|address| self.probe(address));
         addresses
+    }
+
+    /// Probes the servers whose last probe failed, or took long enough for a slow link.
+    pub(crate) fn probe_suspects(self: &Arc<Self>) {
+        let suspects: Vec<String> = {
+            let links = self.links.lock();
+            let fastest =
+                links.values().filter_map(Link::best_round_trip).min().unwrap_or_default();
+            let is_suspect = |link: &Link| {
+                link.round_trips.front().is_none_or(|last| *last > slow_bound(fastest))
+            };
+            links
+                .iter()
+                .filter(|(_, link)| is_suspect(link))
+                .map(|(address, _)| address.clone())
+                .collect()
+        };
+        suspects.iter().for_each(|address| self.probe(address));
+    }
+
+    /// Forgets the servers that have left the cluster.
+    pub(crate) fn forget_all_but(&self, servers: &BTreeSet<&str>) {
+        self.links.lock().retain(|address, _| servers.contains(address.as_str()));
+    }
+
+    /// The links to report: each with its fault, or with its round trip if it is only slow.
+    pub(crate) fn faults(&self) -> Vec<(String, Result<Duration, LinkFault>)> {
+        let state = |link: &Link| match link.fault_since(None) {
+            Some(fault) if link.failures >= MIN_REPORTED_FAILURES => Some(Err(fault)),
+            _ if link.is_slow => link.best_round_trip().map(Ok),
+            _ => None,
+        };
+        let links = self.links.lock();
+        links.iter().filter_map(|(address, link)| Some((address.clone(), state(link)?))).collect()
     }
 
     /// Whether reads should prefer other servers.

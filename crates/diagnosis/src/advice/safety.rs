@@ -60,9 +60,20 @@ impl SafetyReport {
 
     /// Like [`Self::new`], with further warnings that do not follow from a survey.
     pub fn with_warnings(survey: &Survey, further: Vec<Warning>) -> Self {
-        let health = survey.health();
+        let mut health = survey.health();
+        if further.iter().any(Warning::is_broken_link) {
+            health.findings.retain(|finding| {
+                !matches!(finding, Finding::Problem { problem: Kind::VolumeUnheard, .. })
+            });
+        }
         let warnings = [survey.warnings(&health), further].concat();
-        let advice = health_advice(&health, &warnings, host_loss(survey, &health));
+        let hosts = match host_loss(survey, &health) {
+            HostLoss::Survived if warnings.iter().any(Warning::is_broken_link) => {
+                HostLoss::MetadataAtRisk
+            }
+            hosts => hosts,
+        };
+        let advice = health_advice(&health, &warnings, hosts);
         Self { health, warnings, advice }
     }
 
@@ -262,6 +273,9 @@ fn next_step(health: &Health, warnings: &[Warning]) -> Option<String> {
     if matches!(health.verdict, Verdict::Lost { .. }) || has_problem(health, Kind::ObjectsLost) {
         let step = "bring back any volumes that are down; `cairn cluster lost` lists the objects";
         return Some(step.to_owned());
+    }
+    if let Some(link) = warnings.iter().find(|warning| warning.is_broken_link()) {
+        return Some(format!("check why {}", link.note().text));
     }
     let findings = || health.findings.iter();
     let down = findings().filter(|finding| matches!(finding, Finding::VolumeDown { .. }));

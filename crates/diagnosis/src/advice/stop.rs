@@ -6,11 +6,20 @@ use crate::{Finding, Health, Objection, StopVerdict, Survey, Warning};
 impl Survey {
     /// Renders a verdict of [`Self::may_stop`], adding the causes that only the survey knows.
     pub fn stop_advice(&self, verdict: &StopVerdict) -> Advice {
+        self.stop_advice_with(verdict, &[])
+    }
+
+    /// The same for [`Self::may_stop_with`].
+    pub fn stop_advice_with(&self, verdict: &StopVerdict, warnings: &[Warning]) -> Advice {
         let mut rendered = advice(Topic::Stop(verdict));
         if let Some(index) =
             verdict.objections.iter().position(|objection| *objection == Objection::Unreadable)
         {
-            let causes = self.causes(&self.health());
+            let links = self.broken_links_without(&verdict.host, warnings);
+            let causes = match links.is_empty() {
+                true => self.causes(&self.health()),
+                false => links.iter().map(Warning::note).collect(),
+            };
             if !causes.is_empty() {
                 rendered.notes.splice(index..=index, causes);
             }

@@ -111,6 +111,21 @@ impl Warning {
                 format!("the {worker} worker is failing in gateway {gateway}: {why}"),
                 "see that gateway's log, and report this as a bug".to_owned(),
             ),
+            Self::LinkBroken { host, others, large_packets_only: false } => note(
+                "network",
+                format!("{host} cannot reach {}", others.join(" or ")),
+                "check the cables, routes and firewalls between them".to_owned(),
+            ),
+            Self::LinkBroken { host, others, large_packets_only: true } => note(
+                "network",
+                format!("{host} cannot reach {} with large packets", others.join(" or ")),
+                "check the MTU of their interfaces and of the switches between them".to_owned(),
+            ),
+            Self::HostSlow { host, millis } => note(
+                "network",
+                format!("{host} is slow: 16 KiB to it and back take {millis} ms, and large uploads wait for it"),
+                format!("check the speed and the load of {host}'s network link"),
+            ),
             Self::VaultFailing { vault, gateway, reason } => note(
                 "vault",
                 format!("gateway {gateway}: Vault {vault} {reason}"),

@@ -158,14 +158,17 @@ impl Gateway {
     }
 
     /// A recent map from the leader of the cluster partition, or `None` if the leader does not respond.
-    /// Unauthenticated clients can trigger this call, so callers share one request.
+    /// Volumes that this gateway cannot reach are down in it. Unauthenticated clients can trigger this call, so callers share one request.
     pub(crate) async fn probe(&self) -> Option<Arc<ClusterMap>> {
         let mut last = self.caches.probe.lock().await;
         if let Some((_, map)) = last.as_ref().filter(|cached| cached.0.elapsed() < PROBE_INTERVAL) {
             return map.clone();
         }
         let result = tokio::time::timeout(PROBE_TIMEOUT, self.client.cluster().map()).await;
-        let map = result.ok().and_then(Result::ok);
+        let map = result
+            .ok()
+            .and_then(Result::ok)
+            .map(|map| Arc::new(self.client.cluster().within_reach(&map)));
         *last = Some((Instant::now(), map.clone()));
         map
     }

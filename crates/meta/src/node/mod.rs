@@ -7,6 +7,7 @@ pub(crate) mod backlog;
 pub(crate) mod chunk_rpc;
 pub(crate) mod downloads;
 pub(crate) mod key_checker;
+mod links;
 mod login_throttle;
 mod membership;
 mod open;
@@ -103,6 +104,7 @@ pub struct NodeState {
     pub(crate) policies: PoliciesInUse,
     pub(crate) ledgers: QuotaLedgers,
     pub(crate) vaults: vaults::VaultReports,
+    pub(crate) links: links::LinkReports,
     pub(crate) remotes: remotes::RemoteReports,
     /// For each partition, a log time before which no job is due.
     pub(crate) first_due: Mutex<BTreeMap<PartitionId, u64>>,

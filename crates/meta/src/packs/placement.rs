@@ -80,7 +80,9 @@ impl BlobPlacer {
     fn place_one(&self, map: &ClusterMap, avoid: &[VolumeId]) -> Result<Placement, Error> {
         let current = map.policy(self.services.node.registry.goals()?.resolve(&self.policy.name));
         let current = current.ok().filter(|current| current.method == self.policy.method);
-        self.services.place(map, current.unwrap_or(&self.policy), avoid)
+        let node = &self.services.node;
+        let unreachable = node.links.unreachable_volumes(&node.config.address, map);
+        self.services.place(map, current.unwrap_or(&self.policy), &[avoid, &unreachable].concat())
     }
 
     fn map(&self) -> Result<Arc<ClusterMap>, Error> {

@@ -269,6 +269,7 @@ calls! {
     get_upkeep: GetUpkeepRequest => UpkeepReport;
     report_vault: VaultStatus => Empty;
     report_remotes: ReportRemotesRequest => Empty;
+    report_links: LinkReport => Empty;
     report_workers: ReportWorkersRequest => ReportWorkersResponse;
     set_worker: SetWorkerRequest => SetWorkerResponse;
     set_goal: SetGoalRequest => Empty;

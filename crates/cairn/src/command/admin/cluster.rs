@@ -8,7 +8,7 @@ use crate::{
     identity::now_micros,
     output::{Output, Table, time, words},
 };
-use client::{Client, Cluster, Levels, NodeId, NodeReport, ReplicaStatus};
+use client::{Client, Cluster, Levels, NodeId, NodeReport, ReplicaStatus, Warning};
 use diagnosis::{Kind, Leaders, WaitingStatus, leaders};
 use model::{Administrative, ClusterMap, ErrorKind, Liveness, PartitionId, Subject};
 use serde::Serialize;
@@ -30,6 +30,8 @@ struct StatusOutput {
     problems: Vec<String>,
     /// The kind of each problem, for programs.
     problem_kinds: Vec<&'static str>,
+    /// The hosts that are slow to reach, a sentence each.
+    slow_hosts: Vec<String>,
     epoch: u64,
     /// The feature levels; null while a metadata node does not respond or is older than the others.
     levels: Option<Levels>,
@@ -219,7 +221,11 @@ async fn upgrade(
 
 async fn fetch_status(client: &Client) -> Result<StatusOutput, client::Error> {
     let map = client.cluster().map().await?;
-    let mut status = StatusOutput::new(&map, &client.cluster().status().await?);
+    let reports = client.cluster().status().await?;
+    let responding = reports.iter().filter(|report| report.status.is_ok());
+    let responding: Vec<_> = responding.map(|report| report.node.id).collect();
+    let links = client.cluster().link_warnings(&map, &responding).await;
+    let mut status = StatusOutput::new(&map, &reports, &links);
     // The status must not wait for a partition that has no leader.
     if !status.problem_kinds.contains(&Kind::NoLeader.name()) {
         for warning in client.declaration_warnings(now_micros(client)).await {
@@ -232,8 +238,14 @@ async fn fetch_status(client: &Client) -> Result<StatusOutput, client::Error> {
 }
 
 impl StatusOutput {
-    fn new(map: &ClusterMap, reports: &[NodeReport]) -> Self {
-        let problems = client::problems(map, reports);
+    fn new(map: &ClusterMap, reports: &[NodeReport], links: &[Warning]) -> Self {
+        let mut problems = client::problems(map, reports);
+        diagnosis::remove_link_symptoms(&mut problems, links);
+        let (broken, slow): (Vec<_>, Vec<_>) = links.iter().partition(|link| link.is_broken_link());
+        let describe = |link: &&Warning| {
+            let note = link.note();
+            format!("{}; {}", note.text, note.step.unwrap_or_default())
+        };
         let leaders = leaders(reports.iter().filter_map(|r| r.status.as_ref().ok()));
         let mut volumes = VolumeCounts::default();
         let (mut capacity, mut free) = (0u64, 0u64);
@@ -258,9 +270,18 @@ impl StatusOutput {
             |count: fn(&ReplicaStatus) -> u64| leaders.values().map(|(_, r)| count(r)).sum();
         Self {
             cluster: map.cluster.to_string(),
-            healthy: problems.is_empty(),
-            problem_kinds: problems.iter().map(|problem| problem.kind.name()).collect(),
-            problems: problems.into_iter().map(|problem| problem.text).collect(),
+            healthy: problems.is_empty() && broken.is_empty(),
+            problem_kinds: broken
+                .iter()
+                .map(|link| link.kind())
+                .chain(problems.iter().map(|problem| problem.kind.name()))
+                .collect(),
+            problems: broken
+                .iter()
+                .map(describe)
+                .chain(problems.into_iter().map(|problem| problem.text))
+                .collect(),
+            slow_hosts: slow.iter().map(describe).collect(),
             epoch: map.epoch,
             levels: Levels::of(reports, &[]).ok(),
             default_policy: map.default_policy.to_string(),
@@ -283,7 +304,11 @@ impl StatusOutput {
             "cluster     {}\nhealth      {}\npolicy      {} (the default)\nvolumes     {up} up, {down} down\
              {}{}{}\nspace       {} free of {} ({})\nqueues      {}, {}\nrepaired    {}\n",
             self.cluster,
-            if self.healthy { "healthy" } else { "DEGRADED: see the problems below" },
+            match (self.healthy, self.slow_hosts.is_empty()) {
+                (true, true) => "healthy",
+                (true, false) => "working, but slow: see the network below",
+                (false, _) => "DEGRADED: see the problems below",
+            },
             self.default_policy,
             optional_count(locked, "locked"),
             optional_count(draining, "draining"),
@@ -313,6 +338,9 @@ impl StatusOutput {
         }
         for problem in &self.problems {
             text.push_str(&format!("problem     {problem}\n"));
+        }
+        for host in &self.slow_hosts {
+            text.push_str(&format!("network     {host}\n"));
         }
         text.push('\n');
         let mut table = Table::new(&["METADATA NODE", "ADDRESS", "VERSION", ">PARTITIONS LED"]);

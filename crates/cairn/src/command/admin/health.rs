@@ -6,7 +6,9 @@ use crate::{
     failure::Exit,
     output::{Advised, Output, Table},
 };
-use client::{Client, Cluster, Error, Health, LostObject, Survey, Topic, Verdict, Warning};
+use client::{
+    Client, Cluster, Error, Health, LostObject, StopVerdict, Survey, Topic, Verdict, Warning,
+};
 use diagnosis::{PolicyRow, SafetyReport, domain};
 use serde::Serialize;
 use std::{
@@ -124,16 +126,21 @@ async fn may_stop(
     args: &HealthArgs,
     output: Output,
 ) -> anyhow::Result<bool> {
-    let verdict = |survey: &Survey| survey.host_named(host).map(|host| survey.may_stop(&host));
-    let pending_reason = |survey: &Survey| {
-        let notes = survey.stop_advice(&verdict(survey).ok()?).notes;
-        notes.into_iter().next().map(|note| note.text)
+    let mut has_started_census = false;
+    let request = async || {
+        let survey = waiting::next_survey(cluster, &mut has_started_census).await?;
+        let host = survey.host_named(host)?;
+        let nodes: Vec<_> = survey.nodes.iter().map(|status| status.id).collect();
+        let links = cluster.link_warnings(&survey.map, &nodes).await;
+        let verdict = survey.may_stop_with(&host, &links);
+        Ok(Advised { advice: survey.stop_advice_with(&verdict, &links), value: verdict })
     };
-    let survey = waiting::poll_survey(cluster, args.wait, output, pending_reason).await?;
-    let verdict = verdict(&survey)?;
-    output
-        .show(&Advised { value: &verdict, advice: survey.stop_advice(&verdict) }, Advised::text)?;
-    Ok(verdict.objections.is_empty())
+    let pending_reason =
+        |advised: &Advised<StopVerdict>| advised.advice.notes.first().map(|note| note.text.clone());
+    let timeout = args.wait.map(|span| span.0).unwrap_or_default();
+    let advised = waiting::poll(timeout, output, request, pending_reason).await?;
+    output.show(&advised, Advised::text)?;
+    Ok(advised.value.objections.is_empty())
 }
 
 /// `cairn cluster lost`: the output of `cairn cluster health --lost`, with an exit code that ignores the verdict.

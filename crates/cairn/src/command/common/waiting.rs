@@ -20,11 +20,19 @@ pub async fn poll_survey(
     pending_reason: impl Fn(&Survey) -> Option<String>,
 ) -> Result<Survey, Error> {
     let mut has_started_census = false;
-    let request = async || match has_started_census {
-        false => cluster.count(CENSUS_TIMEOUT).await.inspect(|_| has_started_census = true),
-        true => cluster.survey().await,
-    };
+    let request = async || next_survey(cluster, &mut has_started_census).await;
     poll(wait.map(|span| span.0).unwrap_or_default(), output, request, pending_reason).await
+}
+
+/// One survey of a series, of which the first starts a new census.
+pub async fn next_survey(
+    cluster: &Cluster,
+    has_started_census: &mut bool,
+) -> Result<Survey, Error> {
+    match *has_started_census {
+        false => cluster.count(CENSUS_TIMEOUT).await.inspect(|_| *has_started_census = true),
+        true => cluster.survey().await,
+    }
 }
 
 /// Like [`poll_survey`], but fails if work remains when `wait` has elapsed.

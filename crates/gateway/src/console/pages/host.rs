@@ -40,7 +40,9 @@ fn requested_host(request: &UserRequest, survey: &Survey) -> Result<(String, Vec
 
 /// Renders the page.
 pub async fn show(request: &UserRequest) -> HandlerResult {
-    let survey = &request.cluster_snapshot().await?.survey;
+    let snapshot = request.cluster_snapshot().await?;
+    let survey = &snapshot.survey;
+    let warnings = &snapshot.safety.warnings;
     let (host, ids) = requested_host(request, survey)?;
     let (volumes, drain) = (volumes_in(&survey.map, &host), survey.drain_plan(&ids));
     let until = volumes
@@ -51,7 +53,9 @@ pub async fn show(request: &UserRequest) -> HandlerResult {
         name: name(&host),
         action: link("host", &[("host", &host)]),
         table: table(survey, &mut volumes.clone()),
-        stop: advice_block(survey.stop_advice(&survey.may_stop(&host))),
+        stop: advice_block(
+            survey.stop_advice_with(&survey.may_stop_with(&host, warnings), warnings),
+        ),
         paused: until.map(|until| format_duration(until.saturating_sub(survey.time) / 1_000_000)),
         may_drain: drain.obstacle.is_none() && !ids.is_empty(),
         drain: render_plan(Topic::Drain(&drain)),

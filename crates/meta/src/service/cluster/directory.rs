@@ -347,6 +347,7 @@ impl Services {
             self.node.workers.gateways.recent(),
         );
         message.log_time_ahead = self.node.log_time_ahead();
+        message.links = self.node.links.recent();
         Ok(message)
     }
 }

@@ -40,6 +40,14 @@ impl Services {
         Ok(v1::Empty {})
     }
 
+    pub(crate) async fn report_links(
+        &self,
+        message: v1::LinkReport,
+    ) -> Result<v1::Empty, RequestError> {
+        self.node.links.record(message)?;
+        Ok(v1::Empty {})
+    }
+
     pub(crate) async fn report_workers(
         &self,
         message: v1::ReportWorkersRequest,

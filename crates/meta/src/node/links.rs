@@ -1,0 +1,56 @@
+//! The reports of daemons about their faulty links.
+
+use model::{ClusterMap, Error, VolumeId};
+use parking_lot::Mutex;
+use proto::v1::{LinkReport, link_report::Fault};
+use std::{collections::BTreeMap, time::Duration};
+use tokio::time::Instant;
+
+/// How long a report counts. A daemon repeats it every second or two.
+const LIFETIME: Duration = Duration::from_secs(6);
+
+const MAX_REPORTS: usize = 256;
+const MAX_LINKS: usize = 64;
+const MAX_ADDRESS_BYTES: usize = 512;
+
+/// The last report of each daemon that has a faulty link, with the time of its arrival.
+#[derive(Default)]
+pub(crate) struct LinkReports(Mutex<BTreeMap<String, (Instant, LinkReport)>>);
+
+impl LinkReports {
+    pub(crate) fn record(&self, mut report: LinkReport) -> Result<(), Error> {
+        report.links.truncate(MAX_LINKS);
+        let is_too_long = |address: &String| address.len() > MAX_ADDRESS_BYTES;
+        if is_too_long(&report.daemon) || report.links.iter().any(|link| is_too_long(&link.address)) {
+            return Err(Error::invalid("an address in the report of links is too long"));
+        }
+        let mut reports = self.0.lock();
+        reports.retain(|daemon, (arrival, _)| {
+            *daemon != report.daemon && arrival.elapsed() < LIFETIME
+        });
+        if !report.links.is_empty() && reports.len() < MAX_REPORTS {
+            reports.insert(report.daemon.clone(), (Instant::now(), report));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn recent(&self) -> Vec<LinkReport> {
+        let reports = self.0.lock();
+        let recent = reports.values().filter(|(arrival, _)| arrival.elapsed() < LIFETIME);
+        recent.map(|(_, report)| report.clone()).collect()
+    }
+
+    /// The volumes on which a chunk from `daemon` would wait for its timeout.
+    pub(crate) fn unreachable_volumes(&self, daemon: &str, map: &ClusterMap) -> Vec<VolumeId> {
+        let reports = self.recent();
+        let links = reports
+            .iter()
+            .filter(|report| report.daemon == daemon)
+            .flat_map(|report| &report.links);
+        let broken =
+            links.filter(|link| matches!(link.fault(), Fault::Silent | Fault::LosesLargePackets));
+        let volumes = broken
+            .flat_map(|link| map.volumes.iter().filter(|volume| volume.address == link.address));
+        volumes.map(|volume| volume.id).collect()
+    }
+}
