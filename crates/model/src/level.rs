@@ -92,6 +92,9 @@ pub const DATES: u32 = 13;
 /// The feature level from which a log entry can have a log time after which its command is rejected.
 pub const EXPIRING_ENTRIES: u32 = 13;
 
+/// The feature level of the first release whose metadata nodes know pre-votes, and take over leadership on request.
+pub const HANDOVERS: u32 = 13;
+
 /// The feature level from which users and accounts can be suspended.
 pub const SUSPENSIONS: u32 = 13;
 

@@ -2,7 +2,7 @@
 
 use super::{
     proposals::{CommandLanes, LaneSender, PendingCommand, propose_batches},
-    raft::{EncodedEntry, LogId, Membership, Raft},
+    raft::{EncodedEntry, Membership, Raft, TypeConfig},
 };
 use crate::{
     peers::{admission_state::AdmissionState, peer_set::PeerSet},
@@ -15,8 +15,9 @@ use bytes::Bytes;
 use kvstore::{Read, Store};
 use model::{Error, ErrorKind, PartitionId, Recovery, RequestId, Subject, level};
 use openraft::{
-    RaftMetrics, ServerState,
-    error::{CheckIsLeaderError, RaftError},
+    RaftMetrics, ReadPolicy, ServerState,
+    async_runtime::WatchReceiver,
+    errors::{LinearizableReadError, RaftError},
 };
 use std::{future::Future, sync::Arc, time::Duration};
 use tokio::sync::{
@@ -28,6 +29,9 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 /// Timeout for a command's quorum, and for a read-index round.
 pub const DEADLINE: Duration = Duration::from_secs(10);
+
+/// After this long without a message from the leader, its followers start an election.
+const MAX_LEADER_SILENCE: Duration = Duration::from_secs(3);
 
 /// Why a request to a replica failed.
 #[derive(Debug, Clone)]
@@ -196,14 +200,28 @@ impl Partition {
     }
 
     /// Its Raft metrics.
-    pub fn metrics(&self) -> RaftMetrics<u64, openraft::BasicNode> {
-        self.inner.replica.raft.metrics().borrow().clone()
+    pub fn metrics(&self) -> RaftMetrics<TypeConfig> {
+        self.inner.replica.raft.metrics().borrow_watched().clone()
     }
 
     /// Whether this replica believes that it leads, and is not yielding leadership.
     pub fn is_leader(&self) -> bool {
-        self.inner.replica.raft.metrics().borrow().state == ServerState::Leader
+        self.inner.replica.raft.metrics().borrow_watched().state == ServerState::Leader
             && !self.is_yielding()
+    }
+
+    /// Whether the partition has a leader, as far as this replica can know. With pre-votes, a follower that is cut off
+    /// keeps its leader's name.
+    pub fn has_leader(&self) -> bool {
+        let leader = self.inner.replica.raft.metrics().borrow_watched().current_leader;
+        leader.is_some_and(|leader| {
+            self.is_on_node(leader) || self.leader_silence() < MAX_LEADER_SILENCE
+        })
+    }
+
+    /// The number of voters.
+    pub fn voter_count(&self) -> usize {
+        self.inner.replica.raft.metrics().borrow_watched().membership_config.voter_ids().count()
     }
 
     /// Whether this replica is yielding leadership.
@@ -211,7 +229,7 @@ impl Partition {
         self.inner.admission.is_yielding() || Instant::now() < *self.inner.yields_until.lock()
     }
 
-    /// Yields leadership for some time. Openraft cannot transfer it.
+    /// Yields leadership for some time.
     pub fn yield_for(&self, time: Duration) {
         *self.inner.yields_until.lock() = Instant::now() + time;
     }
@@ -239,7 +257,7 @@ impl Partition {
 
     /// Its voters and learners, according to this replica's log.
     pub fn peer_set(&self) -> PeerSet {
-        peer_set_of(&self.inner.replica.raft.metrics().borrow().membership_config)
+        peer_set_of(&self.inner.replica.raft.metrics().borrow_watched().membership_config)
     }
 
     /// The membership, unless a change is in progress.
@@ -268,7 +286,7 @@ impl Partition {
     /// its own: while Raft waits for the disk, it does not learn of a new leader.
     pub fn leader_address(&self) -> Option<String> {
         let metrics = self.inner.replica.raft.metrics();
-        let metrics = metrics.borrow();
+        let metrics = metrics.borrow_watched();
         let is_yielding = self.is_yielding();
         let leader =
             metrics.current_leader.filter(|leader| !(is_yielding && self.is_on_node(*leader)))?;
@@ -406,13 +424,13 @@ impl Partition {
     /// acknowledges only applied commands. A second voter is visible here before it can help commit anything.
     fn is_sole_leader(&self) -> bool {
         let metrics = self.inner.replica.raft.metrics();
-        let metrics = metrics.borrow();
+        let metrics = metrics.borrow_watched();
         let voters = metrics.membership_config.membership().get_joint_config();
         let is_sole_voter =
             matches!(&voters[..], [only] if only.len() == 1 && only.contains(&self.inner.node));
         // After a restart, a sole voter may still lead in the same term, with entries that are not applied yet.
         let caught_up = metrics.last_applied.is_some_and(|applied| {
-            applied.leader_id.get_term() == metrics.current_term
+            applied.leader_id.term == metrics.current_term
                 && applied.index >= self.inner.replica.opened_at
         });
         is_sole_voter
@@ -451,8 +469,9 @@ async fn confirm_reads(
             readers.push(reader);
         }
         // A leader that is deposed before its first entry is committed could wait for that commit forever.
-        let result = match timeout(DEADLINE, raft.ensure_linearizable()).await {
-            Ok(confirmed) => confirmed.map(|_: Option<LogId>| ()).map_err(read_error),
+        let result = match timeout(DEADLINE, raft.ensure_linearizable(ReadPolicy::ReadIndex)).await
+        {
+            Ok(confirmed) => confirmed.map(drop).map_err(read_error),
             Err(_) => {
                 Err(Error::unavailable("a quorum of the replicas did not respond in time").into())
             }
@@ -463,12 +482,12 @@ async fn confirm_reads(
     }
 }
 
-fn read_error(error: RaftError<u64, CheckIsLeaderError<u64, openraft::BasicNode>>) -> RequestError {
+fn read_error(error: RaftError<TypeConfig, LinearizableReadError<TypeConfig>>) -> RequestError {
     match error {
-        RaftError::APIError(CheckIsLeaderError::ForwardToLeader(forward)) => {
+        RaftError::APIError(LinearizableReadError::ForwardToLeader(forward)) => {
             RequestError::NotLeader { leader: forward.leader_node.map(|n| n.addr), proposed: false }
         }
-        RaftError::APIError(CheckIsLeaderError::QuorumNotEnough(error)) => {
+        RaftError::APIError(LinearizableReadError::QuorumNotEnough(error)) => {
             Error::unavailable(error.to_string()).into()
         }
         RaftError::Fatal(fatal) => Error::new(
@@ -511,7 +530,7 @@ async fn submit(
 /// Converts a group's Raft membership.
 fn peer_set_of(membership: &Membership) -> PeerSet {
     PeerSet {
-        since: membership.log_id().map_or((0, 0), |id| (id.leader_id.get_term(), id.index)),
+        since: membership.log_id().map_or((0, 0), |id| (id.leader_id.term, id.index)),
         voter_sets: membership.membership().get_joint_config().clone(),
         nodes: membership.nodes().map(|(id, node)| (*id, node.addr.clone())).collect(),
     }

@@ -6,12 +6,16 @@ pub use lanes::{CommandLanes, LaneSender};
 
 use super::{
     partition::{DEADLINE, RequestError, unknown_outcome},
-    raft::{BatchReplies, CommandBatch, EncodedEntry, Raft, sequence},
+    raft::{BatchReplies, CommandBatch, EncodedEntry, Raft, TypeConfig, sequence},
 };
 use crate::peers::{admission_state::AdmissionState, connections::MESSAGE_BYTES};
 use kvstore::Store;
 use model::Error;
-use openraft::error::{ClientWriteError, ForwardToLeader};
+use openraft::{
+    async_runtime::WatchReceiver,
+    errors::{ClientWriteError, ForwardReason},
+    impls::ProgressResponder,
+};
 use std::{sync::Arc, time::Duration};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, oneshot},
@@ -63,7 +67,8 @@ pub async fn propose_batches(
     let in_flight = Arc::new(Semaphore::new(BATCHES_AHEAD as usize));
     let mut last_batch_len = 0;
     loop {
-        let is_sole_voter = raft.metrics().borrow().membership_config.voter_ids().count() == 1;
+        let is_sole_voter =
+            raft.metrics().borrow_watched().membership_config.voter_ids().count() == 1;
         let (permits, bytes) =
             if is_sole_voter { (BATCHES_AHEAD, SOLO_BATCH_BYTES) } else { (1, MESSAGE_BYTES) };
         let Ok(permit) = in_flight.clone().acquire_many_owned(permits).await else { return };
@@ -97,8 +102,9 @@ async fn write_batch(raft: &Raft, batch: Vec<PendingCommand>, permit: OwnedSemap
     let (entries, senders): (Vec<_>, Vec<_>) =
         batch.into_iter().map(|p| (p.entry, p.reply_to)).unzip();
     // Openraft preserves the order in which batches are submitted.
-    match raft.client_write_ff(CommandBatch(entries)).await {
-        Ok(response) => {
+    let (responder, response) = ProgressResponder::complete_only();
+    match raft.client_write_ff(CommandBatch(entries), Some(responder)).await {
+        Ok(()) => {
             tokio::spawn(async move {
                 // Openraft never responds for an entry that another leader's snapshot has replaced. Later batches must
                 // not wait for it.
@@ -146,7 +152,7 @@ async fn spare_unexpired(
     Ok(())
 }
 
-type WriteResult = Result<BatchReplies, ClientWriteError<u64, openraft::BasicNode>>;
+type WriteResult = Result<BatchReplies, ClientWriteError<TypeConfig>>;
 
 fn send_replies(
     result: Option<WriteResult>,
@@ -159,15 +165,16 @@ fn send_replies(
             }
         }
         Some(Err(error)) => {
-            let leader = match error {
-                ClientWriteError::ForwardToLeader(ForwardToLeader { leader_node, .. }) => {
-                    leader_node.map(|n| n.addr)
+            let (leader, proposed) = match error {
+                ClientWriteError::ForwardToLeader(forward) => {
+                    (forward.leader_node, forward.reason == ForwardReason::NotLeader)
                 }
-                ClientWriteError::ChangeMembershipError(_) => None,
+                ClientWriteError::LogEntryDiscarded(forward) => (forward.leader_node, true),
+                _ => (None, true),
             };
             for reply_to in senders {
-                let leader = leader.clone();
-                let _ = reply_to.send(Err(RequestError::NotLeader { leader, proposed: true }));
+                let leader = leader.as_ref().map(|node| node.addr.clone());
+                let _ = reply_to.send(Err(RequestError::NotLeader { leader, proposed }));
             }
         }
         None => {

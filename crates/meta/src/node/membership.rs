@@ -3,7 +3,7 @@
 use super::Node;
 use crate::peers::peer_set::PeerSet;
 use model::ClusterMap;
-use openraft::ServerState;
+use openraft::{Instant, ServerState};
 use proto::v1;
 use std::{collections::BTreeSet, time::Duration};
 
@@ -57,10 +57,10 @@ impl Node {
     /// Whether this node is part of a majority of the directory's group.
     pub(crate) fn is_in_majority(&self) -> bool {
         let metrics = self.directory().metrics();
-        let is_recent = |millis: u64| Duration::from_millis(millis) < QUORUM_TIMEOUT;
         match metrics.state {
             ServerState::Leader => {
-                self.is_sole_voter() || metrics.millis_since_quorum_ack.is_some_and(is_recent)
+                self.is_sole_voter()
+                    || metrics.last_quorum_acked.is_some_and(|at| at.elapsed() < QUORUM_TIMEOUT)
             }
             ServerState::Follower => {
                 self.admission.is_admitted() && self.directory().leader_silence() < QUORUM_TIMEOUT

@@ -170,7 +170,7 @@ impl Node {
     /// Enables elections and heartbeats on each replica, unless it must yield leadership.
     ///
     /// A follower's elections stay off until it has observed its leader's silence. Openraft's timer also runs while the
-    /// process is suspended, and openraft has no pre-vote, so a follower that resumes would depose a working leader.
+    /// process is suspended, and followers that resume together would pass each other's pre-votes.
     pub(crate) fn update_leadership(&self) {
         for partition in self.partitions.values() {
             let (consensus, may_lead) =
@@ -288,7 +288,7 @@ impl Node {
         if self.directory().metrics().state.is_leader() && !self.is_in_majority() {
             return Err("it cannot reach a majority of the metadata nodes".to_owned());
         }
-        let leaderless = |p: &&Partition| p.metrics().current_leader.is_none();
+        let leaderless = |p: &&Partition| !p.has_leader();
         match self.partitions.values().filter(leaderless).count() {
             0 => Ok(()),
             1 => Err("1 partition has no leader".to_owned()),

@@ -22,6 +22,7 @@ use crate::{
 };
 use boxed::boxed;
 use model::{NodeId, PartitionId};
+use openraft::{async_runtime::WatchReceiver, errors::Fatal};
 use parking_lot::Mutex;
 use std::{
     collections::BTreeMap,
@@ -172,9 +173,9 @@ impl Node {
             let (id, fatal) = (partition.id(), self.fatal.clone());
             let data_dir = self.config.data_dir.clone();
             tokio::spawn(async move {
-                let stopped = metrics.wait_for(|m| m.running_state.is_err()).await;
-                let why = match stopped.map(|m| m.running_state.clone()) {
-                    Ok(Ok(()) | Err(openraft::error::Fatal::Stopped)) => return,
+                let stopped = metrics.wait_until(|m| m.running_state.is_err()).await;
+                let why = match stopped.map(|m| m.running_state) {
+                    Ok(Ok(()) | Err(Fatal::Stopped)) => return,
                     Ok(Err(why)) => why.to_string(),
                     // A panic drops the sender of the metrics.
                     Err(_) => "its Raft task panicked".to_owned(),

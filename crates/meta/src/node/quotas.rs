@@ -101,8 +101,7 @@ impl Node {
         growth: Usage,
     ) -> Result<(QuotaReservation, Usage), Error> {
         // Other nodes may lead other partitions, and each may reserve as much.
-        let nodes =
-            partition.raft().metrics().borrow().membership_config.voter_ids().count().max(1);
+        let nodes = partition.voter_count().max(1);
         let ledger = self.ledgers.for_account(account);
         let busy = |_| {
             Error::unavailable(format!(

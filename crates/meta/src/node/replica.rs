@@ -4,13 +4,16 @@ use crate::{
     Config, Error,
     consensus::{
         partition::{Partition, ReplicaParts},
-        raft::{LogStore, NetworkFactory, Raft, SnapshotDir, StateMachine, with_seed},
+        raft::{
+            LogStore, NetworkFactory, Raft, SNAPSHOT_DEADLINE, SnapshotDir, StateMachine, with_seed,
+        },
     },
     peers::{admission_state::AdmissionState, connections::PeerConnections},
     seams::{PartitionStores, Seams},
     storage::{applied_state::AppliedState, free_space::SpaceMonitor},
 };
 use model::{NodeId, PartitionId};
+use openraft::async_runtime::WatchReceiver;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::watch;
 use wal::Wal;
@@ -89,10 +92,14 @@ impl ReplicaOpener<'_> {
 async fn elect_if_sole_voter(raft: &Raft, id: u64) -> Result<(), String> {
     let is_sole_voter = {
         let metrics = raft.metrics();
-        let voters: Vec<_> = metrics.borrow().membership_config.voter_ids().collect();
+        let voters: Vec<_> = metrics.borrow_watched().membership_config.voter_ids().collect();
         voters == [id]
     };
-    if is_sole_voter { raft.trigger().elect().await.map_err(|e| e.to_string()) } else { Ok(()) }
+    if is_sole_voter {
+        raft.trigger().elect(false).await.map_err(|e| e.to_string())
+    } else {
+        Ok(())
+    }
 }
 
 /// Timeouts that cause no needless elections on a busy machine, and still replace a dead leader within seconds.
@@ -106,7 +113,11 @@ fn consensus_config(id: PartitionId) -> Result<Arc<openraft::Config>, String> {
         // replaced after `election_timeout_max` (see `worker::members::succession`).
         election_timeout_min: 1400,
         election_timeout_max: LEASE.as_millis() as u64,
+        // A follower that was cut off keeps its term, and so deposes nobody when it returns.
+        enable_pre_vote: Some(true),
+        backoff: Some("100ms 300ms 300ms 300ms".to_owned()),
         max_payload_entries: 64,
+        install_snapshot_timeout: SNAPSHOT_DEADLINE.as_millis() as u64,
         // The maintenance worker triggers snapshots and log purges. It decides by bytes, and keeps all entries not yet
         // covered by two snapshots.
         snapshot_policy: openraft::SnapshotPolicy::Never,

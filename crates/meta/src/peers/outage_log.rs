@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 /// An outage is logged after this long without a response, and this many messages. A single lost message is thus never
 /// logged.
-const OUTAGE_THRESHOLD: (Duration, u32) = (Duration::from_secs(3), 5);
+const OUTAGE_THRESHOLD: (Duration, u32) = (Duration::from_secs(3), 2);
 
 /// The peers that have not responded to the latest messages, by id.
 #[derive(Default)]
@@ -23,7 +23,7 @@ struct PeerOutage {
 }
 
 impl OutageLog {
-    /// Counts a message before it is sent, because openraft drops calls that time out without failing them.
+    /// Counts a message before it is sent.
     pub fn record_send(&self, node: u64, address: impl FnOnce() -> String) {
         let mut outages = self.by_node.lock();
         let new =

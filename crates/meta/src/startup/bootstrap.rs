@@ -102,7 +102,7 @@ impl Node {
     pub(crate) async fn is_initialized(&self) -> Result<bool, Error> {
         for partition in self.partitions.values() {
             let initialized = partition.raft().is_initialized().await;
-            let failed = |e: openraft::error::Fatal<u64>| Error::Partition {
+            let failed = |e: openraft::errors::Fatal<_>| Error::Partition {
                 partition: partition.id(),
                 why: e.to_string(),
             };

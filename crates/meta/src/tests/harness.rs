@@ -224,8 +224,7 @@ async fn try_pin(replicas: &[&Partition]) -> bool {
     for replica in replicas {
         votes.push(replica.raft().with_raft_state(|state| *state.vote_ref()).await.unwrap());
     }
-    let elected = votes[leading].leader_id().voted_for();
-    let is_pinned = elected.is_some_and(|id| replicas[leading].is_on_node(id))
+    let is_pinned = replicas[leading].is_on_node(votes[leading].leader_id.node_id)
         && votes.iter().all(|vote| vote.committed && *vote == votes[leading]);
     if !is_pinned {
         replicas.iter().for_each(|replica| replica.raft().runtime_config().elect(true));

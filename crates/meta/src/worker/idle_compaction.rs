@@ -6,6 +6,7 @@
 
 use super::maintenance::{purge_log, take_snapshot};
 use crate::{consensus::partition::Partition, node::Node};
+use openraft::async_runtime::WatchReceiver;
 use std::{collections::BTreeMap, io, time::Duration};
 
 /// A partition is idle if it has applied nothing between two checks.
@@ -94,7 +95,7 @@ pub(crate) async fn reclaim_space(node: &Node, partition: &Partition) -> io::Res
             && before < applied
             && take_snapshot(node, partition).await
         {
-            partition.raft().metrics().wait_for(|now| now.snapshot > before).await.ok()?;
+            partition.raft().metrics().wait_until(|now| now.snapshot > before).await.ok()?;
         }
         Some(partition.metrics().snapshot)
     };

@@ -1,11 +1,11 @@
 //! One partition's log, kept in the log shared by the process.
 
-use super::{CommandBatch, EncodedEntry, LogId, StorageError, TypeConfig};
+use super::{CommandBatch, EncodedEntry, Entry, LogId, TypeConfig, Vote};
 use crate::peers::connections::MESSAGE_BYTES;
 use bytes::Bytes;
 use openraft::{
-    AnyError, Entry, EntryPayload, LogState, RaftLogReader, StorageIOError, Vote,
-    storage::{LogFlushed, RaftLogStorage},
+    EntryPayload, LogState, RaftLogReader,
+    storage::{IOFlushed, RaftLogStorage},
 };
 use std::{fmt::Debug, io, ops::Bound, ops::RangeBounds};
 use wal::Wal;
@@ -47,21 +47,21 @@ impl LogStore {
     }
 
     /// Whether the log has an entry with exactly this id.
-    pub async fn has_entry(&self, id: LogId) -> Result<bool, StorageError> {
+    pub async fn has_entry(&self, id: LogId) -> Result<bool, io::Error> {
         let entries = self.read(id.index..=id.index, usize::MAX).await?;
         Ok(entries.first().is_some_and(|entry| entry.log_id == id))
     }
 
     /// Removes the entries from an index on.
-    pub async fn truncate_from(&self, index: u64) -> Result<(), StorageError> {
-        self.wal.truncate(self.group, index).await.map_err(write_failed)
+    pub async fn truncate_from(&self, index: u64) -> Result<(), io::Error> {
+        self.wal.truncate(self.group, index).await.map_err(io::Error::other)
     }
 
     async fn read(
         &self,
         range: impl RangeBounds<u64>,
         max_bytes: usize,
-    ) -> Result<Vec<Entry<TypeConfig>>, StorageError> {
+    ) -> Result<Vec<Entry>, io::Error> {
         let Some((first, last)) = self.wal.bounds(self.group) else { return Ok(Vec::new()) };
         let from = match range.start_bound() {
             Bound::Included(from) => *from,
@@ -78,47 +78,37 @@ impl LogStore {
             return Ok(Vec::new());
         }
         let entries =
-            self.wal.entries(self.group, from..to, max_bytes).await.map_err(read_failed)?;
+            self.wal.entries(self.group, from..to, max_bytes).await.map_err(io::Error::other)?;
         entries.iter().map(|e| decode_entry(&e.payload)).collect()
     }
 }
 
-fn read_failed(error: impl std::error::Error + 'static) -> StorageError {
-    StorageIOError::read_logs(AnyError::new(&error)).into()
-}
-
-fn write_failed(error: impl std::error::Error + 'static) -> StorageError {
-    StorageIOError::write_logs(AnyError::new(&error)).into()
-}
-
-fn decode<T: serde::de::DeserializeOwned>(bytes: &[u8]) -> Result<T, StorageError> {
+fn decode<T: serde::de::DeserializeOwned>(bytes: &[u8]) -> Result<T, io::Error> {
     // `Bytes` in a proposal borrow while decoding; the result owns its data.
-    postcard::from_bytes(bytes).map_err(read_failed)
+    postcard::from_bytes(bytes).map_err(io::Error::other)
 }
 
 /// As [`decode`], but the commands of the entry share its bytes.
-fn decode_entry(bytes: &Bytes) -> Result<Entry<TypeConfig>, StorageError> {
+fn decode_entry(bytes: &Bytes) -> Result<Entry, io::Error> {
     /// The variant index of `EntryPayload::Normal`.
     const NORMAL: u32 = 1;
     let Ok(((log_id, NORMAL), batch)) = postcard::take_from_bytes::<(LogId, u32)>(bytes) else {
         return decode(bytes);
     };
-    let commands: Vec<&[u8]> = postcard::from_bytes(batch).map_err(read_failed)?;
+    let commands: Vec<&[u8]> = postcard::from_bytes(batch).map_err(io::Error::other)?;
     let commands = commands.into_iter().map(|command| EncodedEntry(bytes.slice_ref(command)));
     Ok(Entry { log_id, payload: EntryPayload::Normal(CommandBatch(commands.collect())) })
 }
 
-fn encode(value: &impl serde::Serialize) -> Result<Bytes, StorageError> {
-    super::encode(value).map_err(write_failed)
+fn encode(value: &impl serde::Serialize) -> Result<Bytes, io::Error> {
+    super::encode(value).map_err(io::Error::other)
 }
 
 /// The vote with which a replica of `node` restarts: a former leader gives up its leadership.
 ///
-/// Openraft would let the leader continue in its term. But the leader has forgotten which entries were committed, and
-/// no new entry would establish that, so it could serve reads that miss acknowledged writes. A new term begins with a
-/// blank entry, whose commit implies that of all earlier ones. The change affects no other node.
-fn without_leadership(vote: Vote<u64>, node: u64) -> Vote<u64> {
-    let was_leader = vote.leader_id().voted_for() == Some(node);
+/// Openraft would start an election at once, before the peers have admitted the node. The change affects no other node.
+fn without_leadership(vote: Vote, node: u64) -> Vote {
+    let was_leader = vote.leader_id.node_id == node;
     Vote { committed: vote.committed && !was_leader, ..vote }
 }
 
@@ -126,15 +116,20 @@ impl RaftLogReader<TypeConfig> for LogStore {
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + Send>(
         &mut self,
         range: RB,
-    ) -> Result<Vec<Entry<TypeConfig>>, StorageError> {
+    ) -> Result<Vec<Entry>, io::Error> {
         self.read(range, usize::MAX).await
+    }
+
+    async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
+        let vote = self.wal.get(self.group, VOTE).map(|bytes| decode(&bytes)).transpose()?;
+        Ok(vote.map(|vote| without_leadership(vote, self.node)))
     }
 
     async fn limited_get_log_entries(
         &mut self,
         start: u64,
         end: u64,
-    ) -> Result<Vec<Entry<TypeConfig>>, StorageError> {
+    ) -> Result<Vec<Entry>, io::Error> {
         self.read(start..end, MESSAGE_BYTES).await
     }
 }
@@ -142,7 +137,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
 impl RaftLogStorage<TypeConfig> for LogStore {
     type LogReader = Self;
 
-    async fn get_log_state(&mut self) -> Result<LogState<TypeConfig>, StorageError> {
+    async fn get_log_state(&mut self) -> Result<LogState<TypeConfig>, io::Error> {
         let purged: Option<LogId> = match self.wal.purged(self.group) {
             Some((_, marker)) => Some(decode(&marker)?),
             None => None,
@@ -160,27 +155,20 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         self.clone()
     }
 
-    async fn save_vote(&mut self, vote: &Vote<u64>) -> Result<(), StorageError> {
-        let failed = |e| StorageIOError::write_vote(AnyError::new(&e));
-        let encoded = encode(vote)?;
-        Ok(self.wal.put(self.group, VOTE, encoded).await.map_err(failed)?)
-    }
-
-    async fn read_vote(&mut self) -> Result<Option<Vote<u64>>, StorageError> {
-        let vote = self.wal.get(self.group, VOTE).map(|bytes| decode(&bytes)).transpose()?;
-        Ok(vote.map(|vote| without_leadership(vote, self.node)))
+    async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
+        self.wal.put(self.group, VOTE, encode(vote)?).await.map_err(io::Error::other)
     }
 
     /// Needs no sync of its own. If a crash loses the value, the next leader reports what is committed.
-    async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
+    async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
         let Some(committed) = committed else { return Ok(()) };
         let encoded = encode(&committed)?;
-        self.wal.put_later(self.group, COMMITTED, encoded).await.map_err(write_failed)
+        self.wal.put_later(self.group, COMMITTED, encoded).await.map_err(io::Error::other)
     }
 
     /// A starting replica applies the log up to here, a few entries at a time. All later entries are read
     /// into memory together when a leader reports them committed.
-    async fn read_committed(&mut self) -> Result<Option<LogId>, StorageError> {
+    async fn read_committed(&mut self) -> Result<Option<LogId>, io::Error> {
         let saved = self.wal.get(self.group, COMMITTED).map(|bytes| decode(&bytes)).transpose()?;
         match saved {
             Some(committed) if self.has_entry(committed).await? => Ok(Some(committed)),
@@ -192,29 +180,29 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     async fn append<I>(
         &mut self,
         entries: I,
-        callback: LogFlushed<TypeConfig>,
-    ) -> Result<(), StorageError>
+        callback: IOFlushed<TypeConfig>,
+    ) -> Result<(), io::Error>
     where
-        I: IntoIterator<Item = Entry<TypeConfig>> + Send,
+        I: IntoIterator<Item = Entry> + Send,
         I::IntoIter: Send,
     {
         let entries = entries
             .into_iter()
             .map(|entry| Ok(wal::LogEntry { index: entry.log_id.index, payload: encode(&entry)? }))
-            .collect::<Result<Vec<_>, StorageError>>()?;
+            .collect::<Result<Vec<_>, io::Error>>()?;
         let done = Box::new(|result: Result<(), wal::Error>| {
-            callback.log_io_completed(result.map_err(io::Error::other));
+            callback.io_completed(result.map_err(io::Error::other));
         });
-        self.wal.append(self.group, entries, done).await.map_err(write_failed)
+        self.wal.append(self.group, entries, done).await.map_err(io::Error::other)
     }
 
-    async fn truncate(&mut self, log_id: LogId) -> Result<(), StorageError> {
-        self.truncate_from(log_id.index).await
+    async fn truncate_after(&mut self, last: Option<LogId>) -> Result<(), io::Error> {
+        self.truncate_from(last.map_or(0, |last| last.index + 1)).await
     }
 
-    async fn purge(&mut self, log_id: LogId) -> Result<(), StorageError> {
+    async fn purge(&mut self, log_id: LogId) -> Result<(), io::Error> {
         let marker = encode(&log_id)?;
-        self.wal.purge(self.group, log_id.index, marker).await.map_err(write_failed)
+        self.wal.purge(self.group, log_id.index, marker).await.map_err(io::Error::other)
     }
 }
 
@@ -224,10 +212,10 @@ mod tests {
 
     #[test]
     fn commands_are_read_from_the_log_without_a_copy() {
-        let log_id = LogId::new(openraft::CommittedLeaderId::new(300, 7), 1000);
+        let log_id = crate::consensus::raft::log_id(300, 7, 1000);
         let payload =
             EntryPayload::Normal(CommandBatch(vec![EncodedEntry(vec![5; 200].into()); 2]));
-        let bytes = encode(&Entry::<TypeConfig> { log_id, payload }).unwrap();
+        let bytes = encode(&Entry { log_id, payload }).unwrap();
         let entry = decode_entry(&bytes).unwrap();
         assert_eq!(postcard::to_stdvec(&entry).unwrap(), bytes);
         let EntryPayload::Normal(batch) = entry.payload else {

@@ -2,18 +2,20 @@
 //! the applied index.
 
 use super::{
-    BatchReplies, LogId, LogStore, Membership, SnapshotDir, SnapshotFile, StorageError, TypeConfig,
+    BatchReplies, Entry, LogId, LogStore, Membership, Snapshot, SnapshotDir, SnapshotFile,
+    TypeConfig,
     changed_keys::ChangedKeys,
     sequence,
     snapshot::{self, IncrementalSource, Meta, SnapshotFormat},
 };
 use crate::storage::applied_state::AppliedState;
 use disk::Disk;
+use futures::{Stream, TryStreamExt};
 use kvstore::{Change, Pairs, Store, SyncNeed};
 use model::{PartitionId, level};
 use openraft::{
-    AnyError, Entry, EntryPayload, RaftLogReader, RaftSnapshotBuilder, Snapshot, SnapshotMeta,
-    StorageIOError, storage::RaftStateMachine,
+    EntryPayload, RaftLogReader, RaftSnapshotBuilder,
+    storage::{EntryResponder, RaftStateMachine},
 };
 use parking_lot::Mutex;
 use std::{io, ops::Bound::Unbounded, sync::Arc};
@@ -160,7 +162,7 @@ impl StateMachine {
         let Some(last) = meta.last_log_id.filter(|last| Some(last.index) > applied) else {
             return Ok(());
         };
-        if log.has_entry(last).await.map_err(io::Error::other)? {
+        if log.has_entry(last).await? {
             return self.replay(&log, last.index).await;
         }
         tracing::warn!(
@@ -170,7 +172,7 @@ impl StateMachine {
         // Entries at the end of the log were never committed if they contradict the snapshot, and
         // are in the snapshot if they do not.
         let first_unapplied = applied.map_or(0, |applied| applied + 1);
-        log.truncate_from(first_unapplied).await.map_err(io::Error::other)?;
+        log.truncate_from(first_unapplied).await?;
         self.install(&meta, &file)
     }
 
@@ -179,8 +181,7 @@ impl StateMachine {
     async fn replay_as_sole_voter(&mut self) -> io::Result<()> {
         loop {
             let next = self.applied.map_or(0, |applied| applied.index + 1);
-            let entries = self.log.clone().limited_get_log_entries(next, u64::MAX).await;
-            let entries = entries.map_err(io::Error::other)?;
+            let entries = self.log.clone().limited_get_log_entries(next, u64::MAX).await?;
             if entries.first().map(|entry| entry.log_id.index) != Some(next) {
                 return Ok(());
             }
@@ -205,8 +206,7 @@ impl StateMachine {
         let mut batch = state::EntryBatch::new(&*view);
         loop {
             let next = last.map_or(0, |last| last.index + 1);
-            let entries = self.log.clone().limited_get_log_entries(next, u64::MAX).await;
-            let entries = entries.map_err(io::Error::other)?;
+            let entries = self.log.clone().limited_get_log_entries(next, u64::MAX).await?;
             if entries.first().map(|entry| entry.log_id.index) != Some(next) {
                 return Ok((last, batch.into_changes().map_err(io::Error::other)?));
             }
@@ -223,8 +223,7 @@ impl StateMachine {
     async fn replay(&mut self, log: &LogStore, upto: u64) -> io::Result<()> {
         let mut next = self.applied.map_or(0, |applied| applied.index + 1);
         while next <= upto {
-            let entries = log.clone().limited_get_log_entries(next, upto + 1).await;
-            let entries = entries.map_err(io::Error::other)?;
+            let entries = log.clone().limited_get_log_entries(next, upto + 1).await?;
             if entries.first().map(|entry| entry.log_id.index) != Some(next) {
                 let message = format!("partition {}: log entry {next} is missing", self.partition);
                 return Err(io::Error::new(io::ErrorKind::InvalidData, message));
@@ -284,7 +283,7 @@ impl StateMachine {
 
     /// Applies one log entry: every command of its batch, in a single write with the new
     /// applied index, so that a crash leaves all of it or nothing.
-    fn apply_entry(&mut self, entry: Entry<TypeConfig>) -> io::Result<BatchReplies> {
+    fn apply_entry(&mut self, entry: Entry) -> io::Result<BatchReplies> {
         let mut replies = Vec::new();
         let mut changes: Vec<Change> = Vec::new();
         let mut status = None;
@@ -349,29 +348,29 @@ pub(super) fn raft_records(
 }
 
 impl RaftStateMachine<TypeConfig> for StateMachine {
+    type SnapshotData = SnapshotFile;
     type SnapshotBuilder = SnapshotWriter;
 
-    async fn applied_state(&mut self) -> Result<(Option<LogId>, Membership), StorageError> {
+    async fn applied_state(&mut self) -> io::Result<(Option<LogId>, Membership)> {
         Ok((self.applied, self.membership.clone()))
     }
 
-    async fn apply<I>(&mut self, entries: I) -> Result<Vec<BatchReplies>, StorageError>
+    async fn apply<S>(&mut self, mut entries: S) -> io::Result<()>
     where
-        I: IntoIterator<Item = Entry<TypeConfig>> + Send,
-        I::IntoIter: Send,
+        S: Stream<Item = io::Result<EntryResponder<TypeConfig>>> + Unpin + Send,
     {
-        let mut replies = Vec::new();
-        for entry in entries {
+        while let Some((entry, responder)) = entries.try_next().await? {
             let log_id = entry.log_id;
-            let applied = self.apply_entry(entry).map_err(|error| {
+            let replies = self.apply_entry(entry).inspect_err(|error| {
                 tracing::error!(partition = %self.partition, %log_id, %error, "cannot apply a log entry");
-                StorageError::from(StorageIOError::apply(log_id, AnyError::new(&error)))
             })?;
-            replies.push(applied);
+            self.changed.send_replace(log_id.index);
+            if let Some(responder) = responder {
+                responder.send(replies);
+            }
             self.sync_if_needed().await;
         }
-        self.changed.send_replace(self.applied.map_or(0, |id| id.index));
-        Ok(replies)
+        Ok(())
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotWriter {
@@ -391,45 +390,30 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             disk: self.disk.clone(),
             snapshots: self.snapshots.clone(),
             source: Mutex::new(Some(source)),
-            meta: SnapshotMeta {
-                last_log_id,
-                last_membership: self.membership.clone(),
-                snapshot_id: last_log_id.map_or("empty".to_owned(), |id| id.to_string()),
-            },
+            meta: Meta { last_log_id, last_membership: self.membership.clone() },
         }
-    }
-
-    async fn begin_receiving_snapshot(&mut self) -> Result<Box<SnapshotFile>, StorageError> {
-        let file = self.snapshots.receive();
-        Ok(Box::new(file.map_err(|e| StorageIOError::write_snapshot(None, AnyError::new(&e)))?))
     }
 
     /// The file was verified and stored before it was passed to openraft, which purges the log without
     /// waiting for this call.
-    async fn install_snapshot(
-        &mut self,
-        meta: &Meta,
-        file: Box<SnapshotFile>,
-    ) -> Result<(), StorageError> {
+    async fn install_snapshot(&mut self, meta: &Meta, file: SnapshotFile) -> io::Result<()> {
         let (store, last) = (self.store.clone(), (meta.last_log_id, meta.last_membership.clone()));
         let restored = disk::offload(&*self.disk, move || {
             snapshot::restore(&file, &*store, raft_records(last.0, &last.1)?)
         })
         .await;
-        restored.and_then(|()| self.load()).map_err(|error| {
+        restored.and_then(|()| self.load()).inspect_err(|error| {
             tracing::error!(partition = %self.partition, %error, "cannot install a snapshot");
-            StorageIOError::write_snapshot(Some(meta.signature()), AnyError::new(&error)).into()
         })
     }
 
-    async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot<TypeConfig>>, StorageError> {
+    async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
         let snapshots = self.snapshots.clone();
-        let newest = disk::offload(&*self.disk, move || snapshots.newest()).await;
-        let newest = newest.map_err(|e| StorageIOError::read_snapshot(None, AnyError::new(&e)))?;
+        let newest = disk::offload(&*self.disk, move || snapshots.newest()).await?;
         let purged = self.log.purged();
         match newest {
             Some((meta, file)) if meta.last_log_id.map(|id| id.index) >= purged => {
-                Ok(Some(Snapshot { meta, snapshot: Box::new(file) }))
+                Ok(Some(Snapshot { meta, snapshot: file }))
             }
             None if purged.is_none() => Ok(None),
             // The log was purged up to a snapshot that is damaged or gone. Without a snapshot that
@@ -455,20 +439,18 @@ pub struct SnapshotWriter {
 }
 
 impl RaftSnapshotBuilder<TypeConfig> for SnapshotWriter {
-    async fn build_snapshot(&mut self) -> Result<Snapshot<TypeConfig>, StorageError> {
+    type SnapshotData = SnapshotFile;
+
+    async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         let (snapshots, meta) = (self.snapshots.clone(), self.meta.clone());
         let Some(source) = self.source.get_mut().take() else {
-            let error = io::Error::other("a snapshot builder can be used only once");
-            return Err(StorageIOError::write_snapshot(None, AnyError::new(&error)).into());
+            return Err(io::Error::other("a snapshot builder can be used only once"));
         };
         let write = move || match source {
             SnapshotSource::Full(format, pairs) => snapshots.write(format, &meta, pairs),
             SnapshotSource::Incremental(source) => snapshots.write_incremental(&meta, source),
         };
-        let written = disk::offload(&*self.disk, write).await;
-        let file = written.map_err(|e| {
-            StorageIOError::write_snapshot(Some(self.meta.signature()), AnyError::new(&e))
-        })?;
-        Ok(Snapshot { meta: self.meta.clone(), snapshot: Box::new(file) })
+        let file = disk::offload(&*self.disk, write).await?;
+        Ok(Snapshot { meta: self.meta.clone(), snapshot: file })
     }
 }

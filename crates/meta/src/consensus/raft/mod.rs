@@ -8,10 +8,11 @@ mod network;
 mod restore;
 mod runtime;
 mod snapshot;
+pub mod wire;
 
 pub use log::LogStore;
 pub use machine::{StateMachine, applied_sequence};
-pub use network::NetworkFactory;
+pub use network::{NetworkFactory, SNAPSHOT_DEADLINE};
 pub use restore::create_group;
 pub use runtime::with_seed;
 pub use snapshot::{
@@ -20,6 +21,7 @@ pub use snapshot::{
 };
 
 use bytes::Bytes;
+use openraft::{impls::leader_id_adv::LeaderId, type_config::alias};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 openraft::declare_raft_types!(
@@ -27,21 +29,26 @@ openraft::declare_raft_types!(
     pub TypeConfig:
         D = CommandBatch,
         R = BatchReplies,
-        NodeId = u64,
-        Node = openraft::BasicNode,
-        Entry = openraft::Entry<TypeConfig>,
-        SnapshotData = SnapshotFile,
         AsyncRuntime = runtime::SeededRuntime,
 );
 
 /// One partition's Raft instance.
-pub type Raft = openraft::Raft<TypeConfig>;
+pub type Raft = openraft::Raft<TypeConfig, StateMachine>;
 /// A position in the log.
-pub type LogId = openraft::LogId<u64>;
+pub type LogId = alias::LogIdOf<TypeConfig>;
 /// A group's members, and the log entry that set them.
-pub type Membership = openraft::StoredMembership<u64, openraft::BasicNode>;
-/// A failure of the log or the state store.
-pub type StorageError = openraft::StorageError<u64>;
+pub type Membership = alias::StoredMembershipOf<TypeConfig>;
+/// A term with its leader or candidate.
+pub type Vote = alias::VoteOf<TypeConfig>;
+/// An entry of the log.
+pub type Entry = alias::EntryOf<TypeConfig>;
+/// A snapshot, and the position in the log that it covers.
+pub type Snapshot = alias::SnapshotOf<TypeConfig, SnapshotFile>;
+
+/// The id of the entry at `index` that `node` has appended in `term`.
+pub fn log_id(term: u64, node: u64, index: u64) -> LogId {
+    LogId::new(LeaderId { term, node_id: node }, index)
+}
 
 /// Maximum commands per batch: their ordinals must fit in [`ORDINAL_BITS`].
 pub const MAX_BATCH: usize = 1 << ORDINAL_BITS;
@@ -55,16 +62,21 @@ pub fn sequence(log_index: u64, ordinal: usize) -> u64 {
     (log_index << ORDINAL_BITS) | (ordinal as u64 & (MAX_BATCH as u64 - 1))
 }
 
-/// Commands that share a log entry, and therefore a sync. Openraft writes one entry at a time and waits for its sync,
-/// so only batching lets a partition commit more than one command per sync.
+/// Commands that share a log entry, and therefore a sync and one write to the state store.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct CommandBatch(
     /// Encoded [`state::Entry`]s, in order.
     pub Vec<EncodedEntry>,
 );
 
+impl std::fmt::Display for CommandBatch {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} commands", self.0.len())
+    }
+}
+
 /// The bytes of the commands of a log entry.
-fn command_bytes(entry: &openraft::Entry<TypeConfig>) -> usize {
+fn command_bytes(entry: &Entry) -> usize {
     match &entry.payload {
         openraft::EntryPayload::Normal(batch) => {
             batch.0.iter().map(|command| command.0.len()).sum()

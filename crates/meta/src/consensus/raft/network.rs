@@ -1,8 +1,9 @@
 //! Sends Raft messages to other nodes, over the `Peer` service.
 
-mod transfer;
-
-use super::{SnapshotFile, TypeConfig, command_bytes, encode};
+use super::{
+    Snapshot, SnapshotFile, TypeConfig, Vote, command_bytes, encode,
+    wire::{self, AppendResponse},
+};
 use crate::peers::{
     admission_state::AdmissionState,
     connections::{PeerChannel, PeerConnections},
@@ -10,24 +11,24 @@ use crate::peers::{
 use bytes::Bytes;
 use model::PartitionId;
 use openraft::{
-    AnyError, BasicNode, OptionalSend, RaftNetwork, RaftNetworkFactory, Snapshot, Vote,
-    error::{
-        Fatal, NetworkError, PayloadTooLarge, RPCError, RaftError, RemoteError, ReplicationClosed,
-        StreamingError, Unreachable,
-    },
+    BasicNode, OptionalSend, RaftNetworkFactory, RaftNetworkV2,
+    errors::{RPCError, ReplicationClosed, StreamingError, Unreachable},
     network::RPCOption,
-    raft::{SnapshotResponse, VoteRequest, VoteResponse},
+    raft::{
+        AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest,
+        TransferLeaderResponse, VoteRequest, VoteResponse,
+    },
 };
 use proto::v1;
 use serde::{Serialize, de::DeserializeOwned};
 use std::{future::Future, sync::Arc, time::Duration};
-use transfer::{LargeTransfer, Request, Response, limit_success_to};
+use tonic::{Code, Status};
 
-/// Log entries with more bytes are sent as a [`LargeTransfer`].
+/// Log entries with more bytes wait for the peer's send window.
 const LARGE_BYTES: usize = 16 * 1024;
 
-/// Timeout for a [`LargeTransfer`], from when it starts sending.
-const TRANSFER_DEADLINE: Duration = Duration::from_secs(3);
+/// Timeout for a message, from when it starts sending.
+const MESSAGE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Bytes of a snapshot in one message.
 const PART_BYTES: usize = 256 * 1024;
@@ -39,9 +40,9 @@ const PARTS_AHEAD: usize = 4;
 const PART_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// After the last part the receiver rereads the whole file. The connection's pings detect a dead receiver.
-const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(24 * 3600);
+pub const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(24 * 3600);
 
-type Rpc<T> = Result<T, RPCError<u64, BasicNode, RaftError<u64>>>;
+type Rpc<T> = Result<T, RPCError<TypeConfig>>;
 
 /// Makes connections for one partition.
 #[derive(Clone)]
@@ -63,76 +64,27 @@ impl NetworkFactory {
 }
 
 impl RaftNetworkFactory<TypeConfig> for NetworkFactory {
-    type Network = ReplicationClient;
+    type Network = RaftConnection;
 
-    async fn new_client(&mut self, target: u64, node: &BasicNode) -> ReplicationClient {
-        let connection = RaftConnection {
+    async fn new_client(&mut self, target: u64, node: &BasicNode) -> RaftConnection {
+        RaftConnection {
             partition: self.partition,
             target,
             address: node.addr.clone(),
             peers: self.peers.clone(),
             admission: self.admission.clone(),
-        };
-        ReplicationClient { connection, transfer: None }
-    }
-}
-
-/// A connection, and the large message in flight on it.
-pub struct ReplicationClient {
-    connection: RaftConnection,
-    transfer: Option<LargeTransfer>,
-}
-
-impl ReplicationClient {
-    /// Starts sending a large message of entries, or keeps waiting for it. Meanwhile the follower gets heartbeats, so
-    /// that it does not start an election.
-    async fn transfer(
-        &mut self,
-        request: Request,
-        bytes: usize,
-        option: &RPCOption,
-    ) -> Rpc<Response> {
-        let heartbeat = Request { entries: Vec::new(), ..request };
-        self.transfer.take_if(|transfer| !transfer.is_prefix_of(&request));
-        let connection = self.connection.clone();
-        let send = move |request: Request| async move {
-            let _guard = connection.peers.reserve(&connection.address, bytes).await;
-            let option = RPCOption::new(TRANSFER_DEADLINE);
-            let sent =
-                tokio::time::timeout(TRANSFER_DEADLINE, connection.append(&request, &option));
-            sent.await.map_err(|timed_out| Unreachable::new(&timed_out))?
-        };
-        let transfer = self.transfer.get_or_insert_with(|| LargeTransfer::begin(request, send));
-        // Openraft accepts no partial success before the log's first entry. In that case this waits until openraft's
-        // own deadline.
-        let max_wait = heartbeat.prev_log_id.map_or(Duration::MAX, |_| option.hard_ttl() / 3);
-        if let Some(response) = transfer.response(max_wait).await {
-            self.transfer = None;
-            // The follower may have caught up since, and openraft panics on a conflict with an entry that it knows to
-            // match. The heartbeat checks again.
-            if !matches!(response, Ok(Response::Conflict)) {
-                return response;
-            }
         }
-        Ok(limit_success_to(
-            heartbeat.prev_log_id,
-            self.connection.append(&heartbeat, option).await?,
-        ))
     }
 }
 
 /// One partition's connection to one other node.
-#[derive(Clone)]
-struct RaftConnection {
+pub struct RaftConnection {
     partition: PartitionId,
     target: u64,
     address: String,
     peers: Arc<PeerConnections>,
     admission: Arc<AdmissionState>,
 }
-
-/// A peer's response: openraft's own result type.
-type RaftResult<T> = Result<T, RaftError<u64>>;
 
 impl RaftConnection {
     fn message(&self, payload: Bytes) -> v1::RaftMessage {
@@ -145,125 +97,158 @@ impl RaftConnection {
     }
 
     /// Until it is admitted, a node sends nothing, neither as a candidate nor as a former leader.
-    fn check_admitted(&self) -> Result<(), Unreachable> {
+    fn check_admitted(&self) -> Result<(), Status> {
         if self.admission.is_admitted() {
             return Ok(());
         }
-        Err(Unreachable::new(&AnyError::error("this node's peers have not admitted it yet")))
+        Err(Status::unavailable("this node's peers have not admitted it yet"))
     }
 
-    async fn append(&self, request: &Request, option: &RPCOption) -> Rpc<Response> {
-        self.call(request, option, async |mut peer, message| peer.append_entries(message).await)
-            .await
-    }
-
-    /// Sends a request in openraft's own encoding, and decodes the response.
+    /// Sends a request, and decodes the response.
     async fn call<Q: Serialize, A: DeserializeOwned>(
         &self,
         request: &Q,
-        option: &RPCOption,
         send: impl AsyncFnOnce(
             PeerChannel,
             tonic::Request<v1::RaftMessage>,
-        ) -> Result<tonic::Response<v1::RaftMessage>, tonic::Status>,
-    ) -> Rpc<A> {
+        ) -> Result<tonic::Response<v1::RaftMessage>, Status>,
+    ) -> Result<A, Status> {
         self.check_admitted()?;
-        let payload = encode(request).map_err(|e| NetworkError::new(&e))?;
-        let mut message = tonic::Request::new(self.message(payload));
-        message.set_timeout(option.hard_ttl());
-        let peer = self.peer().map_err(|e| Unreachable::new(&e))?;
+        let mut message = tonic::Request::new(self.message(encode(request).map_err(failed)?));
+        message.set_timeout(MESSAGE_TIMEOUT);
+        let peer = self.peer().map_err(failed)?;
         let address = || self.admission.address(self.target, &self.address);
         self.peers.outages.record_send(self.target, address);
-        let sent = send(peer, message).await;
-        let response = sent.map_err(|status| {
+        let response = send(peer, message).await.inspect_err(|status| {
             self.peers.outages.record_failure(self.target, status.message());
-            self.admission.note_rejection(&status);
-            Unreachable::new(&AnyError::error(&status))
+            self.admission.note_rejection(status);
         })?;
         self.peers.outages.record_response(self.target, address);
-        let response = response.into_inner();
-        self.admission.accept_sender(response.sender.as_ref()).map_err(|e| Unreachable::new(&e))?;
-        let result: RaftResult<A> =
-            postcard::from_bytes(&response.payload).map_err(|e| NetworkError::new(&e))?;
-        result.map_err(|error| RPCError::RemoteError(RemoteError::new(self.target, error)))
+        self.decode(response.into_inner())
+    }
+
+    fn decode<A: DeserializeOwned>(&self, response: v1::RaftMessage) -> Result<A, Status> {
+        self.admission.accept_sender(response.sender.as_ref()).map_err(failed)?;
+        let decoded = wire::decode_response(&response.payload).map_err(failed)?;
+        decoded.ok_or_else(|| failed("the peer's replica has stopped"))
     }
 }
 
-/// Awaits a call that sends log entries to a follower. If it takes too long, openraft is asked to send fewer entries.
-/// Otherwise it would resend all of them, and time out again.
-async fn or_request_fewer_entries<T>(
-    entries: usize,
-    option: &RPCOption,
-    call: impl Future<Output = Rpc<T>>,
-) -> Rpc<T> {
-    if entries < 2 {
-        return call.await;
-    }
-    let outcome = tokio::time::timeout(option.soft_ttl(), call).await;
-    outcome.unwrap_or_else(|_| Err(PayloadTooLarge::new_entries_hint(entries as u64 / 2).into()))
+fn failed(error: impl ToString) -> Status {
+    Status::unavailable(error.to_string())
 }
 
 /// A failed call makes openraft back off before it retries the node.
-fn unreachable<E: From<Unreachable>>(status: &tonic::Status) -> E {
-    Unreachable::new(&AnyError::error(status)).into()
+fn unreachable<E: From<Unreachable<TypeConfig>>>(status: Status) -> E {
+    Unreachable::new(&status).into()
 }
 
-impl RaftNetwork<TypeConfig> for ReplicationClient {
-    async fn append_entries(&mut self, request: Request, option: RPCOption) -> Rpc<Response> {
+/// Whether a node has rejected a call because its release does not know the method.
+fn is_unknown_method(status: &Status) -> bool {
+    matches!(status.code(), Code::PermissionDenied | Code::Unimplemented)
+        && proto::level_of(status).is_none_or(|level| level < model::level::HANDOVERS)
+}
+
+impl RaftNetworkV2<TypeConfig> for RaftConnection {
+    type SnapshotData = SnapshotFile;
+
+    async fn append_entries(
+        &mut self,
+        request: AppendEntriesRequest<TypeConfig>,
+        _: RPCOption,
+    ) -> Rpc<AppendResult<TypeConfig>> {
         let bytes = request.entries.iter().map(command_bytes).sum();
-        if bytes > LARGE_BYTES {
-            return self.transfer(request, bytes, &option).await;
-        }
-        let call = self.connection.append(&request, &option);
-        or_request_fewer_entries(request.entries.len(), &option, call).await
+        let _window = match bytes > LARGE_BYTES {
+            true => self.peers.reserve(&self.address, bytes).await,
+            false => None,
+        };
+        let sent =
+            self.call(&request, async |mut peer, message| peer.append_entries(message).await);
+        let response: AppendResponse = sent.await.map_err(unreachable::<RPCError<_>>)?;
+        let result = response.into_result(request.prev_log_id, request.last_log_id());
+        result.ok_or_else(|| {
+            unreachable(failed("the follower reports a conflict before the first entry"))
+        })
     }
 
     async fn vote(
         &mut self,
-        request: VoteRequest<u64>,
-        option: RPCOption,
-    ) -> Rpc<VoteResponse<u64>> {
-        self.connection
-            .call(&request, &option, async |mut peer, message| peer.vote(message).await)
+        request: VoteRequest<TypeConfig>,
+        _: RPCOption,
+    ) -> Rpc<VoteResponse<TypeConfig>> {
+        self.call(&request, async |mut peer, message| peer.vote(message).await)
             .await
+            .map_err(unreachable)
+    }
+
+    /// A node of an older release counts as agreeing, or a cluster in an upgrade could be left without a leader.
+    async fn pre_vote(
+        &mut self,
+        request: VoteRequest<TypeConfig>,
+        _: RPCOption,
+    ) -> Rpc<VoteResponse<TypeConfig>> {
+        match self.call(&request, async |mut peer, message| peer.pre_vote(message).await).await {
+            Err(status) if is_unknown_method(&status) => {
+                Ok(VoteResponse::new(request.vote, None, true))
+            }
+            response => response.map_err(unreachable),
+        }
+    }
+
+    async fn transfer_leader(
+        &mut self,
+        request: TransferLeaderRequest<TypeConfig>,
+        _: RPCOption,
+    ) -> Rpc<TransferLeaderResponse<TypeConfig>> {
+        let sent =
+            self.call(&request, async |mut peer, message| peer.transfer_leader(message).await);
+        sent.await.map_err(unreachable)
     }
 
     async fn full_snapshot(
         &mut self,
-        vote: Vote<u64>,
-        snapshot: Snapshot<TypeConfig>,
+        vote: Vote,
+        snapshot: Snapshot,
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
-        _option: RPCOption,
-    ) -> Result<SnapshotResponse<u64>, StreamingError<TypeConfig, Fatal<u64>>> {
-        let connection = &self.connection;
-        connection.check_admitted()?;
-        let header = postcard::to_stdvec(&(vote, &snapshot.meta))
-            .map_err(|e| StreamingError::Network(NetworkError::new(&e)))?;
+        _: RPCOption,
+    ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
+        tokio::select! {
+            biased;
+            closed = cancel => Err(closed.into()),
+            sent = self.send_snapshot(vote, snapshot) => sent.map_err(unreachable),
+        }
+    }
+}
+
+impl RaftConnection {
+    async fn send_snapshot(
+        &self,
+        vote: Vote,
+        snapshot: Snapshot,
+    ) -> Result<SnapshotResponse<TypeConfig>, Status> {
+        self.check_admitted()?;
         let (send, receive) = tokio::sync::mpsc::channel(PARTS_AHEAD);
         let first = v1::SnapshotPart {
-            partition: connection.partition.0,
-            target: connection.target,
-            header,
+            partition: self.partition.0,
+            target: self.target,
+            header: postcard::to_stdvec(&(vote, &snapshot.meta)).map_err(failed)?,
             data: Bytes::new(),
-            sender: Some(connection.admission.sender()),
+            sender: Some(self.admission.sender()),
         };
-        let file = (*snapshot.snapshot).clone();
-        let mut reading = std::pin::pin!(send_parts(first, *snapshot.snapshot, send));
-        let mut peer =
-            connection.peer().map_err(|e| StreamingError::Unreachable(Unreachable::new(&e)))?;
+        let file = snapshot.snapshot.clone();
+        let mut reading = std::pin::pin!(send_parts(first, snapshot.snapshot, send));
+        let mut peer = self.peer().map_err(failed)?;
         let mut request = tonic::Request::new(tokio_stream::wrappers::ReceiverStream::new(receive));
         request.set_timeout(SNAPSHOT_DEADLINE);
-        let (mut call, mut cancel) =
-            (std::pin::pin!(peer.install_snapshot(request)), std::pin::pin!(cancel));
+        let mut call = std::pin::pin!(peer.install_snapshot(request));
         let mut is_sent = false;
         let outcome = loop {
             tokio::select! {
                 biased;
-                closed = &mut cancel => return Err(closed.into()),
                 outcome = &mut call => break outcome,
                 sent = &mut reading, if !is_sent => match sent {
                     true => is_sent = true,
-                    false => return Err(Unreachable::new(&AnyError::error("cannot send the snapshot")).into()),
+                    false => return Err(failed("cannot send the snapshot")),
                 },
             }
         };
@@ -271,15 +256,7 @@ impl RaftNetwork<TypeConfig> for ReplicationClient {
         if outcome.is_err() && is_sent {
             file.require_verification();
         }
-        let response = outcome.map_err(|s| unreachable::<StreamingError<_, _>>(&s))?.into_inner();
-        let accepted = connection.admission.accept_sender(response.sender.as_ref());
-        accepted.map_err(|e| StreamingError::Unreachable(Unreachable::new(&e)))?;
-        let result: Result<SnapshotResponse<u64>, Fatal<u64>> =
-            postcard::from_bytes(&response.payload)
-                .map_err(|e| StreamingError::Network(NetworkError::new(&e)))?;
-        result.map_err(|fatal| {
-            StreamingError::RemoteError(RemoteError::new(connection.target, fatal))
-        })
+        self.decode(outcome?.into_inner())
     }
 }
 
@@ -306,27 +283,4 @@ async fn send_parts(
         }
     }
     false
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn entries_that_do_not_arrive_in_time_are_sent_in_smaller_messages() {
-        let option = RPCOption::new(Duration::from_millis(300));
-        let never = || std::future::pending::<Rpc<()>>();
-        for (entries, fewer) in [(64, 32), (3, 1), (2, 1)] {
-            let error = or_request_fewer_entries(entries, &option, never()).await.unwrap_err();
-            let RPCError::PayloadTooLarge(hint) = error else { panic!("{error:?}") };
-            assert_eq!(hint.entries_hint(), fewer);
-        }
-        or_request_fewer_entries(64, &option, async { Ok(()) }).await.unwrap();
-        // A single entry or a heartbeat gets openraft's full timeout.
-        let max_wait = Duration::from_millis(299);
-        for entries in [0, 1] {
-            let call = or_request_fewer_entries(entries, &option, never());
-            tokio::time::timeout(max_wait, call).await.unwrap_err();
-        }
-    }
 }

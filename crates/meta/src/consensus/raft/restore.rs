@@ -1,13 +1,13 @@
 //! Creates a single-member Raft group from a state that has no log, for a restore.
 
 use super::{
-    LogId, LogStore, Membership, SnapshotDir,
+    LogStore, Membership, SnapshotDir, Vote, log_id,
     machine::raft_records,
     snapshot::{Meta, SnapshotFormat},
 };
 use kvstore::Store;
 use model::level;
-use openraft::{BasicNode, CommittedLeaderId, Vote, storage::RaftLogStorage};
+use openraft::{BasicNode, storage::RaftLogStorage};
 use std::{collections::BTreeMap, io, ops::Bound::Unbounded};
 
 /// Any term works, because no node of the old cluster is a member.
@@ -23,19 +23,18 @@ pub async fn create_group(
     mut log: LogStore,
 ) -> io::Result<()> {
     let id = node.id.0;
-    let last = LogId::new(CommittedLeaderId::new(TERM, id), index);
+    let last = log_id(TERM, id, index);
     let nodes = BTreeMap::from([(id, BasicNode::new(&node.address))]);
-    let last_membership =
-        Membership::new(Some(last), openraft::Membership::new(vec![[id].into()], nodes));
+    let last_membership = Membership::new(Some(last), nodes.into());
     let driver_records = raft_records(Some(last), &last_membership)?;
     store.write(driver_records).and_then(|()| store.sync()).map_err(io::Error::other)?;
-    let meta = Meta { last_log_id: Some(last), last_membership, snapshot_id: last.to_string() };
+    let meta = Meta { last_log_id: Some(last), last_membership };
     snapshots.write(
         SnapshotFormat::at_level(level::HIGHEST),
         &meta,
         store.scan(Unbounded, Unbounded),
     )?;
     snapshots.copy_newest()?;
-    log.purge(last).await.map_err(io::Error::other)?;
-    log.save_vote(&Vote::new(TERM, id)).await.map_err(io::Error::other)
+    log.purge(last).await?;
+    log.save_vote(&Vote::new(TERM, id)).await
 }

@@ -5,7 +5,6 @@ use disk::{Disk, File, OpenMode};
 use format::{EachChange, damaged};
 use incremental::base_number;
 use kvstore::{Change, Pairs, Store};
-use openraft::SnapshotMeta;
 use parking_lot::Mutex;
 use std::{
     io::{self, IoSlice},
@@ -36,7 +35,7 @@ const RETAINED: usize = 2;
 const MAX_INCOMING: usize = 2;
 
 /// Openraft's snapshot metadata.
-pub type Meta = SnapshotMeta<u64, openraft::BasicNode>;
+pub type Meta = openraft::type_config::alias::SnapshotMetaOf<super::TypeConfig>;
 
 /// The path and metadata of the snapshot that was verified last.
 type LastVerified = Arc<Mutex<Option<(PathBuf, Meta)>>>;

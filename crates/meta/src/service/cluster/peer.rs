@@ -3,7 +3,10 @@
 use crate::{
     consensus::{
         partition::Partition,
-        raft::{Raft, TypeConfig},
+        raft::{
+            Snapshot, TypeConfig, Vote,
+            wire::{self, AppendResponse},
+        },
     },
     peers::admission_state::{record_from_proto, record_to_proto},
     service::{Services, error_status},
@@ -11,13 +14,9 @@ use crate::{
 };
 use bytes::Bytes;
 use model::{Error, PartitionId};
-use openraft::{
-    Snapshot, Vote,
-    error::{Fatal, RaftError},
-    raft::{AppendEntriesRequest, SnapshotResponse, VoteRequest},
-};
+use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest};
 use proto::v1;
-use serde::{Serialize, de::DeserializeOwned};
+use serde::Serialize;
 use state::{ContainerCounters, ContainerState, DatedState};
 use std::time::Duration;
 use tonic::{Request, Response, Status, Streaming};
@@ -80,28 +79,30 @@ impl Services {
     }
 
     /// Decodes an openraft message, passes it to the replica, and encodes the response.
-    async fn raft_call<Q: DeserializeOwned, A: Serialize>(
+    async fn raft_call<Q, A: Serialize, E: ToString>(
         &self,
         message: v1::RaftMessage,
-        call: impl AsyncFnOnce(Raft, Q) -> Result<A, RaftError<u64>>,
+        decode: fn(&[u8]) -> postcard::Result<Q>,
+        call: impl AsyncFnOnce(Partition, Q) -> Result<A, E>,
     ) -> Result<Response<v1::RaftMessage>, Status> {
         let replica = self.replica(message.partition, message.target).map_err(error_status)?;
         let admission = &self.node.admission;
         admission.accept_sender(message.sender.as_ref()).map_err(error_status)?;
-        let request = postcard::from_bytes(&message.payload).map_err(|_| {
+        let request = decode(&message.payload).map_err(|_| {
             error_status(Error::invalid(
                 "cannot decode the Raft message: it may come from an incompatible release",
             ))
         })?;
-        let response = call(replica.raft().clone(), request).await;
-        let (payload, sender) = (encode(&response)?, Some(admission.sender()));
+        let response = call(replica.clone(), request).await;
+        let payload = encode(response)?;
+        let sender = Some(admission.sender());
         Ok(Response::new(v1::RaftMessage { payload, sender, ..message }))
     }
 }
 
-fn encode(response: &impl Serialize) -> Result<Bytes, Status> {
-    let encoded = postcard::to_stdvec(response);
-    encoded.map(Bytes::from).map_err(|e| error_status(Error::internal(e.to_string())))
+fn encode(response: Result<impl Serialize, impl ToString>) -> Result<Bytes, Status> {
+    let response = response.map_err(|e| error_status(Error::unavailable(e.to_string())))?;
+    wire::encode_response(&response).map_err(|e| error_status(Error::internal(e.to_string())))
 }
 
 #[tonic::async_trait]
@@ -207,26 +208,45 @@ impl v1::peer_server::Peer for Services {
     ) -> Result<Response<v1::RaftMessage>, Status> {
         let message = request.into_inner();
         let leader = message.sender.filter(|_| message.partition == PartitionId::DIRECTORY.0);
-        let partition =
-            self.node.partition(PartitionId(message.partition)).map_err(error_status)?;
-        self.raft_call(message, async |raft, request_body: AppendEntriesRequest<TypeConfig>| {
-            partition.note_leader_message();
+        let append = async |replica: Partition, request: AppendEntriesRequest<TypeConfig>| {
+            replica.note_leader_message();
             if let Some(leader) = &leader {
                 self.node.admission.adopt_leader_time(leader);
             }
-            raft.append_entries(request_body).await
-        })
-        .await
+            let last = request.last_log_id();
+            let result = replica.raft().append_entries(request).await;
+            result.map(|result| AppendResponse::new(result, last))
+        };
+        self.raft_call(message, |bytes| postcard::from_bytes(bytes), append).await
     }
 
     async fn vote(
         &self,
         request: Request<v1::RaftMessage>,
     ) -> Result<Response<v1::RaftMessage>, Status> {
-        self.raft_call(request.into_inner(), async |raft, request_body: VoteRequest<u64>| {
-            raft.vote(request_body).await
-        })
-        .await
+        let vote = async |replica: Partition, request| replica.raft().vote(request).await;
+        self.raft_call(request.into_inner(), wire::decode_vote_request, vote).await
+    }
+
+    async fn pre_vote(
+        &self,
+        request: Request<v1::RaftMessage>,
+    ) -> Result<Response<v1::RaftMessage>, Status> {
+        let vote = async |replica: Partition, request| replica.raft().pre_vote(request).await;
+        self.raft_call(request.into_inner(), wire::decode_vote_request, vote).await
+    }
+
+    async fn transfer_leader(
+        &self,
+        request: Request<v1::RaftMessage>,
+    ) -> Result<Response<v1::RaftMessage>, Status> {
+        let transfer = async |replica: Partition, request: TransferLeaderRequest<TypeConfig>| {
+            if replica.is_on_node(*request.to_node_id()) && replica.is_yielding() {
+                return Err("this node cannot lead now".to_owned());
+            }
+            replica.raft().handle_transfer_leader(request).await.map_err(|fatal| fatal.to_string())
+        };
+        self.raft_call(request.into_inner(), |bytes| postcard::from_bytes(bytes), transfer).await
     }
 
     async fn install_snapshot(
@@ -238,7 +258,7 @@ impl v1::peer_server::Peer for Services {
         let first = next_part(&mut parts).await?.ok_or_else(missing_error)?;
         let replica = self.replica(first.partition, first.target).map_err(error_status)?;
         self.node.admission.accept_sender(first.sender.as_ref()).map_err(error_status)?;
-        let (vote, meta): (Vote<u64>, _) =
+        let (vote, meta): (Vote, _) =
             postcard::from_bytes(&first.header).map_err(|_| missing_error())?;
         let failed = |e: std::io::Error| error_status(Error::unavailable(e.to_string()));
         let snapshots = &self.node.snapshots[&replica.id()];
@@ -258,13 +278,12 @@ impl v1::peer_server::Peer for Services {
         // The file must be complete, verified and durable before openraft sees it. Openraft purges the log
         // immediately, and stops the replica if the snapshot cannot be installed.
         let retained = file.verify_and_retain(snapshots, &meta).await.map_err(failed)?;
-        let snapshot = Snapshot { meta, snapshot: Box::new(retained) };
-        let installed: Result<SnapshotResponse<u64>, Fatal<u64>> =
-            replica.raft().install_full_snapshot(vote, snapshot).await;
+        let snapshot = Snapshot { meta, snapshot: retained };
+        let installed = replica.raft().install_full_snapshot(vote, snapshot).await;
         Ok(Response::new(v1::RaftMessage {
             partition: first.partition,
             target: first.target,
-            payload: encode(&installed)?,
+            payload: encode(installed)?,
             sender: Some(self.node.admission.sender()),
         }))
     }

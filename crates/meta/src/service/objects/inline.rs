@@ -206,7 +206,7 @@ pub(crate) fn store_response(
 ) -> Result<v1::CommitResponse, RequestError> {
     let mut response = commit_response(reply)?;
     if response.blob == BlobId::NONE.0 && response.size > 0 {
-        let voters = partition.raft().metrics().borrow().membership_config.voter_ids().count();
+        let voters = partition.voter_count();
         let packed_tolerance = policy.and_then(|policy| pack_tolerance(map, policy)).unwrap_or(0);
         response.tolerance = packed_tolerance.min(voters.saturating_sub(1) as u32 / 2);
     }

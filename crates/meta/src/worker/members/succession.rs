@@ -85,7 +85,7 @@ async fn elect_if_leader_is_gone(node: &Node, partition: &Partition) {
         || matches!(timeout(PROBE_TIMEOUT, node.read_index_of_leader(partition)).await, Ok(Err(_)));
     if is_gone && overdue_leader(node, partition) == Some(leader) {
         // This fails only if the replica has stopped, which stops the node.
-        let _ = partition.raft().trigger().elect().await;
+        let _ = partition.raft().trigger().elect(true).await;
     }
 }
 

@@ -60,9 +60,8 @@ impl File for RecordingFile {
 fn with_snapshot() -> (tempfile::TempDir, SnapshotDir, Meta, SnapshotFile) {
     let dir = tempfile::tempdir().unwrap();
     let snapshots = SnapshotDir::open(Arc::new(OsDisk), dir.path().join("p1")).unwrap();
-    let leader = openraft::CommittedLeaderId::new(1, 1);
-    let last_log_id = Some(openraft::LogId::new(leader, 7));
-    let meta = Meta { last_log_id, last_membership: Default::default(), snapshot_id: "7".into() };
+    let last_log_id = Some(crate::consensus::raft::log_id(1, 1, 7));
+    let meta = Meta { last_log_id, last_membership: Default::default() };
     let store = MemoryStore::default();
     store.write((1..100).map(|n| (vec![n], Some(vec![n; 1000]))).collect()).unwrap();
     let file =

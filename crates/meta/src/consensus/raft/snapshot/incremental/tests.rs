@@ -60,7 +60,7 @@ impl Replica {
 
     /// Takes a snapshot, and checks that it restores the state.
     fn snapshot(&self) -> (Meta, SnapshotFile) {
-        let last = openraft::LogId::new(openraft::CommittedLeaderId::new(1, 1), self.index);
+        let last = crate::consensus::raft::log_id(1, 1, self.index);
         let meta = Meta { last_log_id: Some(last), ..Meta::default() };
         let source = IncrementalSource::of(&self.store, self.changed_keys());
         let file = self.snapshots().write_incremental(&meta, source).unwrap();
