@@ -86,6 +86,7 @@ pub async fn run(config: MetaSettings, output: Output) -> anyhow::Result<()> {
         outcome = process.run(start, process::watch_links(&client, &address)) => outcome,
         error = wait_for_fatal_error(failures) => return Err(error),
     };
+    node.resign().await;
     process
         .shutdown(async {
             packing.shutdown().await;

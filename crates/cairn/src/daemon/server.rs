@@ -251,6 +251,7 @@ pub async fn run(
     if let Some(serving) = gateway_handle.lock().take() {
         process.add_listeners(serving);
     }
+    OptionFuture::from(node.map(Node::resign)).await;
     // In a cluster, stop the heartbeats first, so that other servers learn immediately that these volumes are going
     // down. A single server keeps its volumes up for its last requests.
     if !node.is_some_and(Node::is_single) {

@@ -229,9 +229,10 @@ impl Partition {
         self.inner.admission.is_yielding() || Instant::now() < *self.inner.yields_until.lock()
     }
 
-    /// Yields leadership for some time.
+    /// Yields leadership for at least some time.
     pub fn yield_for(&self, time: Duration) {
-        *self.inner.yields_until.lock() = Instant::now() + time;
+        let mut until = self.inner.yields_until.lock();
+        *until = (*until).max(Instant::now() + time);
     }
 
     /// Records that a message from a leader arrived.

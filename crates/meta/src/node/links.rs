@@ -3,11 +3,17 @@
 use model::{ClusterMap, Error, VolumeId};
 use parking_lot::Mutex;
 use proto::v1::{LinkReport, link_report::Fault};
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 use tokio::time::Instant;
 
 /// How long a report counts. A daemon repeats it every second or two.
 const LIFETIME: Duration = Duration::from_secs(6);
+
+/// The penalty of a broken link. A slow link has half of it, because a single daemon's view can be wrong.
+pub(crate) const BROKEN_LINK_PENALTY: usize = 2;
 
 const MAX_REPORTS: usize = 256;
 const MAX_LINKS: usize = 64;
@@ -34,10 +40,38 @@ impl LinkReports {
         Ok(())
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.lock().is_empty()
+    }
+
     pub(crate) fn recent(&self) -> Vec<LinkReport> {
         let reports = self.0.lock();
         let recent = reports.values().filter(|(arrival, _)| arrival.elapsed() < LIFETIME);
         recent.map(|(_, report)| report.clone()).collect()
+    }
+
+    /// How poorly the daemon at `address` is connected. A refused connection does not count, since that server is
+    /// probably stopped.
+    pub(crate) fn penalty(&self, address: &str) -> usize {
+        let reports = self.recent();
+        let mut unreachable = BTreeSet::new();
+        let mut slow_links = 0;
+        for LinkReport { daemon, links } in &reports {
+            for link in links {
+                match link.fault() {
+                    Fault::Refused => {}
+                    Fault::Slow => slow_links += usize::from(link.address == address),
+                    Fault::Silent | Fault::LosesLargePackets => {
+                        if daemon == address {
+                            unreachable.insert(&link.address);
+                        } else if link.address == address {
+                            unreachable.insert(daemon);
+                        }
+                    }
+                }
+            }
+        }
+        BROKEN_LINK_PENALTY * unreachable.len() + slow_links
     }
 
     /// The volumes on which a chunk from `daemon` would wait for its timeout.

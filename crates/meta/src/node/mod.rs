@@ -6,8 +6,9 @@
 pub(crate) mod backlog;
 pub(crate) mod chunk_rpc;
 pub(crate) mod downloads;
+mod handover;
 pub(crate) mod key_checker;
-mod links;
+pub(crate) mod links;
 mod login_throttle;
 mod membership;
 mod open;

@@ -209,3 +209,23 @@ async fn a_leader_that_has_lost_its_majority_is_not_ready() {
     wait_for("the leader notices the loss of its majority", || remaining[0].ready().is_err()).await;
     close_all(remaining).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_that_resigns_is_succeeded_without_an_election_timeout() {
+    let cluster = NodeCluster::new(3);
+    let nodes = cluster.start().await;
+    // The followers start no election by themselves from here on.
+    let first = pinned_leader(&nodes).await;
+    let partition = data_partition(&first);
+    let raise = Command::RaiseFeatureLevel { level: model::level::HANDOVERS };
+    super::harness::retry(|| partition.propose(first.now(), None, raise.clone())).await;
+    create_accounts(&first, 0..5).await;
+    wait_for("a follower responds", || first.successor(&partition).is_some()).await;
+    first.resign().await;
+    let second = leader(&nodes).await;
+    assert_ne!(second.id(), first.id());
+    create_accounts(&second, 5..10).await;
+    assert_eq!(account_count(&second), 10);
+    drop((first, second, partition));
+    close_all(nodes).await;
+}

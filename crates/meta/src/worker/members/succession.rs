@@ -3,10 +3,11 @@
 //! A follower without recent heartbeats calls its leader. If the call fails immediately, the leader's process is gone
 //! or no longer leads, and the follower starts an election without waiting for its timeout. A node that leads far more
 //! than its share of the groups yields one from time to time. A node that is no longer a voter yields all of them.
+//! A leader that yields, or that has worse links than another voter, hands its groups over.
 
 use crate::{
     consensus::partition::Partition,
-    node::{LEASE, Node},
+    node::{LEASE, Node, links::BROKEN_LINK_PENALTY},
 };
 use futures::future::join_all;
 use openraft::ServerState;
@@ -30,9 +31,13 @@ const YIELD_DELAYS: (Duration, Duration) = (Duration::from_secs(600), Duration::
 /// How long the node stays out of that group's elections.
 const YIELD_DURATION: Duration = Duration::from_secs(4);
 
+/// How long a leader's links must be worse than another voter's. Reports of one fault arrive up to this far apart.
+const POOR_LINK_DELAY: Duration = Duration::from_secs(3);
+
 pub(in crate::worker) async fn run(node: Node) {
     let mut yields_at = Instant::now() + YIELD_DELAYS.0;
     let mut checked_at = Instant::now();
+    let mut well_connected_at = Instant::now();
     loop {
         let voters = node.directory().peer_set().voters().len();
         let interval = if voters > 1 { CHECK_INTERVAL } else { SOLO_CHECK_INTERVAL };
@@ -51,6 +56,16 @@ pub(in crate::worker) async fn run(node: Node) {
             .values()
             .filter(|partition| partition.observed_silence() > LEASE && !partition.is_leader());
         join_all(silent.map(|partition| elect_if_leader_is_gone(&node, partition))).await;
+        let is_poorly_led = |partition: &Partition| has_better_successor(&node, partition);
+        if !node.partitions.values().any(is_poorly_led) {
+            well_connected_at = Instant::now();
+        }
+        let must_move = |partition: &&Partition| {
+            partition.is_yielding()
+                || well_connected_at.elapsed() >= POOR_LINK_DELAY && is_poorly_led(partition)
+        };
+        let moving: Vec<_> = node.partitions.values().filter(must_move).collect();
+        join_all(moving.into_iter().map(|partition| node.hand_over(partition))).await;
         match excess_partition(&node, voters) {
             None => yields_at = Instant::now() + YIELD_DELAYS.0,
             Some(partition) if Instant::now() >= yields_at => {
@@ -61,6 +76,15 @@ pub(in crate::worker) async fn run(node: Node) {
             Some(_) => {}
         }
     }
+}
+
+fn has_better_successor(node: &Node, partition: &Partition) -> bool {
+    if !partition.is_leader() {
+        return false;
+    }
+    let penalty = node.link_penalty(node.id().0);
+    let is_better = |other| node.link_penalty(other) + BROKEN_LINK_PENALTY <= penalty;
+    penalty > 0 && node.successor(partition).is_some_and(is_better)
 }
 
 /// Yields the partitions in which this node is no longer a voter. Openraft would let it continue to lead as a learner,
