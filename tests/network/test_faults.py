@@ -1,0 +1,165 @@
+"""One faulty host or link at a time."""
+
+import os
+import re
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from network import HOSTS, started
+from processes import eventually
+from wire import Response
+
+MIB = 1 << 20
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    with started(tmp_path) as cluster:
+        yield cluster
+
+
+def wait_for(event, holds):
+    eventually(event, lambda: holds() or None, pause=0.3)
+
+
+def wait_for_problem(cluster, text):
+    wait_for(text, lambda: any(problem.startswith(text) for problem in cluster.status()["problems"]))
+
+
+def test_only_an_end_of_a_broken_link_may_stop(cluster):
+    leader, *followers = cluster.by_leadership()
+    one, other = sorted(followers)
+    assert cluster.put(leader, "first", os.urandom(MIB)).status == 200
+    cluster.cairn(f"cluster health --may-stop node{leader} --wait 1m").check_returncode()
+    cluster.cut(one, other)
+    wait_for_problem(cluster, f"node{one} cannot reach node{other};")
+    assert cluster.status()["problem_kinds"] == ["link_broken"]
+    refusal = cluster.cairn(f"cluster health --may-stop node{leader}")
+    assert refusal.returncode == 1 and f"node{one} cannot reach node{other}" in refusal.stdout
+    cluster.cairn(f"cluster health --may-stop node{one} --wait 1m").check_returncode()
+    cluster.heal()
+    cluster.cairn("cluster status --wait 1m").check_returncode()
+
+
+def test_an_abandoned_request_never_lands_over_a_newer_write(cluster):
+    healthy, _, cut_off = cluster.by_leadership()
+    requests = {"deleted": ("DELETE", b""), "small": ("PUT", b"old"), "large": ("PUT", b"old" * 60_000)}
+    for name in requests:
+        assert cluster.put(cut_off, name, b"first").status == 200
+    cluster.isolate(cut_off)
+    connections = []
+    for name, (method, body) in requests.items():
+        connections.append(cluster.request(cut_off, method, name, body).open())
+        connections[-1].sendall(body)
+    # The client's timeout.
+    time.sleep(1)
+    for connection in connections:
+        connection.close()
+    bound = time.monotonic() + 10
+    for name in requests:
+        assert cluster.put(healthy, name, b"newer").status == 200
+    time.sleep(max(0, bound - time.monotonic()))
+    cluster.heal()
+
+    def ended_requests():
+        return len(re.findall(r"method=(PUT|DELETE) path=/bucket/\w", cluster.servers[cut_off].log()))
+
+    wait_for("the abandoned requests end", lambda: ended_requests() == 2 * len(requests))
+    cluster.cairn("cluster status --wait 1m").check_returncode()
+    assert [cluster.get(cut_off, name).body for name in requests] == [b"newer"] * len(requests)
+
+
+def test_a_gateway_sends_no_chunks_over_a_broken_link(cluster):
+    leader, one, other = cluster.by_leadership()
+    cluster.cut(one, other)
+    wait_for_problem(cluster, f"node{min(one, other)} cannot reach")
+    data = os.urandom(MIB)
+    assert cluster.put(one, "object", data).status == 200
+    assert cluster.get(leader, "object").body == data
+    assert len(list(cluster.scratch.glob("node*/chunks/*/*"))) == 6
+    assert not list(cluster.scratch.glob(f"node{other}?/chunks/*/*"))
+
+
+def test_a_follower_that_returns_deposes_nobody(cluster):
+    def terms():
+        return [partition["term"] for partition in cluster.status()["partitions"]]
+
+    follower = cluster.by_leadership()[-1]
+    cluster.isolate(follower)
+    wait_for_problem(cluster, f"node{follower} cannot reach")
+    wait_for("the volumes are down", lambda: cluster.status()["volumes"]["down"] == 3)
+    before = terms()
+    cluster.heal()
+    cluster.cairn("cluster status --wait 1m").check_returncode()
+    assert terms() == before
+
+
+def test_a_slow_host_is_named_and_neither_leads_nor_serves_downloads(cluster):
+    slow, healthy, _ = cluster.by_leadership()
+    data = os.urandom(MIB)
+    for number in range(16):
+        assert cluster.put(healthy, str(number), data).status == 200
+    cluster.throttle(slow, "10mbit")
+    wait_for("the slow host leads nothing", lambda: cluster.partitions_led()[slow] == 0)
+    assert f"node{slow} is slow" in cluster.cairn("cluster status").stdout
+    before = cluster.bytes_sent(slow)
+    assert all(cluster.get(healthy, str(number)).body == data for number in range(16))
+    assert cluster.bytes_sent(slow) - before < 2 * MIB
+
+
+def test_a_gateway_that_is_cut_off_gives_up_before_its_timeout(cluster):
+    host = cluster.by_leadership()[-1]
+    cluster.isolate(host)
+    wait_for_problem(cluster, f"node{host} cannot reach")
+    wait_for("the gateway gives up", lambda: cluster.get(host, "object").status == 503)
+    assert "has not responded for" in cluster.servers[host].log()
+    cluster.heal()
+    wait_for("the gateway serves again", lambda: cluster.get(host, "object").status == 404)
+
+
+@pytest.mark.parametrize("rank", [0, -1], ids=["leader", "follower"])
+def test_uploads_go_on_beside_a_wrong_mtu(cluster, rank):
+    hosts = cluster.by_leadership()
+    faulty, healthy = hosts[rank], hosts[1]
+    data = os.urandom(MIB)
+    assert cluster.put(healthy, "before", data).status == 200
+    cluster.isolate(faulty, "meta length gt 1400")
+    assert cluster.put(healthy, "after", data).status == 200
+    assert cluster.get(healthy, "after").body == data
+    wait_for("the MTU is named", lambda: "MTU" in cluster.cairn("cluster status").stdout)
+
+
+def slow_upload(cluster, host, name, data, seconds):
+    with cluster.request(host, "PUT", name, data).open() as connection:
+        piece = len(data) // (4 * seconds) + 1
+        for start in range(0, len(data), piece):
+            connection.sendall(data[start : start + piece])
+            time.sleep(0.25)
+        return Response(connection)
+
+
+@pytest.mark.parametrize("loss", ["kill", "isolate"])
+def test_an_upload_outlasts_a_host(cluster, loss):
+    lost, healthy, _ = cluster.by_leadership()
+    data = os.urandom(12 * MIB)
+    with ThreadPoolExecutor() as pool:
+        upload = pool.submit(slow_upload, cluster, healthy, "film", data, 12)
+        wait_for("chunks arrive", lambda: any(f.stat().st_size for f in cluster.scratch.glob(f"node{lost}?/tmp/*")))
+        cluster.servers[lost].kill() if loss == "kill" else cluster.isolate(lost)
+        assert upload.result().status == 200
+    assert cluster.get(healthy, "film").body == data
+
+
+def test_uploads_outlast_the_restart_of_the_other_servers(cluster):
+    data = os.urandom(20 * MIB)
+    for gateway in HOSTS:
+        with ThreadPoolExecutor() as pool:
+            upload = pool.submit(slow_upload, cluster, gateway, f"film{gateway}", data, 60)
+            wait_for("chunks arrive", lambda: any(cluster.scratch.glob(f"node{gateway}?/tmp/*")))
+            for host in set(HOSTS) - {gateway}:
+                cluster.cairn(f"cluster health --may-stop node{host} --wait 5m").check_returncode()
+                cluster.servers[host].replace("env")
+                cluster.servers[host].ready()
+            assert upload.result().status == 200
+        assert cluster.get(gateway, f"film{gateway}").body == data
