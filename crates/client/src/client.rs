@@ -116,6 +116,15 @@ impl Client {
         )
     }
 
+    /// Returns a client whose calls go on after the caller has gone.
+    #[doc(hidden)]
+    pub fn without_caller(&self) -> Client {
+        self.with_connections(
+            self.inner.metadata.without_caller(),
+            self.inner.chunk_servers.clone(),
+        )
+    }
+
     /// Returns the user and its base role, as of the client's last login. Returns `None` before the first call, and for
     /// a client with the cluster secret or a fixed token.
     pub fn logged_in_user(&self) -> Option<model::User> {

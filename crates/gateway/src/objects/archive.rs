@@ -183,6 +183,7 @@ impl ArchivingOverwrite {
         id: Option<VersionId>,
     ) {
         let below = (new_version, self.archived.as_ref());
+        let access = &access.for_follow_up();
         if id.is_none()
             && let Err(error) = Box::pin(archive_older(access, &self.archive, address, below)).await
         {

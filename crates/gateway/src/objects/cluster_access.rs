@@ -74,6 +74,13 @@ impl ClusterAccess {
         Self { privileges: self.privileges, ..Self::of_gateway(&self.gateway) }
     }
 
+    /// The same access for the steps that complete a committed change. They run even if the client has disconnected.
+    pub fn for_follow_up(&self) -> Self {
+        let mut access = self.clone();
+        access.reader.client = access.reader.client.without_caller();
+        access
+    }
+
     fn for_caller(self, request: &AccessRequest<'_>) -> Self {
         let signer = request.context.caller.signer();
         let is_quota_exempt = signer.is_some_and(|signer| !signer.role.is_of_account());

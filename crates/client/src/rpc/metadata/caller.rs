@@ -43,6 +43,11 @@ impl MetadataRpc {
         }
     }
 
+    /// Returns a handle whose calls do not depend on a caller.
+    pub(crate) fn without_caller(&self) -> Self {
+        Self { caller: None, fails_fast: false, ..self.with_deadline(self.absolute_deadline) }
+    }
+
     pub(super) async fn has_caller_gone(&self) -> bool {
         match &self.caller {
             Some(caller) => caller.has_gone().await,

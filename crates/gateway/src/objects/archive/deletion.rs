@@ -87,11 +87,13 @@ async fn archive_and_delete(
         Err(ClientError::Precondition(_)) => return Ok(false),
         marked => marked?,
     };
+    let access = &access.for_follow_up();
     // A version that is stored concurrently counts as stored after the deletion.
     let current = current.ok_or(Error::NotFound)?;
     // With native versioning, the current version is deleted by adding a delete marker, so that it is kept there too.
     let which = current.id.map_or(Which::Number(current.version), |_| Which::Current);
-    let mut removal = client
+    let mut removal = access
+        .client()
         .remove_object(account, address.container, address.object)
         .which(which)
         .condition(Condition::Version(current.version));
@@ -170,7 +172,7 @@ async fn restore_previous(
             Err(ClientError::Precondition(_)) => return Ok(false),
             linked => linked?,
         };
-        remove(access, archive.archived_address(address, &entry.name)).await?;
+        remove(&access.for_follow_up(), archive.archived_address(address, &entry.name)).await?;
         restored = true;
         break;
     }
@@ -186,7 +188,7 @@ async fn restore_previous(
         };
     }
     if let Some(archived) = archived {
-        remove(access, archive.archived_address(address, &archived)).await?;
+        remove(&access.for_follow_up(), archive.archived_address(address, &archived)).await?;
     }
     Ok(true)
 }

@@ -79,7 +79,10 @@ impl NewBucket<'_> {
             gateway.note_change(&s3::describe::object_lock(ContainerLock::default()));
         }
         self.reserve_name().await?;
-        let create = self.access.client().create_container(account, name);
+        // A bucket must not stay without its configuration, which may keep it private.
+        let follow_up = NewBucket { access: self.access.for_follow_up(), ..*self };
+        let creator = if configs.is_empty() { self } else { &follow_up };
+        let create = creator.access.client().create_container(account, name);
         let create = match params.lock {
             true => create.lock(ContainerLock::default()),
             false => create.versioning(Versioning::Suspended),
@@ -89,12 +92,12 @@ impl NewBucket<'_> {
             let bucket = bucket_lookup::uncached(gateway, account, name).await?;
             return Ok(params.check_existing(&bucket.container, &bucket.settings)?);
         }
-        let outcome = self.configure_and_confirm_name(&configs).await;
+        let outcome = follow_up.configure_and_confirm_name(&configs).await;
         // Roll back a bucket that lacks its name or configuration. A bucket without configuration stays if only
         // the second reservation got no response: another request may have confirmed it.
         if let Err(failure) = &outcome
             && (failure.0.code == Code::BucketAlreadyExists || !configs.is_empty())
-            && let Err(error) = self.access.client().delete_container(account, name).await
+            && let Err(error) = follow_up.access.client().delete_container(account, name).await
         {
             tracing::warn!(%account, bucket = %name, %error, "cannot remove a partially created bucket");
         }
