@@ -459,9 +459,8 @@ impl MetadataRpc {
             may_be_applied: false,
             leader: None,
         })?;
-        let sent_at = Instant::now();
         let mut sent = pin!(send(channel));
-        let reply = match timeout_at(deadline.min(sent_at + HEDGE_DELAY), &mut sent).await {
+        let reply = match timeout_at(deadline.min(Instant::now() + HEDGE_DELAY), &mut sent).await {
             Ok(reply) => {
                 self.unresponsive.lock().remove(address);
                 Ok(reply)
@@ -474,7 +473,7 @@ impl MetadataRpc {
         match reply {
             Ok(Ok(response)) => Ok(response.into_inner()),
             Ok(Err(status)) => {
-                self.record_clock(address, &status, sent_at);
+                self.record_clock(address, &status);
                 let mut failure = AttemptError::from_status(&status);
                 if failure.retryable {
                     failure.error.message = format!("{address}: {}", failure.error.message);

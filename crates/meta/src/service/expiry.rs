@@ -10,6 +10,9 @@ use tonic::{Request, Status};
 /// By how many microseconds a client's estimate of this node's clock may be ahead.
 const MAX_CLOCK_ERROR: u64 = 1_000_000;
 
+/// The longest lifetime of a forwarded call, in microseconds. It is valid at a node whose clock is 5 s off either way.
+const MAX_FORWARDED_LIFETIME: u64 = 6_000_000;
+
 impl Services {
     /// A clone for one call.
     pub(super) fn for_call<T>(&self, request: &Request<T>) -> Self {
@@ -24,6 +27,17 @@ impl Services {
             status.metadata_mut().insert(CLOCK_TRAILER, self.node.now().into());
         }
         status
+    }
+
+    /// Wraps a message for another node, so that it expires with this call.
+    pub(super) fn forwarded<T>(&self, message: T) -> Result<Request<T>, Error> {
+        let mut request = Request::new(message);
+        if let Some(expires) = self.expires {
+            let clock = self.node.now();
+            let lifetime = remaining_lifetime(expires, clock)?.min(MAX_FORWARDED_LIFETIME);
+            request.metadata_mut().insert(EXPIRES_HEADER, (clock + lifetime).into());
+        }
+        Ok(request)
     }
 
     /// Proposes a command, unless the call has expired.
@@ -48,6 +62,7 @@ fn may_be_late(command: &Command) -> bool {
         command,
         Command::Abort { .. }
             | Command::CorrectCounters(_)
+            | Command::RefreshContainer { .. }
             | Command::RaiseFeatureLevel { .. }
             | Command::SuspendUnusedGrants(_)
     )

@@ -19,10 +19,10 @@ impl MetadataRpc {
     }
 
     /// Takes a server's clock from the error of an attempt, if the error has it.
-    pub(super) fn record_clock(&self, address: &str, status: &Status, sent_at: Instant) {
+    pub(super) fn record_clock(&self, address: &str, status: &Status) {
         let trailer = status.metadata().get(CLOCK_TRAILER);
         if let Some(clock) = trailer.and_then(|value| value.to_str().ok()?.parse().ok()) {
-            self.clocks.lock().entry(address.to_owned()).or_default().update(clock, sent_at);
+            self.clocks.lock().entry(address.to_owned()).or_default().update(clock, Instant::now());
         }
     }
 }

@@ -167,7 +167,10 @@ impl Services {
         let request =
             v1::SetSuspendedRequest { request_id, name, is_account, suspended: true, grants_only };
         let mut leader = self.node.peers.users(&leader_of(directory)?)?;
-        leader.set_suspended(request).await.map_err(|status| proto::from_status(&status))?;
+        leader
+            .set_suspended(self.forwarded(request)?)
+            .await
+            .map_err(|status| proto::from_status(&status))?;
         Ok(())
     }
 
@@ -181,7 +184,10 @@ impl Services {
             let request =
                 v1::DeleteIdentityRequest { request_id, name: Some(name.into()), revision: None };
             let mut leader = self.node.peers.iam(&leader_of(directory)?)?;
-            leader.delete_identity(request).await.map_err(|status| proto::from_status(&status))?;
+            leader
+                .delete_identity(self.forwarded(request)?)
+                .await
+                .map_err(|status| proto::from_status(&status))?;
         }
         Ok(())
     }
