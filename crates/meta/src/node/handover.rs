@@ -14,6 +14,9 @@ const MAX_SILENCE: Duration = Duration::from_secs(1);
 /// How long a handover may take. After that, openraft starts an election.
 const HANDOVER_TIMEOUT: Duration = Duration::from_millis(1500);
 
+/// A node that has failed to take over is not asked again for this long, because each failure costs an election.
+const RETRY_DELAY: Duration = Duration::from_secs(60);
+
 /// Longer than any shutdown.
 const UNTIL_EXIT: Duration = Duration::from_secs(24 * 3600);
 
@@ -45,7 +48,9 @@ impl Node {
             let has_moved = |leader: Option<u64>| leader.is_some_and(|leader| leader != self.id.0);
             raft.metrics().wait_until(|metrics| has_moved(metrics.current_leader)).await.ok()
         };
-        drop(timeout(HANDOVER_TIMEOUT, handover).await);
+        if timeout(HANDOVER_TIMEOUT, handover).await.is_err() {
+            self.failed_handovers.lock().insert(successor, tokio::time::Instant::now());
+        }
     }
 
     /// The voter that should lead instead of this node: the one with the best links, and then with the longest log.
@@ -61,7 +66,9 @@ impl Node {
             responses.get(id).is_some_and(|at| at.is_some_and(|at| at.elapsed() < MAX_SILENCE))
         };
         let others = metrics.membership_config.voter_ids().filter(|id| *id != self.id.0);
+        let failed = self.failed_handovers.lock().clone();
         others
+            .filter(|id| failed.get(id).is_none_or(|at| at.elapsed() >= RETRY_DELAY))
             .filter(responds)
             .min_by_key(|id| (self.link_penalty(*id), std::cmp::Reverse(matched.get(id).copied())))
     }

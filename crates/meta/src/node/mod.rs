@@ -93,6 +93,10 @@ pub struct NodeState {
     pub(crate) is_announcing: AtomicBool,
     /// Whether the peers reported that this node is no longer a member.
     pub(crate) is_removed: AtomicBool,
+    /// Whether the replicas are being stopped on purpose.
+    is_closing: Arc<AtomicBool>,
+    /// The nodes that have failed to take over a partition, and when.
+    failed_handovers: Mutex<BTreeMap<u64, tokio::time::Instant>>,
     pub(crate) registry: ClusterRegistry,
     pub(crate) keys: Keys,
     pub(crate) key_checker: KeyChecker,

@@ -27,7 +27,10 @@ use parking_lot::Mutex;
 use std::{
     collections::BTreeMap,
     path::PathBuf,
-    sync::{Arc, atomic::AtomicBool},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 use tokio::sync::mpsc;
 use transport::Keys;
@@ -110,6 +113,8 @@ impl Node {
                 received_peer_set: Mutex::default(),
                 is_announcing: AtomicBool::new(false),
                 is_removed: AtomicBool::new(false),
+                is_closing: Arc::default(),
+                failed_handovers: Mutex::default(),
                 grant_scan: Default::default(),
                 first_due: Mutex::default(),
                 config,
@@ -136,6 +141,7 @@ impl Node {
     /// Shuts down the replicas, then the log.
     #[boxed]
     pub async fn close(&self) {
+        self.is_closing.store(true, Ordering::Release);
         for partition in self.partitions.values() {
             if let Err(error) = partition.raft().shutdown().await {
                 tracing::warn!(partition = %partition.id(), %error, "cannot shut down a replica cleanly");
@@ -172,10 +178,13 @@ impl Node {
             let mut metrics = partition.raft().metrics();
             let (id, fatal) = (partition.id(), self.fatal.clone());
             let data_dir = self.config.data_dir.clone();
+            let is_closing = self.is_closing.clone();
             tokio::spawn(async move {
                 let stopped = metrics.wait_until(|m| m.running_state.is_err()).await;
                 let why = match stopped.map(|m| m.running_state) {
-                    Ok(Ok(()) | Err(Fatal::Stopped)) => return,
+                    // Openraft also reports a failed task of the state machine as a plain stop.
+                    Ok(Err(Fatal::Stopped)) if is_closing.load(Ordering::Acquire) => return,
+                    Ok(Ok(())) => return,
                     Ok(Err(why)) => why.to_string(),
                     // A panic drops the sender of the metrics.
                     Err(_) => "its Raft task panicked".to_owned(),

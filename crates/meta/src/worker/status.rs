@@ -58,7 +58,7 @@ impl Node {
         Ok(ReplicaStatus {
             partition: partition.id(),
             state: format!("{:?}", metrics.state).to_lowercase(),
-            leader: metrics.current_leader.map(NodeId),
+            leader: if partition.has_leader() { metrics.current_leader.map(NodeId) } else { None },
             term: metrics.current_term,
             last_log: metrics.last_log_index.unwrap_or(0),
             applied: metrics.last_applied.map_or(0, |id| id.index),

@@ -190,10 +190,10 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             .into_iter()
             .map(|entry| Ok(wal::LogEntry { index: entry.log_id.index, payload: encode(&entry)? }))
             .collect::<Result<Vec<_>, io::Error>>()?;
-        let done = Box::new(|result: Result<(), wal::Error>| {
-            callback.io_completed(result.map_err(io::Error::other));
-        });
-        self.wal.append(self.group, entries, done).await.map_err(io::Error::other)
+        // Openraft may apply an entry as soon as this returns, and the state store must never be ahead of the synced log.
+        self.wal.append_synced(self.group, entries).await.map_err(io::Error::other)?;
+        callback.io_completed(Ok(()));
+        Ok(())
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> Result<(), io::Error> {

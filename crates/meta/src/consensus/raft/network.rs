@@ -228,10 +228,15 @@ impl RaftConnection {
     ) -> Result<SnapshotResponse<TypeConfig>, Status> {
         self.check_admitted()?;
         let (send, receive) = tokio::sync::mpsc::channel(PARTS_AHEAD);
+        let mut header = postcard::to_stdvec(&vote).map_err(failed)?;
+        let meta = snapshot.snapshot.header().await;
+        header.extend(
+            meta.inspect_err(|_| snapshot.snapshot.require_verification()).map_err(failed)?,
+        );
         let first = v1::SnapshotPart {
             partition: self.partition.0,
             target: self.target,
-            header: postcard::to_stdvec(&(vote, &snapshot.meta)).map_err(failed)?,
+            header,
             data: Bytes::new(),
             sender: Some(self.admission.sender()),
         };

@@ -93,6 +93,13 @@ impl SnapshotFile {
         format::scan(&|buf, offset| self.read_at(buf, offset), each)
     }
 
+    /// The metadata as the file encodes it. Releases up to 0.3 wrote an id into it, and compare that when they receive the file.
+    pub async fn header(&self) -> io::Result<Vec<u8>> {
+        let file = self.clone();
+        disk::offload(&*self.disk, move || format::read_header(&|buf, at| file.read_at(buf, at)))
+            .await
+    }
+
     /// Up to `len` bytes from `offset`; empty at the end.
     pub async fn read(&self, offset: u64, len: usize) -> io::Result<Bytes> {
         let file = self.clone();

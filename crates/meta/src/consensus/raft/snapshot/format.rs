@@ -209,6 +209,14 @@ impl SnapshotReader<'_> {
     }
 }
 
+/// The unverified header of a snapshot, which begins with the encoding of its [`Meta`].
+pub fn read_header(read_at: &ReadAt<'_>) -> io::Result<Vec<u8>> {
+    let mut reader = SnapshotReader { read_at, offset: 0, hash: blake3::Hasher::new() };
+    reader.take(SnapshotFormat::Plain.magic().len())?;
+    let length = reader.read_u32()? as usize;
+    reader.take(length)
+}
+
 /// Reads and verifies a whole snapshot, and passes each change to `each`.
 pub fn scan(read_at: &ReadAt<'_>, each: &mut EachChange<'_>) -> io::Result<Meta> {
     let mut end = 0;
