@@ -108,6 +108,11 @@ pub(crate) fn host_name(map: &ClusterMap, address: &str) -> String {
     if found.is_empty() {
         found = hosts(&|other| strip_port(other) == strip_port(address));
     }
+    if found.is_empty() {
+        // A gateway is named after its machine.
+        found = hosts(&|_| true);
+        found.retain(|host| host.rsplit('.').next() == Some(strip_port(address)));
+    }
     match found.first() {
         Some(host) if found.len() == 1 => (*host).to_owned(),
         _ => address.to_owned(),

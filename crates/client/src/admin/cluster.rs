@@ -149,7 +149,7 @@ impl Cluster {
         let mut workers = GatewayReports::default();
         let (nodes, statuses): (Vec<_>, Vec<_>) =
             self.refetch_statuses(survey).await.into_iter().unzip();
-        warnings.extend(super::links::link_warnings(&survey.map, &statuses));
+        warnings.extend(self.confirm_link_warnings(&survey.map, &statuses).await);
         for (node, status) in nodes.into_iter().zip(statuses) {
             log_time_ahead = log_time_ahead.max(status.log_time_ahead);
             if !status.audit_trouble.is_empty() {

@@ -1,6 +1,6 @@
 //! The links between daemons: each daemon probes and reports its own, and an operator's client combines the reports.
 
-use crate::{Cluster, rpc::links::LinkFault};
+use crate::Cluster;
 use boxed::boxed;
 use diagnosis::{FaultyLink, Warning};
 use futures::future::join_all;
@@ -10,6 +10,9 @@ use std::{collections::BTreeSet, convert::Infallible, time::Duration};
 use tokio::time::{sleep, timeout};
 
 const INTERVAL: Duration = Duration::from_secs(1);
+
+/// The time from the probes of an interval to its report.
+const PROBE_LEAD: Duration = Duration::from_millis(200);
 
 /// In each interval a daemon probes half of the servers, but at most this many, so that the traffic of a large cluster
 /// stays low. It also probes each server whose link may be faulty.
@@ -25,10 +28,12 @@ impl Cluster {
         let mut turn = 0;
         let mut has_reported = false;
         loop {
-            let report = v1::LinkReport {
-                daemon: daemon.to_owned(),
-                links: links.faults().into_iter().map(link_to).collect(),
-            };
+            // A daemon that is cut off gets no new map.
+            if let Some(map) = self.metadata.known_map() {
+                turn = self.probe_in_turn(&map, daemon, turn);
+            }
+            sleep(PROBE_LEAD).await;
+            let report = v1::LinkReport { daemon: daemon.to_owned(), links: links.faults() };
             let is_faulty = !report.links.is_empty();
             let send = async {
                 if is_faulty || has_reported {
@@ -39,33 +44,58 @@ impl Cluster {
                     drop(self.send_to_every_node(send).await);
                 }
             };
-            let probe = async {
-                let Ok(map) = self.metadata.map().await else { return };
-                let mut servers = server_addresses(&map);
-                servers.remove(daemon);
-                links.forget_all_but(&servers);
-                let count = servers.len().div_ceil(2).min(MAX_ROUTINE_PROBES);
-                servers
-                    .iter()
-                    .cycle()
-                    .skip(turn)
-                    .take(count)
-                    .for_each(|address| links.probe(address));
-                turn = (turn + count) % servers.len().max(1);
-                links.probe_suspects();
-            };
+            let rest = INTERVAL - PROBE_LEAD;
             let _ =
-                tokio::join!(timeout(INTERVAL, send), timeout(INTERVAL, probe), sleep(INTERVAL));
+                tokio::join!(timeout(rest, send), timeout(rest, self.metadata.map()), sleep(rest));
             has_reported = is_faulty;
         }
+    }
+
+    /// Starts the probes of one interval, and returns the next turn.
+    fn probe_in_turn(&self, map: &ClusterMap, daemon: &str, turn: usize) -> usize {
+        let links = &self.metadata.links;
+        let volumes = map.volumes.iter().filter(|volume| volume.exists());
+        let chunk_servers: BTreeSet<&str> = volumes.map(|volume| &*volume.address).collect();
+        let mut servers = chunk_servers.clone();
+        servers.extend(map.nodes.iter().map(|node| &*node.address));
+        servers.remove(daemon);
+        let count = servers.len().div_ceil(2).min(MAX_ROUTINE_PROBES);
+        servers.iter().cycle().skip(turn).take(count).for_each(|address| links.probe(address));
+        links.set_servers(&servers, &chunk_servers);
+        links.probe_suspects();
+        (turn + count) % servers.len().max(1)
     }
 
     /// The broken links and slow hosts that daemons have reported to these metadata nodes.
     #[boxed]
     pub async fn link_warnings(&self, map: &ClusterMap, nodes: &[NodeId]) -> Vec<Warning> {
+        let statuses = self.statuses_of(map, nodes).await;
+        self.confirm_link_warnings(map, &statuses).await
+    }
+
+    /// The warnings that follow from these statuses. A server that has just started may still be reported as refusing
+    /// connections, so such a warning must outlast the next reports.
+    pub(super) async fn confirm_link_warnings(
+        &self,
+        map: &ClusterMap,
+        statuses: &[v1::NodeStatus],
+    ) -> Vec<Warning> {
+        let warnings = link_warnings(map, statuses);
+        let reports = statuses.iter().flat_map(|status| &status.links);
+        let has_refusal =
+            reports.flat_map(|report| &report.links).any(|link| link.fault() == Fault::Refused);
+        if !has_refusal || !warnings.iter().any(Warning::is_broken_link) {
+            return warnings;
+        }
+        sleep(INTERVAL + 2 * PROBE_LEAD).await;
+        let nodes: Vec<_> = statuses.iter().map(|status| NodeId(status.id)).collect();
+        link_warnings(map, &self.statuses_of(map, &nodes).await)
+    }
+
+    async fn statuses_of(&self, map: &ClusterMap, nodes: &[NodeId]) -> Vec<v1::NodeStatus> {
         let nodes = nodes.iter().filter_map(|id| map.node(*id));
         let statuses = join_all(nodes.map(|node| self.fetch_node_status(node))).await;
-        link_warnings(map, &Vec::from_iter(statuses.into_iter().flatten()))
+        statuses.into_iter().flatten().collect()
     }
 
     /// The map as this process sees it: volumes that it cannot reach are down.
@@ -81,25 +111,8 @@ impl Cluster {
     }
 }
 
-fn server_addresses(map: &ClusterMap) -> BTreeSet<&str> {
-    let volumes =
-        map.volumes.iter().filter(|volume| volume.exists()).map(|volume| &*volume.address);
-    map.nodes.iter().map(|node| &*node.address).chain(volumes).collect()
-}
-
-fn link_to((address, state): (String, Result<Duration, LinkFault>)) -> v1::link_report::Link {
-    let fault = match state {
-        Ok(_) => Fault::Slow,
-        Err(LinkFault::Refused) => Fault::Refused,
-        Err(LinkFault::Silent) => Fault::Silent,
-        Err(LinkFault::LosesLargePackets) => Fault::LosesLargePackets,
-    };
-    let millis = state.map_or(0, |round_trip| round_trip.as_millis() as u32);
-    v1::link_report::Link { address, fault: fault.into(), millis }
-}
-
 /// The warnings about links that follow from the statuses of the nodes that responded.
-pub(super) fn link_warnings(map: &ClusterMap, statuses: &[v1::NodeStatus]) -> Vec<Warning> {
+fn link_warnings(map: &ClusterMap, statuses: &[v1::NodeStatus]) -> Vec<Warning> {
     let mut links = Vec::new();
     for report in statuses.iter().flat_map(|status| &status.links) {
         for link in &report.links {

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use http::{HeaderValue, Request};
 use http_body_util::{BodyExt, Limited};
 use parking_lot::Mutex;
+use proto::v1::link_report;
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     sync::Arc,
@@ -32,18 +33,28 @@ const SAMPLES: usize = 3;
 const MIN_SLOW_ROUND_TRIP: Duration = Duration::from_millis(15);
 const SLOW_FACTOR: u32 = 5;
 
-/// A fault is reported after this many failed probes in a row. One can fail because this process was paused.
-const MIN_REPORTED_FAILURES: u32 = 2;
+/// A fault is confirmed after this many failed probes in a row. One can fail because this process was paused.
+const CONFIRMING_FAILURES: u32 = 2;
 
 /// Why a probe failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum LinkFault {
+enum LinkFault {
     /// The connection was refused or closed, as by a server that is stopping.
     Refused,
     /// No response arrived.
     Silent,
     /// Only a small probe got a response, as with a wrong MTU.
     LosesLargePackets,
+}
+
+impl From<LinkFault> for link_report::Fault {
+    fn from(fault: LinkFault) -> Self {
+        match fault {
+            LinkFault::Refused => Self::Refused,
+            LinkFault::Silent => Self::Silent,
+            LinkFault::LosesLargePackets => Self::LosesLargePackets,
+        }
+    }
 }
 
 #[derive(Default)]
@@ -54,10 +65,14 @@ struct Link {
     fault: Option<(LinkFault, Instant)>,
     /// The number of probes that have failed in a row.
     failures: u32,
+    /// When the first of them started.
+    failing_since: Option<Instant>,
     /// Whether the link was slow at its last probe.
     is_slow: bool,
     probed_at: Option<Instant>,
     is_probing: bool,
+    /// Whether the server may be asked to relay a read.
+    relays: bool,
     /// When the server last acknowledged a chunk.
     stored_at: Option<Instant>,
 }
@@ -72,8 +87,21 @@ impl Link {
         (is_recent && !is_only_full).then_some(fault)
     }
 
-    fn is_unreachable(&self) -> bool {
+    fn confirmed_fault(&self) -> Option<LinkFault> {
+        if self.failures < CONFIRMING_FAILURES {
+            return None;
+        }
+        self.fault_since(None)
+    }
+
+    /// Whether a request would probably wait for its timeout, or has been refused for a while.
+    fn seems_unreachable(&self) -> bool {
         self.fault_since(None).is_some_and(|fault| fault != LinkFault::Refused)
+            || self.is_unreachable()
+    }
+
+    fn is_unreachable(&self) -> bool {
+        self.confirmed_fault().is_some()
     }
 
     fn best_round_trip(&self) -> Option<Duration> {
@@ -148,6 +176,7 @@ impl LinkTracker {
             Ok(round_trip) => {
                 link.fault = None;
                 link.failures = 0;
+                link.failing_since = None;
                 link.round_trips.truncate(SAMPLES - 1);
                 link.round_trips.push_front(round_trip);
             }
@@ -159,6 +188,7 @@ impl LinkTracker {
                 };
                 link.fault = Some((fault, started));
                 link.failures = link.failures.saturating_add(1);
+                link.failing_since.get_or_insert(started);
                 link.round_trips.clear();
             }
         }
@@ -183,16 +213,22 @@ impl LinkTracker {
         self.links.lock().get(address).is_some_and(|link| link.fault_since(Some(since)).is_some())
     }
 
-    /// The servers on which a chunk would wait for its timeout. They are probed again, so that they do not stay in
-    /// this set for longer than their fault lasts.
+    /// The servers that get no new chunks.
     pub(crate) fn unreachable(self: &Arc<Self>) -> BTreeSet<String> {
+        self.probe_where(Link::is_unreachable)
+    }
+
+    /// The same with those that have missed one probe, for which a stalled chunk does not wait long.
+    pub(crate) fn seemingly_unreachable(self: &Arc<Self>) -> BTreeSet<String> {
+        self.probe_where(Link::seems_unreachable)
+    }
+
+    /// Selects servers, and probes them again, so that a fault counts no longer than it lasts.
+    fn probe_where(self: &Arc<Self>, is_selected: impl Fn(&Link) -> bool) -> BTreeSet<String> {
         let addresses: BTreeSet<String> = {
             let links = self.links.lock();
-            links
-                .iter()
-                .filter(|(_, link)| link.is_unreachable())
-                .map(|(address, _)| address.clone())
-                .collect()
+            let selected = links.iter().filter(|(_, link)| is_selected(link));
+            selected.map(|(address, _)| address.clone()).collect()
         };
         addresses.iter().for_each(|address| self.probe(address));
         addresses
@@ -200,42 +236,49 @@ impl LinkTracker {
 
     /// Probes the servers whose last probe failed, or took long enough for a slow link.
     pub(crate) fn probe_suspects(self: &Arc<Self>) {
-        let suspects: Vec<String> = {
-            let links = self.links.lock();
-            let fastest =
-                links.values().filter_map(Link::best_round_trip).min().unwrap_or_default();
-            let is_suspect = |link: &Link| {
-                link.round_trips.front().is_none_or(|last| *last > slow_bound(fastest))
-            };
-            links
-                .iter()
-                .filter(|(_, link)| is_suspect(link))
-                .map(|(address, _)| address.clone())
-                .collect()
-        };
-        suspects.iter().for_each(|address| self.probe(address));
+        let fastest = self.links.lock().values().filter_map(Link::best_round_trip).min();
+        let bound = slow_bound(fastest.unwrap_or_default());
+        self.probe_where(|link| link.round_trips.front().is_none_or(|last| *last > bound));
     }
 
-    /// Forgets the servers that have left the cluster.
-    pub(crate) fn forget_all_but(&self, servers: &BTreeSet<&str>) {
-        self.links.lock().retain(|address, _| servers.contains(address.as_str()));
+    /// Forgets the servers that have left the cluster, and records which ones have volumes.
+    pub(crate) fn set_servers(&self, all: &BTreeSet<&str>, chunk_servers: &BTreeSet<&str>) {
+        self.links.lock().retain(|address, link| {
+            link.relays = chunk_servers.contains(address.as_str());
+            all.contains(address.as_str())
+        });
     }
 
-    /// The links to report: each with its fault, or with its round trip if it is only slow.
-    pub(crate) fn faults(&self) -> Vec<(String, Result<Duration, LinkFault>)> {
-        let state = |link: &Link| match link.fault_since(None) {
-            Some(fault) if link.failures >= MIN_REPORTED_FAILURES => Some(Err(fault)),
-            _ if link.is_slow => link.best_round_trip().map(Ok),
-            _ => None,
-        };
+    /// A server through which to read from `address`, if that is out of reach.
+    pub(crate) fn relay_to(&self, address: &str) -> Option<String> {
         let links = self.links.lock();
-        links.iter().filter_map(|(address, link)| Some((address.clone(), state(link)?))).collect()
+        if !links.get(address)?.seems_unreachable() {
+            return None;
+        }
+        let working = links.iter().filter(|(_, link)| link.relays && link.fault.is_none());
+        let (relay, _) =
+            working.min_by_key(|(_, link)| link.best_round_trip().unwrap_or(Duration::MAX))?;
+        Some(relay.clone())
+    }
+
+    /// The links that are broken or slow.
+    pub(crate) fn faults(&self) -> Vec<link_report::Link> {
+        let describe = |(address, link): (&String, &Link)| {
+            let (fault, time) = match link.confirmed_fault() {
+                Some(fault) => (fault.into(), link.failing_since?.elapsed()),
+                None if link.is_slow => (link_report::Fault::Slow, link.best_round_trip()?),
+                None => return None,
+            };
+            let millis = u32::try_from(time.as_millis()).unwrap_or(u32::MAX);
+            Some(link_report::Link { address: address.clone(), fault: fault.into(), millis })
+        };
+        self.links.lock().iter().filter_map(describe).collect()
     }
 
     /// Whether reads should prefer other servers.
     pub(crate) fn is_poor(&self, address: &str) -> bool {
         self.links.lock().get(address).is_some_and(|link| {
-            link.is_unreachable()
+            link.seems_unreachable()
                 || link.is_slow && link.probed_at.is_some_and(|at| at.elapsed() < FAULT_LIFETIME)
         })
     }

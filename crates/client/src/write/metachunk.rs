@@ -305,7 +305,7 @@ impl WritePlanDriver {
             is_losing_server |= self.is_streaming(position)
                 && links.has_failed_since(&volume.address, self.opened_at);
         }
-        let unreachable = links.unreachable();
+        let unreachable = links.seemingly_unreachable();
         let volumes = self.volumes.values().filter(|volume| unreachable.contains(&volume.address));
         plan.unreachable = volumes.map(|volume| volume.id).collect();
         plan.minimum = self.context.minimum(&self.failures, &unreachable);

@@ -40,7 +40,8 @@ struct StoredChunks {
 }
 
 impl ObjectWriter {
-    /// Returns the new metachunk, which has a quorum. The chunks of `stored` are deleted after the commit.
+    /// Returns the new metachunk, which has a quorum. The chunks of `stored` are deleted after the commit, or by the garbage
+    /// collection if this client may not delete them.
     pub(super) async fn rewrite(
         &mut self,
         old: OpenMetachunk,
