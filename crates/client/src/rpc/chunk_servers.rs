@@ -334,6 +334,9 @@ impl ChunkClient {
             .header(ACCOUNT_HEADER, HeaderValue::from(self.account))
             .body(())
             .map_err(|error| ChunkLoss::Unreachable(error_chain(&error)))?;
+        if let Some(relay) = self.links.relay_to(&volume.address) {
+            return self.get_through(&relay, volume, request).await;
+        }
         let sent = self.pool.fetch(&volume.address, request).await;
         let response = sent.map_err(|error| ChunkLoss::Unreachable(error_chain(&error)))?;
         match response.status() {
@@ -344,6 +347,25 @@ impl ChunkClient {
                 Err(ChunkLoss::Corrupt("the chunk is truncated".to_owned()))
             }
             _ => Err(read_failure(response).await),
+        }
+    }
+
+    /// Sends a GET through another server. No failure implies anything about the chunk, since it may be the relay's.
+    async fn get_through(
+        &self,
+        relay: &str,
+        volume: &VolumeRef,
+        mut request: Request<()>,
+    ) -> Result<transport::Body, ChunkLoss> {
+        let failed = |error: &dyn std::error::Error| ChunkLoss::Unreachable(error_chain(error));
+        let path = transport::relay_path(&volume.address, request.uri().path());
+        *request.uri_mut() = path.parse().map_err(|error: http::uri::InvalidUri| failed(&error))?;
+        let response = self.pool.fetch(relay, request).await.map_err(|error| failed(&error))?;
+        match response.status() {
+            StatusCode::PARTIAL_CONTENT => Ok(response.into_body()),
+            status => {
+                Err(ChunkLoss::Unreachable(format!("no connection, and {status} through {relay}")))
+            }
         }
     }
 
