@@ -22,23 +22,7 @@ use clap::{CommandFactory, FromArgMatches, error::ErrorKind};
 use config::{VariableUse, Variables};
 use failure::{ErrorReport, Exit};
 use output::Output;
-use rustix::process::{Resource, getrlimit};
 use std::process::ExitCode;
-
-/// The maximum number of threads for blocking I/O: enough to keep a machine's disks busy. Each uses about 70 KB once it
-/// has run, and small uploads would soon reach the runtime's default of 512.
-const BLOCKING_THREADS: usize = 128;
-
-/// `ulimit -d` counts 2 MiB of stack for each thread, used or not. Below 1 GiB, half the threads leave room for data,
-/// and are still more than a hung disk can block.
-fn blocking_threads() -> usize {
-    let data_limit = getrlimit(Resource::Data).current;
-    if data_limit.is_some_and(|bytes| bytes < 1 << 30) {
-        BLOCKING_THREADS / 2
-    } else {
-        BLOCKING_THREADS
-    }
-}
 
 fn main() -> ExitCode {
     let (cli, variables, notes) = match parse() {
@@ -49,7 +33,7 @@ fn main() -> ExitCode {
     notes.iter().for_each(|note| output.note(note));
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
-        .max_blocking_threads(blocking_threads())
+        .max_blocking_threads(disk::blocking_threads())
         .build();
     let result = runtime.map_err(anyhow::Error::from).and_then(|runtime| {
         let result = runtime.block_on(run(cli, variables, output));

@@ -12,13 +12,15 @@ mod foreign;
 mod hardware;
 mod mounts;
 mod os;
+mod threads;
 
 pub use foreign::{is_foreign, remove_own};
 pub use hardware::DiskHardware;
 pub use os::OsDisk;
+pub use threads::{ThreadShare, blocking_threads};
 
 use std::{io, path::Path, path::PathBuf, sync::Arc, time::Duration};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use threads::ThreadPermit;
 
 /// How a file is opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -144,7 +146,7 @@ pub trait Disk: Send + Sync + 'static {
         1024
     }
     /// Limits the threads that [`offload`] lets wait for this disk; `None` for no limit.
-    fn threads(&self) -> Option<Arc<Semaphore>> {
+    fn threads(&self) -> Option<Arc<ThreadShare>> {
         None
     }
     /// Whether calls block a thread (a real disk) or return immediately (a simulated one).
@@ -177,11 +179,11 @@ pub async fn offload<T: Send + 'static>(
 type AnyValue = Box<dyn std::any::Any + Send>;
 
 async fn run_blocking(
-    threads: Option<Arc<Semaphore>>,
+    threads: Option<Arc<ThreadShare>>,
     work: Box<dyn FnOnce() -> AnyValue + Send>,
 ) -> AnyValue {
     let permit = match threads {
-        Some(threads) => threads.acquire_owned().await.ok(),
+        Some(threads) => Some(threads.acquire().await),
         None => None,
     };
     match spawn_blocking(work, permit).await {
@@ -194,7 +196,7 @@ async fn run_blocking(
 #[inline(never)]
 fn spawn_blocking(
     work: Box<dyn FnOnce() -> AnyValue + Send>,
-    permit: Option<OwnedSemaphorePermit>,
+    permit: Option<ThreadPermit>,
 ) -> tokio::task::JoinHandle<AnyValue> {
     tokio::task::spawn_blocking(move || {
         let _permit = permit;

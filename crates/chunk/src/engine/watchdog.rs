@@ -1,7 +1,7 @@
 //! Detects hung disks by watching the progress of calls. A hung disk returns no error; its calls just never
 //! finish.
 
-use disk::{DirEntry, Disk, DiskHardware, DiskSpace, File, OpenMode};
+use disk::{DirEntry, Disk, DiskHardware, DiskSpace, File, OpenMode, ThreadShare};
 use std::{
     io,
     path::Path,
@@ -11,7 +11,6 @@ use std::{
     },
     time::Duration,
 };
-use tokio::sync::Semaphore;
 
 /// The interval between checks of a disk.
 pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -19,10 +18,6 @@ pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Consecutive checks without progress after which a disk counts as hung. A merely busy disk finishes some call in that
 /// time, and clients also give up on a chunk after such a stall.
 const MAX_STALLED_CHECKS: u32 = 5;
-
-/// Maximum threads that may wait for one volume's disk. The process has 128, so even with two hung disks some remain
-/// for the other volumes and the metadata.
-const MAX_THREADS: usize = 48;
 
 /// The progress of one kind of call.
 #[derive(Debug, Default)]
@@ -129,13 +124,13 @@ impl DiskCalls {
 
 /// Wraps a disk, to count its calls and limit its threads.
 pub(crate) fn watch_disk(disk: Arc<dyn Disk>, calls: Arc<DiskCalls>) -> Arc<dyn Disk> {
-    Arc::new(WatchedDisk { disk, calls, threads: Arc::new(Semaphore::new(MAX_THREADS)) })
+    Arc::new(WatchedDisk { disk, calls, threads: Arc::default() })
 }
 
 struct WatchedDisk {
     disk: Arc<dyn Disk>,
     calls: Arc<DiskCalls>,
-    threads: Arc<Semaphore>,
+    threads: Arc<ThreadShare>,
 }
 
 impl WatchedDisk {
@@ -205,7 +200,7 @@ impl Disk for WatchedDisk {
     fn descriptors(&self) -> u64 {
         self.disk.descriptors()
     }
-    fn threads(&self) -> Option<Arc<Semaphore>> {
+    fn threads(&self) -> Option<Arc<ThreadShare>> {
         Some(self.threads.clone())
     }
     fn blocks(&self) -> bool {
