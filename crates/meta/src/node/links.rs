@@ -74,6 +74,18 @@ impl LinkReports {
         BROKEN_LINK_PENALTY * unreachable.len() + slow_links
     }
 
+    /// The servers that `daemon` has failed to reach for at least this long.
+    pub(crate) fn unreachable_for(&self, daemon: &str, time: Duration) -> Vec<String> {
+        let reports = self.recent().into_iter().filter(|report| report.daemon == daemon);
+        reports
+            .flat_map(|report| report.links)
+            .filter(|link| {
+                link.fault() != Fault::Slow && u128::from(link.millis) >= time.as_millis()
+            })
+            .map(|link| link.address)
+            .collect()
+    }
+
     /// The volumes on which a chunk from `daemon` would wait for its timeout.
     pub(crate) fn unreachable_volumes(&self, daemon: &str, map: &ClusterMap) -> Vec<VolumeId> {
         let reports = self.recent();

@@ -10,6 +10,7 @@ use crate::{
     },
     peers::admission_state::{record_from_proto, record_to_proto},
     service::{Services, error_status},
+    startup::admission::ADMISSION_GRACE,
     storage::boot_records::{AdmissionRequest, Boot, PeerRecord},
 };
 use bytes::Bytes;
@@ -144,6 +145,7 @@ impl v1::peer_server::Peer for Services {
             id: self.node.id().0,
             members,
             circle: Some(peer_set.into()),
+            absent: self.node.links.unreachable_for(&self.node.config.address, ADMISSION_GRACE),
             ..Default::default()
         };
         if is_bootstrapped && !response.members.contains(&message.id) {

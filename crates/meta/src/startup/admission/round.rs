@@ -25,6 +25,7 @@ enum PeerVerdict {
     Agrees {
         id: u64,
         is_member: bool,
+        absent: Vec<String>,
     },
     Rejects(AdmissionError),
     /// The peer did not respond, or its response decides nothing, so it is asked again. Holds the reason.
@@ -45,6 +46,8 @@ pub(super) struct AdmissionRound {
     reached: BTreeSet<String>,
     /// The nodes that have agreed, and whether each belongs to the cluster.
     agreed: BTreeMap<u64, bool>,
+    /// The addresses that an agreeing peer has failed to reach for the length of the grace period.
+    absent: BTreeSet<String>,
     /// Why peers have given no verdict yet, by address.
     pub(super) silent: BTreeMap<String, String>,
     /// Those of them that run with another cluster secret, or require TLS.
@@ -63,6 +66,7 @@ impl AdmissionRound {
             reached,
             agreed,
             silent,
+            absent: BTreeSet::new(),
             distrusted: BTreeSet::new(),
         }
     }
@@ -71,14 +75,21 @@ impl AdmissionRound {
         self.node.upgrade().map(|inner| Node { inner })
     }
 
-    /// Whether all voters have agreed; before bootstrap, all peers.
+    /// Whether all voters have agreed, except a minority that is long gone; before bootstrap, all peers.
     pub(super) fn is_complete(&self, node: &Node) -> bool {
         let peer_set = node.peer_set();
         if peer_set.nodes.is_empty() {
             return !node.is_joining()
                 && node.configured_peers().all(|address| self.reached.contains(address));
         }
-        peer_set.voters().iter().all(|id| self.agreed.contains_key(id))
+        // The peer's link may be the fault, so a request of this node must have failed too.
+        let is_gone = |address: &String| {
+            self.absent.contains(address) && (self.takes_part || self.silent.contains_key(address))
+        };
+        peer_set.voters().iter().all(|id| {
+            self.agreed.contains_key(id)
+                || peer_set.nodes.get(id).is_some_and(is_gone) && self.has_majority(node)
+        })
     }
 
     pub(super) fn has_majority(&self, node: &Node) -> bool {
@@ -121,7 +132,8 @@ impl AdmissionRound {
         };
         self.distrusted.remove(&peer.1);
         match response {
-            PeerVerdict::Agrees { id, is_member } => {
+            PeerVerdict::Agrees { id, is_member, absent } => {
+                self.absent.extend(absent);
                 self.silent.remove(&peer.1);
                 self.agreed.insert(id.max(peer.0), is_member);
                 self.reached.insert(peer.1);
@@ -205,7 +217,11 @@ fn interpret(node: &Node, address: &str, response: v1::AdmitResponse) -> PeerVer
     if response.members.is_empty() || response.members.contains(&node.id.0) {
         node.adopt_peer_set(response.circle);
         node.admission.merge_records(response.seen.iter().filter_map(record_from_proto));
-        return PeerVerdict::Agrees { id: response.id, is_member: !response.members.is_empty() };
+        return PeerVerdict::Agrees {
+            id: response.id,
+            is_member: !response.members.is_empty(),
+            absent: response.absent,
+        };
     }
     let is_behind =
         response.circle.is_some_and(|theirs| node.peer_set().is_newer_than(&PeerSet::from(theirs)));
