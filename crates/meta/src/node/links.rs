@@ -1,5 +1,6 @@
 //! The reports of daemons about their faulty links.
 
+use diagnosis::{FaultyLink, LinkFault};
 use model::{ClusterMap, Error, VolumeId};
 use parking_lot::Mutex;
 use proto::v1::{LinkReport, link_report::Fault};
@@ -72,6 +73,21 @@ impl LinkReports {
             }
         }
         BROKEN_LINK_PENALTY * unreachable.len() + slow_links
+    }
+
+    /// The links that are more than slow.
+    pub(crate) fn broken(&self) -> Vec<FaultyLink> {
+        let mut broken = Vec::new();
+        for LinkReport { daemon, links } in self.recent() {
+            for link in links.into_iter().filter(|link| link.fault() != Fault::Slow) {
+                broken.push(FaultyLink {
+                    from: daemon.clone(),
+                    to: link.address,
+                    fault: LinkFault::Broken,
+                });
+            }
+        }
+        broken
     }
 
     /// The servers that `daemon` has failed to reach for at least this long.

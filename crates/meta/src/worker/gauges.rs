@@ -96,5 +96,8 @@ fn publish(node: &Node) -> Result<(), Error> {
         let count = problems.iter().filter(|problem| problem.kind == *kind).count();
         gauge!("cairn_problems", "kind" => kind.name()).set(count as f64);
     }
+    let links = diagnosis::link_warnings(&map, &[node.id()], &node.links.broken());
+    let broken = links.iter().filter(|warning| warning.is_broken_link()).count();
+    gauge!("cairn_problems", "kind" => "link_broken").set(broken as f64);
     Ok(())
 }
