@@ -127,7 +127,7 @@ impl Survey {
     }
 
     /// The broken links that would remain if a host stopped. If no daemon has reported one, a missing heartbeat counts.
-    pub(crate) fn broken_links_without(&self, host: &str, warnings: &[Warning]) -> Vec<Warning> {
+    pub fn broken_links_without(&self, host: &str, warnings: &[Warning]) -> Vec<Warning> {
         let stays = |name: &String| {
             let is_in_domain =
                 volumes_in(&self.map, host).any(|volume| volume.location.host() == name);

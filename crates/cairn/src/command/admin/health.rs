@@ -106,10 +106,20 @@ async fn check_tolerance(
     let report = SafetyReport::with_warnings(&survey, warnings)
         .with_replication(&listed.map(|all| all.sources).unwrap_or_default());
     let value = HealthOutput { health: &report.health, warnings: &report.warnings };
+    let broken_links =
+        without.as_ref().map(|domain| survey.broken_links_without(domain, &report.warnings));
+    let broken_links = broken_links.unwrap_or_default();
     match &without {
         _ if args.lost => drop(print_lost(cluster, &report.advice.verdict, true, output).await?),
-        Some(domain) => output
-            .show(&Advised::new(value, Topic::Without(&report.health, domain)), Advised::text)?,
+        Some(domain) => {
+            let mut advised = Advised::new(value, Topic::Without(&report.health, domain));
+            if !broken_links.is_empty() {
+                advised.advice.verdict =
+                    format!("Without {domain}, the other hosts could not reach all objects.");
+                advised.advice.notes.extend(broken_links.iter().map(Warning::note));
+            }
+            output.show(&advised, Advised::text)?
+        }
         None => {
             let advised = Advised { advice: report.advice.clone(), value };
             output.show(&advised, |advised| {
@@ -117,7 +127,7 @@ async fn check_tolerance(
             })?
         }
     }
-    Ok(passes(&report.health))
+    Ok(passes(&report.health) && broken_links.is_empty())
 }
 
 async fn may_stop(
