@@ -21,8 +21,11 @@ pub const LONG_TICK: Duration = Duration::from_millis(10);
 /// The tick of the health scenario, which mostly waits.
 const HEALTH_TICK: Duration = Duration::from_millis(20);
 
-/// The tick of the scenarios of re-encoding and replication, whose seeds must be cheap.
+/// The tick of the scenarios of re-encoding, replication and the network, whose seeds must be cheap.
 const COARSE_TICK: Duration = Duration::from_millis(25);
+
+/// The minimum latency of a message.
+const MIN_LATENCY: Duration = Duration::from_millis(1);
 
 /// The maximum latency of a message.
 const MAX_LATENCY: Duration = Duration::from_millis(30);
@@ -68,7 +71,7 @@ impl Cluster<'_> {
             (options.small_scenario, options.fast_maintenance());
         let tick = match options {
             Options { health: true, .. } => HEALTH_TICK,
-            Options { reencode: true, .. } | Options { replication: true, .. } => COARSE_TICK,
+            _ if options.reencode || options.replication || options.network => COARSE_TICK,
             _ if small_scenario || fast_maintenance => LONG_TICK,
             _ => TICK,
         };
@@ -77,7 +80,7 @@ impl Cluster<'_> {
             .epoch(std::time::UNIX_EPOCH + Duration::from_secs(EPOCH_SECONDS))
             .simulation_duration(FOREVER)
             .tick_duration(tick)
-            .min_message_latency(Duration::from_millis(1))
+            .min_message_latency(MIN_LATENCY)
             .max_message_latency(MAX_LATENCY)
             .tcp_capacity(1024)
             .enable_random_order()
@@ -90,7 +93,7 @@ impl Cluster<'_> {
             small.small_bytes = 1000;
             small.packer.segment_bytes += rng.fork("segments").below(3) / 2 * (64 << 10);
         }
-        if options.replication {
+        if options.replication || options.network {
             small = Settings::for_site(rng.fork("small"));
         }
         let mut context = ClusterContext {
@@ -102,6 +105,8 @@ impl Cluster<'_> {
             request_dropper: RequestDropper::default(),
             small_scenario,
             reencode: options.reencode,
+            network: options.network,
+            partitions: options.partitions,
             short_capabilities: options.reencode
                 && !options.has_faults()
                 && rng.fork("capabilities").one_in(3),
@@ -236,6 +241,18 @@ impl Cluster<'_> {
         let machines = self.machines.iter().map(|m| m.name());
         let hosts = machines.chain(self.clients.iter().map(String::as_str));
         hosts.filter(|other| *other != name).map(str::to_owned).collect()
+    }
+
+    /// Delays every message from and to a machine by `latency`, or as usual with `None`.
+    pub fn set_latency(&self, name: &str, latency: Option<Duration>) {
+        for other in self.other_hosts(name) {
+            self.sim.set_link_latency(name, other.as_str(), latency.unwrap_or(MIN_LATENCY));
+            self.sim.set_link_max_message_latency(
+                name,
+                other.as_str(),
+                latency.unwrap_or(MAX_LATENCY),
+            );
+        }
     }
 
     /// Crashes a machine's process, or cuts its power. Returns false if it was already down.

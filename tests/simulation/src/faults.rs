@@ -1,6 +1,7 @@
 //! Fault injection. The seed decides which faults occur and when. They are applied between simulation steps, and all
 //! are undone before the final read.
 
+mod links;
 mod losses;
 mod targeted;
 
@@ -41,6 +42,7 @@ enum UndoAction {
     Start(String),
     Release(String, String),
     Repair(String, String),
+    Latency(String),
     Disk(String),
     Clock(String),
     Connections,
@@ -193,6 +195,7 @@ impl FaultSchedule {
                 UndoAction::Start(machine) => cluster.start(&machine),
                 UndoAction::Release(a, b) => cluster.sim.release(a.as_str(), b.as_str()),
                 UndoAction::Repair(a, b) => cluster.sim.repair(a.as_str(), b.as_str()),
+                UndoAction::Latency(machine) => cluster.set_latency(&machine, None),
                 UndoAction::Disk(machine) => {
                     let machine = cluster.machine(&machine);
                     let ignores_sync = machine.device().faults().ignores_sync;
@@ -226,6 +229,10 @@ impl FaultSchedule {
     }
 
     fn inject(&mut self, cluster: &mut Cluster<'_>, now: Duration) {
+        if cluster.context.network && self.enabled_faults.network && self.rng.one_in(2) {
+            let duration = Duration::from_millis(self.rng.within(300..8000));
+            return self.inject_link_fault(cluster, now + duration);
+        }
         let machine = self.pick_machine(cluster);
         match self.rng.below(27) {
             0..5 if self.enabled_faults.crashes => {

@@ -29,6 +29,7 @@ pub mod object_lock;
 pub mod orphan_parts;
 pub mod pack_usage;
 pub mod queued;
+pub mod quota;
 pub mod read_integrity;
 pub mod readable;
 pub mod redundancy;
@@ -117,6 +118,10 @@ pub enum Invariant {
     Healed = 34,
     /// 35: a switch loses no acknowledged write.
     Switched = 35,
+    /// 36: an account exceeds its quota only by the documented bound, and can use all of it.
+    Quota = 36,
+    /// 37: after a host has stopped with the cluster's consent, reads and writes continue.
+    MayStop = 37,
 }
 
 impl fmt::Display for Invariant {

@@ -97,14 +97,23 @@ impl LayoutTracker {
         Ok(())
     }
 
-    /// Handles a log entry that changed versions or chunk maps. Returns the violations.
+    /// Handles a log entry that changed versions or chunk maps of a partition. Returns the violations.
     pub fn follow_versions(
         &mut self,
         view: &dyn Read,
         is_restored: bool,
         durable: DurableChunkReader<'_>,
     ) -> Result<Vec<(Invariant, String)>, Failure> {
-        let (before, versions) = (std::mem::take(&mut self.versions), read_layouts(view)?);
+        let mut before = Layouts::new();
+        for container in containers() {
+            let id = ContainerId::of(&ACCOUNT.parse()?, &container.parse()?);
+            if read::find_container(view, &id)?.is_some() {
+                let prefix = format!("{container}/");
+                before
+                    .extend(self.versions.extract_if(.., |(name, _), _| name.starts_with(&prefix)));
+            }
+        }
+        let versions = read_layouts(view)?;
         let mut faults = Vec::new();
         if !is_restored {
             let fault = locked_redundancy::check(&before, &versions);
@@ -134,7 +143,7 @@ impl LayoutTracker {
                 report(Invariant::LayoutOnly, layout_only::check(old, new, &self.committed));
             }
         }
-        self.versions = versions;
+        self.versions.extend(versions);
         Ok(faults)
     }
 

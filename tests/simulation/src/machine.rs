@@ -62,6 +62,10 @@ pub struct ClusterContext {
     pub small_scenario: bool,
     /// Whether this is the [re-encoding scenario](crate::run::Options::reencode).
     pub reencode: bool,
+    /// Whether this is the [network scenario](crate::run::Options::network).
+    pub network: bool,
+    /// The number of data partitions.
+    pub partitions: u32,
     /// Whether capabilities expire within seconds, so that slow readers must locate their versions again.
     pub short_capabilities: bool,
     /// Whether [maintenance is accelerated](crate::run::Options::fast_maintenance).

@@ -29,10 +29,11 @@ const USAGE: &str = "usage: tests/simulate COUNT [--from SEED] [--threads N]   r
        --reencode with either: short runs in which versions change their policy and follow redundancy goals
        --rights with either: an operator denies what a user keeps requesting
        --clocks with either: short runs in which all metadata clocks are wrong, and then right again
-       --replication with either: short runs with two sites, lost disks, restores, failovers, switches and rewinds";
+       --replication with either: short runs with two sites, lost disks, restores, failovers, switches and rewinds
+       --network with either: short runs with three partitions, a quota, faulty links, and a host that may stop";
 
 /// The flags that select a scenario other than the default.
-const SCENARIOS: [&str; 9] = [
+const SCENARIOS: [&str; 10] = [
     "--small",
     "--health",
     "--years",
@@ -42,6 +43,7 @@ const SCENARIOS: [&str; 9] = [
     "--rights",
     "--clocks",
     "--replication",
+    "--network",
 ];
 
 /// The flag of a scenario.
@@ -60,6 +62,7 @@ fn main() -> ExitCode {
         Some("--rights") => Options::rights(),
         Some("--clocks") => Options::clocks(),
         Some("--replication") => Options::replication(),
+        Some("--network") => Options::network(),
         Some(_) => Options::years(),
     };
     match Request::parse(&arguments) {

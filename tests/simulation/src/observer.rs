@@ -42,7 +42,7 @@ const MAX_TIME_LAG_MICROS: u64 = 2_000_000;
 #[derive(Clone, Default)]
 pub struct Observer(Arc<Mutex<State>>);
 
-/// Examines the data partition after a log entry.
+/// Examines a data partition after a log entry.
 pub type EntryCallback = Arc<dyn Fn(&dyn Read) + Send + Sync>;
 
 #[derive(Default)]
@@ -63,6 +63,8 @@ struct State {
     part_chunks: BTreeSet<(VolumeId, ChunkName)>,
     /// The part chunks that restored metadata neither referenced nor had queued for deletion when its recovery ended.
     forgotten_chunks: BTreeSet<(VolumeId, ChunkName)>,
+    /// The chunks that each partition referenced or had queued for deletion then.
+    recovered_chunks: BTreeMap<String, BTreeSet<(VolumeId, ChunkName)>>,
     ledger: Ledger,
     records: RecordWatcher,
     tracker: SmallObjectTracker,
@@ -107,7 +109,7 @@ impl Observer {
         Self(Arc::new(Mutex::new(State { first_site: Some(self.clone()), ..State::default() })))
     }
 
-    /// Has `callback` called once for each log entry of the data partition. With `None`, the calls end.
+    /// Has `callback` called once for each log entry of a data partition. With `None`, the calls end.
     pub fn after_each_entry(&self, callback: Option<EntryCallback>) {
         self.0.lock().after_entry = callback;
     }
@@ -311,12 +313,12 @@ impl Observer {
             }
         }
         if is_first && !state.restored && partition != DIRECTORY {
-            state.follow_losses(view, !keys.is_empty());
+            state.follow_losses(partition, view, !keys.is_empty());
         }
         if !is_first || keys.is_empty() || state.restored {
             return;
         }
-        state.follow_small(node, keys, view);
+        state.follow_small(node, partition, keys, view);
         let faults = state.records.check(view, keys, &state.ledger);
         let referenced =
             match faults.and_then(|faults| Ok((faults, state::read::referenced_chunks(view)?))) {
@@ -417,6 +419,8 @@ impl State {
             let queue = state::read::due_deletions(view, 0, u64::MAX, usize::MAX)?;
             let mut known = self.partitions[partition].clone();
             known.extend(queue.into_iter().flat_map(|deletion| deletion.chunks));
+            self.recovered_chunks.insert(partition.to_owned(), known);
+            let known = self.recovered_chunks.values().flatten().copied().collect();
             self.forgotten_chunks = &self.part_chunks - &known;
         }
         Ok(())

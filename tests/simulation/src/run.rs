@@ -45,6 +45,11 @@ pub struct Options {
     pub clocks: bool,
     /// Whether this is the replication scenario, which has a second cluster.
     pub replication: bool,
+    /// Whether this is the network scenario: daemons watch their links, most faults hit links, an account fills its
+    /// quota, and a host is stopped if the cluster allows it.
+    pub network: bool,
+    /// The number of data partitions.
+    pub partitions: u32,
     /// What happens in the replication scenario. With `None`, the seed decides.
     pub incident: Option<Incident>,
     /// The number of clients.
@@ -102,6 +107,8 @@ impl Default for Options {
             rights: false,
             clocks: false,
             replication: false,
+            network: false,
+            partitions: 1,
             incident: None,
             clients: 3,
             operations: 25,
@@ -157,6 +164,11 @@ impl Options {
         Self { replication: true, enabled_faults, operations: 8, ..Self::small() }
     }
 
+    /// The [network](Self::network) scenario.
+    pub fn network() -> Self {
+        Self { network: true, partitions: 3, operations: 10, requests: 12, ..Self::small() }
+    }
+
     /// Whether any fault may be injected.
     pub fn has_faults(&self) -> bool {
         self.enabled_faults != FaultSet::NONE || !self.targets.is_empty()
@@ -165,7 +177,7 @@ impl Options {
     /// The [membership](Self::members) scenario.
     pub fn members() -> Self {
         let size = Some(ClusterSize { metas: 1, volumes: vec![2; 4], gateways: 0 });
-        Self { months: 0, members: true, size, operations: 14, ..Self::years() }
+        Self { months: 0, members: true, partitions: 3, size, operations: 14, ..Self::years() }
     }
 
     /// The scenario with a crash at each [step](Self::steps) of a replacement. It has no other faults.
@@ -304,6 +316,7 @@ fn upgrade_delay(seed: u64, options: &Options) -> Option<Duration> {
         && !options.rights
         && !options.clocks
         && !options.replication
+        && !options.network
         && rng.one_in(seeds))
     .then(|| Duration::from_millis(rng.within(millis)))
 }

@@ -4,6 +4,7 @@ mod clocks;
 mod health;
 mod locks;
 mod members;
+mod network;
 mod operator;
 mod reads;
 mod reencode;
@@ -119,6 +120,10 @@ pub struct ClientBugs {
     pub skips_drain: bool,
     /// Upgrades only to the last feature level at which dates are log time.
     pub keeps_log_time_dates: bool,
+    /// Writes as an operator, whom no account quota binds.
+    pub ignores_quota: bool,
+    /// Asks whether a host may stop without the reports about links.
+    pub ignores_links: bool,
 }
 
 /// A client that runs the workload.

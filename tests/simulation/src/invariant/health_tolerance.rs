@@ -7,7 +7,7 @@
 //! A lost chunk counts as observed:
 //!
 //! - when a log entry queues it for repair;
-//! - if it is missing, when a log entry records another loss on its volume;
+//! - if it is missing, when a log entry of any partition records another loss on its volume;
 //! - for a new census, if its server has been off since before the query.
 //!
 //! These rules trust the cluster to record what it sees. While the cluster is *fault-free* (no machine crashes, and
@@ -17,8 +17,6 @@
 //!   file. So are all other lost chunks of that volume, unless the volume was already being examined.
 //! - Corrupt chunks count like missing ones when another loss is recorded. Under faults they do not, because the
 //!   examination of a volume reads for a limited time, which a fault can use up.
-//!
-//! Simulated clusters have one data partition, so delays between partitions are not covered.
 
 use client::Health;
 use kvstore::Read;
@@ -53,13 +51,19 @@ pub type ChunkInspector<'a> = &'a mut dyn FnMut(&Extent, Chunk) -> OnDisk;
 /// The chunk maps as of the last log entry, and the losses that were observed.
 #[derive(Default)]
 pub struct LossTracker {
+    partitions: BTreeMap<String, PartitionRecords>,
+    observed: BTreeSet<Chunk>,
+    /// While the cluster is fault-free: further losses, each with the time from which it counts as observed.
+    fault_free: Option<BTreeMap<Chunk, u64>>,
+}
+
+/// A partition as of its last log entry.
+#[derive(Default)]
+struct PartitionRecords {
     extents: Vec<Extent>,
     /// The repair worker's record, which marks volumes as suspect.
     record: Passes,
     queued: BTreeSet<Chunk>,
-    observed: BTreeSet<Chunk>,
-    /// While the cluster is fault-free: further losses, each with the time from which it counts as observed.
-    fault_free: Option<BTreeMap<Chunk, u64>>,
 }
 
 /// The losses that had been observed when a health query started.
@@ -98,25 +102,30 @@ impl LossTracker {
     /// Updates the observed losses after a log entry.
     pub fn on_log_entry(
         &mut self,
+        partition: &str,
         view: &dyn Read,
         changes_chunk_maps: bool,
         inspect: ChunkInspector<'_>,
     ) -> Result<(), Failure> {
+        let own = self.partitions.entry(partition.to_owned()).or_default();
         if changes_chunk_maps {
-            self.extents =
+            own.extents =
                 read::chunk_maps(view, &read::ChunkMapCursor::default(), usize::MAX)?.extents;
         }
         let record = read::passes(view, Worker::Repair)?;
         let (has_queue, mut queued) = (read::status(view)?.repairs > 0, BTreeSet::new());
-        for extent in self.extents.iter().filter(|_| has_queue) {
+        for extent in own.extents.iter().filter(|_| has_queue) {
             let positions = read::queued_positions(view, &extent.blob)?;
             queued.extend(extent.chunks().filter(|(_, name)| {
                 positions.get(&name.metachunk).is_some_and(|bits| bits >> name.position & 1 == 1)
             }));
         }
-        for (extent, chunk) in chunks(&self.extents) {
-            let is_queued = queued.contains(&chunk) && !self.queued.contains(&chunk);
-            let is_suspect = record.alarms.get(&chunk.0) > self.record.alarms.get(&chunk.0);
+        let newly_queued = &queued - &own.queued;
+        let before = std::mem::replace(&mut own.record, record.clone());
+        own.queued = queued;
+        for (extent, chunk) in chunks(&self.partitions) {
+            let is_queued = newly_queued.contains(&chunk);
+            let is_suspect = record.alarms.get(&chunk.0) > before.alarms.get(&chunk.0);
             if !is_queued && !is_suspect {
                 continue;
             }
@@ -129,7 +138,6 @@ impl LossTracker {
                 _ => _ = self.observed.insert(chunk),
             }
         }
-        (self.record, self.queued) = (record, queued);
         Ok(())
     }
 
@@ -145,16 +153,17 @@ impl LossTracker {
             |(extent, chunk): &(&Extent, Chunk)| inspect(extent, *chunk) != OnDisk::Intact;
         if self.observed.contains(&reported)
             || fault_free.contains_key(&reported)
-            || !chunks(&self.extents).any(|entry| entry.1 == reported && is_lost(&entry))
+            || !chunks(&self.partitions).any(|entry| entry.1 == reported && is_lost(&entry))
         {
             return;
         }
-        let is_examined =
-            self.record.alarms.get(&reported.0) != self.record.settled.get(&reported.0);
+        let is_examined = self.partitions.values().any(|PartitionRecords { record, .. }| {
+            record.alarms.get(&reported.0) != record.settled.get(&reported.0)
+        });
         let counts_as_observed =
             |chunk: Chunk| chunk == reported || (chunk.0 == reported.0 && !is_examined);
         for (_, chunk) in
-            chunks(&self.extents).filter(|entry| counts_as_observed(entry.1)).filter(is_lost)
+            chunks(&self.partitions).filter(|entry| counts_as_observed(entry.1)).filter(is_lost)
         {
             fault_free.entry(chunk).or_insert(now_micros + REPORTED_WITHIN.as_micros() as u64);
         }
@@ -162,7 +171,7 @@ impl LossTracker {
 
     /// Whether every metachunk stays readable if the chunks in `more` are lost too.
     pub fn can_lose(&self, more: &[Chunk], inspect: ChunkInspector<'_>) -> bool {
-        self.extents.iter().all(|extent| {
+        extents(&self.partitions).all(|extent| {
             let mut intact_counts = vec![0; extent.metachunks.len()];
             for chunk in extent.chunks().filter(|chunk| !more.contains(chunk)) {
                 intact_counts[chunk.1.metachunk as usize] +=
@@ -175,7 +184,7 @@ impl LossTracker {
     /// Captures the observed losses at the start of a health query.
     pub fn begin_query(&self, now_micros: u64) -> HealthQuery {
         let due = self.fault_free.iter().flatten().filter(|(_, from)| **from <= now_micros);
-        let empty_positions = self.extents.iter().flat_map(|extent| {
+        let empty_positions = extents(&self.partitions).flat_map(|extent| {
             (0..).zip(&extent.metachunks).map(|(number, row)| {
                 ((extent.blob, number), row.volumes.iter().map(Option::is_none).collect())
             })
@@ -200,7 +209,7 @@ impl LossTracker {
             query.lost.contains(chunk)
                 || (self.is_fault_free() && query.lost_if_fault_free.contains(chunk))
         };
-        for extent in &self.extents {
+        for extent in extents(&self.partitions) {
             for (number, row) in (0..).zip(&extent.metachunks) {
                 let metachunk = (extent.blob, number);
                 let Some(empty_positions) = query.empty_positions.get(&metachunk) else { continue };
@@ -257,6 +266,12 @@ pub fn check(
     })
 }
 
-fn chunks(extents: &[Extent]) -> impl Iterator<Item = (&Extent, Chunk)> {
-    extents.iter().flat_map(|extent| extent.chunks().map(move |chunk| (extent, chunk)))
+fn extents(partitions: &BTreeMap<String, PartitionRecords>) -> impl Iterator<Item = &Extent> {
+    partitions.values().flat_map(|partition| &partition.extents)
+}
+
+fn chunks(
+    partitions: &BTreeMap<String, PartitionRecords>,
+) -> impl Iterator<Item = (&Extent, Chunk)> {
+    extents(partitions).flat_map(|extent| extent.chunks().map(move |chunk| (extent, chunk)))
 }

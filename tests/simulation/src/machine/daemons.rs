@@ -51,7 +51,7 @@ impl Machine {
         config.peers = context.metas.clone();
         config.join = context.join.clone();
         config.takeover_after = Duration::from_secs(5);
-        config.partitions = 1;
+        config.partitions = context.partitions;
         config.policies = policies();
         config.delete_grace = Duration::from_secs(2);
         config.pack_grace = Duration::ZERO;
@@ -93,7 +93,7 @@ impl Machine {
             let node = node.clone();
             Arc::new(move || node.ready())
         };
-        let packer = Packer::attach(&node, client, context.small.packer.clone());
+        let packer = Packer::attach(&node, client.clone(), context.small.packer.clone());
         let routes = context
             .request_dropper
             .intercept(delayed_puts::intercept(Services::routes(node.clone()), context));
@@ -105,6 +105,7 @@ impl Machine {
             pending().await
         };
         tokio::select! {
+            () = self.watch_links(context, Some(client)) => Ok(()),
             () = serving => Ok(()),
             () = node.run(pending()) => Ok(()),
             () = packer.run(pending()) => Ok(()),
@@ -137,6 +138,8 @@ impl Machine {
             needs_volume: true,
             reserve_bytes: None,
         };
+        let client = context.network.then(|| connect(context, &rng.lock(), ClientRole::Operator));
+        let client = client.transpose().map_err(boxed_with_causes)?;
         let clock = self.0.clock.clone();
         let dependencies = chunk::ChunkDependencies {
             disk: Arc::new(self.0.device.boot()),
@@ -151,18 +154,20 @@ impl Machine {
         let server =
             ChunkServer::open_with(config, dependencies).await.map_err(boxed_with_causes)?;
         let pool = HttpPool::new(context.connector.clone(), &context.key());
-        let routes = tonic::service::Routes::new(server.grpc_service(pool));
+        let routes = tonic::service::Routes::new(server.grpc_service(pool.clone()));
         let health = {
             let server = server.clone();
             Arc::new(move || server.health())
         };
         let handler = Arc::new(server.http_handler(context.keys().capabilities));
-        let app = App::new(context.key(), with_fixed_date(routes), Some(handler), health, None);
+        let app = App::new(context.key(), with_fixed_date(routes), Some(handler), health, None)
+            .with_relay(pool);
         let listener = SimListener::bind(PORT).await.map_err(boxed_message)?;
         let connector = context.connector.clone();
         let directory = DirectoryConnection::new(connector, context.key(), context.metas.clone());
         let directory = Arc::new(directory.with_volumes(server.volumes().clone()));
         tokio::select! {
+            () = self.watch_links(context, client) => Ok(()),
             () = transport::serve(listener, app, pending(), Duration::ZERO) => Ok(()),
             result = server.run_heartbeats(directory, pending()) => result.map_err(boxed_message),
         }
@@ -188,6 +193,7 @@ impl Machine {
             clock: Arc::new(move || cluster.time(clock.micros())),
             random: Arc::new(move |buffer| rng.lock().fill(buffer)),
         };
+        let links = self.watch_links(context, Some(client.clone()));
         let gateway = Gateway::new(config, client, context.keys().gateway, dependencies);
         let serve = |protocol, listener| {
             gateway::serve(gateway.clone(), protocol, listener, pending(), Duration::ZERO)
@@ -195,8 +201,18 @@ impl Machine {
         let swift =
             serve(ListenerKind::Swift, SimListener::bind(PORT).await.map_err(boxed_message)?);
         let s3 = serve(ListenerKind::S3, SimListener::bind(S3_PORT).await.map_err(boxed_message)?);
-        tokio::join!(swift, s3, gateway::run_jobs(gateway.clone(), self.name().to_owned()));
+        tokio::join!(swift, s3, links, gateway::run_jobs(gateway.clone(), self.name().to_owned()));
         Ok(())
+    }
+
+    /// Never returns. Only the network scenario spends the time for probes.
+    async fn watch_links(&self, context: &ClusterContext, client: Option<client::Client>) {
+        match client {
+            Some(client) if context.network => {
+                match client.cluster().watch_links(&address(self.name())).await {}
+            }
+            _ => pending().await,
+        }
     }
 }
 

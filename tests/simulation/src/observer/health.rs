@@ -128,10 +128,17 @@ impl Observer {
 }
 
 impl State {
-    /// Updates the observed losses after a log entry of the data partition.
-    pub(super) fn follow_losses(&mut self, view: &dyn Read, changes_chunk_maps: bool) {
+    /// Updates the observed losses after a log entry of a data partition.
+    pub(super) fn follow_losses(
+        &mut self,
+        partition: &str,
+        view: &dyn Read,
+        changes_chunk_maps: bool,
+    ) {
         let mut inspect = |extent: &Extent, chunk| on_disk(&mut self.volumes, extent, chunk);
-        if let Err(error) = self.losses.on_log_entry(view, changes_chunk_maps, &mut inspect) {
+        if let Err(error) =
+            self.losses.on_log_entry(partition, view, changes_chunk_maps, &mut inspect)
+        {
             self.violate(Invariant::HealthTolerance, format!("a record is unreadable: {error}"));
         }
     }

@@ -40,7 +40,7 @@ impl Observer {
 }
 
 impl State {
-    /// Checks the layouts after a log entry of the data partition.
+    /// Checks the layouts after a log entry of a data partition.
     pub(super) fn follow_layouts(&mut self, view: &dyn Read, changes_versions: bool) {
         let mut files = |id, chunk: &ChunkName| read_if_durable(&mut self.volumes, id, chunk);
         let faults = match changes_versions {

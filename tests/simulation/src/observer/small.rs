@@ -73,11 +73,17 @@ impl Observer {
 }
 
 impl State {
-    /// Checks the small objects after a log entry. Simulated clusters have one data partition.
-    pub(super) fn follow_small(&mut self, node: &str, keys: &[Vec<u8>], view: &dyn Read) {
+    /// Checks the small objects after a log entry.
+    pub(super) fn follow_small(
+        &mut self,
+        node: &str,
+        partition: &str,
+        keys: &[Vec<u8>],
+        view: &dyn Read,
+    ) {
         node.clone_into(&mut self.leader);
         let mut files = |id, chunk: &ChunkName| read_if_durable(&mut self.volumes, id, chunk);
-        let faults = self.tracker.on_log_entry(view, keys, self.now_micros, &mut files);
+        let faults = self.tracker.on_log_entry(partition, view, keys, self.now_micros, &mut files);
         let unreadable =
             |error| vec![(Invariant::SmallData, format!("a record is unreadable: {error}"))];
         for (invariant, fault) in faults.unwrap_or_else(unreadable) {

@@ -4,6 +4,7 @@
 mod clocks;
 mod health;
 mod members;
+mod network;
 mod reencode;
 mod replication;
 mod rights;
@@ -120,7 +121,10 @@ pub(super) fn run_scenario(
     let options = &options;
     let size = options.size.clone().unwrap_or_else(|| ClusterSize {
         // Three nodes take more than twice as long to simulate as one.
-        metas: if options.small_scenario && !rng.one_in(if options.health { 6 } else { 3 }) {
+        metas: if options.small_scenario
+            && !options.network
+            && !rng.one_in(if options.health { 6 } else { 3 })
+        {
             1
         } else {
             3
@@ -147,6 +151,9 @@ pub(super) fn run_scenario(
     }
     if options.reencode {
         return runner.reencode();
+    }
+    if options.network {
+        return runner.break_links();
     }
     if options.rights {
         return runner.deny_under_faults();

@@ -1,4 +1,4 @@
-//! Tracks a partition's small objects across log entries, and packs from their first chunk on. Counts the stages that
+//! Tracks the small objects across log entries, and packs from their first chunk on. Counts the stages that
 //! they reach, and verifies each new location.
 
 use super::blobs::{self, DurableChunkReader};
@@ -28,6 +28,8 @@ pub struct SmallObjectTracker {
     objects: BTreeMap<Key, SmallObjectInfo>,
     attributes: BTreeMap<Key, (Lock, Properties)>,
     packs: BTreeMap<BlobId, Extent>,
+    /// The keys of `objects` and of `packs`, by partition.
+    by_partition: BTreeMap<String, (Vec<Key>, Vec<BlobId>)>,
     /// All packs that were ever committed.
     stored: BTreeSet<BlobId>,
     uncommitted: BTreeMap<BlobId, UncommittedPack>,
@@ -121,18 +123,23 @@ impl SmallObjectTracker {
     /// Handles a log entry that changed these keys. Returns the violations.
     pub fn on_log_entry(
         &mut self,
+        partition: &str,
         view: &dyn Read,
         keys: &[Vec<u8>],
         now: u64,
         durable: DurableChunkReader<'_>,
     ) -> Result<Vec<(Invariant, String)>, Failure> {
         let small_objects = read::small_objects(view)?.into_iter();
-        let small_objects = small_objects
+        let small_objects: BTreeMap<_, _> = small_objects
             .map(|small_object| {
                 ((small_object.at.container, small_object.at.version), small_object)
             })
             .collect();
-        let before = std::mem::replace(&mut self.objects, small_objects);
+        let (old_objects, old_packs) = self.by_partition.remove(partition).unwrap_or_default();
+        let before: BTreeMap<_, _> =
+            old_objects.iter().filter_map(|key| self.objects.remove_entry(key)).collect();
+        let current = Vec::from_iter(small_objects.keys().copied());
+        self.objects.extend(small_objects);
         let (mut faults, since) = (Vec::new(), now.saturating_sub(WRITING_MICROS));
         for (key, old) in &before {
             match self.objects.get(key) {
@@ -142,14 +149,15 @@ impl SmallObjectTracker {
                 None => faults.extend(self.removed_or_unpacked(view, old, since, durable)),
             }
         }
-        self.follow_moves(&before);
+        self.follow_moves(&before, &current);
         self.follow_attributes(view, keys, since);
-        self.follow_packs(view)?;
+        let packs = self.follow_packs(view, &old_packs)?;
         faults.extend(
-            self.objects
-                .values()
-                .find_map(|small_object| small_data::check_record(view, small_object, &self.packs)),
+            current
+                .iter()
+                .find_map(|key| small_data::check_record(view, &self.objects[key], &self.packs)),
         );
+        self.by_partition.insert(partition.to_owned(), (current, packs));
         faults.extend(self.verify(durable));
         let faults = faults.into_iter().map(|fault| (Invariant::SmallData, fault));
         Ok(faults
@@ -182,8 +190,9 @@ impl SmallObjectTracker {
         None
     }
 
-    fn follow_moves(&mut self, before: &BTreeMap<Key, SmallObjectInfo>) {
-        for (key, new) in &self.objects {
+    fn follow_moves(&mut self, before: &BTreeMap<Key, SmallObjectInfo>, current: &[Key]) {
+        for key in current {
+            let new = &self.objects[key];
             let stage = match before.get(key).map(|old| old.at.location) {
                 Some(place) if place == new.at.location => continue,
                 None => Stage::Inline,
@@ -212,8 +221,11 @@ impl SmallObjectTracker {
         }
     }
 
-    fn follow_packs(&mut self, view: &dyn Read) -> Result<(), Failure> {
-        let mut before = std::mem::take(&mut self.packs);
+    /// Replaces the `old` packs of a partition with its current ones, and returns those.
+    fn follow_packs(&mut self, view: &dyn Read, old: &[BlobId]) -> Result<Vec<BlobId>, Failure> {
+        let mut before: BTreeMap<_, _> =
+            old.iter().filter_map(|id| self.packs.remove_entry(id)).collect();
+        let mut current = Vec::new();
         for pack in read::packs(view, None, usize::MAX)? {
             let id = pack.extent.blob;
             if before.remove(&id).is_some_and(|old| old != pack.extent) {
@@ -225,10 +237,11 @@ impl SmallObjectTracker {
             if alive.count() > pack.usage.objects as usize {
                 self.reach(Stage::PackPartlyStored);
             }
+            current.push(id);
             self.stored.insert(id);
             self.packs.insert(id, pack.extent);
         }
         before.keys().for_each(|_| self.reach(Stage::PackDiscarded));
-        Ok(())
+        Ok(current)
     }
 }

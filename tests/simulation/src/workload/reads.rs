@@ -96,7 +96,7 @@ impl WorkloadClient {
         self.history.complete(ticket, outcome, &reason);
     }
 
-    async fn collect(&self, download: client::Download) -> Result<Vec<u8>, Error> {
+    pub(super) async fn collect(&self, download: client::Download) -> Result<Vec<u8>, Error> {
         use futures::StreamExt;
         let (mut download, mut collected) = (download, Vec::new());
         while let Some(piece) = download.next().await {

@@ -43,7 +43,8 @@ pub fn assert_fires_with(words: &str, invariant: Invariant, options: Options) {
     let is_reported =
         |seed| run(seed, &options).violations.iter().any(|v| v.message.contains(words));
     // A seed of these scenarios is short, and has only some of the shapes and writes.
-    let seeds = if options.reencode || options.replication { 10 * SEEDS } else { SEEDS };
+    let seeds =
+        if options.reencode || options.replication || options.network { 10 * SEEDS } else { SEEDS };
     let fired = (0..seeds).any(is_reported);
     assert!(fired, "no seed violated {invariant}");
 }

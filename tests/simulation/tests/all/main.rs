@@ -6,6 +6,7 @@ mod checkers;
 mod clocks;
 mod disk;
 mod linearizability;
+mod network;
 mod reencode;
 mod regressions;
 mod replication;

@@ -57,7 +57,16 @@ fn a_seed_is_deterministic() {
         (String::from_utf8(output.stdout), String::from_utf8(output.stderr))
     };
     // The last seed runs long enough for pools to close idle connections.
-    for seed in ["1 --small", "1 --health", "1 --reencode", "3 --replication", "3", "17", "167"] {
+    for seed in [
+        "1 --small",
+        "1 --health",
+        "1 --reencode",
+        "3 --replication",
+        "1 --network",
+        "3",
+        "17",
+        "167",
+    ] {
         assert!(trace(seed) == trace(seed), "two runs of seed {seed} differ");
     }
 }
