@@ -1,22 +1,21 @@
 """One faulty host or link at a time."""
 
+import contextlib
 import os
 import re
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from network import HOSTS, started
+from namespaces import Network
 from processes import eventually
-from wire import Response
-
-MIB = 1 << 20
+from servers import MIB, Cluster
 
 
 @pytest.fixture
 def cluster(tmp_path):
-    with started(tmp_path) as cluster:
-        yield cluster
+    with contextlib.ExitStack() as stack:
+        yield Cluster(Network(3, stack), tmp_path, stack)
 
 
 def wait_for(event, holds):
@@ -32,14 +31,15 @@ def test_only_an_end_of_a_broken_link_may_stop(cluster):
     one, other = sorted(followers)
     assert cluster.put(leader, "first", os.urandom(MIB)).status == 200
     cluster.cairn(f"cluster health --may-stop node{leader} --wait 1m").check_returncode()
-    cluster.cut(one, other)
+    cluster.network.cut(one, other)
     wait_for_problem(cluster, f"node{one} cannot reach node{other};")
     assert cluster.status()["problem_kinds"] == ["link_broken"]
     refusal = cluster.cairn(f"cluster health --may-stop node{leader}")
     assert refusal.returncode == 1 and f"node{one} cannot reach node{other}" in refusal.stdout
+    assert cluster.cairn(f"cluster health --without node{leader}").returncode == 1
     cluster.cairn(f"cluster health --may-stop node{one} --wait 1m").check_returncode()
-    cluster.heal()
-    cluster.cairn("cluster status --wait 1m").check_returncode()
+    cluster.network.heal()
+    cluster.wait_until_healthy()
 
 
 def test_an_abandoned_request_never_lands_over_a_newer_write(cluster):
@@ -47,7 +47,7 @@ def test_an_abandoned_request_never_lands_over_a_newer_write(cluster):
     requests = {"deleted": ("DELETE", b""), "small": ("PUT", b"old"), "large": ("PUT", b"old" * 60_000)}
     for name in requests:
         assert cluster.put(cut_off, name, b"first").status == 200
-    cluster.isolate(cut_off)
+    cluster.network.isolate(cut_off)
     connections = []
     for name, (method, body) in requests.items():
         connections.append(cluster.request(cut_off, method, name, body).open())
@@ -60,39 +60,37 @@ def test_an_abandoned_request_never_lands_over_a_newer_write(cluster):
     for name in requests:
         assert cluster.put(healthy, name, b"newer").status == 200
     time.sleep(max(0, bound - time.monotonic()))
-    cluster.heal()
+    cluster.network.heal()
 
     def ended_requests():
         return len(re.findall(r"method=(PUT|DELETE) path=/bucket/\w", cluster.servers[cut_off].log()))
 
     wait_for("the abandoned requests end", lambda: ended_requests() == 2 * len(requests))
-    cluster.cairn("cluster status --wait 1m").check_returncode()
+    cluster.wait_until_healthy()
     assert [cluster.get(cut_off, name).body for name in requests] == [b"newer"] * len(requests)
 
 
 def test_a_gateway_sends_no_chunks_over_a_broken_link(cluster):
     leader, one, other = cluster.by_leadership()
-    cluster.cut(one, other)
+    cluster.network.cut(one, other)
     wait_for_problem(cluster, f"node{min(one, other)} cannot reach")
     data = os.urandom(MIB)
     assert cluster.put(one, "object", data).status == 200
     assert cluster.get(leader, "object").body == data
+    assert cluster.get(other, "object").body == data
     assert len(list(cluster.scratch.glob("node*/chunks/*/*"))) == 6
     assert not list(cluster.scratch.glob(f"node{other}?/chunks/*/*"))
 
 
 def test_a_follower_that_returns_deposes_nobody(cluster):
-    def terms():
-        return [partition["term"] for partition in cluster.status()["partitions"]]
-
     follower = cluster.by_leadership()[-1]
-    cluster.isolate(follower)
+    cluster.network.isolate(follower)
     wait_for_problem(cluster, f"node{follower} cannot reach")
     wait_for("the volumes are down", lambda: cluster.status()["volumes"]["down"] == 3)
-    before = terms()
-    cluster.heal()
-    cluster.cairn("cluster status --wait 1m").check_returncode()
-    assert terms() == before
+    before = cluster.terms()
+    cluster.network.heal()
+    cluster.wait_until_healthy()
+    assert cluster.terms() == before
 
 
 def test_a_slow_host_is_named_and_neither_leads_nor_serves_downloads(cluster):
@@ -100,21 +98,21 @@ def test_a_slow_host_is_named_and_neither_leads_nor_serves_downloads(cluster):
     data = os.urandom(MIB)
     for number in range(16):
         assert cluster.put(healthy, str(number), data).status == 200
-    cluster.throttle(slow, "10mbit")
-    wait_for("the slow host leads nothing", lambda: cluster.partitions_led()[slow] == 0)
-    assert f"node{slow} is slow" in cluster.cairn("cluster status").stdout
-    before = cluster.bytes_sent(slow)
-    assert all(cluster.get(healthy, str(number)).body == data for number in range(16))
-    assert cluster.bytes_sent(slow) - before < 2 * MIB
+    with cluster.network.throttled(slow, "10mbit"):
+        wait_for("the slow host leads nothing", lambda: cluster.partitions_led()[slow] == 0)
+        assert f"node{slow} is slow" in cluster.cairn("cluster status").stdout
+        before = cluster.network.bytes_sent(slow)
+        assert all(cluster.get(healthy, str(number)).body == data for number in range(16))
+        assert cluster.network.bytes_sent(slow) - before < 2 * MIB
 
 
 def test_a_gateway_that_is_cut_off_gives_up_before_its_timeout(cluster):
     host = cluster.by_leadership()[-1]
-    cluster.isolate(host)
+    cluster.network.isolate(host)
     wait_for_problem(cluster, f"node{host} cannot reach")
     wait_for("the gateway gives up", lambda: cluster.get(host, "object").status == 503)
     assert "has not responded for" in cluster.servers[host].log()
-    cluster.heal()
+    cluster.network.heal()
     wait_for("the gateway serves again", lambda: cluster.get(host, "object").status == 404)
 
 
@@ -124,19 +122,10 @@ def test_uploads_go_on_beside_a_wrong_mtu(cluster, rank):
     faulty, healthy = hosts[rank], hosts[1]
     data = os.urandom(MIB)
     assert cluster.put(healthy, "before", data).status == 200
-    cluster.isolate(faulty, "meta length gt 1400")
+    cluster.network.isolate(faulty, "meta length gt 1400")
     assert cluster.put(healthy, "after", data).status == 200
     assert cluster.get(healthy, "after").body == data
     wait_for("the MTU is named", lambda: "MTU" in cluster.cairn("cluster status").stdout)
-
-
-def slow_upload(cluster, host, name, data, seconds):
-    with cluster.request(host, "PUT", name, data).open() as connection:
-        piece = len(data) // (4 * seconds) + 1
-        for start in range(0, len(data), piece):
-            connection.sendall(data[start : start + piece])
-            time.sleep(0.25)
-        return Response(connection)
 
 
 @pytest.mark.parametrize("loss", ["kill", "isolate"])
@@ -144,22 +133,30 @@ def test_an_upload_outlasts_a_host(cluster, loss):
     lost, healthy, _ = cluster.by_leadership()
     data = os.urandom(12 * MIB)
     with ThreadPoolExecutor() as pool:
-        upload = pool.submit(slow_upload, cluster, healthy, "film", data, 12)
+        upload = pool.submit(cluster.put_slowly, healthy, "film", data, 12)
         wait_for("chunks arrive", lambda: any(f.stat().st_size for f in cluster.scratch.glob(f"node{lost}?/tmp/*")))
-        cluster.servers[lost].kill() if loss == "kill" else cluster.isolate(lost)
+        cluster.servers[lost].kill() if loss == "kill" else cluster.network.isolate(lost)
         assert upload.result().status == 200
     assert cluster.get(healthy, "film").body == data
 
 
 def test_uploads_outlast_the_restart_of_the_other_servers(cluster):
     data = os.urandom(20 * MIB)
-    for gateway in HOSTS:
+    for gateway in cluster.network.hosts:
         with ThreadPoolExecutor() as pool:
-            upload = pool.submit(slow_upload, cluster, gateway, f"film{gateway}", data, 60)
+            upload = pool.submit(cluster.put_slowly, gateway, f"film{gateway}", data, 60)
             wait_for("chunks arrive", lambda: any(cluster.scratch.glob(f"node{gateway}?/tmp/*")))
-            for host in set(HOSTS) - {gateway}:
-                cluster.cairn(f"cluster health --may-stop node{host} --wait 5m").check_returncode()
-                cluster.servers[host].replace("env")
-                cluster.servers[host].ready()
+            for host in cluster.network.others(gateway):
+                cluster.restart(host)
             assert upload.result().status == 200
         assert cluster.get(gateway, f"film{gateway}").body == data
+
+
+def test_a_restarted_node_does_not_wait_for_one_that_is_long_gone(cluster):
+    _, dead, restarted = cluster.by_leadership()
+    cluster.servers[dead].kill()
+    # Longer than the five seconds for which the remaining node must have missed it.
+    time.sleep(8)
+    cluster.servers[restarted].replace("env")
+    cluster.servers[restarted].ready()
+    assert "starting with a quorum" not in cluster.servers[restarted].log()
