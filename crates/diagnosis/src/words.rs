@@ -48,6 +48,11 @@ pub fn format_method(method: Method) -> String {
     }
 }
 
+/// The beginning of the message about a metadata node that does not respond.
+pub fn format_silent_node(address: &str) -> String {
+    format!("metadata node {address} does not respond")
+}
+
 /// Formats a share as a percentage; `-` if `total` is 0.
 pub fn format_percent(part: u64, total: u64) -> String {
     match total {

@@ -263,18 +263,20 @@ impl Cluster {
         let response = self.metadata.attempt(&node.address, self.status_deadline(), &send).await;
         let response = response.map_err(|failure| match failure.retryable {
             true => Error::unavailable(format!(
-                "metadata node {} does not respond ({}): check that it is running and \
-                 reachable, and restart it if it hangs; if it is lost, replace it with `cairn \
-                 member replace OLD_HOST:PORT`",
-                node.id, failure.error
+                "{} (ID {}; {}): start it, or restart it if it hangs; if it is lost, join a new \
+                 node and run `cairn member replace {}`",
+                diagnosis::words::format_silent_node(&node.address),
+                node.id,
+                failure.error,
+                node.address
             )),
             false => failure.error.into(),
         })?;
         if response.id != node.id.0 {
             return Err(Error::unavailable(format!(
-                "metadata node {} does not respond: node {} listens at {}. If that node is \
-                 its replacement, run `cairn member replace {2}`",
-                node.id, response.id, node.address
+                "metadata node {0} (ID {1}) does not respond: a node with ID {2} listens there. If \
+                 that node is its replacement, run `cairn member replace {0}`",
+                node.address, node.id, response.id
             )));
         }
         Ok(response)

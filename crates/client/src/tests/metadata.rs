@@ -430,7 +430,7 @@ async fn status_reports_a_hung_node_within_seconds() {
     assert!(start.elapsed() < Duration::from_secs(5), "{:?}", start.elapsed());
     assert!(reports[0].status.is_ok(), "{reports:?}");
     let error = reports[1].status.as_ref().unwrap_err().to_string();
-    assert!(error.contains("metadata node 2") && error.contains("two:1"), "{error}");
+    assert!(error.contains("metadata node two:1") && error.contains("ID 2"), "{error}");
     assert!(error.contains("restart it if it hangs"), "{error}");
 }
 
