@@ -2,6 +2,7 @@
 
 mod findings;
 mod goals;
+mod hosts;
 mod plans;
 pub(crate) mod replication;
 mod safety;
@@ -14,10 +15,13 @@ use crate::{
     Verdict, VolumeName, Warning,
     words::{format_bytes, format_count, format_duration},
 };
+use hosts::DownHost;
 use model::{Margin, VolumeId, Worker, clock::is_future};
 use safety::HostLoss;
 use serde::Serialize;
+use std::collections::BTreeSet;
 
+pub use hosts::problem_lines;
 pub use safety::{PolicyRow, SafetyReport, note_heading};
 pub use states::{pass_counts, volume_state};
 
@@ -81,7 +85,7 @@ pub fn advice(topic: Topic<'_>) -> Advice {
 impl Health {
     /// Renders the health and its [warnings](crate::Survey::warnings).
     pub fn advice(&self, warnings: &[Warning]) -> Advice {
-        health_advice(self, warnings, HostLoss::Unknown)
+        health_advice(self, warnings, HostLoss::Unknown, &[])
     }
 
     /// Formats a policy's loss tolerance for a table: `2`, `1 (26 of them)` or `lost`.
@@ -98,9 +102,18 @@ impl Health {
     }
 }
 
-fn health_advice(health: &Health, warnings: &[Warning], hosts: HostLoss) -> Advice {
+fn health_advice(
+    health: &Health,
+    warnings: &[Warning],
+    hosts: HostLoss,
+    down_hosts: &[DownHost<'_>],
+) -> Advice {
+    let mut reported = BTreeSet::new();
     let findings = health.findings.iter().filter_map(|finding| {
-        Some(Note { volume: finding.volume(), ..findings::note_of(finding, health)? })
+        match down_hosts.iter().find(|host| host.explains(finding)) {
+            Some(host) => reported.insert(host.name).then(|| host.note(health.time)),
+            None => Some(Note { volume: finding.volume(), ..findings::note_of(finding, health)? }),
+        }
     });
     let scanning = (!health.counted).then(|| {
         note("count", format!("recent objects may not be included yet: {SCAN_RUNNING}"), None)
@@ -110,7 +123,7 @@ fn health_advice(health: &Health, warnings: &[Warning], hosts: HostLoss) -> Advi
         .chain(packing_note(health))
         .chain(scanning)
         .chain([headroom_note(health), checks_note(health), backup_note(health)]);
-    Advice { verdict: safety::verdict(health, warnings, hosts), notes: notes.collect() }
+    Advice { verdict: safety::verdict(health, warnings, hosts, down_hosts), notes: notes.collect() }
 }
 
 fn verdict_only(verdict: String) -> Advice {
@@ -133,7 +146,7 @@ fn tolerance_text(losses: i32, more: &str) -> String {
 }
 
 fn advice_without_domain(health: &Health, domain: &str) -> String {
-    let overall = || safety::verdict(health, &[], HostLoss::Unknown);
+    let overall = || safety::verdict(health, &[], HostLoss::Unknown, &[]);
     let survives = health
         .domains
         .iter()

@@ -54,7 +54,8 @@ mod workers;
 mod tests;
 
 pub use advice::{
-    Advice, Note, PolicyRow, SafetyReport, Topic, advice, note_heading, pass_counts, volume_state,
+    Advice, Note, PolicyRow, SafetyReport, Topic, advice, note_heading, pass_counts, problem_lines,
+    volume_state,
 };
 pub use explain::{Explanation, UsableChunks};
 pub use finding::{Finding, VolumeName};

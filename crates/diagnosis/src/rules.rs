@@ -337,7 +337,7 @@ pub(crate) fn volumes_being_checked<'a>(
     })
 }
 
-fn volume_label(volume: &Volume) -> String {
+pub(crate) fn volume_label(volume: &Volume) -> String {
     format!("volume {} ({})", volume.id, volume.location)
 }
 

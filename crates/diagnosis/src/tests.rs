@@ -2,6 +2,7 @@
 
 mod goals;
 mod health;
+mod hosts;
 mod links;
 
 use super::*;

@@ -36,9 +36,14 @@ fn health_follows_the_loss_and_the_return_of_hosts() {
     cluster.wait_until_down(2);
     let health = wait_for_verdict(&cluster.store, "reduced");
     assert_eq!(health["verdict"]["survives"], 0);
-    let step =
-        health["advice"]["notes"].as_array().unwrap().iter().find(|note| note["label"] == "down");
-    assert!(step.unwrap()["step"].as_str().unwrap().contains("chunk0-v"), "{health}");
+    let notes = health["advice"]["notes"].as_array().unwrap();
+    let down: Vec<_> = notes.iter().filter(|note| note["label"] == "down").collect();
+    assert_eq!(down.len(), 1, "{health}");
+    assert!(down[0]["step"].as_str().unwrap().contains("`cairn host rebuild host0`"), "{health}");
+    assert!(health["findings"].to_string().contains("chunk0-v"), "{health}");
+    let status = stdout_of(&cluster.store, "cluster status");
+    assert_eq!(status.matches(" is down").count(), 1, "{status}");
+    assert!(status.contains("problem     host host0 is down"), "{status}");
     assert_eq!(exit_code(&cluster, "--require-tolerance 1"), Some(1));
     assert!(
         stdout_of(&cluster.store, "cluster health --may-stop host1")

@@ -7,7 +7,7 @@ use crate::{
 };
 
 /// The reason that a chunk server gives for its volumes in the last heartbeat of a clean shutdown.
-const SERVER_STOPPED: &str = "its server was stopped";
+pub(super) const SERVER_STOPPED: &str = "its server was stopped";
 
 /// The next step for a volume that is down because its server was shut down.
 pub(super) fn start_server_step(finding: &Finding) -> Option<String> {

@@ -1,7 +1,7 @@
 //! The answer to "is my data safe?": the verdict that `cairn cluster health`, `cairn cluster status` and the console
 //! all begin with, and the table of policies below it.
 
-use super::{Advice, Note, health_advice, tolerance_text, warnings::hardware_to_add};
+use super::{Advice, DownHost, Note, health_advice, tolerance_text, warnings::hardware_to_add};
 use crate::{
     Finding, Health, Kind, PolicyHealth, Survey, Verdict, Warning,
     words::{format_count, format_metachunks, format_method, format_number},
@@ -73,7 +73,8 @@ impl SafetyReport {
             }
             hosts => hosts,
         };
-        let advice = health_advice(&health, &warnings, hosts);
+        let down_hosts = DownHost::all(&survey.map, &survey.problems);
+        let advice = health_advice(&health, &warnings, hosts, &down_hosts);
         Self { health, warnings, advice }
     }
 
@@ -189,14 +190,19 @@ pub(super) fn has_problem(health: &Health, kind: Kind) -> bool {
 
 /// The verdict as text: whether everything is readable, which further failures the objects survive, and the next step
 /// if there is one.
-pub(super) fn verdict(health: &Health, warnings: &[Warning], hosts: HostLoss) -> String {
+pub(super) fn verdict(
+    health: &Health,
+    warnings: &[Warning],
+    hosts: HostLoss,
+    down_hosts: &[DownHost<'_>],
+) -> String {
     let mut state = state(health, warnings, hosts);
     if health.waiting > 0
         && matches!(health.verdict, Verdict::Whole { .. } | Verdict::Reduced { .. })
     {
         state += " Small objects that are not packed yet are only as safe as the metadata.";
     }
-    match next_step(health, warnings) {
+    match next_step(health, warnings, down_hosts) {
         Some(step) => format!("{state} Next: {step}."),
         None => state,
     }
@@ -269,15 +275,26 @@ fn layout_limit(warnings: &[Warning], hosts: HostLoss) -> &'static str {
 }
 
 /// The most urgent step, in a few words. The notes have all steps in full.
-fn next_step(health: &Health, warnings: &[Warning]) -> Option<String> {
+fn next_step(health: &Health, warnings: &[Warning], down_hosts: &[DownHost<'_>]) -> Option<String> {
     if matches!(health.verdict, Verdict::Lost { .. }) || has_problem(health, Kind::ObjectsLost) {
-        let step = "bring back any volumes that are down; `cairn cluster lost` lists the objects";
-        return Some(step.to_owned());
+        let names = Vec::from_iter(down_hosts.iter().map(|host| host.name));
+        let missing = match names.is_empty() {
+            true => "any volumes that are down".to_owned(),
+            false => {
+                format!("host {}, and any other volumes that are down", names.join(" and host "))
+            }
+        };
+        return Some(format!("bring back {missing}; `cairn cluster lost` lists the objects"));
     }
     if let Some(link) = warnings.iter().find(|warning| warning.is_broken_link()) {
         return Some(format!("check why {}", link.note().text));
     }
     let findings = || health.findings.iter();
+    for host in down_hosts {
+        if findings().any(|finding| host.explains(finding) && short_step(finding).is_some()) {
+            return Some(host.short_step());
+        }
+    }
     let down = findings().filter(|finding| matches!(finding, Finding::VolumeDown { .. }));
     let repairing = has_problem(health, Kind::RepairsWaiting);
     let misses_goal = warnings.iter().any(|warning| {

@@ -316,13 +316,15 @@ fn verdict_states_readability_tolerance_and_next_step() {
     assert_eq!(
         verdict(&with_down(0b11)),
         "All objects are readable, but some lack chunks. The weakest would not survive the loss of another \
-         volume. Next: bring back or replace volume 1."
+         volume. Next: bring back host host1; if it is lost, run `cairn host rebuild host1`."
     );
+    assert!(verdict(&with_down(0b101)).ends_with("Next: bring back or replace volume 1."));
     let lost = verdict(&with_down(0b1111));
     assert!(
         lost.starts_with("Some objects cannot be read") && lost.contains("cluster lost"),
         "{lost}"
     );
+    assert!(lost.contains("bring back host host1 and host host2,"), "{lost}");
 }
 
 #[test]

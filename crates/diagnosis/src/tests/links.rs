@@ -10,7 +10,7 @@ fn address(host: u32) -> String {
 }
 
 /// Three servers, each with a metadata node and two volumes.
-fn servers() -> ClusterMap {
+pub(super) fn servers() -> ClusterMap {
     let mut map = map();
     for volume in &mut map.volumes {
         let host = volume.id.0.div_ceil(2);

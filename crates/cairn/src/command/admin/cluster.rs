@@ -28,6 +28,9 @@ struct StatusOutput {
     healthy: bool,
     /// The problems, a sentence each, for people.
     problems: Vec<String>,
+    /// The problems in the text output, which has one line for a host that is down.
+    #[serde(skip)]
+    problem_lines: Vec<String>,
     /// The kind of each problem, for programs.
     problem_kinds: Vec<&'static str>,
     /// The hosts that are slow to reach, a sentence each.
@@ -232,6 +235,7 @@ async fn fetch_status(client: &Client) -> Result<StatusOutput, client::Error> {
             status.healthy = false;
             status.problem_kinds.push(warning.kind());
             status.problems.push(warning.note().text);
+            status.problem_lines.push(warning.note().text);
         }
     }
     Ok(status)
@@ -275,6 +279,11 @@ impl StatusOutput {
                 .iter()
                 .map(|link| link.kind())
                 .chain(problems.iter().map(|problem| problem.kind.name()))
+                .collect(),
+            problem_lines: broken
+                .iter()
+                .map(describe)
+                .chain(diagnosis::problem_lines(map, &problems))
                 .collect(),
             problems: broken
                 .iter()
@@ -336,7 +345,7 @@ impl StatusOutput {
                  {current}: run `cairn cluster upgrade`\n"
             ));
         }
-        for problem in &self.problems {
+        for problem in &self.problem_lines {
             text.push_str(&format!("problem     {problem}\n"));
         }
         for host in &self.slow_hosts {
