@@ -214,7 +214,7 @@ fn state(health: &Health, warnings: &[Warning], hosts: HostLoss) -> String {
         true => "a search for lost chunks is running",
         false => "a redundancy scan is running",
     };
-    let limit = layout_limit(warnings, hosts);
+    let limit = layout_limit(health, warnings, hosts);
     match health.verdict {
         Verdict::Lost { metachunks } => format!(
             "Some objects cannot be read: too few chunks remain to reconstruct {}.",
@@ -248,7 +248,7 @@ fn state(health: &Health, warnings: &[Warning], hosts: HostLoss) -> String {
                 true => ("lack", String::new()),
                 false => ("may lack", format!(" (a lower bound: {pending})")),
             };
-            let limit = if survives > 0 { limit } else { "" };
+            let limit = if survives > 0 { limit.as_str() } else { "" };
             format!(
                 "All objects are readable, but some {verb} chunks. The weakest {}{limit}{bound}.",
                 tolerance_text(survives, "more ")
@@ -258,20 +258,26 @@ fn state(health: &Health, warnings: &[Warning], hosts: HostLoss) -> String {
 }
 
 /// Completes the sentence "survives the loss of any 2 volumes" with a clause about shared disks and host failures.
-fn layout_limit(warnings: &[Warning], hosts: HostLoss) -> &'static str {
+fn layout_limit(health: &Health, warnings: &[Warning], hosts: HostLoss) -> String {
     let shared_disk = warnings.iter().find_map(|warning| match warning {
         Warning::SharedDisk { all, .. } => Some(*all),
         _ => None,
     });
-    match (shared_disk, hosts) {
+    let without_host = health.policies.iter().map(|row| row.without_host.losses).min().unwrap_or(0);
+    let text = match (shared_disk, hosts) {
         (Some(true), _) => ", but all volumes share one disk",
         (_, HostLoss::ObjectsLost) => ", but some objects depend on a single host",
         (Some(false), _) => ", but some volumes share a disk",
         (None, HostLoss::OnlyHost) => ", but all volumes are on one host",
         (None, HostLoss::MetadataAtRisk) => ", but the metadata may depend on a single host",
+        (None, HostLoss::Survived) if without_host > 0 => {
+            let volumes = format_count(without_host.unsigned_abs().into(), "more volume");
+            return format!(", or of any one host and {volumes}");
+        }
         (None, HostLoss::Survived) => ", or of any one host",
         (None, HostLoss::Unknown) => "",
-    }
+    };
+    text.to_owned()
 }
 
 /// The most urgent step, in a few words. The notes have all steps in full.

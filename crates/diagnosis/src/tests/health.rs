@@ -306,6 +306,10 @@ fn verdict_states_readability_tolerance_and_next_step() {
     let intact =
         "All objects are readable, with no known damage. Each survives the loss of any 2 volumes";
     assert_eq!(verdict(&four_hosts()), format!("{intact}, or of any one host."));
+    assert_eq!(
+        verdict(&on_hosts([1, 2, 3, 4, 5, 6, 7, 8])),
+        format!("{intact}, or of any one host and 1 more volume.")
+    );
     assert_eq!(verdict(&on_hosts([1; 8])), format!("{intact}, but all volumes are on one host."));
     assert_eq!(
         verdict(&on_hosts([1, 1, 1, 1, 2, 2, 2, 2])),
