@@ -16,7 +16,7 @@ use crate::{
     words::{format_bytes, format_count, format_duration},
 };
 use hosts::DownHost;
-use model::{Margin, VolumeId, Worker, clock::is_future};
+use model::{Margin, PolicyName, VolumeId, Worker, clock::is_future};
 use safety::HostLoss;
 use serde::Serialize;
 use std::collections::BTreeSet;
@@ -224,6 +224,12 @@ fn headroom_note(health: &Health) -> Note {
         Some(_) => format!("host {name}"),
         None => format!("the volume at {name}"),
     };
+    let unprotected = health.policies.iter().find(|row| row.at_best == 0);
+    let no_redundancy = |policy: &PolicyName| {
+        format!(
+            "{policy} objects have no redundancy: if their volume fails, they cannot be rebuilt"
+        )
+    };
     // Free space does not help objects that would have too few chunks left.
     let (text, step) = match &health.room {
         Room::Enough { hosts: true }
@@ -240,14 +246,18 @@ fn headroom_note(health: &Health) -> Note {
             ),
             None,
         ),
+        Room::Volumes { policy, .. } if unprotected.is_some_and(|row| row.policy == *policy) => {
+            (no_redundancy(policy), None)
+        }
         Room::Enough { hosts } => {
             let unit = if *hosts { "host" } else { "volume" };
-            (
-                format!(
+            let text = match unprotected {
+                Some(row) => no_redundancy(&row.policy),
+                None => format!(
                     "if a {unit} fails, the other volumes have enough space to rebuild its chunks"
                 ),
-                None,
-            )
+            };
+            (text, None)
         }
         Room::Bytes { without, lacking } => (
             format!(

@@ -158,6 +158,16 @@ fn full_volumes_block_drains_and_host_repair() {
 }
 
 #[test]
+fn objects_without_redundancy_are_not_promised_a_rebuild() {
+    let map = on_hosts([1; 8]);
+    let mut health = survey(&map, &map).health();
+    let text = |health: &crate::Health| format!("{:?}", advice(Topic::Health(health)).notes);
+    assert!(text(&health).contains("enough space to rebuild"));
+    health.policies[0].at_best = 0;
+    assert!(text(&health).contains("cannot be rebuilt") && !text(&health).contains("enough space"));
+}
+
+#[test]
 fn rebuild_plan_warns_of_an_up_volume_and_of_too_few_targets() {
     let warnings = |down| {
         let map = with_down(down);
