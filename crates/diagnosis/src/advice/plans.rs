@@ -134,10 +134,11 @@ pub(super) fn rebalance(plan: &RebalancePlan) -> Advice {
     let mut sentences = Vec::new();
     if bytes > 0 {
         let (bytes, total) = (format_bytes(bytes), format_bytes(total_bytes));
-        sentences.push(format!(
-            "Up to {bytes} of {total} will move; the fullest volume drops from {fullest} to \
-             {fullest_after} %."
-        ));
+        let effect = match fullest_after < fullest {
+            true => format!("goes from {fullest} % to {fullest_after} % full"),
+            false => format!("stays about {fullest} % full"),
+        };
+        sentences.push(format!("Up to {bytes} of {total} will move; the fullest volume {effect}."));
     }
     if crowded > 0 {
         let crowded = format_metachunks(crowded);

@@ -81,7 +81,7 @@ pub fn pass_counts(worker: Worker, counts: PassCounts) -> String {
         (trashed, "moved to the trash"),
         (purged, "purged"),
         (kept, "kept as last copies"),
-        (moved, "moved"),
+        (moved, if moved == 1 { "chunk moved" } else { "chunks moved" }),
         (stuck, "could not move"),
     ];
     let parts: Vec<_> = counts
