@@ -78,10 +78,13 @@ impl GoalPlan {
     fn space_text(&self) -> String {
         let [before, after, capacity, usable] =
             [self.stored_before, self.stored_after, self.capacity, self.usable].map(format_bytes);
-        let text = format!("{before} -> {after} of {capacity}, which hold {usable} of objects");
+        let text = format!(
+            "{before} on disk now, {after} afterwards; with this code, the {capacity} of disks \
+             can hold {usable} of objects"
+        );
         let extras = sizes(&[
             (self.linked_bytes, "of hard links and snapshots get their own copies"),
-            (self.old_pack_bytes, "of old packs stay for `pack_grace`"),
+            (self.old_pack_bytes, "of replaced packs are freed only once `pack_grace` has passed"),
         ]);
         [vec![text], extras].concat().join("; ")
     }

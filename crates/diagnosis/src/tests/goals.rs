@@ -97,7 +97,8 @@ fn plan_has_the_code_the_space_and_the_work() {
         [
             "100 GiB; the weakest objects survive the loss of 2 disks, but of no host",
             "5 data + 4 parity, at most 3 on a host; writes continue after that loss",
-            "300 GiB -> 180 GiB of 12.0 TiB, which hold 6.67 TiB of objects",
+            "300 GiB on disk now, 180 GiB afterwards; with this code, the 12.0 TiB of disks can hold \
+             6.67 TiB of objects",
             "rewrites 100 GiB, weakest first: at least 35m 47s at 47.7 MiB/s per metadata node",
             "THREECOPIES, permanently: stored and new objects follow the goal of STANDARD",
             "100 GiB under SINGLE",
