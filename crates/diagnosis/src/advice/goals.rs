@@ -95,7 +95,7 @@ impl GoalPlan {
             let (size, rate) = (format_bytes(self.bytes_to_rewrite), format_bytes(self.rate));
             let time = self.seconds.map(|seconds| {
                 format!(
-                    ": at least {} at {rate}/s per metadata node",
+                    ": takes at least {} at the rate limit of {rate}/s per metadata node",
                     format_duration(seconds.max(1))
                 )
             });

@@ -99,7 +99,8 @@ fn plan_has_the_code_the_space_and_the_work() {
             "5 data + 4 parity, at most 3 on a host; writes continue after that loss",
             "300 GiB on disk now, 180 GiB afterwards; with this code, the 12.0 TiB of disks can hold \
              6.67 TiB of objects",
-            "rewrites 100 GiB, weakest first: at least 35m 47s at 47.7 MiB/s per metadata node",
+            "rewrites 100 GiB, weakest first: takes at least 35m 47s at the rate limit of 47.7 MiB/s \
+             per metadata node",
             "THREECOPIES, permanently: stored and new objects follow the goal of STANDARD",
             "100 GiB under SINGLE",
         ]
