@@ -35,7 +35,12 @@ impl GoalPlan {
         }
         if self.weakened_bytes > 0 {
             let size = format_bytes(self.weakened_bytes);
-            let text = format!("{size} will survive the loss of fewer hosts or disks than now");
+            let names = Vec::from_iter(self.weakened_policies.iter().map(PolicyName::as_str));
+            let text = format!(
+                "{size} under {} have more redundancy than this goal needs: they will meet the \
+                 goal, but survive the loss of fewer hosts or disks than now",
+                names.join(", ")
+            );
             notes.push(note("warning", text, None));
         }
         if self.locks_block_drain {

@@ -65,6 +65,8 @@ pub struct GoalPlan {
     pub bytes_to_move: u64,
     /// The data that survives the loss of more disks or more hosts now than afterwards.
     pub weakened_bytes: u64,
+    /// The policies of that data.
+    pub weakened_policies: BTreeSet<PolicyName>,
     /// The locked versions that keep their code until their locks end, because the new code has less redundancy.
     pub locked_objects: u64,
     /// Their size.
@@ -178,6 +180,11 @@ impl Survey {
             margins: encoded.map(|data| data.margins).reduce(lowest),
             bytes_to_rewrite: count.rewrite_bytes,
             bytes_to_move: count.move_bytes,
+            weakened_policies: weakened
+                .clone()
+                .filter(|data| data.bytes > kept_bytes(data))
+                .map(|data| data.policy.clone())
+                .collect(),
             weakened_bytes: weakened.map(|data| data.bytes.saturating_sub(kept_bytes(data))).sum(),
             locked_objects: count.kept.objects,
             locked_bytes: count.kept.bytes,

@@ -109,6 +109,8 @@ fn plan_has_the_code_the_space_and_the_work() {
     let both = survey.goal_plan(&request).unwrap();
     assert!(both.make_default && both.omits.is_empty() && both.bytes_to_rewrite == 200 * GIB);
     assert_eq!(plan(&survey, 0, 0).unwrap().weakened_bytes, 100 * GIB);
+    let warning = plan(&survey, 0, 0).unwrap().advice().notes.pop().unwrap().text;
+    assert!(warning.starts_with("100 GiB under THREECOPIES have more redundancy"), "{warning}");
 }
 
 #[test]
