@@ -19,12 +19,18 @@ impl GoalPlan {
             false => "; after that loss, reads continue but writes stop",
         };
         let code = code_text(*failures, self.method, self.class.as_ref());
-        let mut notes = vec![
-            note("now", self.present_text(), None),
-            note("then", code + writes, None),
-            note("space", self.space_text(), None),
-            note("work", self.work_text(), None),
-        ];
+        let mut notes =
+            vec![note("now", self.present_text(), None), note("then", code + writes, None)];
+        if let Some(present) = self.code_without_quorum {
+            let text = format!(
+                "the present code, {}, needs {} for a write, so writes would stop after that loss",
+                format_method(present),
+                format_count(present.quorum() as u64, "volume")
+            );
+            notes.push(note("why", text, None));
+        }
+        notes.push(note("space", self.space_text(), None));
+        notes.push(note("work", self.work_text(), None));
         notes.extend(locked_note(self.locked_objects, self.locked_bytes));
         notes.extend(replaces_note(policy, &self.replaces));
         notes.extend(omits_note(&self.omits, "add"));

@@ -45,6 +45,8 @@ pub struct GoalPlan {
     pub chunks_per_host: usize,
     /// Whether writes continue after the failures.
     pub keeps_quorum: bool,
+    /// The present code, if it survives the failures too, but is replaced because writes would stop after them.
+    pub code_without_quorum: Option<Method>,
     /// The volume class.
     pub class: Option<Class>,
     /// Whether the policy becomes the default.
@@ -172,6 +174,10 @@ impl Survey {
             chunk_blocks: base.chunk_blocks,
             chunks_per_host: failures.chunks_per_host(method).unwrap_or(method.width()),
             keeps_quorum: code.keeps_quorum,
+            code_without_quorum: hardware
+                .assess(failures, base.method)
+                .filter(|present| code.keeps_quorum && !present.keeps_quorum)
+                .map(|present| present.method),
             class: class.cloned(),
             make_default: goal.covers(&self.map.default_policy),
             omits: self.omitted_by(&goal, class),

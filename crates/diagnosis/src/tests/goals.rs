@@ -114,6 +114,17 @@ fn plan_has_the_code_the_space_and_the_work() {
 }
 
 #[test]
+fn plan_says_why_it_replaces_a_code_that_survives_the_failures() {
+    let mut survey = cluster(1, 6);
+    map_of(&mut survey).default_policy = "EC42".parse().unwrap();
+    let narrower = plan(&survey, 0, 2).unwrap();
+    assert_eq!(narrower.method, Method::Erasure { data: 3, parity: 2 });
+    let why = narrower.advice().notes.remove(2).text;
+    assert!(why.contains("4 data + 2 parity, needs 5 volumes for a write"), "{why}");
+    assert_eq!(plan(&survey, 0, 1).unwrap().code_without_quorum, None);
+}
+
+#[test]
 fn equal_parity_that_no_longer_survives_a_host_is_weaker() {
     let mut survey = cluster(3, 4);
     assert!(!plan(&survey, 0, 2).unwrap().weakens());
