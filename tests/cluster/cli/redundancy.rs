@@ -25,10 +25,11 @@ fn goal_is_planned_set_and_reached_across_a_restart() {
         shell.run(&format!("redundancy set {flags}")).assert_error(code, &[words]);
     }
     shell.with_role("admin").run("redundancy set --yes --force").assert_error(4, &[]);
-    for flags in ["--force", "--force --disk-failures 2 --plan"] {
+    for flags in ["--force", "--force --disk-failures 2 --plan", "--disk-failures 2 --plan"] {
         let plan = shell.json(&format!("redundancy set {flags}"));
         assert!(plan["applied"] == false && plan["bytes_to_rewrite"] == CHUNKED_BYTES, "{plan}");
     }
+    shell.assert_prints("redundancy set --plan", "only --force sets this goal");
     shell.run("redundancy show --wait 1m").assert_error(5, &["cairn redundancy set"]);
 
     assert_eq!(shell.json("worker set reencode --pause 1h")["worker"], "reencode");

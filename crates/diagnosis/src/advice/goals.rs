@@ -59,6 +59,11 @@ impl GoalPlan {
             let step = format!("add --include {name}, or repeat this command with --policy {name}");
             notes.push(note("warning", text, step));
         }
+        if self.shared_disks {
+            let text = "some volumes share a disk, but the plan counts each as a disk";
+            let step = "give each volume its own disk; until then, only --force sets this goal";
+            notes.push(note("warning", text.to_owned(), step.to_owned()));
+        }
         if !self.unavailable.is_empty() {
             let volumes = volume_list(&self.unavailable);
             let text = format!("the plan counts on {volumes}, now down or locked");

@@ -93,6 +93,8 @@ pub struct GoalPlan {
     pub seconds: Option<u64>,
     /// The volumes that the plan counts on, but that are down or locked.
     pub unavailable: Vec<VolumeId>,
+    /// Whether the plan counts volumes on one device as separate disks.
+    pub shared_disks: bool,
     /// The number of voting metadata nodes.
     pub voters: usize,
     /// The epoch of the cluster map for which the plan is valid.
@@ -136,7 +138,8 @@ impl Survey {
             };
             conflict(format!("this goal needs {missing}. {possible}"))
         })?;
-        if failures.disks > 0 && !request.force && hardware.shares_disks() {
+        let shared_disks = failures.disks > 0 && hardware.shares_disks();
+        if shared_disks && !request.force {
             return Err(conflict(format!(
                 "some volumes share a disk, so objects may not survive the loss of {failures}. Give each \
                  volume its own disk, or pass --force to count volumes as disks"
@@ -204,6 +207,7 @@ impl Survey {
             rate: self.settings.rate_by_id(WorkerId::Reencode),
             seconds: self.rewrite_seconds(&goal, method, class),
             unavailable: unavailable.map(|volume| volume.id).collect(),
+            shared_disks,
             voters: hardware.voters.len(),
             epoch: self.map.epoch,
             policy: goal.policy.clone(),

@@ -41,7 +41,8 @@ fn request(args: &GoalArgs) -> anyhow::Result<GoalRequest> {
     request.policy = args.policy.clone();
     request.without = args.without.clone();
     request.include = args.include.clone();
-    request.force = args.force;
+    // A dry run changes nothing, and its plan warns of shared disks.
+    request.force = args.force || args.plan;
     Ok(request)
 }
 
