@@ -183,8 +183,14 @@ fn unmet_requirement(report: &MembersReport, voters: usize) -> Option<String> {
     let is_stable =
         report.changed == report.groups && report.nodes.iter().all(|node| !node.member.leaving);
     (!is_stable || healthy != voters || voting_nodes.count() != voters).then(|| {
-        let goal = words::format_count(voters as u64, "voting node");
-        format!("the goal is {goal}, with {healthy} ready so far; {}", progress(report))
+        let expected = words::format_count(voters as u64, "voting node");
+        let state = if report.nodes.len() < voters {
+            let joined = words::format_count(report.nodes.len() as u64, "node");
+            format!("the cluster has only {joined}: join and start the others")
+        } else {
+            progress(report)
+        };
+        format!("{expected} expected, {healthy} ready; {state}")
     })
 }
 
