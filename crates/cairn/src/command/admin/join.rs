@@ -157,7 +157,7 @@ pub async fn join(command: JoinCommand, output: Output) -> anyhow::Result<()> {
     }
     if role != MachineRole::Gateway {
         output.note(
-            "Once all new machines run, let the stored objects use them. As an operator, run:\n  cairn redundancy set",
+            "If this machine enlarges the cluster, start all new machines, and then run as an operator:\n  cairn redundancy set",
         );
     }
     Ok(())
