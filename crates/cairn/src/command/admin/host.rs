@@ -47,7 +47,7 @@ pub async fn run(command: HostCommand, output: Output) -> anyhow::Result<Exit> {
                 output
                     .note(&format!("these volumes of {host} are up, and stay in service: {kept}"));
             }
-            return rebuild::run(&client, &lost, options, output).await;
+            return rebuild::run_for_host(&client, &lost, options, output).await;
         }
         HostAction::Remove { .. } => return volume::remove(&client, &all_volumes, output).await,
         HostAction::Pause { time, .. } => time.0.as_secs().max(1),

@@ -9,7 +9,7 @@ use crate::{
     },
 };
 use client::{Client, RepairStatus, ReplicaStatus, SearchStatus};
-use model::{Administrative, Liveness, VolumeId};
+use model::{Administrative, ClusterMap, Liveness, Volume, VolumeId};
 use serde::Serialize;
 use std::time::{Duration, Instant};
 
@@ -65,28 +65,62 @@ pub async fn run(
     output: Output,
 ) -> anyhow::Result<Exit> {
     let map = client.cluster().map().await?;
+    let marked = mark_out(client, &map, volumes, options.force).await?;
+    let awaits_disk = |volume: &&Volume| {
+        let up = || map.volumes.iter().filter(|other| other.liveness == Liveness::Up);
+        let server_runs = up().any(|other| other.address == volume.address);
+        let is_replaced = up().any(|other| other.location == volume.location);
+        server_runs && !is_replaced && !volume.is_remote()
+    };
+    if marked.iter().any(awaits_disk) {
+        output.note(
+            "a new disk at the old path becomes a volume by itself, whether it is mounted already or \
+             later. To use a directory that is not a mount point, remove the path from volumes.json \
+             in the server's data directory, and reload the server",
+        );
+    }
+    wait_for_rebuilds(client, volumes, options.no_wait, output).await
+}
+
+/// Like [`run`], without the advice on replacing a disk.
+pub async fn run_for_host(
+    client: &Client,
+    volumes: &[VolumeId],
+    options: &RebuildArgs,
+    output: Output,
+) -> anyhow::Result<Exit> {
+    let map = client.cluster().map().await?;
+    mark_out(client, &map, volumes, options.force).await?;
+    wait_for_rebuilds(client, volumes, options.no_wait, output).await
+}
+
+/// Returns the volumes that were not out yet.
+async fn mark_out<'a>(
+    client: &Client,
+    map: &'a ClusterMap,
+    volumes: &[VolumeId],
+    force: bool,
+) -> Result<Vec<&'a Volume>, client::Error> {
     let known_volumes = volumes.iter().filter_map(|id| map.volume(*id));
     let mut pending: Vec<_> =
         known_volumes.filter(|volume| volume.administrative != Administrative::Out).collect();
     // Only a volume that is up can be rejected. Mark those out first, so that a rejection changes nothing.
     pending.sort_by_key(|volume| volume.liveness != Liveness::Up);
-    for volume in pending {
-        client.cluster().rebuild_volume(volume.id, options.force).await?;
-        let up = || map.volumes.iter().filter(|other| other.liveness == Liveness::Up);
-        let server_runs = up().any(|other| other.address == volume.address);
-        let is_replaced = up().any(|other| other.location == volume.location);
-        if server_runs && !is_replaced && !volume.is_remote() {
-            output.note(&format!(
-                "the path of volume {} stays unused until a new disk is mounted there. To use a \
-                 directory that is not a mount point, remove the path from volumes.json in the \
-                 server's data directory, and reload the server",
-                volume.id
-            ));
-        }
+    for volume in &pending {
+        client.cluster().rebuild_volume(volume.id, force).await?;
     }
+    Ok(pending)
+}
+
+async fn wait_for_rebuilds(
+    client: &Client,
+    volumes: &[VolumeId],
+    no_wait: bool,
+    output: Output,
+) -> anyhow::Result<Exit> {
     let mut exit = Exit::Ok;
     for &volume in volumes {
-        if wait_for_rebuild(client, volume, options.no_wait, output).await? != Exit::Ok {
+        if wait_for_rebuild(client, volume, no_wait, output).await? != Exit::Ok {
             exit = Exit::Failure;
         }
     }
