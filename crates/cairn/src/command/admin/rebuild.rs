@@ -38,6 +38,12 @@ struct RebuildView {
     searched: u32,
     /// Chunks that the search has found to be on the volume.
     found: u64,
+    /// Those of them that are not rebuilt yet.
+    #[serde(skip)]
+    left: u64,
+    /// Whether `left` is a lower bound.
+    #[serde(skip)]
+    more_left: bool,
     /// Metachunks that are queued for repair.
     waiting: u64,
     active: u64,
@@ -192,6 +198,8 @@ impl RebuildView {
             done: false,
             searched: 0,
             found: 0,
+            left: 0,
+            more_left: false,
             waiting: 0,
             active: 0,
             repaired: 0,
@@ -223,11 +231,13 @@ async fn fetch_progress(client: &Client, volume: VolumeId) -> Result<RebuildView
         };
         let search = replica.searches.iter().find(|s| s.volume == volume);
         match search {
-            Some(SearchStatus { done: is_searched, permille, chunks, left, .. }) => {
+            Some(SearchStatus { done: is_searched, permille, chunks, left, more, .. }) => {
                 // `repairs_queued` may have been read before the search queued its last chunks.
                 done &= *is_searched && *left == 0;
                 searched += permille;
                 view.found += chunks;
+                view.left += left;
+                view.more_left |= *more;
             }
             None => done = false,
         }
@@ -276,10 +286,11 @@ fn progress_line(view: &RebuildView) -> String {
             )
         }
     };
+    // `repaired` is of no use here: it includes all earlier repairs since the leaders' election.
     line.push_str(&format!(
-        "; {} rebuilt ({}, {}/s), {} queued",
-        view.repaired,
-        words::format_bytes(view.repaired_bytes),
+        ", {}{} left to rebuild; repairs run at {}/s, with {} queued",
+        if view.more_left { "at least " } else { "" },
+        words::format_number(view.left),
         words::format_bytes(view.bytes_per_second),
         format_count(view.waiting, "metachunk")
     ));
@@ -329,6 +340,14 @@ mod tests {
         assert!(!view(true, 6).is_final(POLL_INTERVAL));
         assert!(view(true, 6).is_final(COUNT_TIMEOUT), "a stale count must not block the command");
         assert!(!view(false, 0).is_final(COUNT_TIMEOUT));
+    }
+
+    #[test]
+    fn progress_counts_only_the_chunks_of_the_volume() {
+        let view =
+            RebuildView { found: 38, left: 30, repaired: 177, ..RebuildView::new(VolumeId(1)) };
+        let line = progress_line(&view);
+        assert!(line.contains("38 chunks found, 30 left") && !line.contains("177"), "{line}");
     }
 
     #[test]
