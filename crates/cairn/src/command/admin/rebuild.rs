@@ -22,6 +22,9 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 /// How long a rebuild may stall, with no repair running, before the command gives up.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// How long repairs may lack a target after the volumes are marked out. A new disk becomes a volume only then.
+const NEW_DISK_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// How long the report of a finished rebuild waits for the last repairs to be counted.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -124,9 +127,10 @@ async fn wait_for_rebuilds(
     no_wait: bool,
     output: Output,
 ) -> anyhow::Result<Exit> {
+    let marked_at = Instant::now();
     let mut exit = Exit::Ok;
     for &volume in volumes {
-        if wait_for_rebuild(client, volume, no_wait, output).await? != Exit::Ok {
+        if wait_for_rebuild(client, volume, marked_at, no_wait, output).await? != Exit::Ok {
             exit = Exit::Failure;
         }
     }
@@ -136,6 +140,7 @@ async fn wait_for_rebuilds(
 async fn wait_for_rebuild(
     client: &Client,
     volume: VolumeId,
+    marked_at: Instant,
     no_wait: bool,
     output: Output,
 ) -> anyhow::Result<Exit> {
@@ -167,7 +172,7 @@ async fn wait_for_rebuild(
         if progress != previous_progress || view.active > 0 {
             (previous_progress, last_progress_at) = (progress, Instant::now());
         }
-        if view.is_stuck() || last_progress_at.elapsed() > STALL_TIMEOUT {
+        if view.is_stuck(marked_at.elapsed()) || last_progress_at.elapsed() > STALL_TIMEOUT {
             output.show(&view, text)?;
             return Ok(Exit::Failure);
         }
@@ -186,7 +191,10 @@ impl RebuildView {
     }
 
     /// Whether none of the remaining repairs can proceed.
-    fn is_stuck(&self) -> bool {
+    fn is_stuck(&self, out_for: Duration) -> bool {
+        if self.without_target > 0 && out_for < NEW_DISK_TIMEOUT {
+            return false;
+        }
         let stuck = self.without_target + self.unreadable;
         self.searched == 1000 && self.active == 0 && self.waiting > 0 && stuck >= self.waiting
     }
@@ -348,6 +356,15 @@ mod tests {
             RebuildView { found: 38, left: 30, repaired: 177, ..RebuildView::new(VolumeId(1)) };
         let line = progress_line(&view);
         assert!(line.contains("38 chunks found, 30 left") && !line.contains("177"), "{line}");
+    }
+
+    #[test]
+    fn repairs_without_a_target_wait_for_the_new_disk() {
+        let waiting = RebuildView { searched: 1000, waiting: 5, ..RebuildView::new(VolumeId(1)) };
+        let without_target = RebuildView { without_target: 5, ..waiting.clone() };
+        assert!(!without_target.is_stuck(Duration::from_secs(2)));
+        assert!(without_target.is_stuck(NEW_DISK_TIMEOUT));
+        assert!(RebuildView { unreadable: 5, ..waiting }.is_stuck(Duration::ZERO));
     }
 
     #[test]
