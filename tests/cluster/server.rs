@@ -62,7 +62,11 @@ fn server_keeps_its_objects_over_a_restart_and_the_loss_of_two_volumes() {
         let volume = chunk["volume"].as_u64().unwrap() as u32;
         let state = if lost.contains(&volume) { "missing" } else { "whole" };
         assert_eq!(chunk["state"], state, "{chunk}");
+        assert_eq!(chunk["data_read"], false, "{chunk}");
     }
+    let text = store.cli(&["object", "locate", "stones", "a/b", "--check"]).ok().stdout;
+    let text = String::from_utf8(text).unwrap();
+    assert!(text.contains("present") && !text.contains("whole"), "{text}");
     assert_eq!(server.stop().code(), Some(0));
 }
 

@@ -41,9 +41,12 @@ struct ChunkView<'a> {
     location: Option<&'a str>,
     /// Whether the cluster map shows the volume as up.
     up: bool,
-    /// With `--check`: `whole` (intact), `damaged`, `missing` or `unknown`.
+    /// With `--check`: `whole` (the file is present), `damaged`, `missing` or `unknown`.
     #[serde(skip_serializing_if = "Option::is_none")]
     state: Option<&'static str>,
+    /// With `--check`: whether the state rests on a read of the chunk's data. This command reads none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    data_read: Option<bool>,
     /// With `--check`: bytes of the chunk, its footer included.
     #[serde(skip_serializing_if = "Option::is_none")]
     bytes: Option<u64>,
@@ -208,6 +211,7 @@ impl<'a> ChunkView<'a> {
             location: map_entry.map(|v| v.location.as_str()),
             up: volume.is_some_and(|v| v.up),
             state,
+            data_read: state.is_some().then_some(false),
             reason,
         }
     }
@@ -216,8 +220,8 @@ impl<'a> ChunkView<'a> {
         match (self.volume, self.state, self.reason) {
             (None, ..) => "dropped".to_owned(),
             (_, Some(state), Some(reason)) => format!("{state}: {reason}"),
-            // Only the chunk's footer was read, so do not claim that its data is intact.
-            (_, Some("whole"), None) if self.footer.is_some() => "present".to_owned(),
+            // The chunk's data was not read, so do not claim that it is intact.
+            (_, Some("whole"), None) => "present".to_owned(),
             (_, Some(state), None) => state.to_owned(),
             (_, None, _) if self.up => "volume up".to_owned(),
             (_, None, _) => "volume down".to_owned(),
