@@ -292,6 +292,9 @@ fn bad_input_is_named_and_changes_nothing() {
     assert_eq!(store.cli(&["account", "show", "acme"]).code, Some(5));
     declare(&scene, "");
     assert!(store.cli(&["apply", &file]).ok().stderr.contains("declares nothing"));
+    declare(&scene, "account.acme.bucket.logs.storage_policy = 'EC63'");
+    let notes = store.cli(&["apply", &file, "--plan"]).ok().stderr;
+    assert!(notes.contains("EC63 cannot be written: it needs 9 volumes"), "{notes}");
 }
 
 #[test]

@@ -67,7 +67,7 @@ pub use plan::{DrainPlan, Obstacle, RebalancePlan, RebuildPlan};
 pub use problem::{Kind, Problem};
 pub use rebuild::RebuildProgress;
 pub use replication::{ReplicationReport, replication_warnings};
-pub use rules::{StatusResponse, problems, write_problems};
+pub use rules::{StatusResponse, problems, unwritable_reason, write_problems};
 pub use status::{
     DiskStatus, Leaders, NodeStatus, RepairStatus, ReplicaStatus, SearchStatus, WaitingStatus,
     leaders,

@@ -343,7 +343,7 @@ pub(crate) fn volume_label(volume: &Volume) -> String {
 
 /// Why a policy is unwritable, if it is. A write needs at least as many volumes as the policy's width, and a
 /// write quorum of them must accept chunks.
-pub(crate) fn unwritable_reason(policy: &Policy, volumes: &[Volume]) -> Option<String> {
+pub fn unwritable_reason(policy: &Policy, volumes: &[Volume]) -> Option<String> {
     let (name, method) = (&policy.name, policy.method);
     let existing = volumes.iter().filter(|v| v.exists()).count();
     let writable = volumes.iter().filter(|v| v.takes_chunks()).count();

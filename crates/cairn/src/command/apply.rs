@@ -7,6 +7,7 @@ use crate::{
     failure::usage,
     output::{Output, words},
 };
+use client::Client;
 use model::ContainerName;
 
 pub async fn run(command: ApplyCommand, output: Output) -> anyhow::Result<()> {
@@ -22,6 +23,7 @@ pub async fn run(command: ApplyCommand, output: Output) -> anyhow::Result<()> {
     }
     let client = session::open_for_users(&command.connection)?.client;
     let steps = apply::plan(&client, &declarations, &options).await?;
+    warn_of_unwritable_policies(&client, &declarations, output).await?;
     let mut count = 0;
     let mut print = |step: &Step| {
         count += 1;
@@ -41,6 +43,28 @@ pub async fn run(command: ApplyCommand, output: Output) -> anyhow::Result<()> {
             (_, true) => format!("{} planned", words::format_count(count, "change")),
             (_, false) => format!("{} made", words::format_count(count, "change")),
         })?;
+    }
+    Ok(())
+}
+
+/// A policy that needs more volumes is no error, because the disks may be added later.
+async fn warn_of_unwritable_policies(
+    client: &Client,
+    declarations: &Declarations,
+    output: Output,
+) -> anyhow::Result<()> {
+    let (map, goals) = client.map_and_goals().await?;
+    for bucket in &declarations.buckets {
+        if let Some(Some(name)) = &bucket.storage_policy
+            && let Ok(policy) = map.policy(goals.resolve(name))
+            && let Some(why) = diagnosis::unwritable_reason(policy, &map.pool_of(&policy.name))
+        {
+            output.note(&format!(
+                "warning: {}: uploads to bucket {} will fail, because policy {why}",
+                bucket.origin,
+                bucket.path()
+            ));
+        }
     }
     Ok(())
 }
