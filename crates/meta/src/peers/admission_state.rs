@@ -158,8 +158,11 @@ impl AdmissionState {
         self.leader_time.now()
     }
 
-    /// Adopts the time of the directory's leader.
+    /// Adopts the time of the directory's leader, unless its message may have been delayed.
     pub fn adopt_leader_time(&self, leader: &v1::Sender) {
+        if self.clocks.lock().is_unconfirmed(leader.node) {
+            return;
+        }
         // Older releases send only their clock.
         let time = if leader.time == 0 { leader.clock } else { leader.time };
         self.leader_time.update(time, Instant::now());
@@ -260,7 +263,7 @@ impl AdmissionState {
             voters.is_empty() || voters.contains(&sender.node)
         };
         if let Some(sender) = sender.filter(is_voter) {
-            self.clocks.lock().record(sender.node, sender.clock, Instant::now());
+            self.clocks.lock().record(sender.node, sender.clock, self.now(), Instant::now());
         }
         Ok(())
     }

@@ -13,10 +13,32 @@ const MAX_SKEW: Duration = Duration::from_secs(5);
 /// How long a peer's clock reading stays valid: many heartbeats.
 const READING_LIFETIME: Duration = Duration::from_secs(10);
 
-/// The peers' clock readings, in microseconds since 1970, and when they arrived.
+/// How far a reading may lag behind another before its message is suspected of a delay, in microseconds.
+const MAX_LAG: u64 = 1_000_000;
+
+/// How long a peer's readings must lag by the same amount to show that its clock went back.
+const CONFIRM_AFTER: Duration = Duration::from_secs(2);
+
+/// The peers' clock readings.
 #[derive(Debug, Default)]
 pub struct PeerClocks {
-    readings: BTreeMap<u64, (u64, Instant)>,
+    readings: BTreeMap<u64, Reading>,
+    /// The readings that may come from delayed messages.
+    unconfirmed: BTreeMap<u64, Reading>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Reading {
+    /// Microseconds since 1970.
+    clock: u64,
+    received: Instant,
+}
+
+impl Reading {
+    /// The peer's clock at a later moment.
+    fn at(&self, now: Instant) -> u64 {
+        self.clock.saturating_add(now.duration_since(self.received).as_micros() as u64)
+    }
 }
 
 /// The skew of a clock that is too far from the median.
@@ -37,8 +59,36 @@ impl ClockSkew {
 
 impl PeerClocks {
     /// Records a peer's clock reading from a message that just arrived.
-    pub fn record(&mut self, node: u64, clock: u64, now: Instant) {
-        self.readings.insert(node, (clock, now));
+    ///
+    /// A message that has waited, for example while this process was suspended, looks like a clock that went back. So a
+    /// reading that lags behind both `own_clock` and the peer's previous reading counts only once later ones confirm it.
+    /// Until then the previous reading stays valid, and still reveals a jump of this node's clock.
+    pub fn record(&mut self, node: u64, clock: u64, own_clock: u64, now: Instant) {
+        let mut reading = Reading { clock, received: now };
+        let previous = self.readings.get(&node).map(|previous| previous.at(now));
+        if let Some(expected) = previous
+            && expected.min(own_clock).saturating_sub(clock) > MAX_LAG
+            && !self.confirm(node, reading)
+        {
+            reading.clock = expected;
+        } else {
+            self.unconfirmed.remove(&node);
+        }
+        self.readings.insert(node, reading);
+    }
+
+    /// Notes a lagging reading. Returns whether the peer's readings have lagged by that amount for long enough.
+    fn confirm(&mut self, node: u64, reading: Reading) -> bool {
+        let first = self.unconfirmed.entry(node).or_insert(reading);
+        if first.at(reading.received).abs_diff(reading.clock) > MAX_LAG {
+            *first = reading;
+        }
+        reading.received.duration_since(first.received) >= CONFIRM_AFTER
+    }
+
+    /// Whether the peer's last message may have been delayed.
+    pub fn is_unconfirmed(&self, node: u64) -> bool {
+        self.unconfirmed.contains_key(&node)
     }
 
     /// Returns the skew if `own_clock` is too far from the median. With an even number of clocks it must be near
@@ -47,9 +97,9 @@ impl PeerClocks {
         let fresh = self
             .readings
             .values()
-            .filter(|(_, received)| now.duration_since(*received) <= READING_LIFETIME);
-        let ahead = fresh.map(|&(clock, received)| {
-            let peer_clock = clock as i128 + now.duration_since(received).as_micros() as i128;
+            .filter(|reading| now.duration_since(reading.received) <= READING_LIFETIME);
+        let ahead = fresh.map(|reading| {
+            let peer_clock = reading.at(now) as i128;
             (own_clock as i128 - peer_clock).clamp(i64::MIN.into(), i64::MAX.into()) as i64
         });
         let mut ahead: Vec<i64> = ahead.chain([0]).collect();
@@ -99,7 +149,7 @@ mod tests {
     fn skew_with(peers: &[i64]) -> Option<i64> {
         let (mut clocks, now) = (PeerClocks::default(), Instant::now());
         for (node, ahead) in peers.iter().enumerate() {
-            clocks.record(node as u64, NOON.checked_add_signed(ahead * SECOND).unwrap(), now);
+            clocks.record(node as u64, NOON.checked_add_signed(ahead * SECOND).unwrap(), NOON, now);
         }
         clocks.skew(NOON, now).map(|skew| skew.ahead / SECOND)
     }
@@ -127,19 +177,53 @@ mod tests {
     fn a_clock_is_corrected_only_with_two_peers() {
         let start = Instant::now();
         let mut clocks = PeerClocks::default();
-        clocks.record(1, NOON, start);
+        clocks.record(1, NOON, NOON, start);
         let ahead = NOON + 7200 * SECOND as u64;
         assert_eq!(clocks.correct(ahead, start), ahead, "either may be right");
-        clocks.record(2, NOON, start);
+        clocks.record(2, NOON, NOON, start);
         assert_eq!(clocks.correct(ahead, start), NOON);
         assert_eq!(clocks.correct(NOON - 7200 * SECOND as u64, start), NOON);
         assert_eq!(clocks.correct(NOON + 4 * SECOND as u64, start), NOON + 4 * SECOND as u64);
     }
 
+    /// Both peers send at each step `(elapsed, peers' reading, own clock)`, in seconds. Returns the skew after each.
+    fn skews(steps: &[(u64, u64, u64)]) -> Vec<Option<i64>> {
+        let mut clocks = PeerClocks::default();
+        let start = Instant::now();
+        let mut skews = Vec::new();
+        for &(elapsed, reading, own) in steps {
+            let now = start + Duration::from_secs(elapsed);
+            let own_clock = NOON + own * SECOND as u64;
+            for node in [1, 2] {
+                clocks.record(node, NOON + reading * SECOND as u64, own_clock, now);
+            }
+            skews.push(clocks.skew(own_clock, now).map(|skew| skew.ahead / SECOND));
+        }
+        skews
+    }
+
+    #[test]
+    fn delayed_messages_show_no_skew() {
+        let suspended = [(0, 0, 0), (25, 0, 25), (25, 12, 25), (25, 25, 25)];
+        assert_eq!(skews(&suspended), [None; 4]);
+        let suspended_twice = [(0, 0, 0), (25, 0, 25), (50, 1, 50), (50, 50, 50)];
+        assert_eq!(skews(&suspended_twice), [None; 4]);
+    }
+
+    #[test]
+    fn a_wrong_clock_is_not_taken_for_a_delay() {
+        assert_eq!(skews(&[(0, 0, 60)]), [Some(60)], "wrong from the start");
+        assert_eq!(skews(&[(0, 0, 0), (1, 1, 61)]), [None, Some(60)], "a jump");
+        assert_eq!(skews(&[(0, 0, 0), (25, 0, 85)]), [None, Some(60)], "a jump while suspended");
+        let peers_go_back = [(0, 60, 60), (1, 1, 61), (2, 2, 62), (3, 3, 63), (4, 4, 64)];
+        assert_eq!(skews(&peers_go_back), [None, None, None, Some(60), Some(60)]);
+        assert_eq!(skews(&[(0, 60, 60), (1, 1, 1)]), [None; 2], "all go back together");
+    }
+
     #[test]
     fn readings_are_extrapolated_and_expire() {
         let (mut clocks, start) = (PeerClocks::default(), Instant::now());
-        clocks.record(1, NOON, start);
+        clocks.record(1, NOON, NOON, start);
         let later = start + Duration::from_secs(9);
         assert_eq!(clocks.skew(NOON + 9_000_000, later), None);
         let skew = clocks.skew(NOON, later).unwrap();
