@@ -1,7 +1,12 @@
 //! Joins a new node to an existing cluster as a learner. The leaders do the rest (`worker::members`).
 
 use super::admission::{ANNOUNCE_INTERVAL, RETRY_DELAY};
-use crate::{Error, consensus::partition::Partition, node::Node};
+use crate::{
+    Error,
+    consensus::partition::Partition,
+    node::Node,
+    peers::clock_skew::{JOIN_SKEW_ERROR, MAX_JOIN_SKEW},
+};
 use model::{ErrorKind, level};
 use proto::v1;
 use tokio::time::{Instant, sleep};
@@ -63,6 +68,7 @@ impl Node {
         let (mut leader, mut last_logged) = (None, None::<Instant>);
         for address in addresses.iter().cycle() {
             let address = leader.take().unwrap_or_else(|| address.clone());
+            let sent_at = Instant::now();
             let request = v1::JoinRequest {
                 id: self.id.0,
                 address: self.config.address.clone(),
@@ -73,7 +79,14 @@ impl Node {
             let mut peer =
                 self.peers.membership(&address).map_err(|error| rejected(error.message))?;
             let Err(status) = peer.join(request).await else { return Ok(()) };
-            let error = proto::from_status(&status);
+            let mut error = proto::from_status(&status);
+            // The leader cannot distinguish the request's delay from a clock that is behind.
+            if error.message.contains(JOIN_SKEW_ERROR) && sent_at.elapsed() > MAX_JOIN_SKEW {
+                error.message = format!(
+                    "the request took {:.1} s, too long to compare the clocks; trying again",
+                    sent_at.elapsed().as_secs_f64()
+                );
+            }
             if matches!(
                 error.kind,
                 ErrorKind::Invalid | ErrorKind::Unauthenticated | ErrorKind::Denied

@@ -2,15 +2,13 @@
 
 use crate::{
     consensus::partition::RequestError,
+    peers::clock_skew::{JOIN_SKEW_ERROR, MAX_JOIN_SKEW},
     service::{Services, feature_level_error, read_failed},
 };
 use model::{Error, Members, NodeId, level};
 use proto::v1;
 use state::{Command, SetMembers, read};
 use std::net::SocketAddr;
-
-/// Maximum clock skew of a joining node, in microseconds.
-const CLOCK_SLACK: u64 = 1_000_000;
 
 impl Services {
     async fn members(&self) -> Result<Members, RequestError> {
@@ -83,11 +81,8 @@ impl Services {
             )));
         }
         let skew = joiner.clock.abs_diff(self.node.time());
-        if skew > CLOCK_SLACK {
-            let why = format!(
-                "the new node's clock is off by {:.1} s: synchronise it",
-                skew as f64 / 1e6
-            );
+        if u128::from(skew) > MAX_JOIN_SKEW.as_micros() {
+            let why = format!("{JOIN_SKEW_ERROR} by {:.1} s: synchronise it", skew as f64 / 1e6);
             return Err(Error::unavailable(why));
         }
         Ok(())
