@@ -16,7 +16,7 @@ use http::StatusCode;
 use s3::{
     Code,
     access::AccessRequest,
-    settings::{BucketSettings, S3BucketConfig, creation::CreateBucketParams},
+    settings::{BucketSettings, ObjectOwnership, S3BucketConfig, creation::CreateBucketParams},
 };
 
 /// CreateBucket. Idempotent for the bucket's owner.
@@ -79,10 +79,7 @@ impl NewBucket<'_> {
             gateway.note_change(&s3::describe::object_lock(ContainerLock::default()));
         }
         self.reserve_name().await?;
-        // A bucket must not stay without its configuration, which may keep it private.
-        let follow_up = NewBucket { access: self.access.for_follow_up(), ..*self };
-        let creator = if configs.is_empty() { self } else { &follow_up };
-        let create = creator.access.client().create_container(account, name);
+        let create = self.access.client().create_container(account, name);
         let create = match params.lock {
             true => create.lock(ContainerLock::default()),
             false => create.versioning(Versioning::Suspended),
@@ -92,12 +89,12 @@ impl NewBucket<'_> {
             let bucket = bucket_lookup::uncached(gateway, account, name).await?;
             return Ok(params.check_existing(&bucket.container, &bucket.settings)?);
         }
-        let outcome = follow_up.configure_and_confirm_name(&configs).await;
+        let outcome = self.configure_and_confirm_name(&configs).await;
         // Roll back a bucket that lacks its name or configuration. A bucket without configuration stays if only
         // the second reservation got no response: another request may have confirmed it.
         if let Err(failure) = &outcome
             && (failure.0.code == Code::BucketAlreadyExists || !configs.is_empty())
-            && let Err(error) = follow_up.access.client().delete_container(account, name).await
+            && let Err(error) = self.access.client().delete_container(account, name).await
         {
             tracing::warn!(%account, bucket = %name, %error, "cannot remove a partially created bucket");
         }
@@ -106,10 +103,18 @@ impl NewBucket<'_> {
 
     async fn configure_and_confirm_name(&self, configs: &[S3BucketConfig]) -> Result<()> {
         if !configs.is_empty() {
-            let client = self.access.client();
-            let container = client.show_container(self.account, self.name).await?;
+            let follow_up = self.access.for_follow_up();
+            let container = follow_up.client().show_container(self.account, self.name).await?;
             for config in configs {
-                client
+                // After the client has gone, a late write must not undo a newer restriction.
+                let only_restricts = matches!(
+                    config,
+                    S3BucketConfig::PublicAccess(_)
+                        | S3BucketConfig::Ownership(ObjectOwnership::BucketOwnerEnforced)
+                );
+                let access = if only_restricts { &follow_up } else { &self.access };
+                access
+                    .client()
                     .put_document(&container, config.kind(), config.to_stored_form(self.account)?)
                     .await?;
             }
