@@ -334,8 +334,13 @@ impl ChunkClient {
             .header(ACCOUNT_HEADER, HeaderValue::from(self.account))
             .body(())
             .map_err(|error| ChunkLoss::Unreachable(error_chain(&error)))?;
-        if let Some(relay) = self.links.relay_to(&volume.address) {
-            return self.get_through(&relay, volume, request).await;
+        let relays = self.links.relays_to(&volume.address);
+        if !relays.is_empty() {
+            let servers = relays.iter().chain([&volume.address]);
+            let attempts: Vec<_> = servers
+                .map(|server| Box::pin(self.get_through(server, volume, request.clone())))
+                .collect();
+            return Ok(futures::future::select_ok(attempts).await?.0);
         }
         let sent = self.pool.fetch(&volume.address, request).await;
         let response = sent.map_err(|error| ChunkLoss::Unreachable(error_chain(&error)))?;
@@ -350,22 +355,23 @@ impl ChunkClient {
         }
     }
 
-    /// Sends a GET through another server. No failure implies anything about the chunk, since it may be the relay's.
+    /// Sends a GET to the volume's server or a relay. No failure implies anything about the chunk, since it may be a relay's.
     async fn get_through(
         &self,
-        relay: &str,
+        server: &str,
         volume: &VolumeRef,
         mut request: Request<()>,
     ) -> Result<transport::Body, ChunkLoss> {
         let failed = |error: &dyn std::error::Error| ChunkLoss::Unreachable(error_chain(error));
-        let path = transport::relay_path(&volume.address, request.uri().path());
-        *request.uri_mut() = path.parse().map_err(|error: http::uri::InvalidUri| failed(&error))?;
-        let response = self.pool.fetch(relay, request).await.map_err(|error| failed(&error))?;
+        if server != volume.address {
+            let path = transport::relay_path(&volume.address, request.uri().path());
+            *request.uri_mut() =
+                path.parse().map_err(|error: http::uri::InvalidUri| failed(&error))?;
+        }
+        let response = self.pool.fetch(server, request).await.map_err(|error| failed(&error))?;
         match response.status() {
             StatusCode::PARTIAL_CONTENT => Ok(response.into_body()),
-            status => {
-                Err(ChunkLoss::Unreachable(format!("no connection, and {status} through {relay}")))
-            }
+            status => Err(ChunkLoss::Unreachable(format!("{server} returned {status}"))),
         }
     }
 

@@ -36,6 +36,9 @@ const SLOW_FACTOR: u32 = 5;
 /// A fault is confirmed after this many failed probes in a row. One can fail because this process was paused.
 const CONFIRMING_FAILURES: u32 = 2;
 
+/// The number of relays that one read tries concurrently.
+const MAX_RELAYS: usize = 3;
+
 /// Why a probe failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum LinkFault {
@@ -249,16 +252,18 @@ impl LinkTracker {
         });
     }
 
-    /// A server through which to read from `address`, if that is out of reach.
-    pub(crate) fn relay_to(&self, address: &str) -> Option<String> {
+    /// The servers through which to read from `address`, if that seems out of reach. They are on different machines,
+    /// because the nearest one may be on this side of the fault.
+    pub(crate) fn relays_to(&self, address: &str) -> Vec<String> {
         let links = self.links.lock();
-        if !links.get(address)?.seems_unreachable() {
-            return None;
+        if !links.get(address).is_some_and(Link::seems_unreachable) {
+            return Vec::new();
         }
         let working = links.iter().filter(|(_, link)| link.relays && link.fault.is_none());
-        let (relay, _) =
-            working.min_by_key(|(_, link)| link.best_round_trip().unwrap_or(Duration::MAX))?;
-        Some(relay.clone())
+        let by_machine: BTreeMap<_, _> = working
+            .map(|(relay, _)| (relay.rsplit_once(':').map(|(host, _)| host), relay))
+            .collect();
+        by_machine.into_values().take(MAX_RELAYS).cloned().collect()
     }
 
     /// The links that are broken or slow.

@@ -139,6 +139,35 @@ async fn an_upload_continues_only_if_its_handler_reads_the_body() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_relay_passes_on_only_a_daemons_reads_of_chunks() {
+    let connector = Arc::new(LocalConnector::new(Arc::new(PipeConnector(None))));
+    let app = || {
+        let key = Secret::new([1; 32]).access_key();
+        App::new(key, Routes::default(), Some(Arc::new(EchoHandler)), Arc::new(|| Ok(())), None)
+    };
+    connector.add(ADDRESS, app());
+    let piped = Arc::new(PipeConnector(Some(connector.clone())));
+    connector.add("relay:1", app().with_relay(HttpPool::new(piped, bearer(1))));
+    let chunk = "/v1/volumes/1/chunks/name";
+    for (caller, method, path, status) in [
+        (bearer(1), "GET", chunk, StatusCode::OK),
+        (Bearer::default(), "GET", chunk, StatusCode::FORBIDDEN),
+        (bearer(1), "DELETE", chunk, StatusCode::BAD_REQUEST),
+        (bearer(1), "GET", "/metrics", StatusCode::BAD_REQUEST),
+        (bearer(1), "GET", &crate::relay_path(ADDRESS, chunk), StatusCode::BAD_REQUEST),
+    ] {
+        let request = Request::builder()
+            .method(method)
+            .uri(crate::relay_path(ADDRESS, path))
+            .body(())
+            .unwrap();
+        let response =
+            HttpPool::new(connector.clone(), caller).fetch("relay:1", request).await.unwrap();
+        assert_eq!(response.status(), status, "{method} {path}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_panic_of_the_handler_makes_the_call_indeterminate() {
     let early = direct_and_piped(|| async { panic!("on purpose") });
     let late = direct_and_piped(|| tokio::task::yield_now().map(|()| panic!("on purpose")));
