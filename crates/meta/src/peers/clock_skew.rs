@@ -38,6 +38,8 @@ struct Reading {
     /// Microseconds since 1970.
     clock: u64,
     received: Instant,
+    /// Whether this node's clock agreed with it then.
+    agreed: bool,
 }
 
 impl Reading {
@@ -70,13 +72,19 @@ impl PeerClocks {
     /// reading that lags behind both `own_clock` and the peer's previous reading counts only once later ones confirm it.
     /// Until then the previous reading stays valid, and still reveals a jump of this node's clock.
     pub fn record(&mut self, node: u64, clock: u64, own_clock: u64, now: Instant) {
-        let mut reading = Reading { clock, received: now };
-        let previous = self.readings.get(&node).map(|previous| previous.at(now));
+        let agreed = u128::from(clock.abs_diff(own_clock)) <= MAX_SKEW.as_micros();
+        let mut reading = Reading { clock, received: now, agreed };
+        // A reading that was wrong may have been corrected long ago, and must not vouch for this node's clock.
+        let previous = self
+            .readings
+            .get(&node)
+            .filter(|previous| previous.agreed)
+            .map(|previous| previous.at(now));
         if let Some(expected) = previous
             && expected.min(own_clock).saturating_sub(clock) > MAX_LAG
             && !self.confirm(node, reading)
         {
-            reading.clock = expected;
+            reading = Reading { clock: expected, received: now, agreed: true };
         } else {
             self.unconfirmed.remove(&node);
         }
@@ -221,6 +229,11 @@ mod tests {
         assert_eq!(skews(&[(0, 0, 60)]), [Some(60)], "wrong from the start");
         assert_eq!(skews(&[(0, 0, 0), (1, 1, 61)]), [None, Some(60)], "a jump");
         assert_eq!(skews(&[(0, 0, 0), (25, 0, 85)]), [None, Some(60)], "a jump while suspended");
+        assert_eq!(
+            skews(&[(0, 60, 0), (25, 25, 85)]),
+            [Some(-60), Some(60)],
+            "after the peers were wrong"
+        );
         let peers_go_back = [(0, 60, 60), (1, 1, 61), (2, 2, 62), (3, 3, 63), (4, 4, 64)];
         assert_eq!(skews(&peers_go_back), [None, None, None, Some(60), Some(60)]);
         assert_eq!(skews(&[(0, 60, 60), (1, 1, 1)]), [None; 2], "all go back together");
