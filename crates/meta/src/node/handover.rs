@@ -27,6 +27,7 @@ impl Node {
     /// Hands over every partition that this node leads, and leads none from now on. Call it before a planned stop.
     #[boxed::boxed]
     pub async fn resign(&self) {
+        self.failed_handovers.lock().clear();
         let resign = async |partition: &Partition| {
             if partition.voter_count() >= MIN_VOTERS
                 && partition.feature_level() >= level::HANDOVERS
@@ -48,7 +49,9 @@ impl Node {
             let has_moved = |leader: Option<u64>| leader.is_some_and(|leader| leader != self.id.0);
             raft.metrics().wait_until(|metrics| has_moved(metrics.current_leader)).await.ok()
         };
-        if timeout(HANDOVER_TIMEOUT, handover).await.is_err() {
+        if timeout(HANDOVER_TIMEOUT, handover).await.is_err()
+            && !self.admission.hang_detector().is_hung()
+        {
             self.failed_handovers.lock().insert(successor, tokio::time::Instant::now());
         }
     }
