@@ -93,12 +93,26 @@ async fn check_tolerance(
         None if args.require_tolerance.is_some() => health.tolerates(losses),
         None => health.is_readable(),
     };
-    let pending_reason = |survey: &Survey| {
-        let health = survey.health();
-        let is_done = health.exact && (args.lost || passes(&health));
-        (!is_done).then(|| verdict(survey))
+    let mut has_started_census = false;
+    let request = async || {
+        let survey = waiting::next_survey(cluster, &mut has_started_census).await?;
+        let broken_links = match &without {
+            Some(domain) => {
+                survey.broken_links_without(domain, &link_warnings(cluster, &survey).await)
+            }
+            None => Vec::new(),
+        };
+        Ok((survey, broken_links))
     };
-    let survey = waiting::poll_survey(cluster, args.wait, output, pending_reason).await?;
+    let pending_reason = |(survey, broken_links): &(Survey, Vec<Warning>)| {
+        let health = survey.health();
+        match health.exact && (args.lost || passes(&health)) {
+            true => broken_links.first().map(|link| link.note().text),
+            false => Some(verdict(survey)),
+        }
+    };
+    let timeout = args.wait.map(|span| span.0).unwrap_or_default();
+    let (survey, broken_links) = waiting::poll(timeout, output, request, pending_reason).await?;
     // The verdict must not wait for a partition that has no leader.
     let listed = client.until(Instant::now() + VERDICT_TIMEOUT).list_replications(None).await;
     let mut warnings = cluster.access_warnings(&survey).await;
@@ -106,14 +120,11 @@ async fn check_tolerance(
     let report = SafetyReport::with_warnings(&survey, warnings)
         .with_replication(&listed.map(|all| all.sources).unwrap_or_default());
     let value = HealthOutput { health: &report.health, warnings: &report.warnings };
-    let broken_links =
-        without.as_ref().map(|domain| survey.broken_links_without(domain, &report.warnings));
-    let broken_links = broken_links.unwrap_or_default();
     match &without {
         _ if args.lost => drop(print_lost(cluster, &report.advice.verdict, true, output).await?),
         Some(domain) => {
             let mut advised = Advised::new(value, Topic::Without(&report.health, domain));
-            if !broken_links.is_empty() {
+            if passes(&report.health) && !broken_links.is_empty() {
                 advised.advice.verdict =
                     format!("Without {domain}, the other hosts could not reach all objects.");
                 advised.advice.notes.extend(broken_links.iter().map(Warning::note));
@@ -130,6 +141,11 @@ async fn check_tolerance(
     Ok(passes(&report.health) && broken_links.is_empty())
 }
 
+async fn link_warnings(cluster: &Cluster, survey: &Survey) -> Vec<Warning> {
+    let nodes: Vec<_> = survey.nodes.iter().map(|status| status.id).collect();
+    cluster.link_warnings(&survey.map, &nodes).await
+}
+
 async fn may_stop(
     cluster: &Cluster,
     host: &str,
@@ -140,8 +156,7 @@ async fn may_stop(
     let request = async || {
         let survey = waiting::next_survey(cluster, &mut has_started_census).await?;
         let host = survey.host_named(host)?;
-        let nodes: Vec<_> = survey.nodes.iter().map(|status| status.id).collect();
-        let links = cluster.link_warnings(&survey.map, &nodes).await;
+        let links = link_warnings(cluster, &survey).await;
         let verdict = survey.may_stop_with(&host, &links);
         Ok(Advised { advice: survey.stop_advice_with(&verdict, &links), value: verdict })
     };
