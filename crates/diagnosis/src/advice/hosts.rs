@@ -83,16 +83,23 @@ impl<'a> DownHost<'a> {
     /// Whether a finding only repeats that the host is down.
     pub fn explains(&self, finding: &Finding) -> bool {
         match finding {
-            Finding::VolumeDown { volume, .. } => volume.location.host() == self.name,
+            Finding::VolumeDown { volume, .. } => {
+                self.explained_volumes().any(|own| own.id == volume.id)
+            }
             Finding::Problem { problem, text } => self.explains_problem(*problem, text),
             _ => false,
         }
     }
 
+    /// Its volumes that have no failure of their own.
+    fn explained_volumes(&self) -> impl Iterator<Item = &Volume> {
+        self.volumes.iter().copied().filter(|volume| volume.trouble.is_none() || is_stopped(volume))
+    }
+
     fn explains_problem(&self, kind: Kind, text: &str) -> bool {
         match kind {
             Kind::VolumeDown => {
-                self.volumes.iter().any(|volume| text.starts_with(&volume_label(volume)))
+                self.explained_volumes().any(|volume| text.starts_with(&volume_label(volume)))
             }
             _ => self.silent_nodes.iter().any(|node| is_about_node(node, kind, text)),
         }

@@ -119,6 +119,7 @@ fn note_item(survey: &Survey, note: &Note) -> NoteItem {
     }
     buttons.extend(match note.label {
         "worker" | "reencode" | "garbage" | "trash" => Some(page("Work", "work")),
+        "down" if note.volume.is_none() => Some(page("Volumes", "volumes")),
         "goal" => Some(page("Redundancy", "redundancy")),
         "places" => Some(page("Plan the rebalance…", "volumes#rebalance")),
         "disks" | "room" => Some(page("Add a disk…", "volumes#add")),
