@@ -1,8 +1,6 @@
 //! The server of a process (`App`): all its services, behind one listener.
 
-use crate::{
-    Gate, HttpPool, Io, Secret, preface::PrefaceTimeout, relay, tls::MaybeTlsStream, trace,
-};
+use crate::{Gate, Io, Secret, preface::PrefaceTimeout, tls::MaybeTlsStream, trace};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use http::{Request, Response, StatusCode, header};
@@ -68,7 +66,6 @@ struct AppState {
     gate: Gate,
     grpc: tonic::service::Routes,
     http: Option<Arc<dyn HttpHandler>>,
-    relay: Option<HttpPool>,
     health: Health,
     warnings: Option<Warnings>,
     metrics: Option<PrometheusHandle>,
@@ -113,7 +110,6 @@ impl App {
             gate,
             grpc,
             http,
-            relay: None,
             health,
             warnings,
             metrics,
@@ -138,14 +134,6 @@ impl App {
     pub fn with_warnings(mut self, warnings: Warnings) -> Self {
         if let Some(inner) = Arc::get_mut(&mut self.0) {
             inner.warnings = Some(warnings);
-        }
-        self
-    }
-
-    /// Relays other daemons' reads of chunks through `pool`. Call this before the app is cloned.
-    pub fn with_relay(mut self, pool: HttpPool) -> Self {
-        if let Some(inner) = Arc::get_mut(&mut self.0) {
-            inner.relay = Some(pool);
         }
         self
     }
@@ -282,12 +270,7 @@ impl App {
                         return text(StatusCode::UNAUTHORIZED, format!("{error}\n"));
                     }
                 };
-                match &self.0.relay {
-                    Some(pool) if relay::is_relayed(&request) => {
-                        relay::relay(pool, request.map(drop)).await
-                    }
-                    _ => handler.handle(request.map(boxed)).await,
-                }
+                handler.handle(request.map(boxed)).await
             }
             None => text(StatusCode::NOT_FOUND, "this server does not store chunks\n"),
         }

@@ -54,7 +54,7 @@ pub use keys::{AccessKey, Keys, SecretError, read_private, write_private};
 pub use listen::{Listener, MAX_CONNECTIONS, accept, limit_connections, serve, serve_tcp};
 pub use local::InProcessMarker;
 pub use pool::{ERROR_KIND, HttpPool, PoolError, SHORT_READ, SHORT_READ_BYTES};
-pub use relay::relay_path;
+pub use relay::{Relay, relay_path};
 pub use seal::SealingKey;
 pub use secret::Secret;
 pub use time::ClusterTime;

@@ -3,9 +3,10 @@
 //! On three hosts, a metachunk that was written at one end of a broken link has too few chunks within reach of the other end.
 
 use crate::{
-    Body, Caller, HttpPool,
+    Body, Caller, HttpHandler, HttpPool,
     app::{boxed, full_body, text},
 };
+use futures::future::BoxFuture;
 use http::{Method, Request, Response, StatusCode};
 
 const PREFIX: &str = "/relay/";
@@ -15,13 +16,25 @@ pub fn relay_path(address: &str, path: &str) -> String {
     format!("{PREFIX}{address}{path}")
 }
 
-/// Whether a request is for a relay.
-pub(crate) fn is_relayed<B>(request: &Request<B>) -> bool {
-    request.uri().path().starts_with(PREFIX)
+/// Relays the requests that ask for it through `pool`, and passes the others to `handler`.
+pub struct Relay<H> {
+    /// Serves this server's own chunks.
+    pub handler: H,
+    /// Reaches the other servers.
+    pub pool: HttpPool,
+}
+
+impl<H: HttpHandler> HttpHandler for Relay<H> {
+    fn handle(&self, request: Request<Body>) -> BoxFuture<'_, Response<Body>> {
+        match request.uri().path().starts_with(PREFIX) {
+            true => Box::pin(relay(&self.pool, request.map(drop))),
+            false => self.handler.handle(request),
+        }
+    }
 }
 
 /// Passes a daemon's GET of a chunk to its server, and streams the response back.
-pub(crate) async fn relay(pool: &HttpPool, mut request: Request<()>) -> Response<Body> {
+async fn relay(pool: &HttpPool, mut request: Request<()>) -> Response<Body> {
     if request.extensions().get() != Some(&Caller::Daemon) {
         return text(StatusCode::FORBIDDEN, "only daemons may read through a relay\n");
     }

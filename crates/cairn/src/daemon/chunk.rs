@@ -38,10 +38,10 @@ pub async fn run(
 
     let pool = HttpPool::new(connector, &keys.daemon);
     let routes = tonic::service::Routes::new(server.grpc_service(pool.clone()));
-    let handler = Arc::new(server.http_handler(keys.capabilities).with_memory(config.memory));
+    let handler = server.http_handler(keys.capabilities).with_memory(config.memory);
+    let handler = Arc::new(transport::Relay { handler, pool });
     let app = App::new(keys.daemon, routes, Some(handler), health(&server), Some(metrics))
-        .with_warnings(warnings(&server))
-        .with_relay(pool);
+        .with_warnings(warnings(&server));
     let app = process::with_tls(app, &keys.secret, config.tls)?;
     let stop = StopSignal::draining(config.shutdown_timeout);
     let mut process = DaemonProcess::start(listener, app, stop.clone())?;

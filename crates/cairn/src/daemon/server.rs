@@ -104,7 +104,8 @@ pub async fn run(
     let pool = HttpPool::new(shared_connector.clone(), &key);
     let routes = node.cloned().map_or_else(Routes::default, Services::routes);
     let routes = routes.add_service(server.grpc_service(pool.clone()));
-    let handler = Arc::new(server.http_handler(keys.capabilities.clone()).with_memory(memory));
+    let handler = server.http_handler(keys.capabilities.clone()).with_memory(memory);
+    let handler = Arc::new(transport::Relay { handler, pool });
     let started = Arc::new(OnceLock::new());
     let latest_map = Arc::new(LatestMap::default());
     let health = health(node.cloned(), latest_map.clone(), server.clone(), started.clone());
@@ -117,7 +118,7 @@ pub async fn run(
                 .with_warnings(Arc::new(move || Vec::from_iter(log.problem())))
         }
     };
-    let app = process::with_tls(app.with_relay(pool), &keys.secret, config.tls)?;
+    let app = process::with_tls(app, &keys.secret, config.tls)?;
     connector.add(address.clone(), app.clone());
     let own_node = node.map(|_| &address).into_iter();
     let addresses: Vec<_> = own_node.chain(config.metadata.join()).cloned().collect();

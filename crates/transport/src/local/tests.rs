@@ -141,13 +141,13 @@ async fn an_upload_continues_only_if_its_handler_reads_the_body() {
 #[tokio::test(start_paused = true)]
 async fn a_relay_passes_on_only_a_daemons_reads_of_chunks() {
     let connector = Arc::new(LocalConnector::new(Arc::new(PipeConnector(None))));
-    let app = || {
+    let app = |handler: Arc<dyn HttpHandler>| {
         let key = Secret::new([1; 32]).access_key();
-        App::new(key, Routes::default(), Some(Arc::new(EchoHandler)), Arc::new(|| Ok(())), None)
+        App::new(key, Routes::default(), Some(handler), Arc::new(|| Ok(())), None)
     };
-    connector.add(ADDRESS, app());
-    let piped = Arc::new(PipeConnector(Some(connector.clone())));
-    connector.add("relay:1", app().with_relay(HttpPool::new(piped, bearer(1))));
+    connector.add(ADDRESS, app(Arc::new(EchoHandler)));
+    let pool = HttpPool::new(Arc::new(PipeConnector(Some(connector.clone()))), bearer(1));
+    connector.add("relay:1", app(Arc::new(crate::Relay { handler: EchoHandler, pool })));
     let chunk = "/v1/volumes/1/chunks/name";
     for (caller, method, path, status) in [
         (bearer(1), "GET", chunk, StatusCode::OK),

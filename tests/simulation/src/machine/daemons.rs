@@ -159,9 +159,9 @@ impl Machine {
             let server = server.clone();
             Arc::new(move || server.health())
         };
-        let handler = Arc::new(server.http_handler(context.keys().capabilities));
-        let app = App::new(context.key(), with_fixed_date(routes), Some(handler), health, None)
-            .with_relay(pool);
+        let handler = server.http_handler(context.keys().capabilities);
+        let handler = Arc::new(transport::Relay { handler, pool });
+        let app = App::new(context.key(), with_fixed_date(routes), Some(handler), health, None);
         let listener = SimListener::bind(PORT).await.map_err(boxed_message)?;
         let connector = context.connector.clone();
         let directory = DirectoryConnection::new(connector, context.key(), context.metas.clone());
