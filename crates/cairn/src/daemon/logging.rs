@@ -14,7 +14,7 @@ use tracing::level_filters::LevelFilter;
 /// Added to filters that do not mention the Raft library, which logs every failed message as an error. The metadata
 /// node itself logs the cause of such failures once.
 const CONSENSUS_FILTER: &str =
-    "openraft=error,openraft::core::raft_core=off,openraft::replication=off";
+    "openraft=error,openraft::core::raft_core=off,openraft::replication=off,openraft::raft=off";
 
 /// Starts logging. The filter comes from flags and environment, else the settings file, else `RUST_LOG`, else
 /// `default`. A daemon must hold the returned guard until it exits.

@@ -211,9 +211,12 @@ impl LinkTracker {
         self.update(address, |link| link.stored_at = Some(Instant::now()));
     }
 
-    /// Whether a probe that started after `since` has failed.
-    pub(crate) fn has_failed_since(&self, address: &str, since: Instant) -> bool {
-        self.links.lock().get(address).is_some_and(|link| link.fault_since(Some(since)).is_some())
+    /// Whether the server has refused a probe that started after `since`, as it does when it begins to stop.
+    pub(crate) fn has_refused_since(&self, address: &str, since: Instant) -> bool {
+        let links = self.links.lock();
+        links
+            .get(address)
+            .is_some_and(|link| link.fault_since(Some(since)) == Some(LinkFault::Refused))
     }
 
     /// The servers that get no new chunks.

@@ -303,7 +303,7 @@ impl WritePlanDriver {
                 links.probe(&volume.address);
             }
             is_losing_server |= self.is_streaming(position)
-                && links.has_failed_since(&volume.address, self.opened_at);
+                && links.has_refused_since(&volume.address, self.opened_at);
         }
         let unreachable = links.seemingly_unreachable();
         let volumes = self.volumes.values().filter(|volume| unreachable.contains(&volume.address));
