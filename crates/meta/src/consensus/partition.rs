@@ -33,6 +33,15 @@ pub const DEADLINE: Duration = Duration::from_secs(10);
 /// After this long without a message from the leader, its followers start an election.
 const MAX_LEADER_SILENCE: Duration = Duration::from_secs(3);
 
+/// The timers of a replica that are on.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct Timers {
+    /// Whether it starts an election when its leader is silent.
+    pub elections: bool,
+    /// Whether it sends heartbeats while it leads.
+    pub heartbeats: bool,
+}
+
 /// Why a request to a replica failed.
 #[derive(Debug, Clone)]
 pub enum RequestError {
@@ -109,6 +118,8 @@ struct PartitionInner {
     observed_silence: parking_lot::Mutex<Duration>,
     /// Until when this replica yields leadership.
     yields_until: parking_lot::Mutex<Instant>,
+    /// The timers as they were last set.
+    timers: parking_lot::Mutex<Option<Timers>>,
 }
 
 /// The cursors of a partition's workers.
@@ -155,6 +166,7 @@ impl Partition {
                 last_leader_message,
                 observed_silence: Duration::MAX.into(),
                 yields_until,
+                timers: Default::default(),
             }),
         }
     }
@@ -217,6 +229,16 @@ impl Partition {
         leader.is_some_and(|leader| {
             self.is_on_node(leader) || self.leader_silence() < MAX_LEADER_SILENCE
         })
+    }
+
+    /// Switches Raft's timers on or off. Only a change is passed on, because each call wakes the replica.
+    pub fn set_timers(&self, timers: Timers) {
+        let mut current = self.inner.timers.lock();
+        if current.replace(timers) != Some(timers) {
+            let config = self.raft().runtime_config();
+            config.elect(timers.elections);
+            config.heartbeat(timers.heartbeats);
+        }
     }
 
     /// The number of voters.

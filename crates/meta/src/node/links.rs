@@ -28,7 +28,8 @@ impl LinkReports {
     pub(crate) fn record(&self, mut report: LinkReport) -> Result<(), Error> {
         report.links.truncate(MAX_LINKS);
         let is_too_long = |address: &String| address.len() > MAX_ADDRESS_BYTES;
-        if is_too_long(&report.daemon) || report.links.iter().any(|link| is_too_long(&link.address)) {
+        if is_too_long(&report.daemon) || report.links.iter().any(|link| is_too_long(&link.address))
+        {
             return Err(Error::invalid("an address in the report of links is too long"));
         }
         let mut reports = self.0.lock();

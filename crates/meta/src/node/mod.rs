@@ -29,7 +29,7 @@ pub(crate) use replica::LEASE;
 use crate::{
     Config, Error,
     consensus::{
-        partition::{DEADLINE, Partition, RequestError},
+        partition::{DEADLINE, Partition, RequestError, Timers},
         raft::SnapshotDir,
     },
     node::{
@@ -178,12 +178,11 @@ impl Node {
     /// process is suspended, and followers that resume together would pass each other's pre-votes.
     pub(crate) fn update_leadership(&self) {
         for partition in self.partitions.values() {
-            let (consensus, may_lead) =
-                (partition.raft().runtime_config(), !partition.is_yielding());
+            let may_lead = !partition.is_yielding();
             let has_leader = partition.observed_silence() < replica::MIN_OBSERVED_SILENCE
                 && partition.leader_address().is_some();
-            consensus.elect(may_lead && !has_leader && self.admission.is_admitted());
-            consensus.heartbeat(may_lead);
+            let elections = may_lead && !has_leader && self.admission.is_admitted();
+            partition.set_timers(Timers { elections, heartbeats: may_lead });
         }
     }
 
