@@ -3,7 +3,7 @@
 use super::disk::{FreeSpaceControl, NodeDisk, WriteGate};
 use crate::{
     Config, FjallStores, Node, Seams, Services,
-    consensus::partition::{Partition, RequestError},
+    consensus::partition::{Partition, RequestError, Timers},
     node::NodeState,
 };
 use model::{AccountName, ErrorKind, PartitionId, Properties};
@@ -217,7 +217,7 @@ async fn try_pin(replicas: &[&Partition]) -> bool {
         return false;
     };
     for (index, replica) in replicas.iter().enumerate() {
-        replica.raft().runtime_config().elect(index == leading);
+        replica.set_timers(Timers { elections: index == leading, heartbeats: true });
     }
     // Unlike the metrics, the votes include an election that has just started.
     let mut votes = Vec::new();
@@ -227,7 +227,9 @@ async fn try_pin(replicas: &[&Partition]) -> bool {
     let is_pinned = replicas[leading].is_on_node(votes[leading].leader_id.node_id)
         && votes.iter().all(|vote| vote.committed && *vote == votes[leading]);
     if !is_pinned {
-        replicas.iter().for_each(|replica| replica.raft().runtime_config().elect(true));
+        replicas
+            .iter()
+            .for_each(|replica| replica.set_timers(Timers { elections: true, heartbeats: true }));
     }
     is_pinned
 }

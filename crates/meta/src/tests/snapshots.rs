@@ -62,8 +62,8 @@ async fn assert_replica_catches_up(cluster: NodeCluster) {
     wait_for("the same state", || hash(&restarted) == hash(&leader_node)).await;
     let computed = read::compute_state_hash(&*data_partition(&restarted).local_view()).unwrap();
     assert_eq!(computed, hash(&restarted));
-    let received = restarted.wal.purged(1).map(|(index, _)| index);
-    assert!(received.is_some(), "the replica caught up from a snapshot, not from the log");
+    wait_for("the log is purged up to the received snapshot", || restarted.wal.purged(1).is_some())
+        .await;
     nodes.push(restarted);
     close_all(nodes).await;
 }
@@ -84,7 +84,8 @@ async fn a_leader_whose_snapshots_are_damaged_makes_a_new_one_for_a_replica_that
     }
     let restarted = cluster.open(lagging).await;
     wait_for("the replica catches up", || account_count(&restarted) == 320).await;
-    assert!(restarted.wal.purged(1).is_some(), "the replica caught up from a snapshot");
+    wait_for("the log is purged up to the received snapshot", || restarted.wal.purged(1).is_some())
+        .await;
     assert_eq!(
         leader_node.snapshots[&PartitionId(1)].purge_limit().unwrap(),
         None,
