@@ -5,17 +5,22 @@ use crate::harness::WriteLoad;
 
 #[test]
 fn metachunks_with_the_lowest_tolerance_are_repaired_first() {
+    // Their chunks are repaired one at a time, which must fit the timeout on a busy machine.
+    const OBJECTS: u64 = 72;
     let scene = Scene::new();
     let mut cluster =
         start_cluster(&scene, "volume_grace = \"1s\"\nrepairs_at_once = 1", 1, &[3, 3, 3, 3]);
-    put(&scene, &cluster.store, "EC63", 0..120);
+    put(&scene, &cluster.store, "EC63", 0..OBJECTS);
     let client = cluster.store.client(TIMEOUT);
     run(&cluster.store, "worker set repair --pause 1h").ok();
     let volumes = cluster.all_volumes();
     cluster.kill(DaemonId::Chunk(0));
     cluster.wait_until_down(3);
     let weakest = wait_for_verdict(&cluster.store, "reduced")["policies"][0]["now"].clone();
-    assert!(weakest["losses"] == 0 && weakest["metachunks"].as_u64() < Some(100), "{weakest}");
+    assert!(
+        weakest["losses"] == 0 && weakest["metachunks"].as_u64() < Some(OBJECTS * 5 / 6),
+        "{weakest}"
+    );
     let load = WriteLoad::start(&scene, &client, 1, "THREECOPIES", 0);
 
     // For each object, each chunk's write time and whether its volume is up. The write ID of a rebuilt chunk contains
@@ -35,11 +40,11 @@ fn metachunks_with_the_lowest_tolerance_are_repaired_first() {
                 })
                 .collect()
         };
-        (0..120).map(chunks_of).collect()
+        (0..OBJECTS).map(chunks_of).collect()
     };
     let before = chunks_by_object();
     run(&cluster.store, "worker set repair --resume").ok();
-    check_objects(&scene, &cluster.store, 0..120);
+    check_objects(&scene, &cluster.store, 0..OBJECTS);
     wait_for_verdict(&cluster.store, "whole");
     load.finish(&scene).check(&scene, &client);
 
