@@ -50,7 +50,8 @@ impl BlobPlacer {
         purpose: BlobPurpose,
         log_time: u64,
     ) -> Result<Self, Error> {
-        let (services, seams) = (Services::new(node.clone()), &node.seams);
+        let services = Services::new(node.clone());
+        let seams = &node.seams;
         let write = WriteId::new(
             node.mint_time(log_time)? / 1000,
             u16::from_le_bytes(seams.random_bytes()),
