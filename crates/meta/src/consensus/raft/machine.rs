@@ -394,8 +394,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         }
     }
 
-    /// The file was verified and stored before it was passed to openraft, which purges the log without
-    /// waiting for this call.
+    /// The file was verified and stored before it was passed to openraft.
     async fn install_snapshot(&mut self, meta: &Meta, file: SnapshotFile) -> io::Result<()> {
         let (store, last) = (self.store.clone(), (meta.last_log_id, meta.last_membership.clone()));
         let restored = disk::offload(&*self.disk, move || {

@@ -277,8 +277,8 @@ impl v1::peer_server::Peer for Services {
             file.write(offset, part.data).await.map_err(failed)?;
             offset += len;
         }
-        // The file must be complete, verified and durable before openraft sees it. Openraft purges the log
-        // immediately, and stops the replica if the snapshot cannot be installed.
+        // The file must be complete, verified and durable before openraft sees it. Openraft
+        // stops the replica if the snapshot cannot be installed.
         let retained = file.verify_and_retain(snapshots, &meta).await.map_err(failed)?;
         let snapshot = Snapshot { meta, snapshot: retained };
         let installed = replica.raft().install_full_snapshot(vote, snapshot).await;
