@@ -171,6 +171,20 @@ def test_private_buckets_have_the_defaults_of_aws(strict):
         user.bucket(ACL="public-read", ObjectOwnership="ObjectWriter")
 
 
+def test_a_repeated_creation_completes_the_defaults_of_an_unused_bucket(strict):
+    # Swift leaves a container as an interrupted CreateBucket does.
+    unused, used = unique("unused"), unique("used")
+    strict.swift.put_container(unused)
+    strict.swift.put_container(used)
+    strict.s3.put_object(Bucket=used, Key="k")
+    strict.s3.create_bucket(Bucket=unused)
+    strict.s3.create_bucket(Bucket=used)
+    assert all(strict.s3.get_public_access_block(Bucket=unused)["PublicAccessBlockConfiguration"].values())
+    with raises_s3_error(400, "AccessControlListNotSupported"):
+        strict.s3.put_object(Bucket=unused, Key="k", ACL="public-read")
+    strict.s3.put_object(Bucket=used, Key="k", ACL="public-read")
+
+
 def test_a_container_whose_name_is_taken_cannot_be_shared(main, s3, other):
     def allow(principal):
         statement = {"Effect": "Allow", "Principal": {"AWS": principal}, "Action": "s3:GetObject",

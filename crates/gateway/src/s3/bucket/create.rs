@@ -5,18 +5,21 @@ use crate::{
     http::headers,
     objects::{cluster_access::ClusterAccess, gateway::Gateway},
     s3::{
-        bucket_lookup,
+        bucket_lookup::{self, S3Bucket},
         call::S3Call,
         error::{Result, S3Result},
         response,
     },
 };
-use client::{AccountName, ContainerLock, ContainerName, Versioning};
+use client::{AccountName, Container, ContainerLock, ContainerName, DocumentKind, Versioning};
 use http::StatusCode;
+use model::ContainerRole;
 use s3::{
     Code,
     access::AccessRequest,
-    settings::{BucketSettings, ObjectOwnership, S3BucketConfig, creation::CreateBucketParams},
+    settings::{
+        BucketSettings, ObjectOwnership, PublicAccess, S3BucketConfig, creation::CreateBucketParams,
+    },
 };
 
 /// CreateBucket. Idempotent for the bucket's owner.
@@ -87,7 +90,17 @@ impl NewBucket<'_> {
         if !create.await? {
             self.reserve_name().await?;
             let bucket = bucket_lookup::uncached(gateway, account, name).await?;
-            return Ok(params.check_existing(&bucket.container, &bucket.settings)?);
+            params.check_existing(&bucket.container, &bucket.settings)?;
+            // An earlier request may have ended between the creation and the configuration.
+            if gateway.config.s3.private_buckets && is_unconfigured(&bucket) {
+                let stored = &bucket.container.documents;
+                let is_missing = |config: &S3BucketConfig| {
+                    only_restricts(config) && !stored.contains_key(&config.kind())
+                };
+                let missing = Vec::from_iter(configs.into_iter().filter(is_missing));
+                self.configure(&bucket.container, &missing).await?;
+            }
+            return Ok(());
         }
         let outcome = self.configure_and_confirm_name(&configs).await;
         // Roll back a bucket that lacks its name or configuration. A bucket without configuration stays if only
@@ -105,21 +118,22 @@ impl NewBucket<'_> {
         if !configs.is_empty() {
             let follow_up = self.access.for_follow_up();
             let container = follow_up.client().show_container(self.account, self.name).await?;
-            for config in configs {
-                // After the client has gone, a late write must not undo a newer restriction.
-                let only_restricts = matches!(
-                    config,
-                    S3BucketConfig::PublicAccess(_)
-                        | S3BucketConfig::Ownership(ObjectOwnership::BucketOwnerEnforced)
-                );
-                let access = if only_restricts { &follow_up } else { &self.access };
-                access
-                    .client()
-                    .put_document(&container, config.kind(), config.to_stored_form(self.account)?)
-                    .await?;
-            }
+            self.configure(&container, configs).await?;
         }
         self.reserve_name().await
+    }
+
+    async fn configure(&self, container: &Container, configs: &[S3BucketConfig]) -> Result<()> {
+        let follow_up = self.access.for_follow_up();
+        for config in configs {
+            // After the client has gone, a late write must not undo a newer restriction.
+            let access = if only_restricts(config) { &follow_up } else { &self.access };
+            access
+                .client()
+                .put_document(container, config.kind(), config.to_stored_form(self.account)?)
+                .await?;
+        }
+        Ok(())
     }
 
     async fn reserve_name(&self) -> Result<()> {
@@ -129,4 +143,22 @@ impl NewBucket<'_> {
         let message = "Another account has a bucket with this name. Choose another name.";
         Err(Code::BucketAlreadyExists.because(message).detail("BucketName", self.name).into())
     }
+}
+
+fn only_restricts(config: &S3BucketConfig) -> bool {
+    matches!(
+        config,
+        S3BucketConfig::PublicAccess(_)
+            | S3BucketConfig::Ownership(ObjectOwnership::BucketOwnerEnforced)
+    )
+}
+
+/// Whether a bucket is as an interrupted creation leaves it: empty, and with at most the first of the defaults.
+fn is_unconfigured(bucket: &S3Bucket) -> bool {
+    let container = &bucket.container;
+    container.objects == 0
+        && container.properties.is_empty()
+        && container.documents.keys().all(|kind| *kind == DocumentKind::PublicAccess)
+        && bucket.settings.public_access.is_none_or(|block| block == PublicAccess::BLOCKED)
+        && bucket.role == ContainerRole::default()
 }
