@@ -7,7 +7,7 @@ use futures::{
     future::{Either, Ready, ready},
     stream::FuturesUnordered,
 };
-use std::{future::Future, pin::Pin, time::Duration};
+use std::{future::Future, ops::Range, pin::Pin, time::Duration};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 /// How long to wait for a server before also trying the next one.
@@ -16,6 +16,11 @@ pub(super) const HEDGE_DELAY: Duration = Duration::from_secs(1);
 /// The backoff after the first failure. It doubles up to the maximum.
 const MIN_BACKOFF: Duration = Duration::from_millis(20);
 pub(super) const MAX_BACKOFF: Duration = Duration::from_secs(1);
+
+/// The successor of a silent leader is elected after three seconds. A call that has waited about that long tries the
+/// other servers more often.
+const ELECTION_WINDOW: Range<Duration> = Duration::from_millis(2500)..Duration::from_secs(4);
+const ELECTION_BACKOFF: Duration = Duration::from_millis(400);
 
 /// Maximum number of leader hints followed without a backoff: during an election, servers can point at each other.
 const MAX_CONSECUTIVE_HINTS: u32 = 3;
@@ -102,6 +107,7 @@ impl MetadataRpc {
         let (mut hint, mut hints_followed, mut backoff) = (None, 0, MIN_BACKOFF);
         // When to try the next server; `None` means immediately.
         let mut next_turn = Some(hedge_at);
+        let started = hedge_at - HEDGE_DELAY;
         loop {
             let response = match next_turn {
                 None => None,
@@ -160,7 +166,13 @@ impl MetadataRpc {
                 continue;
             }
             (hint, hints_followed) = (None, 0);
-            let wait = if pending.is_empty() { backoff } else { MAX_BACKOFF };
+            let wait = if pending.is_empty() {
+                backoff
+            } else if ELECTION_WINDOW.contains(&started.elapsed()) {
+                ELECTION_BACKOFF
+            } else {
+                MAX_BACKOFF
+            };
             next_turn = Some(Instant::now() + self.jitter(wait));
             backoff = (backoff * 2).min(MAX_BACKOFF);
         }
