@@ -82,7 +82,7 @@ pub struct PlaintextMarker;
 pub struct PeerAddress(pub IpAddr);
 
 /// The header of a liveness check that the server returns, so that packets of full size travel both ways.
-pub const PADDING: header::HeaderName = header::HeaderName::from_static("x-cairn-padding");
+pub(crate) const PADDING: header::HeaderName = header::HeaderName::from_static("x-cairn-padding");
 
 const TLS_REQUIRED: &str = "this cluster requires TLS: pass `--cluster-tls used` to daemons and commands that use \
  the cluster secret, and add the public key line from `cairn secret status FILE` to credentials \

@@ -33,8 +33,7 @@ mod token;
 mod trace;
 
 pub use app::{
-    App, Body, BoxError, Health, HttpHandler, PADDING, PeerAddress, PlaintextMarker, Warnings,
-    full_body,
+    App, Body, BoxError, Health, HttpHandler, PeerAddress, PlaintextMarker, Warnings, full_body,
 };
 pub use authenticator::{
     AdmittedCall, Bearer, Caller, Gate, Seconds, SupervisedCall, UserSupervisor, denied, revoked,
@@ -53,7 +52,7 @@ pub use io::{BoxIo, Io};
 pub use keys::{AccessKey, Keys, SecretError, read_private, write_private};
 pub use listen::{Listener, MAX_CONNECTIONS, accept, limit_connections, serve, serve_tcp};
 pub use local::InProcessMarker;
-pub use pool::{ERROR_KIND, HttpPool, PoolError, SHORT_READ, SHORT_READ_BYTES};
+pub use pool::{ERROR_KIND, HttpPool, PoolError, ProbeSize, SHORT_READ, SHORT_READ_BYTES};
 pub use relay::{Relay, relay_path};
 pub use seal::SealingKey;
 pub use secret::Secret;

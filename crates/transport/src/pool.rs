@@ -2,12 +2,14 @@
 
 use crate::{
     App, Bearer, BoxIo, Connect,
-    app::{self, HEADER_TIMEOUT},
+    app::{self, HEADER_TIMEOUT, PADDING},
     local,
 };
 use boxed::boxed;
+use bytes::Bytes;
 use futures::{FutureExt, future::BoxFuture};
 use http::{HeaderMap, HeaderName, HeaderValue, Request, Response, StatusCode, Uri, header};
+use http_body_util::{BodyExt, Limited};
 use hyper::body::Incoming;
 use hyper_util::{
     client::legacy::{
@@ -54,6 +56,18 @@ pub const SHORT_READ: HeaderName = HeaderName::from_static("x-cairn-short");
 
 /// The longest range of a short read: slightly more than two blocks. Longer ranges are read as usual.
 pub const SHORT_READ_BYTES: usize = 129 * 1024;
+
+/// More than a jumbo frame, and enough to notice a link of 10 Mbit/s.
+static FULL_PADDING: [u8; 16 * 1024] = [b'x'; 16 * 1024];
+
+/// The size of a probe and of its response.
+#[derive(Debug, Clone, Copy)]
+pub enum ProbeSize {
+    /// One small packet.
+    Small,
+    /// Several packets of full size.
+    Full,
+}
 
 /// A pool of HTTP/1.1 connections. Cheap to clone.
 #[derive(Clone)]
@@ -104,6 +118,26 @@ impl HttpPool {
             unsent: source.is_connect(),
             source,
         })
+    }
+
+    /// Whether a server responds to a liveness check, which needs no disk. The status does not matter, since a proxy may
+    /// reject the large header of a full-size probe.
+    #[boxed]
+    pub async fn probe(&self, address: &str, size: ProbeSize) -> bool {
+        let padding: &[u8] = match size {
+            ProbeSize::Small => &[],
+            ProbeSize::Full => &FULL_PADDING,
+        };
+        let exchange = async {
+            let padding = HeaderValue::from_maybe_shared(Bytes::from_static(padding)).ok()?;
+            let request = Request::get("/health/live").header(PADDING, padding);
+            let request = request.body(app::full_body("")).ok()?;
+            let body = self.send(address, request).await.ok()?.into_body();
+            // The connection is reused only after its body was read.
+            drop(Limited::new(body, FULL_PADDING.len()).collect().await);
+            Some(())
+        };
+        exchange.await.is_some()
     }
 
     /// Sends a request without a body. An in-process server is called without a connection, and the response then has

@@ -23,11 +23,28 @@ struct BodyQueueState {
     ended: bool,
     /// The server is ready for the body.
     is_server_ready: bool,
+    /// Whether this attempt sends data before the server is ready.
+    sends_early: bool,
+    /// The number of pieces that were sent early. They stay in the queue, for a spare, until the server is ready.
+    early_pieces: usize,
+    /// The bytes that the connection of this attempt has finished sending.
+    bytes_sent: Arc<AtomicU64>,
     /// The position was dropped.
     is_dropped: bool,
     /// The current attempt. The bodies of earlier attempts fail.
     attempt: u32,
     waker: Option<Waker>,
+}
+
+impl BodyQueueState {
+    fn next_piece(&mut self) -> Option<Bytes> {
+        if self.is_server_ready {
+            return self.queue.pop_front();
+        }
+        let piece = self.queue.get(self.early_pieces)?.clone();
+        self.early_pieces += 1;
+        Some(piece)
+    }
 }
 
 /// A buffer in flight, counted as sent when the connection drops it. A connection buffers a whole window even
@@ -53,7 +70,6 @@ impl Drop for InFlightBuffer {
 #[derive(Clone, Default)]
 pub(crate) struct BodyQueue {
     state: Arc<Mutex<BodyQueueState>>,
-    sent: Arc<AtomicU64>,
 }
 
 impl BodyQueue {
@@ -87,17 +103,30 @@ impl BodyQueue {
         self.change(|state| {
             state.is_dropped = true;
             state.queue.clear();
+            state.early_pieces = 0;
         });
     }
 
     /// Lets data flow into the body of this attempt.
     pub(crate) fn open(&self, attempt: u32) {
-        self.change(|state| state.is_server_ready |= state.attempt == attempt);
+        self.change(|state| {
+            if state.attempt == attempt {
+                state.is_server_ready = true;
+                let sent = std::mem::take(&mut state.early_pieces);
+                state.queue.drain(..sent);
+            }
+        });
+    }
+
+    /// Lets the current attempt send before its server is ready. That saves a round trip, but wastes the data if the
+    /// server rejects the chunk.
+    pub(crate) fn send_early(&self) {
+        self.change(|state| state.sends_early = true);
     }
 
     /// The number of bytes that the connection has finished sending.
     pub(crate) fn bytes_sent(&self) -> u64 {
-        self.sent.load(Relaxed)
+        self.state.lock().bytes_sent.load(Relaxed)
     }
 
     /// Whether the end of the data was marked.
@@ -111,12 +140,16 @@ impl BodyQueue {
         state.ended && state.queue.is_empty()
     }
 
-    /// Returns the body for a new attempt. Valid only before any data was sent, since sent data is not retained.
+    /// Returns the body for a new attempt. Valid only before a server was ready, since sent data is then not retained.
     pub(crate) fn body(&self) -> (u32, QueuedBody) {
         let mut attempt = 0;
         self.change(|state| {
             state.attempt += 1;
             state.is_server_ready = false;
+            state.sends_early = false;
+            if std::mem::take(&mut state.early_pieces) > 0 {
+                state.bytes_sent = Arc::default();
+            }
             attempt = state.attempt;
         });
         (attempt, QueuedBody { queue: self.clone(), attempt })
@@ -141,9 +174,9 @@ impl http_body::Body for QueuedBody {
         if state.is_dropped || state.attempt != self.attempt {
             return Poll::Ready(Some(Err("the upload dropped this chunk".into())));
         }
-        if state.is_server_ready {
-            if let Some(piece) = state.queue.pop_front() {
-                let sent = InFlightBuffer { piece, bytes_sent: self.queue.sent.clone() };
+        if state.is_server_ready || state.sends_early {
+            if let Some(piece) = state.next_piece() {
+                let sent = InFlightBuffer { piece, bytes_sent: state.bytes_sent.clone() };
                 return Poll::Ready(Some(Ok(Frame::data(Bytes::from_owner(sent)))));
             }
             if state.ended {
@@ -175,5 +208,35 @@ mod tests {
         assert_eq!(queue.bytes_sent(), 6);
         drop(second);
         assert_eq!(queue.bytes_sent(), 10);
+    }
+
+    /// The data that a body yields without waiting.
+    fn take_available(body: &mut QueuedBody) -> Vec<u8> {
+        let mut data = Vec::new();
+        while let Some(Some(frame)) = body.frame().now_or_never() {
+            data.extend(frame.unwrap().into_data().unwrap());
+        }
+        data
+    }
+
+    #[test]
+    fn data_that_was_sent_early_is_kept_for_a_spare_until_the_server_is_ready() {
+        let queue = BodyQueue::default();
+        let (_, mut rejected) = queue.body();
+        queue.send_early();
+        queue.push([Bytes::from_static(b"one"), Bytes::from_static(b"two")]);
+        assert_eq!(take_available(&mut rejected), b"onetwo");
+
+        let (attempt, mut spare) = queue.body();
+        assert!(take_available(&mut spare).is_empty());
+        assert_eq!(queue.bytes_sent(), 0);
+        queue.send_early();
+        assert_eq!(take_available(&mut spare), b"onetwo");
+        queue.push([Bytes::from_static(b"three")]);
+        queue.end();
+        queue.open(attempt);
+        assert_eq!(take_available(&mut spare), b"three");
+        assert!(queue.is_drained());
+        assert_eq!(queue.bytes_sent(), 11);
     }
 }

@@ -3,9 +3,6 @@
 //! A probe is a liveness check that needs no disk, so it distinguishes a server that is busy from one that is out of
 //! reach. Daemons probe all servers in turn. Other clients probe only the servers of an upload that takes long.
 
-use bytes::Bytes;
-use http::{HeaderValue, Request};
-use http_body_util::{BodyExt, Limited};
 use parking_lot::Mutex;
 use proto::v1::link_report;
 use std::{
@@ -14,10 +11,7 @@ use std::{
     time::Duration,
 };
 use tokio::time::{Instant, timeout};
-use transport::{HttpPool, PADDING};
-
-/// The size of a probe and of its response: more than a jumbo frame, and enough to notice a link of 10 Mbit/s.
-static FULL_SIZE: [u8; 16 * 1024] = [b'x'; 16 * 1024];
+use transport::{HttpPool, ProbeSize};
 
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -107,6 +101,10 @@ impl Link {
         self.confirmed_fault().is_some()
     }
 
+    fn is_recently_slow(&self) -> bool {
+        self.is_slow && self.probed_at.is_some_and(|at| at.elapsed() < FAULT_LIFETIME)
+    }
+
     fn best_round_trip(&self) -> Option<Duration> {
         self.round_trips.iter().min().copied()
     }
@@ -142,10 +140,10 @@ impl LinkTracker {
     }
 
     async fn run_probe(self: Arc<Self>, address: String, started: Instant) {
-        let outcome = self.exchange(&address, &FULL_SIZE).await;
+        let outcome = self.exchange(&address, ProbeSize::Full).await;
         self.record(&address, started, outcome);
         if outcome == Err(LinkFault::Silent) {
-            let small = timeout(PROBE_TIMEOUT / 4, self.exchange(&address, &[])).await;
+            let small = timeout(PROBE_TIMEOUT / 4, self.exchange(&address, ProbeSize::Small)).await;
             let fault = match small {
                 Ok(Ok(_)) => LinkFault::LosesLargePackets,
                 _ => LinkFault::Silent,
@@ -155,19 +153,14 @@ impl LinkTracker {
         self.update(&address, |link| link.is_probing = false);
     }
 
-    /// Returns the time until the response. Its status does not matter, since a proxy may reject so large a header.
-    async fn exchange(&self, address: &str, padding: &'static [u8]) -> Result<Duration, LinkFault> {
+    /// Returns the time until the response.
+    async fn exchange(&self, address: &str, size: ProbeSize) -> Result<Duration, LinkFault> {
         let started = Instant::now();
-        let exchange = async {
-            let padding = HeaderValue::from_maybe_shared(Bytes::from_static(padding)).ok()?;
-            let request = Request::get("/health/live").header(PADDING, padding);
-            let request = request.body(transport::full_body(Bytes::new())).ok()?;
-            let body = self.pool.send(address, request).await.ok()?.into_body();
-            // The connection is reused only after its body was read.
-            drop(Limited::new(body, FULL_SIZE.len()).collect().await);
-            Some(started.elapsed())
-        };
-        timeout(PROBE_TIMEOUT, exchange).await.or(Err(LinkFault::Silent))?.ok_or(LinkFault::Refused)
+        match timeout(PROBE_TIMEOUT, self.pool.probe(address, size)).await {
+            Ok(true) => Ok(started.elapsed()),
+            Ok(false) => Err(LinkFault::Refused),
+            Err(_) => Err(LinkFault::Silent),
+        }
     }
 
     fn record(&self, address: &str, started: Instant, outcome: Result<Duration, LinkFault>) {
@@ -285,9 +278,12 @@ impl LinkTracker {
 
     /// Whether reads should prefer other servers.
     pub(crate) fn is_poor(&self, address: &str) -> bool {
-        self.links.lock().get(address).is_some_and(|link| {
-            link.seems_unreachable()
-                || link.is_slow && link.probed_at.is_some_and(|at| at.elapsed() < FAULT_LIFETIME)
-        })
+        let links = self.links.lock();
+        links.get(address).is_some_and(|link| link.seems_unreachable() || link.is_recently_slow())
+    }
+
+    /// Whether the link to a server is many times slower than the others.
+    pub(crate) fn is_slow(&self, address: &str) -> bool {
+        self.links.lock().get(address).is_some_and(Link::is_recently_slow)
     }
 }

@@ -455,6 +455,9 @@ impl WritePlanDriver {
         self.started_chunks.push((volume.clone(), chunk));
         let queue = self.queues[position].clone();
         let (attempt, body) = queue.body();
+        if self.context.servers.links.is_slow(&volume.address) {
+            queue.send_early();
+        }
         let (abort, registration) = AbortHandle::new_pair();
         self.attempts[position] = Some((volume.id, attempt, abort));
         let events = self.ready_tx.clone();

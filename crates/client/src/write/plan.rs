@@ -206,6 +206,7 @@ impl WritePlan {
             PositionState::Opening => match self.spares.remove(reachable_spare.unwrap_or(0)) {
                 Some(volume) => {
                     position.volume = volume;
+                    position.bytes_sent = 0;
                     position.last_progress = now;
                     commands.push(WriteCommand::Open { position: index, volume });
                 }
