@@ -42,6 +42,27 @@ def test_only_an_end_of_a_broken_link_may_stop(cluster):
     cluster.wait_until_healthy()
 
 
+@pytest.mark.parametrize("packets", ["all", "large"])
+def test_may_stop_knows_a_link_that_has_just_broken(cluster, packets):
+    leader, one, other = cluster.by_leadership()
+    cluster.cairn(f"cluster health --may-stop node{leader} --wait 1m").check_returncode()
+    if packets == "all":
+        cluster.network.cut(one, other)
+    else:
+        cluster.network.isolate(one, "meta length gt 1400")
+    refusal = cluster.cairn(f"cluster health --may-stop node{leader}")
+    assert refusal.returncode == 1 and "cannot reach" in refusal.stdout, refusal
+
+
+def test_a_leader_hands_over_before_it_marks_a_running_host_down(cluster):
+    leader, middle, far = cluster.by_leadership()
+    cluster.network.cut(leader, far)
+    assert cluster.put(far, "object", os.urandom(MIB)).status == 200
+    wait_for_problem(cluster, f"node{min(leader, far)} cannot reach")
+    assert cluster.by_leadership()[0] == middle
+    assert not any("is marked down" in server.log() for server in cluster.servers.values())
+
+
 def test_an_abandoned_request_never_lands_over_a_newer_write(cluster):
     healthy, _, cut_off = cluster.by_leadership()
     requests = {"deleted": ("DELETE", b""), "small": ("PUT", b"old"), "large": ("PUT", b"old" * 60_000)}

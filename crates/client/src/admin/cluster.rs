@@ -254,10 +254,18 @@ impl Cluster {
     }
 
     pub(super) async fn fetch_node_status(&self, node: &Node) -> Result<v1::NodeStatus, Error> {
+        self.request_node_status(node, v1::GetStatusRequest::default()).await
+    }
+
+    pub(super) async fn request_node_status(
+        &self,
+        node: &Node,
+        request: v1::GetStatusRequest,
+    ) -> Result<v1::NodeStatus, Error> {
         let send = |channel| async move {
             DirectoryClient::new(channel)
                 .max_decoding_message_size(MAX_MESSAGE_BYTES)
-                .get_status(v1::GetStatusRequest {})
+                .get_status(request)
                 .await
         };
         let response = self.metadata.attempt(&node.address, self.status_deadline(), &send).await;

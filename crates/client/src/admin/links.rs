@@ -69,12 +69,21 @@ impl Cluster {
     /// The broken links and slow hosts that daemons have reported to these metadata nodes.
     #[boxed]
     pub async fn link_warnings(&self, map: &ClusterMap, nodes: &[NodeId]) -> Vec<Warning> {
-        let statuses = self.statuses_of(map, nodes).await;
+        let statuses = self.statuses_of(map, nodes, v1::GetStatusRequest::default()).await;
+        self.confirm_link_warnings(map, &statuses).await
+    }
+
+    /// Like [`Self::link_warnings`], but each node first probes every server, so that a link that has just broken counts.
+    /// Takes up to five seconds if a server is silent.
+    #[boxed]
+    pub async fn probe_links(&self, map: &ClusterMap, nodes: &[NodeId]) -> Vec<Warning> {
+        let request = v1::GetStatusRequest { probe_links: true };
+        let statuses = self.statuses_of(map, nodes, request).await;
         self.confirm_link_warnings(map, &statuses).await
     }
 
     /// The warnings that follow from these statuses. A server that has just started may still be reported as refusing
-    /// connections, so such a warning must outlast the next reports.
+    /// connections, and a single probe can fail on a full link, so such warnings must be found twice.
     pub(super) async fn confirm_link_warnings(
         &self,
         map: &ClusterMap,
@@ -84,17 +93,26 @@ impl Cluster {
         let reports = statuses.iter().flat_map(|status| &status.links);
         let has_refusal =
             reports.flat_map(|report| &report.links).any(|link| link.fault() == Fault::Refused);
-        if !has_refusal || !warnings.iter().any(Warning::is_broken_link) {
+        let mut probed = statuses.iter().flat_map(|status| &status.probed_links);
+        let has_failed_probe = probed.any(|report| !report.links.is_empty());
+        if !(has_refusal || has_failed_probe) || !warnings.iter().any(Warning::is_broken_link) {
             return warnings;
         }
         sleep(INTERVAL + 2 * PROBE_LEAD).await;
         let nodes: Vec<_> = statuses.iter().map(|status| NodeId(status.id)).collect();
-        link_warnings(map, &self.statuses_of(map, &nodes).await)
+        let probe_links = statuses.iter().any(|status| status.probed_links.is_some());
+        let request = v1::GetStatusRequest { probe_links };
+        link_warnings(map, &self.statuses_of(map, &nodes, request).await)
     }
 
-    async fn statuses_of(&self, map: &ClusterMap, nodes: &[NodeId]) -> Vec<v1::NodeStatus> {
+    async fn statuses_of(
+        &self,
+        map: &ClusterMap,
+        nodes: &[NodeId],
+        request: v1::GetStatusRequest,
+    ) -> Vec<v1::NodeStatus> {
         let nodes = nodes.iter().filter_map(|id| map.node(*id));
-        let statuses = join_all(nodes.map(|node| self.fetch_node_status(node))).await;
+        let statuses = join_all(nodes.map(|node| self.request_node_status(node, request))).await;
         statuses.into_iter().flatten().collect()
     }
 
@@ -114,7 +132,8 @@ impl Cluster {
 /// The warnings about links that follow from the statuses of the nodes that responded.
 fn link_warnings(map: &ClusterMap, statuses: &[v1::NodeStatus]) -> Vec<Warning> {
     let mut links = Vec::new();
-    for report in statuses.iter().flat_map(|status| &status.links) {
+    let probed = statuses.iter().flat_map(|status| &status.probed_links);
+    for report in statuses.iter().flat_map(|status| &status.links).chain(probed) {
         for link in &report.links {
             let fault = match link.fault() {
                 Fault::Slow => diagnosis::LinkFault::Slow(link.millis),

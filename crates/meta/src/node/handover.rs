@@ -1,15 +1,24 @@
 //! Passing leadership to another node, which takes a round trip or two instead of an election timeout.
 
-use super::Node;
+use super::{Node, links::PROBE_TIMEOUT};
 use crate::consensus::partition::Partition;
 use futures::future::join_all;
 use model::level;
 use openraft::{Instant, async_runtime::WatchReceiver};
-use std::time::Duration;
+use proto::v1::{GetStatusRequest, LinkReport, link_report::Fault};
+use std::{ops::Range, time::Duration};
 use tokio::time::timeout;
 
 /// A successor must have responded to the leader within this time.
 const MAX_SILENCE: Duration = Duration::from_secs(1);
+
+/// The silence of a follower, and of a chunk server, during which a leader compares its links with its successor's.
+/// After that, the reports of the daemons have arrived.
+const NEW_FOLLOWER_SILENCE: Range<Duration> = MAX_SILENCE..Duration::from_secs(10);
+const NEW_CHUNK_SERVER_SILENCE: Range<Duration> = Duration::from_secs(2)..Duration::from_secs(10);
+
+/// How much longer than its probes a node may take to report them.
+const RESPONSE_MARGIN: Duration = Duration::from_millis(200);
 
 /// How long a handover may take. After that, openraft starts an election.
 const HANDOVER_TIMEOUT: Duration = Duration::from_millis(1500);
@@ -41,7 +50,47 @@ impl Node {
 
     /// Passes a partition that this node leads to its [successor](Self::successor), and waits until that leads.
     pub(crate) async fn hand_over(&self, partition: &Partition) {
-        let Some(successor) = self.successor(partition) else { return };
+        if let Some(successor) = self.successor(partition) {
+            self.hand_over_to(partition, successor).await;
+        }
+    }
+
+    /// Hands all partitions over if a server has just fallen silent here, and a successor reaches more servers than this
+    /// node. Otherwise this node would mark that server's volumes down, and its gateway would reach no leader.
+    #[boxed::boxed]
+    pub(crate) async fn hand_over_after_broken_link(&self) {
+        let led: Vec<_> = self.partitions.values().filter(|p| p.is_leader()).collect();
+        let has_new_silence = led.iter().copied().any(has_newly_silent_follower)
+            || self.registry.has_heartbeat_aged(&NEW_CHUNK_SERVER_SILENCE);
+        if !has_new_silence {
+            return;
+        }
+        let mut candidates = led.first().map_or_else(Vec::new, |first| self.successors(first));
+        // The reports would make a node with a higher penalty hand the partitions back.
+        candidates.retain(|id| self.link_penalty(*id) <= self.link_penalty(self.id.0));
+        if candidates.is_empty() {
+            return;
+        }
+        let probes = join_all(Vec::from_iter(candidates.iter().map(|id| self.probe_from(*id))));
+        let (Ok(own), others) = tokio::join!(self.probe_links(), probes) else { return };
+        let is_better = |other: &Option<LinkReport>| {
+            other.as_ref().is_some_and(|other| reaches_more(other, &own))
+        };
+        let Some(successor) = others.iter().position(is_better).map(|at| candidates[at]) else {
+            return;
+        };
+        let moving = led.into_iter().filter(|p| self.successors(p).contains(&successor));
+        join_all(Vec::from_iter(moving.map(|p| self.hand_over_to(p, successor)))).await;
+    }
+
+    /// The links that fail when another node probes them.
+    async fn probe_from(&self, id: u64) -> Option<LinkReport> {
+        let mut peer = self.peers.directory(self.peer_set().nodes.get(&id)?).ok()?;
+        let status = peer.get_status(GetStatusRequest { probe_links: true });
+        timeout(PROBE_TIMEOUT + RESPONSE_MARGIN, status).await.ok()?.ok()?.into_inner().probed_links
+    }
+
+    async fn hand_over_to(&self, partition: &Partition, successor: u64) {
         tracing::info!(partition = %partition.id(), successor, "handing over the leadership of a partition");
         let raft = partition.raft();
         let handover = async {
@@ -56,24 +105,34 @@ impl Node {
         }
     }
 
-    /// The voter that should lead instead of this node: the one with the best links, and then with the longest log.
-    /// `None` if this node does not lead, or if nodes of older releases may be members.
+    /// The voter that should lead instead of this node.
     pub(crate) fn successor(&self, partition: &Partition) -> Option<u64> {
+        self.successors(partition).first().copied()
+    }
+
+    /// The voters that could lead instead of this node: first those with the best links, and then with the longest log.
+    /// Empty if this node does not lead, or if nodes of older releases may be members.
+    fn successors(&self, partition: &Partition) -> Vec<u64> {
         if partition.feature_level() < level::HANDOVERS {
-            return None;
+            return Vec::new();
         }
         let metrics = partition.metrics();
-        let matched = metrics.replication?;
-        let responses = metrics.heartbeat?;
+        let (Some(matched), Some(responses)) = (metrics.replication, metrics.heartbeat) else {
+            return Vec::new();
+        };
         let responds = |id: &u64| {
             responses.get(id).is_some_and(|at| at.is_some_and(|at| at.elapsed() < MAX_SILENCE))
         };
         let others = metrics.membership_config.voter_ids().filter(|id| *id != self.id.0);
         let failed = self.failed_handovers.lock().clone();
-        others
+        let mut successors: Vec<u64> = others
             .filter(|id| failed.get(id).is_none_or(|at| at.elapsed() >= RETRY_DELAY))
             .filter(responds)
-            .min_by_key(|id| (self.link_penalty(*id), std::cmp::Reverse(matched.get(id).copied())))
+            .collect();
+        successors.sort_by_cached_key(|id| {
+            (self.link_penalty(*id), std::cmp::Reverse(matched.get(id).copied()))
+        });
+        successors
     }
 
     /// How poorly other daemons reach a node.
@@ -83,4 +142,21 @@ impl Node {
         }
         self.peer_set().nodes.get(&id).map_or(0, |address| self.links.penalty(address))
     }
+}
+
+fn has_newly_silent_follower(partition: &Partition) -> bool {
+    let responses = partition.metrics().heartbeat.unwrap_or_default();
+    let mut followers = responses.into_iter().filter(|(id, _)| !partition.is_on_node(*id));
+    followers.any(|(_, at)| at.is_some_and(|at| NEW_FOLLOWER_SILENCE.contains(&at.elapsed())))
+}
+
+/// Whether `other` reaches a server that is silent for `own`, and every server that `own` reaches. A link that only loses
+/// large probes may be full of chunks, so it waits for the daemons' reports.
+fn reaches_more(other: &LinkReport, own: &LinkReport) -> bool {
+    let fails = |report: &LinkReport, address: &str| {
+        report.links.iter().any(|link| link.address == address)
+    };
+    let mut silent = own.links.iter().filter(|link| link.fault() == Fault::Silent);
+    silent.any(|link| !fails(other, &link.address))
+        && other.links.iter().all(|link| fails(own, &link.address))
 }

@@ -1,14 +1,20 @@
-//! The reports of daemons about their faulty links.
+//! The reports of daemons about their faulty links, and this node's own probes.
 
+use super::Node;
 use diagnosis::{FaultyLink, LinkFault};
-use model::{ClusterMap, Error, VolumeId};
+use futures::future::join_all;
+use model::{ClusterMap, Error, Liveness, VolumeId};
 use parking_lot::Mutex;
-use proto::v1::{LinkReport, link_report::Fault};
+use proto::v1::{
+    LinkReport,
+    link_report::{Fault, Link},
+};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
+use transport::ProbeSize;
 
 /// How long a report counts. A daemon repeats it every second or two.
 const LIFETIME: Duration = Duration::from_secs(6);
@@ -16,9 +22,39 @@ const LIFETIME: Duration = Duration::from_secs(6);
 /// The penalty of a broken link. A slow link has half of it, because a single daemon's view can be wrong.
 pub(crate) const BROKEN_LINK_PENALTY: usize = 2;
 
+/// How long a probe of this node waits. Clients wait three seconds for the status that contains the result.
+pub(super) const PROBE_TIMEOUT: Duration = Duration::from_millis(1500);
+
 const MAX_REPORTS: usize = 256;
 const MAX_LINKS: usize = 64;
 const MAX_ADDRESS_BYTES: usize = 512;
+
+impl Node {
+    /// Probes every other metadata node, and every chunk server that is up. Returns the links that failed.
+    #[boxed::boxed]
+    pub(crate) async fn probe_links(&self) -> Result<LinkReport, Error> {
+        let map = self.registry.logged_map()?;
+        let volumes = map.volumes.iter().filter(|v| v.exists() && v.liveness == Liveness::Up);
+        let mut servers: BTreeSet<_> = volumes.map(|volume| volume.address.clone()).collect();
+        servers.extend(map.nodes.iter().map(|node| node.address.clone()));
+        servers.remove(&self.config.address);
+        let probes = Vec::from_iter(servers.into_iter().map(|address| self.probe_link(address)));
+        let links = join_all(probes).await.into_iter().flatten().collect();
+        Ok(LinkReport { daemon: self.config.address.clone(), links })
+    }
+
+    /// Returns the link to a server if the probe fails.
+    async fn probe_link(&self, address: String) -> Option<Link> {
+        let probe = |size| timeout(PROBE_TIMEOUT, self.peers.probes.probe(&address, size));
+        let fault = match tokio::join!(probe(ProbeSize::Full), probe(ProbeSize::Small)) {
+            (Ok(true), _) => return None,
+            (Ok(false), _) => Fault::Refused,
+            (Err(_), Ok(true)) => Fault::LosesLargePackets,
+            (Err(_), _) => Fault::Silent,
+        };
+        Some(Link { address, fault: fault.into(), millis: 0 })
+    }
+}
 
 /// The last report of each daemon that has a faulty link, with the time of its arrival.
 #[derive(Default)]

@@ -10,7 +10,7 @@ use model::{
     WorkerSettings,
 };
 use parking_lot::Mutex;
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 use tokio::{sync::watch, time::Instant};
 
 /// A cluster map, and the goals of the same epoch.
@@ -290,6 +290,11 @@ impl ClusterRegistry {
             .lock()
             .get(&id)
             .is_some_and(|heartbeat| heartbeat.at.elapsed() <= self.heartbeat_timeout)
+    }
+
+    /// Whether the last heartbeat of some volume has an age within this range.
+    pub fn has_heartbeat_aged(&self, ages: &Range<Duration>) -> bool {
+        self.heartbeats.lock().values().any(|heartbeat| ages.contains(&heartbeat.at.elapsed()))
     }
 
     /// Volumes that are not out and whose state in the map is unconfirmed: their last heartbeat is too old, or

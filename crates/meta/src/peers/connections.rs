@@ -11,7 +11,7 @@ use proto::v1::{
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::service::interceptor::InterceptedService;
-use transport::{AccessKey, AuthInterceptor, Channel, Connect};
+use transport::{AccessKey, AuthInterceptor, Channel, Connect, HttpPool};
 
 /// A connection authenticated with the cluster's key.
 pub type PeerConnection = InterceptedService<Channel, AuthInterceptor>;
@@ -37,12 +37,15 @@ pub struct PeerConnections {
     windows: Mutex<BTreeMap<String, Arc<Semaphore>>>,
     /// The peers that do not respond to Raft messages.
     pub outages: OutageLog,
+    /// The connections for probes of links.
+    pub probes: HttpPool,
 }
 
 impl PeerConnections {
     /// Creates an empty pool.
     pub fn new(connector: Arc<dyn Connect>, key: AccessKey) -> Self {
         Self {
+            probes: HttpPool::new(connector.clone(), &key),
             connector,
             key,
             channels: Mutex::default(),

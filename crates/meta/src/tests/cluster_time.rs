@@ -54,9 +54,10 @@ async fn a_follower_with_a_wrong_clock_uses_the_cluster_time_and_reports_its_ske
         let map =
             directory.get_map(v1::GetMapRequest { leader: false }).await.unwrap().into_inner();
         assert!(is_now(map.time), "{}", map.time);
-        let status = directory.get_status(v1::GetStatusRequest {}).await.unwrap().into_inner();
+        let status =
+            directory.get_status(v1::GetStatusRequest::default()).await.unwrap().into_inner();
         assert!(status.trouble.starts_with("its clock is 7"), "{}", status.trouble);
-        let expired = client(&token(now - 60)).get_status(v1::GetStatusRequest {}).await;
+        let expired = client(&token(now - 60)).get_status(v1::GetStatusRequest::default()).await;
         assert_eq!(expired.unwrap_err().code(), tonic::Code::Unauthenticated);
     }
     close_all(nodes).await;

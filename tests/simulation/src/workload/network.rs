@@ -154,7 +154,7 @@ impl WorkloadClient {
         let nodes: Vec<_> = survey.nodes.iter().map(|status| status.id).collect();
         let links = match self.bugs.ignores_links {
             true => Vec::new(),
-            false => cluster.link_warnings(&survey.map, &nodes).await,
+            false => cluster.probe_links(&survey.map, &nodes).await,
         };
         self.history.observer().note(format_args!("the links are {links:?}"));
         hosts.retain(|host| {

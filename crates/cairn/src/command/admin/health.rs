@@ -143,7 +143,7 @@ async fn check_tolerance(
 
 async fn link_warnings(cluster: &Cluster, survey: &Survey) -> Vec<Warning> {
     let nodes: Vec<_> = survey.nodes.iter().map(|status| status.id).collect();
-    cluster.link_warnings(&survey.map, &nodes).await
+    cluster.probe_links(&survey.map, &nodes).await
 }
 
 async fn may_stop(

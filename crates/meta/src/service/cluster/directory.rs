@@ -338,8 +338,10 @@ impl Services {
 
     pub(crate) async fn get_status(
         &self,
-        _: v1::GetStatusRequest,
+        request: v1::GetStatusRequest,
     ) -> Result<v1::NodeStatus, RequestError> {
+        let probed_links =
+            if request.probe_links { Some(self.node.probe_links().await?) } else { None };
         let mut message = status_to_proto(
             self.node.status()?,
             self.node.config.audit.problem(),
@@ -348,6 +350,7 @@ impl Services {
         );
         message.log_time_ahead = self.node.log_time_ahead();
         message.links = self.node.links.recent();
+        message.probed_links = probed_links;
         Ok(message)
     }
 }

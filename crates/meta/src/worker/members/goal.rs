@@ -121,7 +121,8 @@ impl Node {
         }
         let mut peer = self.peers.directory(&member.address).ok()?;
         let response =
-            tokio::time::timeout(STATUS_TIMEOUT, peer.get_status(v1::GetStatusRequest {})).await;
+            tokio::time::timeout(STATUS_TIMEOUT, peer.get_status(v1::GetStatusRequest::default()))
+                .await;
         Some(response.ok()?.ok()?.into_inner()).filter(|status| status.id == member.id.0)
     }
 }

@@ -15,6 +15,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+const LINK_CHECK_INTERVAL: Duration = Duration::from_millis(300);
 
 /// Interval at which a node without peers checks for new ones.
 const SOLO_CHECK_INTERVAL: Duration = Duration::from_secs(2);
@@ -75,6 +76,15 @@ pub(in crate::worker) async fn run(node: Node) {
             }
             Some(_) => {}
         }
+    }
+}
+
+/// A loop of its own, because probes take long enough to delay an election.
+pub(in crate::worker) async fn watch_for_broken_links(node: Node) {
+    loop {
+        let is_solo = node.directory().voter_count() <= 1;
+        sleep(if is_solo { SOLO_CHECK_INTERVAL } else { LINK_CHECK_INTERVAL }).await;
+        node.hand_over_after_broken_link().await;
     }
 }
 

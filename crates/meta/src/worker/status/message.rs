@@ -29,6 +29,7 @@ pub(crate) fn status_to_proto(
         recovering: status.recovering,
         log_time_ahead: 0,
         links: Vec::new(),
+        probed_links: None,
         audit_trouble: audit_trouble.unwrap_or_default(),
         trouble: status.trouble.unwrap_or_default(),
         vaults: vaults.into_iter().map(vault_to_proto).collect(),
