@@ -34,6 +34,8 @@ def test_only_an_end_of_a_broken_link_may_stop(cluster):
     cluster.network.cut(one, other)
     wait_for_problem(cluster, f"node{one} cannot reach node{other};")
     assert cluster.status()["problem_kinds"] == ["link_broken"]
+    for command in ("status", "health"):
+        assert "any one host" not in cluster.cairn(f"cluster {command}").stdout.splitlines()[0]
     refusal = cluster.cairn(f"cluster health --may-stop node{leader}")
     assert refusal.returncode == 1 and f"node{one} cannot reach node{other}" in refusal.stdout
     assert cluster.cairn(f"cluster health --without node{leader}").returncode == 1

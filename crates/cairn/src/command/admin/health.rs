@@ -10,6 +10,7 @@ use client::{
     Client, Cluster, Error, Health, LostObject, StopVerdict, Survey, Topic, Verdict, Warning,
 };
 use diagnosis::{PolicyRow, SafetyReport, domain};
+use model::NodeId;
 use serde::Serialize;
 use std::{
     collections::BTreeSet,
@@ -98,7 +99,8 @@ async fn check_tolerance(
         let survey = waiting::next_survey(cluster, &mut has_started_census).await?;
         let broken_links = match &without {
             Some(domain) => {
-                survey.broken_links_without(domain, &link_warnings(cluster, &survey).await)
+                let links = cluster.probe_links(&survey.map, &responding_nodes(&survey)).await;
+                survey.broken_links_without(domain, &links)
             }
             None => Vec::new(),
         };
@@ -108,7 +110,7 @@ async fn check_tolerance(
         let health = survey.health();
         match health.exact && (args.lost || passes(&health)) {
             true => broken_links.first().map(|link| link.note().text),
-            false => Some(verdict(survey)),
+            false => Some(SafetyReport::new(survey).advice.verdict),
         }
     };
     let timeout = args.wait.map(|span| span.0).unwrap_or_default();
@@ -141,9 +143,8 @@ async fn check_tolerance(
     Ok(passes(&report.health) && broken_links.is_empty())
 }
 
-async fn link_warnings(cluster: &Cluster, survey: &Survey) -> Vec<Warning> {
-    let nodes: Vec<_> = survey.nodes.iter().map(|status| status.id).collect();
-    cluster.probe_links(&survey.map, &nodes).await
+fn responding_nodes(survey: &Survey) -> Vec<NodeId> {
+    survey.nodes.iter().map(|status| status.id).collect()
 }
 
 async fn may_stop(
@@ -156,7 +157,7 @@ async fn may_stop(
     let request = async || {
         let survey = waiting::next_survey(cluster, &mut has_started_census).await?;
         let host = survey.host_named(host)?;
-        let links = link_warnings(cluster, &survey).await;
+        let links = cluster.probe_links(&survey.map, &responding_nodes(&survey)).await;
         let verdict = survey.may_stop_with(&host, &links);
         Ok(Advised { advice: survey.stop_advice_with(&verdict, &links), value: verdict })
     };
@@ -176,7 +177,8 @@ pub async fn lost(client: &Client, output: Output) -> anyhow::Result<()> {
     // The list of an outdated census can contain objects whose volumes have returned.
     let with_census =
         survey.as_ref().is_ok_and(|survey| matches!(survey.health().verdict, Verdict::Lost { .. }));
-    let objects = print_lost(cluster, &verdict_or_error(survey), with_census, output).await?;
+    let verdict = verdict_or_error(cluster, &survey).await;
+    let objects = print_lost(cluster, &verdict, with_census, output).await?;
     if !objects.is_empty() {
         note_mirrors(client, &objects, output).await;
     }
@@ -273,26 +275,27 @@ async fn print_lost(
 /// The verdict for `cairn cluster status`. It starts a new census only in a small cluster, where that is cheap.
 pub async fn quick_verdict(client: &Client) -> String {
     let cluster = || client.until(Instant::now() + VERDICT_TIMEOUT).cluster();
-    let survey = match cluster().survey().await {
-        Ok(survey) if survey.is_cheap() => cluster().count(VERDICT_CENSUS_WAIT).await,
-        Ok(survey) => return format!("{} {FROM_LAST_CENSUS}", verdict(&survey)),
-        failed => failed,
-    };
+    let mut survey = cluster().survey().await;
+    let is_cheap = survey.as_ref().is_ok_and(Survey::is_cheap);
+    if is_cheap {
+        survey = cluster().count(VERDICT_CENSUS_WAIT).await;
+    }
+    let verdict = verdict_or_error(&cluster(), &survey).await;
     match survey {
-        Ok(survey) if !survey.health().counted => {
-            format!("{} {FROM_LAST_CENSUS}", verdict(&survey))
+        Ok(survey) if !is_cheap || !survey.health().counted => {
+            format!("{verdict} {FROM_LAST_CENSUS}")
         }
-        survey => verdict_or_error(survey),
+        _ => verdict,
     }
 }
 
-fn verdict(survey: &Survey) -> String {
-    SafetyReport::new(survey).advice.verdict
-}
-
-fn verdict_or_error(survey: Result<Survey, Error>) -> String {
+/// The verdict with the reported links: beside a broken one, the cluster does not survive the loss of every host.
+async fn verdict_or_error(cluster: &Cluster, survey: &Result<Survey, Error>) -> String {
     match survey {
-        Ok(survey) => verdict(&survey),
+        Ok(survey) => {
+            let links = cluster.link_warnings(&survey.map, &responding_nodes(survey)).await;
+            SafetyReport::with_warnings(survey, links).advice.verdict
+        }
         Err(error) => format!("It is not known whether all objects are readable: {error}"),
     }
 }
