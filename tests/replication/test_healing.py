@@ -6,6 +6,7 @@ import os
 import shutil
 import signal
 import subprocess
+import time
 
 import pytest
 from daemon import binary
@@ -83,6 +84,21 @@ def test_reading_the_data_heals_every_kind_of_locked_version_at_either_site(site
         assert {name: site.admin.read(BUCKET, name) for name in stored} == stored
         assert site.versions() == before
         assert site.rows("cluster", "lost") == []
+
+
+def test_reading_the_data_does_not_trust_files_that_a_server_still_has_open(sites):
+    a, b = sites
+    data = os.urandom(1000)
+    a.put("small", data)
+    a.mirror_to(b)
+    for site in (a, b):
+        wait_until_packed(site)
+        assert is_readable(site, "small", data)
+        lose_chunks(site)
+        assert a.replication("verify", "--read-data")["equal"]
+        # The time for which a chunk server keeps a file open.
+        time.sleep(5)
+        assert is_readable(site, "small", data)
 
 
 def test_a_known_loss_is_healed_at_the_next_contact(sites):

@@ -114,7 +114,16 @@ impl GetObject {
         timer.record_since_start(|s| &mut s.resolve);
         let (client, handle, which) = (self.client.clone(), self.handle.clone(), self.which);
         let decryption = Decryption::of(&located).filter(|_| !self.cipher_text);
-        Ok(OpenObject { client, handle, which, located, timer, decryption, checks_hash: true })
+        Ok(OpenObject {
+            client,
+            handle,
+            which,
+            located,
+            timer,
+            decryption,
+            checks_hash: true,
+            uses_short_reads: true,
+        })
     }
 
     /// Fetches the data key. If the version was replaced since it was located, `opened` becomes its successor.
@@ -142,6 +151,7 @@ pub struct OpenObject {
     /// Set if the version is encrypted, and the caller reads its plaintext.
     decryption: Option<Decryption>,
     checks_hash: bool,
+    uses_short_reads: bool,
 }
 
 impl OpenObject {
@@ -199,6 +209,14 @@ impl OpenObject {
         Self { checks_hash: false, ..self }
     }
 
+    /// Reads only files that are on the disks now, as a proof must. Otherwise a chunk server may serve a small object from
+    /// a file that it opened seconds ago, and that is lost since.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_short_reads(self) -> Self {
+        Self { uses_short_reads: false, ..self }
+    }
+
     /// Starts reading the ranges in order. Without ranges, reads the whole object.
     ///
     /// # Errors
@@ -233,11 +251,13 @@ impl OpenObject {
     }
 
     fn read_small(&self, ranges: Vec<Range<u64>>, damages: Damages) -> Download {
-        let Self { client, handle, which, located, .. } = self.clone();
+        let Self { client, handle, which, located, uses_short_reads, .. } = self.clone();
         let (read_damages, length) =
             (damages.clone(), ranges.iter().map(|r| r.end - r.start).sum());
         let data = Box::pin(async move {
-            let read = SmallRead::new(&client, &handle, &located).with_damages(read_damages);
+            let read = SmallRead::new(&client, &handle, &located)
+                .with_damages(read_damages)
+                .with_short_reads(uses_short_reads);
             let name = &located.object.entry.name;
             let bytes = match read.run().await {
                 Ok(bytes) => bytes,

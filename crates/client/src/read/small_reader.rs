@@ -43,6 +43,7 @@ pub(crate) struct SmallRead<'a> {
     handle: &'a ContainerHandle,
     located: &'a LocatedRevision,
     damages: Option<Damages>,
+    uses_short_reads: bool,
 }
 
 impl<'a> SmallRead<'a> {
@@ -51,12 +52,17 @@ impl<'a> SmallRead<'a> {
         handle: &'a ContainerHandle,
         located: &'a LocatedRevision,
     ) -> Self {
-        Self { client, handle, located, damages: None }
+        Self { client, handle, located, damages: None, uses_short_reads: true }
     }
 
     /// Records the damage that the read finds in this list.
     pub(crate) fn with_damages(self, damages: Damages) -> Self {
         Self { damages: Some(damages), ..self }
+    }
+
+    /// Sets whether a packed object may be read with [short reads](transport::SHORT_READ).
+    pub(crate) fn with_short_reads(self, uses_short_reads: bool) -> Self {
+        Self { uses_short_reads, ..self }
     }
 
     pub(crate) async fn run(self) -> Result<Bytes, Error> {
@@ -99,7 +105,8 @@ impl<'a> SmallRead<'a> {
             return self.verify(bytes);
         }
         let packed = small.and_then(|small| small.pack_range(size));
-        if let Some((pack, range)) = packed.clone()
+        if self.uses_short_reads
+            && let Some((pack, range)) = packed.clone()
             && let Some(bytes) =
                 direct::read(&self.client.chunk_servers, &located.volumes, pack, range).await
             && let Ok(bytes) = self.verify(bytes)

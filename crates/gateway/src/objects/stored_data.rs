@@ -34,7 +34,7 @@ impl StoredData<'_> {
     /// Locates the stored bytes of a version.
     pub async fn open(self, at: &VersionPosition) -> Result<OpenObject, Error> {
         let get = self.client.get_object(self.account, self.container, &at.name);
-        Box::pin(get.version(at.version).cipher_text().open()).await
+        Ok(Box::pin(get.version(at.version).cipher_text().open()).await?.without_short_reads())
     }
 
     /// Reads ranges, and returns the versions that cannot be read. A version that is gone is not among them. Records

@@ -44,7 +44,7 @@ pub async fn is_equal(
 }
 
 async fn hash_of_version(opened: &OpenObject) -> Result<blake3::Hash, client::Error> {
-    let mut download = Box::pin(opened.read(None::<ByteRange>)?);
+    let mut download = Box::pin(opened.clone().without_short_reads().read(None::<ByteRange>)?);
     let mut hasher = Box::<blake3::Hasher>::default();
     while let Some(bytes) = download.try_next().await? {
         hasher.update(&bytes);
