@@ -105,10 +105,10 @@ impl<'a> SmallRead<'a> {
             return self.verify(bytes);
         }
         let packed = small.and_then(|small| small.pack_range(size));
-        if self.uses_short_reads
-            && let Some((pack, range)) = packed.clone()
+        let servers = &self.client.chunk_servers;
+        if let Some((pack, range)) = packed.clone()
             && let Some(bytes) =
-                direct::read(&self.client.chunk_servers, &located.volumes, pack, range).await
+                direct::read(servers, &located.volumes, pack, range, self.uses_short_reads).await
             && let Ok(bytes) = self.verify(bytes)
         {
             return Ok(bytes);

@@ -375,19 +375,23 @@ impl ChunkClient {
         }
     }
 
-    /// Fetches a short range of a chunk without verifying it. Every failure is reported as `Unreachable`.
+    /// Fetches a small range of a chunk without verifying it, as a [short read](SHORT_READ) if `is_short`.
+    /// Every failure is reported as `Unreachable`.
     pub(crate) async fn fetch(
         &self,
         volume: &VolumeRef,
         chunk: &ChunkName,
         range: &Range<u64>,
+        is_short: bool,
     ) -> Result<Bytes, ChunkLoss> {
         let failed = |error: &dyn std::error::Error| ChunkLoss::Unreachable(error_chain(error));
-        let request = request(Method::GET, volume, chunk)
+        let mut request = request(Method::GET, volume, chunk)
             .header(header::RANGE, format!("bytes={}-{}", range.start, range.end.saturating_sub(1)))
-            .header(SHORT_READ, HeaderValue::from_static("1"))
             .body(())
             .map_err(|error| failed(&error))?;
+        if is_short {
+            request.headers_mut().insert(SHORT_READ, HeaderValue::from_static("1"));
+        }
         let response =
             self.pool.fetch(&volume.address, request).await.map_err(|error| failed(&error))?;
         if response.status() != StatusCode::PARTIAL_CONTENT {

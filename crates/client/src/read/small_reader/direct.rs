@@ -19,17 +19,20 @@ struct DirectRange<'a> {
     range: Range<u64>,
 }
 
-/// Reads a range of a pack. Returns `None` if a volume fails or is slow.
+/// Reads a range of a pack, with [short reads](transport::SHORT_READ) if `is_short`. Returns `None` if a volume fails or
+/// is slow.
 pub(super) async fn read(
     servers: &ChunkClient,
     volumes: &[VolumeRef],
     pack: &Extent,
     range: Range<u64>,
+    is_short: bool,
 ) -> Option<Bytes> {
     match pieces(servers, volumes, pack, range)?.as_slice() {
-        [only] => only.fetch(servers).await.ok(),
+        [only] => only.fetch(servers, is_short).await.ok(),
         several => {
-            let fetches: Vec<_> = several.iter().map(|piece| piece.fetch(servers)).collect();
+            let fetches: Vec<_> =
+                several.iter().map(|piece| piece.fetch(servers, is_short)).collect();
             Some(try_join_all(fetches).await.ok()?.concat().into())
         }
     }
@@ -72,12 +75,13 @@ fn pieces<'a>(
 }
 
 impl DirectRange<'_> {
-    async fn fetch(&self, servers: &ChunkClient) -> Result<Bytes, ChunkLoss> {
+    async fn fetch(&self, servers: &ChunkClient, is_short: bool) -> Result<Bytes, ChunkLoss> {
         let (health, id, sent_at) = (&servers.health, self.volume.id, Instant::now());
         health.earn_hedge();
         let hedge_delay = health.hedge_delay([id].into_iter());
         let fetched =
-            timeout(hedge_delay, servers.fetch(self.volume, &self.chunk, &self.range)).await;
+            timeout(hedge_delay, servers.fetch(self.volume, &self.chunk, &self.range, is_short))
+                .await;
         let fetched = fetched.unwrap_or(Err(ChunkLoss::Slow));
         match fetched {
             Ok(_) => health.record_latency(id, sent_at.elapsed()),
