@@ -207,3 +207,19 @@ fn workers_are_listed_and_reject_settings_that_they_would_ignore() {
     run(store, "worker set deletions --resume").ok();
     wait_until_settled(&scene, store, &cluster.all_volumes());
 }
+
+#[test]
+fn links_are_unknown_if_a_node_falls_silent_after_the_survey() {
+    let scene = Scene::new();
+    let mut cluster = start_cluster(&scene, "", 3, &[3]);
+    let admin = cluster.store.client(TIMEOUT).cluster();
+    let map = scene.run(admin.map()).unwrap();
+    let nodes = Vec::from_iter(map.nodes.iter().map(|node| node.id));
+    scene.run(admin.probe_links(&map, &nodes)).unwrap();
+
+    let address = cluster.address(DaemonId::Meta(2)).to_string();
+    cluster.kill(DaemonId::Meta(2));
+    let error = scene.run(admin.probe_links(&map, &nodes)).unwrap_err();
+    assert!(matches!(error, client::Error::Unavailable(_)), "{error}");
+    assert!(error.to_string().contains(&address), "{error}");
+}

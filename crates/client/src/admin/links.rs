@@ -1,9 +1,9 @@
 //! The links between daemons: each daemon probes and reports its own, and an operator's client combines the reports.
 
-use crate::Cluster;
+use crate::{Cluster, Error};
 use boxed::boxed;
 use diagnosis::{FaultyLink, Warning};
-use futures::future::join_all;
+use futures::future::{join_all, try_join_all};
 use model::{ClusterMap, Liveness, NodeId};
 use proto::v1::{self, link_report::Fault, upkeep_client::UpkeepClient};
 use std::{collections::BTreeSet, convert::Infallible, time::Duration};
@@ -13,6 +13,9 @@ const INTERVAL: Duration = Duration::from_secs(1);
 
 /// The time from the probes of an interval to its report.
 const PROBE_LEAD: Duration = Duration::from_millis(200);
+
+/// The time after which every daemon has probed and reported again.
+const CONFIRMATION_DELAY: Duration = INTERVAL.saturating_add(PROBE_LEAD.saturating_mul(2));
 
 /// In each interval a daemon probes half of the servers, but at most this many, so that the traffic of a large cluster
 /// stays low. It also probes each server whose link may be faulty.
@@ -66,24 +69,32 @@ impl Cluster {
         (turn + count) % servers.len().max(1)
     }
 
-    /// The broken links and slow hosts that daemons have reported to these metadata nodes.
+    /// The broken links and slow hosts that daemons have reported to those of these metadata nodes that respond.
     #[boxed]
     pub async fn link_warnings(&self, map: &ClusterMap, nodes: &[NodeId]) -> Vec<Warning> {
-        let statuses = self.statuses_of(map, nodes, v1::GetStatusRequest::default()).await;
+        let statuses = self.reported_links(map, nodes).await;
         self.confirm_link_warnings(map, &statuses).await
     }
 
     /// Like [`Self::link_warnings`], but each node first probes every server, so that a link that has just broken counts.
-    /// Takes up to five seconds if a server is silent.
+    /// Takes up to five seconds if a server is silent. Fails unless all of these nodes respond.
     #[boxed]
-    pub async fn probe_links(&self, map: &ClusterMap, nodes: &[NodeId]) -> Vec<Warning> {
-        let request = v1::GetStatusRequest { probe_links: true };
-        let statuses = self.statuses_of(map, nodes, request).await;
-        self.confirm_link_warnings(map, &statuses).await
+    pub async fn probe_links(
+        &self,
+        map: &ClusterMap,
+        nodes: &[NodeId],
+    ) -> Result<Vec<Warning>, Error> {
+        let warnings = link_warnings(map, &self.probed_links(map, nodes).await?);
+        if !warnings.iter().any(Warning::is_broken_link) {
+            return Ok(warnings);
+        }
+        // A single probe can fail on a full link, so a broken link must be found twice.
+        sleep(CONFIRMATION_DELAY).await;
+        Ok(link_warnings(map, &self.probed_links(map, nodes).await?))
     }
 
     /// The warnings that follow from these statuses. A server that has just started may still be reported as refusing
-    /// connections, and a single probe can fail on a full link, so such warnings must be found twice.
+    /// connections, so such a warning must be found twice.
     pub(super) async fn confirm_link_warnings(
         &self,
         map: &ClusterMap,
@@ -93,27 +104,31 @@ impl Cluster {
         let reports = statuses.iter().flat_map(|status| &status.links);
         let has_refusal =
             reports.flat_map(|report| &report.links).any(|link| link.fault() == Fault::Refused);
-        let mut probed = statuses.iter().flat_map(|status| &status.probed_links);
-        let has_failed_probe = probed.any(|report| !report.links.is_empty());
-        if !(has_refusal || has_failed_probe) || !warnings.iter().any(Warning::is_broken_link) {
+        if !has_refusal || !warnings.iter().any(Warning::is_broken_link) {
             return warnings;
         }
-        sleep(INTERVAL + 2 * PROBE_LEAD).await;
+        sleep(CONFIRMATION_DELAY).await;
         let nodes: Vec<_> = statuses.iter().map(|status| NodeId(status.id)).collect();
-        let probe_links = statuses.iter().any(|status| status.probed_links.is_some());
-        let request = v1::GetStatusRequest { probe_links };
-        link_warnings(map, &self.statuses_of(map, &nodes, request).await)
+        link_warnings(map, &self.reported_links(map, &nodes).await)
     }
 
-    async fn statuses_of(
-        &self,
-        map: &ClusterMap,
-        nodes: &[NodeId],
-        request: v1::GetStatusRequest,
-    ) -> Vec<v1::NodeStatus> {
+    /// The statuses of the nodes that respond.
+    async fn reported_links(&self, map: &ClusterMap, nodes: &[NodeId]) -> Vec<v1::NodeStatus> {
+        let request = v1::GetStatusRequest::default();
         let nodes = nodes.iter().filter_map(|id| map.node(*id));
         let statuses = join_all(nodes.map(|node| self.request_node_status(node, request))).await;
         statuses.into_iter().flatten().collect()
+    }
+
+    /// The statuses of all these nodes, after their probes.
+    async fn probed_links(
+        &self,
+        map: &ClusterMap,
+        nodes: &[NodeId],
+    ) -> Result<Vec<v1::NodeStatus>, Error> {
+        let request = v1::GetStatusRequest { probe_links: true };
+        let nodes = nodes.iter().filter_map(|id| map.node(*id));
+        try_join_all(nodes.map(|node| self.request_node_status(node, request))).await
     }
 
     /// The map as this process sees it: volumes that it cannot reach are down.

@@ -153,9 +153,10 @@ impl WorkloadClient {
         let Ok(survey) = cluster.count(CENSUS_TIMEOUT).await else { return Vec::new() };
         let nodes: Vec<_> = survey.nodes.iter().map(|status| status.id).collect();
         let links = match self.bugs.ignores_links {
-            true => Vec::new(),
+            true => Ok(Vec::new()),
             false => cluster.probe_links(&survey.map, &nodes).await,
         };
+        let Ok(links) = links else { return Vec::new() };
         self.history.observer().note(format_args!("the links are {links:?}"));
         hosts.retain(|host| {
             survey

@@ -99,7 +99,7 @@ async fn check_tolerance(
         let survey = waiting::next_survey(cluster, &mut has_started_census).await?;
         let broken_links = match &without {
             Some(domain) => {
-                let links = cluster.probe_links(&survey.map, &responding_nodes(&survey)).await;
+                let links = cluster.probe_links(&survey.map, &responding_nodes(&survey)).await?;
                 survey.broken_links_without(domain, &links)
             }
             None => Vec::new(),
@@ -157,7 +157,7 @@ async fn may_stop(
     let request = async || {
         let survey = waiting::next_survey(cluster, &mut has_started_census).await?;
         let host = survey.host_named(host)?;
-        let links = cluster.probe_links(&survey.map, &responding_nodes(&survey)).await;
+        let links = cluster.probe_links(&survey.map, &responding_nodes(&survey)).await?;
         let verdict = survey.may_stop_with(&host, &links);
         Ok(Advised { advice: survey.stop_advice_with(&verdict, &links), value: verdict })
     };
