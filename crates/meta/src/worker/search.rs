@@ -1,19 +1,23 @@
 //! Searches a partition's metadata for chunks on lost volumes, and queues them for repair. A search records its
-//! position, so a new leader resumes it.
+//! position, so a new leader resumes it. Searches at the same position share their reads and their log entries.
 
 use super::internal_error;
 use crate::{
     consensus::partition::{Partition, RequestError},
     node::{Node, worker_state::losses::RepairOutlook},
 };
+use futures::future::try_join_all;
 use model::VolumeId;
 use state::{
-    Command, MAX_LOST, RecordScan, ScanStep,
+    Command, DamagedChunk, MAX_LOST, RecordScan, ScanStep,
     read::{self, VolumeScan},
 };
 
-/// Chunks found per step. They fit into one command even with the longest names.
+/// Chunks found per step and volume. They fit into one command even with the longest names.
 const STEP_CHUNKS: usize = 128;
+
+/// The most searches that share a step, which bounds its memory.
+const MAX_SHARING: usize = 64;
 
 /// How far the GC watermark must be past a volume's removal: more than the clock skew between partitions.
 const REMOVAL_MARGIN_MICROS: u64 = 3600 * 1_000_000;
@@ -54,17 +58,16 @@ pub async fn step(
         let command = Command::SetLost { volumes: lost.clone() };
         partition.propose(node.now(), None, command).await?;
     }
-    let mut more = false;
-    for volume in &lost {
-        // New commits queue their own repairs, so the search need not cover them.
-        match scans.iter().find(|scan| scan.volume == *volume) {
-            None => {
-                record_step(node, partition, *volume, ScanStep::Start).await?;
-                more = true;
-            }
-            Some(scan) if scan.finished.is_some() => {}
-            Some(scan) => more |= advance(node, partition, scan).await?,
-        }
+    // New commits queue their own repairs, so a search need not cover them.
+    let new: Vec<_> =
+        lost.iter().filter(|id| scans.iter().all(|scan| scan.volume != **id)).collect();
+    let starts = new.iter().map(|volume| record_step(node, partition, **volume, ScanStep::Start));
+    try_join_all(Vec::from_iter(starts)).await?;
+    let mut more = !new.is_empty();
+    let running =
+        scans.iter().filter(|scan| scan.finished.is_none() && lost.contains(&scan.volume));
+    for group in group_by_position(running.collect()) {
+        more |= advance(node, partition, &group).await?;
     }
     // Forget the search of a volume that is back. If it is lost again, it will have other chunks.
     for scan in scans.iter().filter(|scan| !lost.contains(&scan.volume)) {
@@ -73,35 +76,76 @@ pub async fn step(
     Ok(more)
 }
 
+fn group_by_position(scans: Vec<&VolumeScan>) -> Vec<Vec<&VolumeScan>> {
+    let mut groups = Vec::<Vec<&VolumeScan>>::new();
+    for scan in scans {
+        let can_join = |group: &&mut Vec<&VolumeScan>| {
+            let first = group[0];
+            group.len() < MAX_SHARING
+                && (&first.cursor, first.parts, first.packs)
+                    == (&scan.cursor, scan.parts, scan.packs)
+        };
+        match groups.iter_mut().find(can_join) {
+            Some(group) => group.push(scan),
+            None => groups.push(vec![scan]),
+        }
+    }
+    groups
+}
+
+/// Runs the next step of searches at one position. Returns whether more steps remain.
 async fn advance(
     node: &Node,
     partition: &Partition,
-    scan: &VolumeScan,
+    group: &[&VolumeScan],
 ) -> Result<bool, RequestError> {
-    let step = next_step(&*partition.linearizable_view().await?, scan).map_err(internal_error)?;
-    record_step(node, partition, scan.volume, step).await?;
-    let after = read::volume_scan(&*partition.local_view(), scan.volume).map_err(internal_error)?;
-    let more = after.is_some_and(|scan| scan.finished.is_none());
-    if !more {
-        let (partition, volume) = (partition.id(), scan.volume);
-        tracing::info!(%partition, %volume, "finished searching for the chunks of a lost volume");
+    let volumes: Vec<_> = group.iter().map(|scan| scan.volume).collect();
+    let steps = next_steps(&*partition.linearizable_view().await?, group[0], &volumes)
+        .map_err(internal_error)?;
+    let records =
+        volumes.iter().zip(steps).map(|(id, step)| record_step(node, partition, *id, step));
+    try_join_all(Vec::from_iter(records)).await?;
+    let mut more = false;
+    for volume in volumes {
+        let after = read::volume_scan(&*partition.local_view(), volume).map_err(internal_error)?;
+        if after.is_some_and(|scan| scan.finished.is_none()) {
+            more = true;
+        } else {
+            tracing::info!(partition = %partition.id(), %volume, "finished searching for the chunks of a lost volume");
+        }
     }
     Ok(more)
 }
 
-/// Searches the next versions, then the parts of multipart uploads, and then the packs.
-fn next_step(view: &dyn kvstore::Read, scan: &VolumeScan) -> Result<ScanStep, state::Failure> {
-    if let Some(from) = scan.packs {
-        let (found, to) = read::scan_packs(view, scan.volume, from, STEP_CHUNKS)?;
-        return Ok(ScanStep::AdvancePacks { from, to, found });
+/// The step of each volume from the position `at`: the next versions, then the parts of multipart uploads, and then
+/// the packs.
+fn next_steps(
+    view: &dyn kvstore::Read,
+    at: &VolumeScan,
+    volumes: &[VolumeId],
+) -> Result<Vec<ScanStep>, state::Failure> {
+    let by_volume = |found: Vec<DamagedChunk>| {
+        volumes
+            .iter()
+            .map(move |id| found.iter().filter(|chunk| chunk.volume == *id).cloned().collect())
+    };
+    if let Some(from) = at.packs {
+        let (found, to) = read::scan_packs(view, volumes, from, STEP_CHUNKS)?;
+        return Ok(by_volume(found)
+            .map(|found| ScanStep::AdvancePacks { from, to, found })
+            .collect());
     }
-    if let Some(from) = scan.parts {
-        let (found, to) = read::scan_parts(view, scan.volume, from, STEP_CHUNKS)?;
-        return Ok(ScanStep::AdvanceParts { from, to, found });
+    if let Some(from) = at.parts {
+        let (found, to) = read::scan_parts(view, volumes, from, STEP_CHUNKS)?;
+        return Ok(by_volume(found)
+            .map(|found| ScanStep::AdvanceParts { from, to, found })
+            .collect());
     }
-    let from = scan.cursor.clone();
-    let page = read::scan_volume(view, scan.volume, from.as_ref(), STEP_CHUNKS)?;
-    Ok(ScanStep::Advance { from, to: page.next, versions: page.versions, found: page.found })
+    let read::ScanPage { found, versions, next } =
+        read::scan_volumes(view, volumes, at.cursor.as_ref(), STEP_CHUNKS)?;
+    let step =
+        |found| ScanStep::Advance { from: at.cursor.clone(), to: next.clone(), versions, found };
+    Ok(by_volume(found).map(step).collect())
 }
 
 async fn record_step(

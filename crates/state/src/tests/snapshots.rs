@@ -170,7 +170,7 @@ fn a_scan_resumes_at_its_cursor() {
             found: page.found.clone(),
         })
     };
-    let first = read::scan_volume(&partition.memory, volume, None, 3).unwrap();
+    let first = read::scan_volumes(&partition.memory, &[volume], None, 3).unwrap();
     assert_eq!(partition.expect_error_kind(advance(None, &first)), ErrorKind::Conflict);
     partition.apply_ok(record(ScanStep::Start));
     let started = scan(&partition).started;
@@ -188,7 +188,7 @@ fn a_scan_resumes_at_its_cursor() {
     assert_eq!(partition.expect_error_kind(record(no_progress)), ErrorKind::Invalid);
     let mut cursor = first.next;
     while cursor.is_some() {
-        let page = read::scan_volume(&partition.memory, volume, cursor.as_ref(), 3).unwrap();
+        let page = read::scan_volumes(&partition.memory, &[volume], cursor.as_ref(), 3).unwrap();
         partition.apply_ok(advance(cursor, &page));
         cursor = page.next;
     }

@@ -236,10 +236,13 @@ impl Run {
                 Some((at, on_volume(metachunk)?))
             }));
         }
+        // The chunks of a second volume end some of the pages.
+        let volumes = [VolumeId(volume.0 + 1), volume];
         let (mut found, mut from, mut versions) = (Vec::new(), None, 0);
         loop {
             let view = &self.partition.memory;
-            let page = read::scan_volume(view, volume, from.as_ref(), 100).unwrap();
+            let mut page = read::scan_volumes(view, &volumes, from.as_ref(), 100).unwrap();
+            page.found.retain(|chunk| chunk.volume == volume);
             assert!(page.found.len() <= 100);
             found.extend(page.found);
             versions += page.versions;

@@ -162,10 +162,10 @@ fn a_scan_for_a_lost_volume_misses_no_chunk_across_a_step() {
     initial.apply_ok(initial.build_appended_extent());
     for (limit, keep) in (1..=3).flat_map(|limit| (0..3).map(move |keep| (limit, keep))) {
         let (mut partition, lost) = (initial.clone(), VolumeId(1));
-        let first = read::scan_volume(&partition.memory, lost, None, limit).unwrap();
+        let first = read::scan_volumes(&partition.memory, &[lost], None, limit).unwrap();
         partition.apply_step(partition.build_step(0, keep));
-        let rest = read::scan_volume(&partition.memory, lost, first.next.as_ref(), 9).unwrap();
-        for chunk in read::scan_volume(&partition.memory, lost, None, 9).unwrap().found {
+        let rest = read::scan_volumes(&partition.memory, &[lost], first.next.as_ref(), 9).unwrap();
+        for chunk in read::scan_volumes(&partition.memory, &[lost], None, 9).unwrap().found {
             assert!(first.found.contains(&chunk) || rest.found.contains(&chunk));
         }
     }

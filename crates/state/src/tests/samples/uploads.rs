@@ -56,7 +56,7 @@ pub(super) fn commands() -> Vec<Command> {
     };
     let from = read::volume_scan(&partition.memory, VOLUME).unwrap().unwrap().parts.unwrap();
     let to = Some(PartCursor { part: PartId { number: 2, ..from.part }, metachunk: 0 });
-    let (found, _) = read::scan_parts(&partition.memory, VOLUME, from, 1).unwrap();
+    let (found, _) = read::scan_parts(&partition.memory, &[VOLUME], from, 1).unwrap();
     let extras = StoreExtras { protection, cause: None };
     vec![
         first.into(),

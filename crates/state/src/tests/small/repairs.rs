@@ -38,7 +38,7 @@ fn a_scan_ends_with_the_packs() {
         }
         while let Some(from) = scan.packs {
             assert_eq!(scan.finished, None);
-            let (found, to) = read::scan_packs(&partition.memory, LOST, from, 16).unwrap();
+            let (found, to) = read::scan_packs(&partition.memory, &[LOST], from, 16).unwrap();
             scan = record_scan_step(&mut partition, ScanStep::AdvancePacks { from, to, found });
         }
         assert_eq!(
@@ -89,7 +89,7 @@ fn damage_that_a_reader_reports_outlives_its_object() {
     let pack = partition.build_pack(1);
     partition.store_pack(&pack);
     let from = PackCursor { pack: pack.extent.blob, metachunk: 0 };
-    let found = read::scan_packs(&partition.memory, LOST, from, 1).unwrap().0.remove(0);
+    let found = read::scan_packs(&partition.memory, &[LOST], from, 1).unwrap().0.remove(0);
     let version = pack.moves[0].from.version;
     let damages = vec![DamagedChunk { container: container(), object: object(), version, ..found }];
     partition.apply_ok(Command::QueueRepair { damages });

@@ -31,7 +31,7 @@ fn a_scan_finds_the_parts_of_an_upload_that_is_completed_meanwhile() {
         |partition: &TestPartition| read::volume_scan(&partition.memory, LOST).unwrap().unwrap();
     while let Some(from) = scan(&partition).parts {
         assert_eq!(scan(&partition).finished, None);
-        let (found, to) = read::scan_parts(&partition.memory, LOST, from, 128).unwrap();
+        let (found, to) = read::scan_parts(&partition.memory, &[LOST], from, 128).unwrap();
         let step = record(ScanStep::AdvanceParts { from, to, found });
         partition.apply_ok(step.clone());
         assert_eq!(partition.expect_error_kind(step), ErrorKind::Conflict);
@@ -91,7 +91,7 @@ fn a_reader_reports_a_damaged_part_under_its_version() {
     let (upload, parts) = partition.open_upload(&[5]);
     partition.apply_ok(complete(upload, &parts));
     let from = PartCursor { part: PartId { upload, number: 1 }, metachunk: 0 };
-    let damage = read::scan_parts(&partition.memory, LOST, from, 1).unwrap().0.remove(0);
+    let damage = read::scan_parts(&partition.memory, &[LOST], from, 1).unwrap().0.remove(0);
     let version = partition.head_object(Which::Current).entry.version;
     for (container, queued) in [(container_id("a", "d"), 0), (container(), 1)] {
         partition.apply_ok(Command::QueueRepair {
