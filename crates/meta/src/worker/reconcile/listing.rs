@@ -7,9 +7,15 @@ use model::{
 };
 use proto::v1;
 use state::read::ListedChunks;
+use std::ops::RangeInclusive;
 
-/// Chunk names per listing request.
-const PAGE: u32 = 1000;
+/// The chunk names that a step lists of each volume: [`STEP_NAMES`] for all volumes together, but within these bounds.
+const VOLUME_NAMES: RangeInclusive<usize> = 100..=1000;
+const STEP_NAMES: usize = 120_000;
+
+/// The size of the first request in a range of blob ids. A listing has no end, and the names behind the range belong to
+/// other partitions, so the requests grow only while their names are within the range.
+const FIRST_PAGE: usize = 16;
 
 /// Which area of a volume to list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,10 +35,13 @@ impl PartitionLeader {
         from: BlobId,
     ) -> Option<ListedChunks> {
         let (from, to) = next_blob_range(&map.slots, self.partition.id(), from)?;
+        let is_range_start = map.slots.ranges().iter().any(|(slot, _)| first_blob(*slot) == from);
         let up: Vec<_> = volumes.filter(|volume| volume.liveness == Liveness::Up).collect();
-        let lists =
-            join_all(up.iter().map(|volume| list_complete_blobs(&self.node, volume, area, from)))
-                .await;
+        let names =
+            (STEP_NAMES / up.len().max(1)).clamp(*VOLUME_NAMES.start(), *VOLUME_NAMES.end());
+        let first_page = if is_range_start { FIRST_PAGE } else { names };
+        let request = VolumeListing { area, from, to, names, first_page };
+        let lists = join_all(up.iter().map(|volume| request.run(&self.node, volume))).await;
         let mut listing =
             ListedChunks { from, to, volumes: Default::default(), chunks: Default::default() };
         let mut chunks = Vec::new();
@@ -54,13 +63,17 @@ impl PartitionLeader {
     }
 }
 
+fn first_blob(slot: Slot) -> BlobId {
+    BlobId::new(slot, [0; 14])
+}
+
 /// The partition's next range of blob ids, starting at `from`: its first id and its exclusive end.
 fn next_blob_range(
     slots: &PartitionTable,
     partition: PartitionId,
     from: BlobId,
 ) -> Option<(BlobId, Option<BlobId>)> {
-    let first_of = |(slot, _): &(Slot, PartitionId)| BlobId::new(*slot, [0; 14]);
+    let first_of = |(slot, _): &(Slot, PartitionId)| first_blob(*slot);
     let ranges = slots.ranges();
     let ends = ranges.iter().skip(1).map(first_of).map(Some).chain([None]);
     let mut own_ranges = ranges.iter().zip(ends).filter(|((_, owner), _)| *owner == partition);
@@ -68,36 +81,50 @@ fn next_blob_range(
     Some((from.max(first_of(range)), end))
 }
 
-/// Lists a volume's chunks of at least one complete blob. Also returns the first blob whose listing may be incomplete.
-async fn list_complete_blobs(
-    node: &Node,
-    volume: &Volume,
+/// What a step lists of each volume.
+struct VolumeListing {
     area: VolumeArea,
     from: BlobId,
-) -> Result<(Vec<ChunkName>, Option<BlobId>), Error> {
-    let mut names = Vec::<ChunkName>::new();
-    loop {
-        let marker = names.last().map_or(from.to_string(), ToString::to_string);
-        let request = v1::ListChunksRequest { volume: volume.id.0, marker, limit: PAGE };
-        let page = node
-            .call_volume(volume, |mut server| async move {
-                match area {
-                    VolumeArea::Chunks => server.list_chunks(request).await,
-                    VolumeArea::Trash => server.list_trash(request).await,
-                }
-            })
-            .await?;
-        for name in &page.chunks {
-            names.push(name.parse()?);
-        }
-        match (names.first(), names.last()) {
-            (Some(first), Some(last)) if page.truncated && !page.chunks.is_empty() => {
-                if first.blob != last.blob {
-                    let end = last.blob;
-                    return Ok((names, Some(end)));
-                }
+    /// The exclusive end of the partition's range.
+    to: Option<BlobId>,
+    /// The number of names after which the listing stops.
+    names: usize,
+    first_page: usize,
+}
+
+impl VolumeListing {
+    /// Lists a volume's chunks of at least one complete blob. Also returns the first blob whose listing may be
+    /// incomplete.
+    async fn run(
+        &self,
+        node: &Node,
+        volume: &Volume,
+    ) -> Result<(Vec<ChunkName>, Option<BlobId>), Error> {
+        let mut names = Vec::<ChunkName>::new();
+        loop {
+            let marker = names.last().map_or(self.from.to_string(), ToString::to_string);
+            let limit = names.len().clamp(self.first_page, self.names) as u32;
+            let request = v1::ListChunksRequest { volume: volume.id.0, marker, limit };
+            let page = node
+                .call_volume(volume, |mut server| async move {
+                    match self.area {
+                        VolumeArea::Chunks => server.list_chunks(request).await,
+                        VolumeArea::Trash => server.list_trash(request).await,
+                    }
+                })
+                .await?;
+            for name in &page.chunks {
+                names.push(name.parse()?);
             }
-            _ => return Ok((names, None)),
+            if !page.truncated || page.chunks.is_empty() {
+                return Ok((names, None));
+            }
+            let first = names[0].blob;
+            let last = names[names.len() - 1].blob;
+            let has_left_range = self.to.is_some_and(|to| last >= to);
+            if has_left_range || (names.len() >= self.names && first != last) {
+                return Ok((names, Some(last)));
+            }
         }
     }
 }
