@@ -35,10 +35,10 @@ pub struct Config {
     pub volume_silence: Duration,
     /// How long a volume may be down before its chunks are rebuilt elsewhere.
     pub volume_grace: Duration,
-    /// Maximum concurrent metachunk repairs across the partitions that this node leads.
+    /// Maximum concurrent repairs and moves across the partitions that this node leads.
     pub repairs_at_once: usize,
-    /// Whether several repairs of small chunks count as one of `repairs_at_once`.
-    pub groups_small_repairs: bool,
+    /// Whether that limit grows with the cluster, and several repairs of small chunks count as one.
+    pub adapts_repairs: bool,
     /// How long an upload may take. Older unreferenced chunks are garbage. At most
     /// `MAX_UPLOAD_LIMIT`.
     pub upload_limit: Duration,
@@ -102,7 +102,7 @@ impl Config {
             volume_grace: Duration::from_secs(15 * 60),
             repairs_at_once: 8,
             upload_limit: Self::MAX_UPLOAD_LIMIT,
-            groups_small_repairs: true,
+            adapts_repairs: true,
             repair_room: 5,
             cache_bytes: 32 * 1024 * 1024,
             snapshot_log_bytes: 64 * 1024 * 1024,

@@ -101,7 +101,9 @@ pub use replication::{
     replicas, replication, replication_state, replications, resolve_alias, version_details,
 };
 pub use revisions::replaced_bytes;
-pub use scan::{ScanPage, scan_packs, scan_parts, scan_volumes, volume_scan, volume_scans};
+pub use scan::{
+    ScanPage, has_blobs, scan_packs, scan_parts, scan_volumes, volume_scan, volume_scans,
+};
 pub use status::{
     PartitionSummary, clock_jump, clock_steps, compute_state_hash, date_at, recorded_reply,
     state_hash, status,

@@ -44,7 +44,7 @@ section! {
         #[arg(long, value_name = "TIME", variable = "CAIRN_VOLUME_GRACE",
               help_default = default(|config| TimeSpan(config.volume_grace)))]
         volume_grace: Option<TimeSpan>,
-        /// Maximum number of concurrent repairs that this node schedules; if unset, eight small ones count as one
+        /// Maximum concurrent repairs of this node; if unset, it grows with the cluster, and eight small ones count as one
         #[arg(long, value_name = "NUMBER", variable = "CAIRN_REPAIRS_AT_ONCE",
               help_default = default(|config| config.repairs_at_once))]
         repairs_at_once: Option<usize>,
@@ -245,7 +245,7 @@ impl MetadataSettings {
             volume_silence: section.volume_silence.map_or(default.volume_silence, |s| s.0),
             volume_grace: section.volume_grace.map_or(default.volume_grace, |s| s.0),
             repairs_at_once: section.repairs_at_once.unwrap_or(default.repairs_at_once),
-            groups_small_repairs: section.repairs_at_once.is_none(),
+            adapts_repairs: section.repairs_at_once.is_none(),
             repair_room: section.repair_room.unwrap_or(default.repair_room),
             upload_limit: section.upload_limit.map_or(default.upload_limit, |s| s.0),
             small_bytes: section.small_bytes.map_or(default.small_bytes, |b| b.0),

@@ -222,11 +222,15 @@ impl Partition {
             && !self.is_yielding()
     }
 
+    /// The id of the last leader that this replica knows.
+    pub fn leader(&self) -> Option<u64> {
+        self.inner.replica.raft.metrics().borrow_watched().current_leader
+    }
+
     /// Whether the partition has a leader, as far as this replica can know. With pre-votes, a follower that is cut off
     /// keeps its leader's name.
     pub fn has_leader(&self) -> bool {
-        let leader = self.inner.replica.raft.metrics().borrow_watched().current_leader;
-        leader.is_some_and(|leader| {
+        self.leader().is_some_and(|leader| {
             self.is_on_node(leader) || self.leader_silence() < MAX_LEADER_SILENCE
         })
     }

@@ -101,7 +101,7 @@ impl Node {
                 keys,
                 packs: PackerSlot::default(),
                 downloads: Default::default(),
-                repairs: RepairState::new(config.repairs_at_once, config.groups_small_repairs),
+                repairs: RepairState::new(config.repairs_at_once, config.adapts_repairs),
                 workers: WorkerState::default(),
                 policies: PoliciesInUse::default(),
                 backlog: InlineBacklog::default(),

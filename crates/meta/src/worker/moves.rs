@@ -26,9 +26,6 @@ use work::{BackgroundTask, NextStep, WorkMeter};
 /// Records and chunk locations scanned per step.
 const STEP_RECORDS: usize = 1024;
 
-/// Maximum concurrent moves per partition.
-const MAX_CONCURRENT: usize = 4;
-
 /// The first and the maximum delay after a pass that moved nothing.
 const RETRY_DELAYS: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(10 * 60));
 
@@ -73,7 +70,8 @@ impl BackgroundTask for MoveWorker {
             self.scan = self.begin()?;
             return Ok(if self.scan.is_some() { NextStep::More } else { IDLE });
         };
-        while scan.tasks.len() < MAX_CONCURRENT
+        let slots = self.leader.node.repairs.scheduler.slots();
+        while scan.tasks.len() < slots
             && let Some(plan) = scan.ready.pop_front()
         {
             scan.tasks.spawn(execute(self.leader.clone(), plan, meter.clone()));
@@ -81,6 +79,7 @@ impl BackgroundTask for MoveWorker {
         if scan.ready.is_empty()
             && let Some(cursor) = scan.cursor.clone()
         {
+            self.leader.node.adapt_repair_slots();
             let partition = self.leader.partition.clone();
             let page = self.leader.run_long_read(move || {
                 read::chunk_maps(&*partition.local_view(), &cursor, STEP_RECORDS)
@@ -255,7 +254,7 @@ async fn move_chunk(
 ) -> Result<RebuildOutcome, Error> {
     let node = &leader.node;
     let pace = async |volume, bytes| {
-        let rate = || node.registry.settings().rate(Worker::Moves);
+        let rate = || node.volume_rate(Worker::Moves);
         node.workers.rate_limiter(Worker::Moves, volume).acquire(bytes, rate).await;
     };
     // Wait for the rate limit first, so that the move holds no slot and no lock meanwhile.

@@ -1,5 +1,6 @@
 //! The state that the workers of a node share with each other and with its services.
 
+mod busy_nodes;
 pub(crate) mod census;
 pub(crate) mod damage_reports;
 mod gateways;
@@ -11,6 +12,7 @@ pub(crate) mod scheduler;
 pub(crate) mod suspects;
 pub(crate) mod target_load;
 
+use busy_nodes::BusyNodes;
 use census::CensusState;
 use damage_reports::DamageInbox;
 use gateways::GatewayReports;
@@ -120,10 +122,9 @@ pub(crate) struct OtherGeneration {
 pub struct RepairState {
     /// Tracks which volumes are down, and which count as lost.
     pub losses: LossTracker,
-    /// The number of the scheduler's slots. A partition also schedules only enough repairs to fill them for each
-    /// tolerance (the number of further chunk losses that a metachunk survives).
-    pub(crate) max_concurrent: usize,
-    /// Orders the repairs of all partitions, lowest tolerance first.
+    pub(crate) busy_nodes: BusyNodes,
+    /// Orders the repairs of all partitions, lowest tolerance first. A partition schedules only enough repairs to fill
+    /// the slots for each tolerance (the number of further chunk losses that a metachunk survives).
     pub(crate) scheduler: RepairScheduler,
     /// The metachunks that are being repaired or moved.
     pub(crate) locks: RepairLocks,
@@ -136,12 +137,11 @@ pub struct RepairState {
 impl RepairState {
     /// Creates the state with `max_concurrent` slots.
     pub fn new(max_concurrent: usize, are_shared: bool) -> Self {
-        let max_concurrent = max_concurrent.max(1);
-        let (losses, locks, last_copies, target_load, progress) = Default::default();
+        let (losses, busy_nodes, locks, last_copies, target_load, progress) = Default::default();
         Self {
             losses,
-            max_concurrent,
-            scheduler: RepairScheduler::new(max_concurrent, are_shared),
+            busy_nodes,
+            scheduler: RepairScheduler::new(max_concurrent.max(1), are_shared),
             locks,
             last_copies,
             target_load,

@@ -31,7 +31,8 @@ pub struct RepairScheduler {
 type QueueTicket = (RepairPriority, u64);
 
 struct SchedulerState {
-    free_shares: usize,
+    max_shares: usize,
+    used_shares: usize,
     arrivals: u64,
     waiting: BTreeMap<QueueTicket, (usize, Arc<Notify>)>,
 }
@@ -50,11 +51,29 @@ impl RepairScheduler {
         Self {
             shares_per_slot,
             state: Mutex::new(SchedulerState {
-                free_shares: slots.saturating_mul(shares_per_slot),
+                max_shares: slots.saturating_mul(shares_per_slot),
+                used_shares: 0,
                 arrivals: 0,
                 waiting: BTreeMap::new(),
             }),
         }
+    }
+
+    /// The number of slots.
+    pub fn slots(&self) -> usize {
+        self.max_shares() / self.shares_per_slot
+    }
+
+    /// The shares of all slots.
+    pub fn max_shares(&self) -> usize {
+        self.state.lock().max_shares
+    }
+
+    /// Changes the number of slots. Running tasks keep theirs.
+    pub fn set_slots(&self, slots: usize) {
+        let mut state = self.state.lock();
+        state.max_shares = slots.saturating_mul(self.shares_per_slot);
+        state.wake_next();
     }
 
     /// The number of shares into which a slot is divided.
@@ -86,10 +105,10 @@ impl RepairScheduler {
 impl SchedulerState {
     fn wake_next(&mut self) {
         while let Some(next) = self.waiting.first_entry()
-            && next.get().0 <= self.free_shares
+            && self.used_shares + next.get().0 <= self.max_shares
         {
             let (shares, wakeup) = next.remove();
-            self.free_shares -= shares;
+            self.used_shares += shares;
             wakeup.notify_one();
         }
     }
@@ -99,7 +118,7 @@ impl Drop for RepairSlot<'_> {
     fn drop(&mut self) {
         let mut state = self.scheduler.state.lock();
         if state.waiting.remove(&self.ticket).is_none() {
-            state.free_shares += self.shares;
+            state.used_shares -= self.shares;
         }
         state.wake_next();
     }
@@ -116,6 +135,22 @@ mod tests {
         let small = |_| scheduler.acquire_shares(RepairPriority::Move, 1).now_or_never();
         let running: Vec<_> = (0..4).filter_map(small).collect();
         assert_eq!(running.len(), 2);
+    }
+
+    #[test]
+    fn a_change_of_the_slots_starts_waiting_tasks_and_stops_none() {
+        let scheduler = RepairScheduler::new(1, false);
+        let acquire = || scheduler.acquire(RepairPriority::Move);
+        let first = acquire().now_or_never().unwrap();
+        let mut waiting = Box::pin(acquire());
+        assert!(waiting.as_mut().now_or_never().is_none());
+        scheduler.set_slots(2);
+        let second = waiting.now_or_never().unwrap();
+        scheduler.set_slots(1);
+        drop(first);
+        assert!(acquire().now_or_never().is_none());
+        drop(second);
+        assert!(acquire().now_or_never().is_some());
     }
 
     #[test]

@@ -194,7 +194,7 @@ impl RepairAttempt {
         let bytes = metachunk_info.method.chunk_bytes(metachunk_info.locations.length);
         // A metachunk that cannot survive another loss is exempt from the rate limit.
         if intact_sources > needed {
-            let rate = || node.registry.settings().rate(Worker::Repair);
+            let rate = || node.volume_rate(Worker::Repair);
             let pace = node.workers.rate_limiter(Worker::Repair, Some(target));
             if timeout(RATE_LIMIT_TIMEOUT, pace.acquire(bytes, rate)).await.is_err() {
                 return Ok(RepairVerdict::Done);

@@ -106,8 +106,7 @@ impl BackgroundTask for RepairWorker {
 
 impl RepairWorker {
     pub(super) fn new(leader: PartitionLeader) -> Self {
-        let repairs = &leader.node.repairs;
-        let max_shares = repairs.max_concurrent.saturating_mul(repairs.scheduler.shares_per_slot());
+        let max_shares = leader.node.repairs.scheduler.max_shares();
         Self {
             progress: leader.node.repairs.progress(leader.partition.id()),
             leader,
@@ -136,6 +135,7 @@ impl RepairWorker {
         self.abandon_orphans().await?;
         self.progress.edit(|counts| counts.paused.clone_from(&outlook.paused));
         if outlook.paused.is_none() {
+            self.adapt_slots()?;
             self.start_repairs(&outlook)?;
         }
         // While there is work, each finished repair starts the next one immediately.
@@ -154,6 +154,21 @@ impl RepairWorker {
         };
         timeout(pause, collecting).await.unwrap_or(Ok(()))?;
         Ok(searching || !self.tasks.is_empty())
+    }
+
+    /// Follows the node's number of slots while the partition has repairs.
+    fn adapt_slots(&mut self) -> Result<(), Error> {
+        let PartitionLeader { node, partition } = &self.leader;
+        if read::status(&*partition.local_view()).map_err(internal_error)?.repairs == 0 {
+            return Ok(());
+        }
+        let max_shares =
+            node.adapt_repair_slots().saturating_mul(node.repairs.scheduler.shares_per_slot());
+        if max_shares != self.max_shares {
+            self.max_shares = max_shares;
+            self.gate = Arc::new(CommandGates::new(max_shares));
+        }
+        Ok(())
     }
 
     /// Retries the postponed repairs when a volume comes up or is declared lost, or a last copy is found.
@@ -233,10 +248,11 @@ impl RepairWorker {
         outlook: &RepairOutlook,
         seen: &mut BTreeSet<MetachunkKey>,
     ) -> Result<ScanEnd, RequestError> {
-        let (mut scanned, max_concurrent) = (0, self.leader.node.repairs.max_concurrent);
+        let slots = self.leader.node.repairs.scheduler.slots();
+        let mut scanned = 0;
         loop {
             // Usually the first entries are already running, and only the next one is needed.
-            let limit = (max_concurrent + 1).max(scanned).min(PAGE);
+            let limit = (slots + 1).max(scanned).min(PAGE);
             let page = {
                 let view = self.leader.partition.local_view();
                 read::repairs(&*view, after, limit).map_err(internal_error)?
@@ -293,7 +309,7 @@ impl RepairWorker {
         self.report_activity();
         // A metachunk that cannot survive another loss does not wait for other repairs.
         let shares_entries =
-            is_small && self.active.len() > repairs.max_concurrent && tolerance > 0;
+            is_small && self.active.len() > repairs.scheduler.slots() && tolerance > 0;
         let entry = entry::RepairAttempt {
             gate: shares_entries.then(|| self.gate.clone()),
             footers: self.footers.clone(),

@@ -1,0 +1,73 @@
+//! Divides the slots and the rates of repairs and moves among the metadata nodes that have such work.
+//!
+//! Each node counts them in its own replicas, so the nodes exchange no messages.
+
+use crate::{consensus::partition::Partition, node::Node};
+use model::Worker;
+use parking_lot::Mutex;
+use state::read;
+use std::{collections::BTreeSet, time::Duration};
+use tokio::time::Instant;
+
+/// The cluster has one slot for this many volumes. A rebuild keeps about as many busy.
+const VOLUMES_PER_SLOT: usize = 4;
+
+/// The most slots of one node.
+const MAX_SLOTS: usize = 256;
+
+/// How long a count is used.
+const COUNT_LIFETIME: Duration = Duration::from_secs(1);
+
+/// The last count, and its time.
+#[derive(Default)]
+pub(crate) struct BusyNodes(Mutex<Option<(Instant, NodeCounts)>>);
+
+#[derive(Clone, Copy)]
+struct NodeCounts {
+    /// The nodes that lead a partition with queued repairs.
+    repairing: usize,
+    /// The nodes that lead a partition with chunks. Only a leader knows whether some of those must move.
+    moving: usize,
+}
+
+impl Node {
+    /// This node's part of the rate for each volume, of [`Worker::Repair`] or [`Worker::Moves`]. 0 means no limit.
+    pub(crate) fn volume_rate(&self, worker: Worker) -> u64 {
+        let counts = self.busy_nodes();
+        let nodes = if worker == Worker::Repair { counts.repairing } else { counts.moving };
+        self.registry.settings().rate(worker).div_ceil(nodes.max(1) as u64)
+    }
+
+    /// Adapts the scheduler's slots to the cluster, unless the operator has set their number. Returns that number.
+    pub(crate) fn adapt_repair_slots(&self) -> usize {
+        let scheduler = &self.repairs.scheduler;
+        if self.config.adapts_repairs
+            && let Ok(map) = self.registry.logged_map()
+        {
+            let counts = self.busy_nodes();
+            let nodes = if counts.repairing > 0 { counts.repairing } else { counts.moving };
+            let local = map.volumes.iter().filter(|volume| volume.exists() && !volume.is_remote());
+            let slots = local.count().div_ceil(VOLUMES_PER_SLOT * nodes.max(1));
+            scheduler.set_slots(slots.min(MAX_SLOTS).max(self.config.repairs_at_once));
+        }
+        scheduler.slots()
+    }
+
+    fn busy_nodes(&self) -> NodeCounts {
+        let mut last = self.repairs.busy_nodes.0.lock();
+        if let Some((at, counts)) = *last
+            && at.elapsed() < COUNT_LIFETIME
+        {
+            return counts;
+        }
+        let repairing =
+            self.count_leaders(|view| read::status(view).is_ok_and(|it| it.repairs > 0));
+        let moving = self.count_leaders(read::has_blobs);
+        last.insert((Instant::now(), NodeCounts { repairing, moving })).1
+    }
+
+    fn count_leaders(&self, has_work: fn(&dyn kvstore::Read) -> bool) -> usize {
+        let busy = self.data_partitions().filter(|partition| has_work(&*partition.local_view()));
+        busy.filter_map(Partition::leader).collect::<BTreeSet<_>>().len()
+    }
+}
