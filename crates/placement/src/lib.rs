@@ -45,5 +45,5 @@ pub use domains::FailureDomains;
 pub use error::Error;
 pub use goal::GoalRules;
 pub use moves::{MoveDecision, plan_move};
-pub use place::{Placement, place};
+pub use place::{Placement, VolumeLine, place};
 pub use spare::replacements;

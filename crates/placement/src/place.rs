@@ -3,9 +3,9 @@
 use crate::{
     Error,
     candidate::CandidateList,
-    quota::{self, ONE_CHUNK},
+    quota::{self, ONE_CHUNK, interval_at, running_sums},
     seed::SeededRng,
-    spare::DomainLoads,
+    spare::{DomainLoads, FairShares},
 };
 use model::{Method, Spread, Volume, VolumeId};
 
@@ -30,43 +30,63 @@ pub fn place(
     spares: usize,
     seed: u64,
 ) -> Result<Placement, Error> {
-    let Spread { method, per_host } = spread.into();
-    let width = method.width();
-    let usable = |v: &&Volume| v.takes_chunks() && !avoid.contains(&v.id);
-    let candidates = CandidateList::new(volumes.iter().filter(usable), seed);
-    if candidates.list.len() < width {
-        return Err(too_few_volumes_error(volumes, method, avoid));
-    }
-    let tolerated = per_host.max(1);
-    let bound = quota::host_bound(&candidates.volumes_per_host(), width, tolerated);
-    let quotas = quota::quotas(&candidates, width, bound);
-
-    let mut random = SeededRng::new(seed);
-    let mut drawn = comb(&quotas, random.below(ONE_CHUNK));
-    // A domain's volumes are neighbours on the line. Shuffle, so that they do not all get data chunks.
-    random.shuffle(&mut drawn);
-    let mut loads = DomainLoads::new(&candidates, width, bound);
-    drawn.iter().for_each(|index| loads.add(*index));
-    Ok(Placement {
-        volumes: drawn.iter().map(|index| candidates.list[*index].id).collect(),
-        spares: loads.draw(spares, &mut random),
-        misplaced: bound > tolerated,
-    })
+    Ok(VolumeLine::new(volumes, spread.into(), avoid, seed)?.draw(spares, seed))
 }
 
-/// The indexes of the intervals that the teeth of a comb hit. The first tooth is at `offset`, and the teeth are
-/// `ONE_CHUNK` apart.
-fn comb(quotas: &[u64], offset: u64) -> Vec<usize> {
-    let (mut tooth, mut end) = (offset, 0);
-    let mut hit = Vec::with_capacity(model::MAX_WIDTH);
-    for (index, quota) in quotas.iter().enumerate() {
-        end += quota;
-        if tooth < end {
-            hit.push(index);
-            tooth += ONE_CHUNK;
+/// The volumes in one random order on the sampling line; see the crate's documentation. Building the line sorts all
+/// volumes, and a draw visits only a few. Draws from one line have the right probabilities, but only as many different
+/// sets of volumes as the line has volumes.
+pub struct VolumeLine {
+    candidates: CandidateList,
+    shares: FairShares,
+    /// Where the interval of each candidate ends.
+    ends: Vec<u64>,
+    width: usize,
+    misplaced: bool,
+}
+
+impl VolumeLine {
+    /// Skips volumes that accept no chunks or are in `avoid`.
+    pub fn new(
+        volumes: &[Volume],
+        Spread { method, per_host }: Spread,
+        avoid: &[VolumeId],
+        seed: u64,
+    ) -> Result<Self, Error> {
+        let width = method.width();
+        let usable = |v: &&Volume| v.takes_chunks() && !avoid.contains(&v.id);
+        let candidates = CandidateList::new(volumes.iter().filter(usable), seed);
+        if candidates.list.len() < width {
+            return Err(too_few_volumes_error(volumes, method, avoid));
+        }
+        let tolerated = per_host.max(1);
+        let bound = quota::host_bound(&candidates.volumes_per_host(), width, tolerated);
+        let ends = running_sums(quota::quotas(&candidates, width, bound));
+        let shares = FairShares::new(&candidates, width, bound);
+        Ok(Self { candidates, shares, ends, width, misplaced: bound > tolerated })
+    }
+
+    /// The number of volumes on the line.
+    pub fn volume_count(&self) -> usize {
+        self.ends.len()
+    }
+
+    /// Draws the volumes of a metachunk, and up to `spares` fallbacks.
+    pub fn draw(&self, spares: usize, seed: u64) -> Placement {
+        let mut random = SeededRng::new(seed);
+        let offset = random.below(ONE_CHUNK);
+        let teeth = (0..self.width as u64).map(|tooth| offset + tooth * ONE_CHUNK);
+        let mut drawn: Vec<_> = teeth.map(|point| interval_at(&self.ends, point)).collect();
+        // A domain's volumes are neighbours on the line. Shuffle, so that they do not all get data chunks.
+        random.shuffle(&mut drawn);
+        let mut loads = DomainLoads::new(&self.candidates, &self.shares);
+        drawn.iter().for_each(|index| loads.add(*index));
+        Placement {
+            volumes: drawn.iter().map(|index| self.candidates.list[*index].id).collect(),
+            spares: loads.draw(spares, &mut random),
+            misplaced: self.misplaced,
         }
     }
-    hit
 }
 
 fn too_few_volumes_error(volumes: &[Volume], method: Method, avoid: &[VolumeId]) -> Error {

@@ -65,3 +65,18 @@ fn divide(list: &[CandidateVolume], among: &[usize], total: u64, quota: &mut [u6
     let assigned: u64 = uncapped.iter().map(|index| quota[*index]).sum();
     uncapped.iter().take((remaining - assigned) as usize).for_each(|index| quota[*index] += 1);
 }
+
+/// The ends of intervals of these lengths, laid on a line one after another.
+pub(crate) fn running_sums(lengths: impl IntoIterator<Item = u64>) -> Vec<u64> {
+    let mut sum = 0;
+    let add = |length| {
+        sum += length;
+        sum
+    };
+    lengths.into_iter().map(add).collect()
+}
+
+/// The index of the interval that contains a point of the line.
+pub(crate) fn interval_at(ends: &[u64], point: u64) -> usize {
+    ends.partition_point(|end| *end <= point)
+}

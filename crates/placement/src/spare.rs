@@ -2,10 +2,13 @@
 
 use crate::{
     candidate::{CandidateList, LEVELS},
-    quota,
+    quota::{self, interval_at, running_sums},
     seed::SeededRng,
 };
 use model::{Spread, Volume, VolumeId};
+
+/// How many volumes a draw tries before it visits all.
+const MAX_GUESSES: usize = 8;
 
 /// Chooses up to `count` volumes for the lost chunks of a metachunk whose other chunks are on `keep`, best first. They
 /// are drawn by weight from the first of these sets that is not empty: volumes that keep every domain within its fair
@@ -25,7 +28,8 @@ pub fn replacements<'a>(
     let Spread { method, per_host } = spread.into();
     let width = method.width();
     let bound = quota::host_bound(&candidates.volumes_per_host(), width, per_host.max(1));
-    let mut loads = DomainLoads::new(&candidates, width, bound);
+    let shares = FairShares::new(&candidates, width, bound);
+    let mut loads = DomainLoads::new(&candidates, &shares);
     for (index, candidate) in candidates.list.iter().enumerate() {
         if keep.contains(&candidate.id) {
             loads.add(index);
@@ -34,32 +38,50 @@ pub fn replacements<'a>(
     loads.draw(count, &mut SeededRng::new(seed))
 }
 
-/// How many chunks of a metachunk each failure domain holds.
-pub(crate) struct DomainLoads<'a> {
-    candidates: &'a CandidateList,
-    taken: Vec<bool>,
-    /// By level and domain: the chunks it has, and its fair share of them.
-    domains: [Vec<(usize, usize)>; LEVELS],
+/// How many chunks of a metachunk each failure domain should hold.
+pub(crate) struct FairShares {
+    /// By level and domain.
+    domains: [Vec<usize>; LEVELS],
+    /// The limit of each host.
     bound: usize,
+    /// For each candidate, the sum of the weights up to and including its own.
+    weight_sums: Vec<u64>,
 }
 
-impl<'a> DomainLoads<'a> {
-    pub(crate) fn new(candidates: &'a CandidateList, width: usize, bound: usize) -> Self {
-        let total = candidates.list.iter().map(|c| c.weight).sum::<u64>().max(1);
+impl FairShares {
+    pub(crate) fn new(candidates: &CandidateList, width: usize, bound: usize) -> Self {
+        let weight_sums = running_sums(candidates.list.iter().map(|c| c.weight));
+        let total = weight_sums.last().copied().unwrap_or(1);
         let domains = std::array::from_fn(|level| {
             let mut weights = vec![0; candidates.counts[level]];
             candidates.list.iter().for_each(|c| weights[c.domains[level]] += c.weight);
             let fair = |weight: u64| (width as u64 * weight).div_ceil(total) as usize;
-            weights.into_iter().map(|weight| (0, fair(weight))).collect()
+            weights.into_iter().map(fair).collect()
         });
-        Self { candidates, taken: vec![false; candidates.list.len()], domains, bound }
+        Self { domains, bound, weight_sums }
+    }
+}
+
+/// How many chunks of a metachunk each failure domain holds.
+pub(crate) struct DomainLoads<'a> {
+    candidates: &'a CandidateList,
+    shares: &'a FairShares,
+    taken: Vec<bool>,
+    /// By level and domain.
+    loads: [Vec<usize>; LEVELS],
+}
+
+impl<'a> DomainLoads<'a> {
+    pub(crate) fn new(candidates: &'a CandidateList, shares: &'a FairShares) -> Self {
+        let loads = candidates.counts.map(|domains| vec![0; domains]);
+        Self { candidates, shares, taken: vec![false; candidates.list.len()], loads }
     }
 
     /// Counts a chunk on the candidate volume at `index`.
     pub(crate) fn add(&mut self, index: usize) {
         self.taken[index] = true;
         for (level, domain) in self.candidates.list[index].domains.iter().enumerate() {
-            self.domains[level][*domain].0 += 1;
+            self.loads[level][*domain] += 1;
         }
     }
 
@@ -67,11 +89,30 @@ impl<'a> DomainLoads<'a> {
     pub(crate) fn draw(mut self, count: usize, random: &mut SeededRng) -> Vec<VolumeId> {
         let mut drawn = Vec::new();
         while drawn.len() < count {
-            let Some(index) = self.draw_one(random) else { break };
+            let Some(index) = self.guess_one(random).or_else(|| self.draw_one(random)) else {
+                break;
+            };
             self.add(index);
             drawn.push(self.candidates.list[index].id);
         }
         drawn
+    }
+
+    /// Draws as [`Self::draw_one`] does, without visiting every volume: by weight among all, until a volume violates no
+    /// more than every volume must. May find none.
+    fn guess_one(&self, random: &mut SeededRng) -> Option<usize> {
+        let sums = &self.shares.weight_sums;
+        let total = *sums.last()?;
+        let is_level_full = |level: usize| {
+            (0..self.candidates.counts[level]).all(|domain| self.has_its_share(level, domain))
+        };
+        let unavoidable = usize::from((0..LEVELS).any(is_level_full));
+        let mut guesses = (0..MAX_GUESSES).map(|_| interval_at(sums, random.below(total)));
+        guesses.find(|index| !self.taken[*index] && self.violation(*index) == unavoidable)
+    }
+
+    fn has_its_share(&self, level: usize, domain: usize) -> bool {
+        self.loads[level][domain] >= self.shares.domains[level][domain]
     }
 
     fn draw_one(&self, random: &mut SeededRng) -> Option<usize> {
@@ -90,10 +131,9 @@ impl<'a> DomainLoads<'a> {
     /// The rule that one more chunk on a volume would violate: 0 none, 1 a fair share, 2 or more the limit of its host.
     fn violation(&self, index: usize) -> usize {
         let domains = &self.candidates.list[index].domains;
-        let load_and_share = |level: usize| self.domains[level][domains[level]];
-        let on_host = load_and_share(LEVELS - 1).0;
-        match (0..LEVELS).any(|level| load_and_share(level).0 >= load_and_share(level).1) {
-            _ if on_host >= self.bound => 2 + on_host - self.bound,
+        let on_host = self.loads[LEVELS - 1][domains[LEVELS - 1]];
+        match (0..LEVELS).any(|level| self.has_its_share(level, domains[level])) {
+            _ if on_host >= self.shares.bound => 2 + on_host - self.shares.bound,
             true => 1,
             false => 0,
         }

@@ -1,7 +1,7 @@
 mod goals;
 
 use crate::{
-    Error,
+    Error, VolumeLine,
     candidate::{CandidateList, LEVELS},
     place,
     quota::{ONE_CHUNK, quotas},
@@ -92,6 +92,29 @@ fn an_even_cluster_gives_every_host_one_chunk() {
             assert_eq!(count, if domain.contains('.') { 1 } else { 3 }, "{domain}");
         }
     }
+}
+
+#[test]
+fn draws_from_one_line_follow_the_weights_and_keep_spares_on_other_hosts() {
+    let mut volumes = grid(30, 4);
+    volumes[0].capacity *= 3;
+    let line = VolumeLine::new(&volumes, EC63.into(), &[], 1).unwrap();
+    let mut chunks = BTreeMap::<VolumeId, usize>::new();
+    let mut spares = chunks.clone();
+    for seed in 0..20_000 {
+        let placement = line.draw(1, seed);
+        let all = [&placement.volumes[..], &placement.spares].concat();
+        assert!(
+            counts(&volumes, &all).into_iter().all(|(domain, n)| n == 1 || !domain.contains('.'))
+        );
+        placement.volumes.iter().for_each(|id| *chunks.entry(*id).or_default() += 1);
+        *spares.entry(placement.spares[0]).or_default() += 1;
+    }
+    for volume in &volumes {
+        let expected = 20_000.0 * 9.0 * (volume.capacity >> 40) as f64 / 122.0;
+        assert!((chunks[&volume.id] as f64 / expected - 1.0).abs() < 0.1, "{}", volume.id);
+    }
+    assert!(spares.len() > 100);
 }
 
 #[test]

@@ -13,6 +13,7 @@ mod login_throttle;
 mod membership;
 mod open;
 pub(crate) mod packer;
+pub(crate) mod placement_cache;
 mod policies;
 pub(crate) mod quotas;
 pub(crate) mod registry;
@@ -106,6 +107,7 @@ pub struct NodeState {
     pub(crate) repairs: RepairState,
     pub(crate) workers: WorkerState,
     pub(crate) backlog: InlineBacklog,
+    pub(crate) placements: placement_cache::PlacementCache,
     pub(crate) policies: PoliciesInUse,
     pub(crate) ledgers: QuotaLedgers,
     pub(crate) vaults: vaults::VaultReports,

@@ -103,6 +103,7 @@ impl Node {
                 downloads: Default::default(),
                 repairs: RepairState::new(config.repairs_at_once, config.adapts_repairs),
                 workers: WorkerState::default(),
+                placements: Default::default(),
                 policies: PoliciesInUse::default(),
                 backlog: InlineBacklog::default(),
                 ledgers: Default::default(),

@@ -3,7 +3,7 @@
 use super::commit::blob_from;
 use crate::{
     consensus::partition::RequestError,
-    node::chunk_rpc::volume_refs,
+    node::{chunk_rpc::volume_refs, placement_cache::LineKey},
     service::{Services, auth::capabilities::UploadTerms, parse_container, read_failed},
 };
 use model::{
@@ -114,11 +114,20 @@ impl Services {
             .into());
         }
 
-        let avoid: Vec<_> = message.avoid.into_iter().map(VolumeId).collect();
+        let key = LineKey {
+            class: terms.class.clone(),
+            spread: goals.spread(&policy.name, policy.method),
+            avoid: message.avoid.iter().copied().map(VolumeId).collect(),
+        };
+        let place = |_| {
+            let seed = u64::from_le_bytes(self.node.seams.random_bytes());
+            match self.node.placements.line(&map, &key, seed) {
+                Some(line) => Ok(line.draw(SPARES, seed)),
+                None => self.place_in_class(&map, &goals, &policy, key.class.as_ref(), &key.avoid),
+            }
+        };
         let count = message.metachunks.clamp(1, MAX_METACHUNKS);
-        let placements = (0..count)
-            .map(|_| self.place_in_class(&map, &goals, &policy, terms.class.as_ref(), &avoid))
-            .collect::<Result<Vec<_>, Error>>()?;
+        let placements = (0..count).map(place).collect::<Result<Vec<_>, Error>>()?;
         let width = policy.method.width();
         let placed: BTreeSet<_> = placements.iter().flat_map(all_volumes).collect();
         // Metadata nodes of earlier releases reject a proof with terms.

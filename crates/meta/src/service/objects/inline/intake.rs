@@ -114,9 +114,11 @@ impl Services {
 /// The losses that a pack written now would survive; `None` if none can be placed. Placement fails only for lack of
 /// volumes, so counting them is enough. Remote volumes get no packs, because compaction would read them back.
 pub(super) fn pack_tolerance(map: &ClusterMap, policy: &Policy) -> Option<u32> {
-    let (method, pool) = (policy.method, map.pool_of(&policy.name));
-    let existing = pool.iter().filter(|v| v.exists() && !v.is_remote());
-    let writable = pool.iter().filter(|v| v.takes_chunks()).take(method.width()).count();
+    let method = policy.method;
+    let class = map.classes.get(&policy.name);
+    let pool = map.volumes.iter().filter(|v| v.class() == class);
+    let existing = pool.clone().filter(|v| v.exists() && !v.is_remote());
+    let writable = pool.filter(|v| v.takes_chunks()).take(method.width()).count();
     let placeable =
         existing.take(method.width()).count() == method.width() && writable >= method.quorum();
     placeable.then(|| (writable - method.data()) as u32)
