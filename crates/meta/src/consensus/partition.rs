@@ -5,7 +5,7 @@ use super::{
     raft::{EncodedEntry, Membership, Raft, TypeConfig},
 };
 use crate::{
-    peers::{admission_state::AdmissionState, peer_set::PeerSet},
+    peers::{admission_state::AdmissionState, connections::PeerConnections, peer_set::PeerSet},
     storage::{
         applied_state::AppliedState, free_space::SpaceMonitor, goal_watch::GoalWatch,
         log_time::LogTime,
@@ -141,6 +141,7 @@ impl Partition {
         replica: ReplicaParts,
         admission: Arc<AdmissionState>,
         space: Arc<SpaceMonitor>,
+        peers: Arc<PeerConnections>,
     ) -> Self {
         let (proposals, queue) = CommandLanes::new();
         let (readers, requests) = mpsc::unbounded_channel();
@@ -148,6 +149,7 @@ impl Partition {
             replica.raft.clone(),
             replica.store.clone(),
             admission.clone(),
+            peers,
             queue,
         ));
         tokio::spawn(confirm_reads(replica.raft.clone(), requests));

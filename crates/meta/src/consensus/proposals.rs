@@ -8,7 +8,9 @@ use super::{
     partition::{DEADLINE, RequestError, unknown_outcome},
     raft::{BatchReplies, CommandBatch, EncodedEntry, Raft, TypeConfig, sequence},
 };
-use crate::peers::{admission_state::AdmissionState, connections::MESSAGE_BYTES};
+use crate::peers::{
+    admission_state::AdmissionState, connections::PeerConnections, window::MIN_WINDOW_BYTES,
+};
 use kvstore::Store;
 use model::Error;
 use openraft::{
@@ -22,11 +24,12 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-/// Maximum batches in flight per partition: the next batch is sent while the previous one is synced. A single voter has
-/// no followers to send to, so it keeps one batch in flight while the next one grows.
-const BATCHES_AHEAD: u32 = 2;
+/// The permits for a partition's batches in flight. A batch takes half of them, so the next one is sent while the
+/// previous one is synced. A full batch takes only its part of two send windows. A single voter has no followers to send
+/// to, so it keeps one batch in flight while the next one grows.
+const PERMITS: usize = 64;
 
-/// Maximum batch size of a single voter. Larger groups use [`MESSAGE_BYTES`].
+/// Maximum batch size of a single voter. Larger groups use [`MIN_WINDOW_BYTES`].
 const SOLO_BATCH_BYTES: usize = 512 * 1024;
 
 /// How long a single voter waits after a batch for its callers' next commands. A batch costs as much CPU time as
@@ -60,18 +63,26 @@ pub async fn propose_batches(
     raft: Raft,
     store: Arc<dyn Store>,
     admission: Arc<AdmissionState>,
+    peers: Arc<PeerConnections>,
     mut lanes: CommandLanes,
 ) {
     // The latest time that a command carried.
     let mut log_time = 0;
-    let in_flight = Arc::new(Semaphore::new(BATCHES_AHEAD as usize));
+    let in_flight = Arc::new(Semaphore::new(PERMITS));
     let mut last_batch_len = 0;
+    let mut was_full = false;
     loop {
         let is_sole_voter =
             raft.metrics().borrow_watched().membership_config.voter_ids().count() == 1;
-        let (permits, bytes) =
-            if is_sole_voter { (BATCHES_AHEAD, SOLO_BATCH_BYTES) } else { (1, MESSAGE_BYTES) };
-        let Ok(permit) = in_flight.clone().acquire_many_owned(permits).await else { return };
+        let full_batch_permits = || PERMITS / 2 * MIN_WINDOW_BYTES / peers.largest_window_bytes();
+        let (permits, bytes) = match (is_sole_voter, was_full) {
+            (true, _) => (PERMITS, SOLO_BATCH_BYTES),
+            (false, true) => (full_batch_permits(), MIN_WINDOW_BYTES),
+            (false, false) => (PERMITS / 2, MIN_WINDOW_BYTES),
+        };
+        let Ok(mut permit) = in_flight.clone().acquire_many_owned(permits as u32).await else {
+            return;
+        };
         let callers = last_batch_len + lanes.queued();
         let expected = if is_sole_voter && callers >= LINGER_CALLERS { callers } else { 1 };
         if !lanes.gather(expected, Instant::now() + LINGER).await {
@@ -79,6 +90,10 @@ pub async fn propose_batches(
         }
         let mut batch = lanes.take(bytes);
         last_batch_len = batch.len();
+        was_full = !is_sole_voter && lanes.has_left_commands();
+        if was_full {
+            drop(permit.split(permits.saturating_sub(full_batch_permits())));
+        }
         if batch.is_empty() {
             continue;
         }

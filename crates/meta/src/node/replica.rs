@@ -82,7 +82,8 @@ impl ReplicaOpener<'_> {
         self.snapshots.insert(id, snapshots);
         let replica = ReplicaParts { raft, store, applied, opened_at, applied_state };
         let (admission, space) = (self.admission.clone(), self.space.clone());
-        let partition = Partition::new(id, self.id.0, replica, admission, space);
+        let partition =
+            Partition::new(id, self.id.0, replica, admission, space, self.peers.clone());
         self.partitions.insert(id, partition);
         Ok(())
     }

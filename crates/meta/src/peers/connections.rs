@@ -1,6 +1,9 @@
 //! Connections to the other metadata nodes, one per address.
 
-use super::outage_log::OutageLog;
+use super::{
+    outage_log::OutageLog,
+    window::{MIN_WINDOW_BYTES, SendWindow},
+};
 use model::Error;
 use parking_lot::Mutex;
 use proto::v1::{
@@ -9,7 +12,6 @@ use proto::v1::{
     users_client::UsersClient, volumes_client::VolumesClient,
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::service::interceptor::InterceptedService;
 use transport::{AccessKey, AuthInterceptor, Channel, Connect, HttpPool};
 
@@ -33,8 +35,8 @@ pub struct PeerConnections {
     key: AccessKey,
     /// By address and timeout.
     channels: Mutex<BTreeMap<(String, Duration), PeerConnection>>,
-    /// By address: the remaining send window for log entries, in bytes.
-    windows: Mutex<BTreeMap<String, Arc<Semaphore>>>,
+    /// By address.
+    windows: Mutex<BTreeMap<String, Arc<SendWindow>>>,
     /// The peers that do not respond to Raft messages.
     pub outages: OutageLog,
     /// The connections for probes of links.
@@ -54,12 +56,14 @@ impl PeerConnections {
         }
     }
 
-    /// Reserves `bytes` of a peer's send window, which all partitions share in turn.
-    pub async fn reserve(&self, address: &str, bytes: usize) -> Option<OwnedSemaphorePermit> {
-        let new_window = || Arc::new(Semaphore::new(MESSAGE_BYTES));
-        let window =
-            self.windows.lock().entry(address.to_owned()).or_insert_with(new_window).clone();
-        window.acquire_many_owned(bytes.min(MESSAGE_BYTES) as u32).await.ok()
+    /// A peer's send window.
+    pub fn window(&self, address: &str) -> Arc<SendWindow> {
+        self.windows.lock().entry(address.to_owned()).or_default().clone()
+    }
+
+    /// The size of the largest send window.
+    pub fn largest_window_bytes(&self) -> usize {
+        self.windows.lock().values().map(|window| window.bytes()).max().unwrap_or(MIN_WINDOW_BYTES)
     }
 
     fn connection(&self, address: &str, deadline: Duration) -> Result<PeerConnection, Error> {
@@ -116,9 +120,3 @@ impl PeerConnections {
         Ok(VolumesClient::new(self.connection(address, CHUNK_DEADLINE)?))
     }
 }
-
-/// Maximum bytes of log entries per message to a follower, unless a single entry is larger. It also bounds the large
-/// messages of all partitions to one node together. Heartbeats queue behind them, and need a response within their
-/// interval; these bytes take a third of that interval at 20 Mbit/s. The cost is that a node receives at most this much
-/// per round trip and sync.
-pub const MESSAGE_BYTES: usize = 256 * 1024;

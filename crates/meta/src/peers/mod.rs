@@ -5,3 +5,4 @@ pub(crate) mod clock_skew;
 pub(crate) mod connections;
 pub(crate) mod outage_log;
 pub(crate) mod peer_set;
+pub mod window;

@@ -7,7 +7,7 @@ use super::harness::{
 use crate::{
     Node,
     consensus::raft::LogStore,
-    peers::connections::MESSAGE_BYTES,
+    peers::window::{MAX_ENTRIES_BYTES, MIN_WINDOW_BYTES},
     worker::{idle_compaction::reclaim_space, maintenance::snapshot_and_purge},
 };
 use model::PartitionId;
@@ -226,21 +226,35 @@ async fn messages_to_followers_are_small() {
     let cluster = NodeCluster::new(2);
     let nodes = cluster.start().await;
     let node = leader(&nodes).await;
-    create_accounts(&node, 0..1500).await;
+    create_accounts(&node, 0..2500).await;
     let (first, last) = node.wal.bounds(1).unwrap();
     let bytes =
         |entries: Vec<wal::LogEntry>| entries.iter().map(|e| e.payload.len()).sum::<usize>();
     for index in first..=last {
         let entry = node.wal.entries(1, index..index + 1, usize::MAX).await.unwrap();
         // Each command has a few bytes of framing.
-        assert!(bytes(entry) < MESSAGE_BYTES + MESSAGE_BYTES / 16, "entry {index}");
+        assert!(bytes(entry) < MIN_WINDOW_BYTES + MIN_WINDOW_BYTES / 16, "entry {index}");
     }
     let mut log = LogStore::new(node.id().0, 1, node.wal.clone());
     let message = log.limited_get_log_entries(first, last + 1).await.unwrap();
     let end = first + message.len() as u64;
     let sent = node.wal.entries(1, first..end, usize::MAX).await.unwrap();
-    assert!(bytes(sent) <= MESSAGE_BYTES);
+    assert!(end <= last && bytes(sent) <= MAX_ENTRIES_BYTES);
     drop(node);
+    close_all(nodes).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_catches_up_with_more_entries_than_its_window_holds() {
+    let cluster = NodeCluster::new(3);
+    let mut nodes = cluster.start().await;
+    let first = leader(&nodes).await;
+    let lagging = nodes.iter().position(|node| node.id() != first.id()).unwrap();
+    nodes.remove(lagging).close().await;
+    create_accounts(&first, 0..4000).await;
+    nodes.push(cluster.open(lagging).await);
+    wait_for("the follower has all accounts", || account_count(&nodes[2]) == 4000).await;
+    drop(first);
     close_all(nodes).await;
 }
 

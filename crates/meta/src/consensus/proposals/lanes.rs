@@ -68,6 +68,11 @@ impl CommandLanes {
         self.lanes.iter().map(|lane| lane.front.len() + lane.channel.len()).sum()
     }
 
+    /// Whether the last batch had no room for a command.
+    pub fn has_left_commands(&self) -> bool {
+        self.lanes.iter().any(|lane| !lane.front.is_empty())
+    }
+
     /// Waits for a command, and then until `deadline` for `expected` commands or a full batch. Returns false once the
     /// sender is dropped.
     pub async fn gather(&mut self, expected: usize, deadline: Instant) -> bool {

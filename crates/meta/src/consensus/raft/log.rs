@@ -1,7 +1,7 @@
 //! One partition's log, kept in the log shared by the process.
 
 use super::{CommandBatch, EncodedEntry, Entry, LogId, TypeConfig, Vote};
-use crate::peers::connections::MESSAGE_BYTES;
+use crate::peers::window::MAX_ENTRIES_BYTES;
 use bytes::Bytes;
 use openraft::{
     EntryPayload, LogState, RaftLogReader,
@@ -130,7 +130,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
         start: u64,
         end: u64,
     ) -> Result<Vec<Entry>, io::Error> {
-        self.read(start..end, MESSAGE_BYTES).await
+        self.read(start..end, MAX_ENTRIES_BYTES).await
     }
 }
 

@@ -154,17 +154,25 @@ impl RaftNetworkV2<TypeConfig> for RaftConnection {
 
     async fn append_entries(
         &mut self,
-        request: AppendEntriesRequest<TypeConfig>,
+        mut request: AppendEntriesRequest<TypeConfig>,
         _: RPCOption,
     ) -> Rpc<AppendResult<TypeConfig>> {
-        let bytes = request.entries.iter().map(command_bytes).sum();
-        let _window = match bytes > LARGE_BYTES {
-            true => self.peers.reserve(&self.address, bytes).await,
-            false => None,
-        };
+        let mut bytes = request.entries.iter().map(command_bytes).sum();
+        let window = (bytes > LARGE_BYTES).then(|| self.peers.window(&self.address));
+        let mut reservation = None;
+        if let Some(window) = &window {
+            // Openraft sends the remaining entries once it sees that the follower has accepted only these.
+            while bytes > window.bytes() && request.entries.len() > 1 {
+                bytes -= request.entries.pop().as_ref().map_or(0, command_bytes);
+            }
+            reservation = Some(window.reserve(bytes).await);
+        }
         let sent =
-            self.call(&request, async |mut peer, message| peer.append_entries(message).await);
-        let response: AppendResponse = sent.await.map_err(unreachable::<RPCError<_>>)?;
+            self.call(&request, async |mut peer, message| peer.append_entries(message).await).await;
+        if let Some(reservation) = reservation {
+            reservation.finish(sent.is_ok());
+        }
+        let response: AppendResponse = sent.map_err(unreachable::<RPCError<_>>)?;
         let result = response.into_result(request.prev_log_id, request.last_log_id());
         result.ok_or_else(|| {
             unreachable(failed("the follower reports a conflict before the first entry"))
