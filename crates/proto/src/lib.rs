@@ -35,6 +35,12 @@ pub const QUOTA_HEADER: &str = "x-cairn-quota";
 /// The header that marks a daemon's metadata call as a gateway's, which fills Swift archives itself.
 pub const GATEWAY_HEADER: &str = "x-cairn-gateway";
 
+/// The header with which a look-up accepts a response that lacks the changes of the last [`RECENT_READ_AGE`].
+pub const RECENT_READ_HEADER: &str = "x-cairn-recent";
+
+/// How long a leader's state counts as recent after a majority has confirmed its leadership.
+pub const RECENT_READ_AGE: std::time::Duration = std::time::Duration::from_secs(1);
+
 /// The header with the time after which an attempt must change nothing: microseconds since 1970, by the receiver's clock.
 pub const EXPIRES_HEADER: &str = "x-cairn-expires";
 

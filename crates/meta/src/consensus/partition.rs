@@ -118,6 +118,8 @@ struct PartitionInner {
     observed_silence: parking_lot::Mutex<Duration>,
     /// Until when this replica yields leadership.
     yields_until: parking_lot::Mutex<Instant>,
+    /// When this replica last began to hand its leadership over.
+    handover_at: parking_lot::Mutex<Option<Instant>>,
     /// The timers as they were last set.
     timers: parking_lot::Mutex<Option<Timers>>,
 }
@@ -168,6 +170,7 @@ impl Partition {
                 last_leader_message,
                 observed_silence: Duration::MAX.into(),
                 yields_until,
+                handover_at: Default::default(),
                 timers: Default::default(),
             }),
         }
@@ -261,6 +264,11 @@ impl Partition {
     pub fn yield_for(&self, time: Duration) {
         let mut until = self.inner.yields_until.lock();
         *until = (*until).max(Instant::now() + time);
+    }
+
+    /// Records the start of a handover. The successor may lead before this replica learns of it.
+    pub fn note_handover(&self) {
+        *self.inner.handover_at.lock() = Some(Instant::now());
     }
 
     /// Records that a message from a leader arrived.
@@ -420,6 +428,23 @@ impl Partition {
         Ok(self.inner.replica.store.snapshot())
     }
 
+    /// A view that includes everything acknowledged [`proto::RECENT_READ_AGE`] ago, if this replica leads and a quorum has
+    /// responded to it since. It costs no round trip. It suffices to admit a write, because a deposed leader commits nothing.
+    pub fn recent_view(&self) -> Option<Box<dyn Read>> {
+        let is_recent = {
+            let metrics = self.inner.replica.raft.metrics();
+            let metrics = metrics.borrow_watched();
+            let confirmed = metrics.last_quorum_acked;
+            self.is_caught_up_leader(&metrics)
+                && confirmed
+                    .is_some_and(|at| openraft::Instant::elapsed(&*at) < proto::RECENT_READ_AGE)
+        };
+        let is_handing_over =
+            self.inner.handover_at.lock().is_some_and(|at| at.elapsed() < MAX_LEADER_SILENCE);
+        (is_recent && !is_handing_over && !self.is_yielding())
+            .then(|| self.inner.replica.store.snapshot())
+    }
+
     /// Returns once a quorum has confirmed that this replica leads.
     async fn confirm_leadership(&self) -> Result<(), RequestError> {
         let (reply_to, receiver) = oneshot::channel();
@@ -457,15 +482,17 @@ impl Partition {
         let voters = metrics.membership_config.membership().get_joint_config();
         let is_sole_voter =
             matches!(&voters[..], [only] if only.len() == 1 && only.contains(&self.inner.node));
+        is_sole_voter && self.is_caught_up_leader(&metrics)
+    }
+
+    /// Whether this replica leads, and has applied everything that was acknowledged before its start and its term.
+    fn is_caught_up_leader(&self, metrics: &RaftMetrics<TypeConfig>) -> bool {
         // After a restart, a sole voter may still lead in the same term, with entries that are not applied yet.
         let caught_up = metrics.last_applied.is_some_and(|applied| {
             applied.leader_id.term == metrics.current_term
                 && applied.index >= self.inner.replica.opened_at
         });
-        is_sole_voter
-            && caught_up
-            && metrics.state == ServerState::Leader
-            && metrics.running_state.is_ok()
+        caught_up && metrics.state == ServerState::Leader && metrics.running_state.is_ok()
     }
 
     /// Whether this replica is on the node with `id`.

@@ -92,6 +92,7 @@ impl Node {
 
     async fn hand_over_to(&self, partition: &Partition, successor: u64) {
         tracing::info!(partition = %partition.id(), successor, "handing over the leadership of a partition");
+        partition.note_handover();
         let raft = partition.raft();
         let handover = async {
             raft.trigger().transfer_leader(successor).await.ok()?;

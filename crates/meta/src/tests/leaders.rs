@@ -211,6 +211,22 @@ async fn a_leader_that_has_lost_its_majority_is_not_ready() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn only_a_leader_that_a_majority_has_just_confirmed_has_a_recent_view() {
+    let cluster = NodeCluster::new(3);
+    let mut nodes = cluster.start().await;
+    let lone_leader = pinned_leader(&nodes).await;
+    let partition = data_partition(&lone_leader);
+    wait_for("the leader has a recent view", || partition.recent_view().is_some()).await;
+    let survivor = nodes.remove(nodes.iter().position(|n| n.id() == lone_leader.id()).unwrap());
+    assert!(nodes.iter().all(|follower| data_partition(follower).recent_view().is_none()));
+    close_all(nodes).await;
+    tokio::time::sleep(proto::RECENT_READ_AGE).await;
+    assert!(partition.is_leader() && partition.recent_view().is_none());
+    drop((lone_leader, partition));
+    survivor.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_leader_that_resigns_is_succeeded_without_an_election_timeout() {
     let cluster = NodeCluster::new(3);
     let nodes = cluster.start().await;

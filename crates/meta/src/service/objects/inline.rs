@@ -62,41 +62,60 @@ impl Services {
             verify_inline_data(message.content, object.size, hash_from(object.hash.clone())?)?;
         let request_id = take(&mut object.request_id);
 
-        let view = partition.linearizable_view().await?;
-        let ((map, goals), now) = (self.node.registry.map_and_goals()?, self.log_time(partition)?);
-        let target = container_and_policy(&*view, &map, &goals, &id, &object);
-        let policy = target.as_ref().ok().map(|(_, policy)| *policy);
-        let admitted = async {
-            if !age::is_timely(object.first_sent, now) {
-                return Err(DeclineReason::Untimely);
-            }
-            let (container, policy) = target?;
-            check_frozen(&container, now)?;
-            self.check_container_quota(&*view, &container, &object)?;
-            let offer = InlineOffer { map: &map, policy, size: object.size, request_bytes };
-            Ok((self.admit_offer(partition, offer).await?, container.incarnation, policy))
-        };
-        let reply = match admitted.await {
-            Ok((_backlog_guard, current_incarnation, policy)) => {
-                drop(view);
-                let incarnation =
-                    if object.incarnation == 0 { current_incarnation } else { object.incarnation };
-                object.policy = policy.name.to_string();
-                object.content.get_or_insert_with(|| {
-                    ContentId::ascending(self.node.now(), self.node.seams.random_bytes()).0.to_vec()
-                });
-                let command =
-                    self.store_command(id, object, VersionPayload::Bytes { incarnation, bytes })?;
-                self.propose_version(partition, &request_id, command, quota_account, writer).await?
-            }
-            Err(declined) => match age::recorded_result(&*view, &request_id)? {
-                Some(reply) => reply,
-                None => return self.decline(partition, declined),
-            },
-        };
-        let outcome = Outcome::Stored(store_response(partition, &map, policy, reply)?);
-        let policy = policy.map(|policy| policy.name.to_string()).unwrap_or_default();
-        Ok(v1::SmallResponse { policy, ..self.respond(partition, outcome) })
+        // Only a linearizable view can decline, so an attempt that a recent view does not admit is checked again.
+        let mut recent_view = partition.recent_view();
+        loop {
+            let may_decline = recent_view.is_none();
+            let view = match recent_view.take() {
+                Some(view) => view,
+                None => partition.linearizable_view().await?,
+            };
+            let ((map, goals), now) =
+                (self.node.registry.map_and_goals()?, self.log_time(partition)?);
+            let target = container_and_policy(&*view, &map, &goals, &id, &object);
+            let policy = target.as_ref().ok().map(|(_, policy)| *policy);
+            let admitted = async {
+                if !age::is_timely(object.first_sent, now) {
+                    return Err(DeclineReason::Untimely);
+                }
+                let (container, policy) = target?;
+                check_frozen(&container, now)?;
+                self.check_container_quota(&*view, &container, &object)?;
+                let offer = InlineOffer { map: &map, policy, size: object.size, request_bytes };
+                Ok((self.admit_offer(partition, offer).await?, container.incarnation, policy))
+            };
+            let reply = match admitted.await {
+                Ok((_backlog_guard, current_incarnation, policy)) => {
+                    drop(view);
+                    let incarnation = if object.incarnation == 0 {
+                        current_incarnation
+                    } else {
+                        object.incarnation
+                    };
+                    object.policy = policy.name.to_string();
+                    object.content.get_or_insert_with(|| {
+                        ContentId::ascending(self.node.now(), self.node.seams.random_bytes())
+                            .0
+                            .to_vec()
+                    });
+                    let command = self.store_command(
+                        id,
+                        object,
+                        VersionPayload::Bytes { incarnation, bytes },
+                    )?;
+                    self.propose_version(partition, &request_id, command, quota_account, writer)
+                        .await?
+                }
+                Err(_) if !may_decline => continue,
+                Err(declined) => match age::recorded_result(&*view, &request_id)? {
+                    Some(reply) => reply,
+                    None => return self.decline(partition, declined),
+                },
+            };
+            let outcome = Outcome::Stored(store_response(partition, &map, policy, reply)?);
+            let policy = policy.map(|policy| policy.name.to_string()).unwrap_or_default();
+            return Ok(v1::SmallResponse { policy, ..self.respond(partition, outcome) });
+        }
     }
 
     /// Imports a small object into a snapshot. This needs no age check: the request specifies its version, and only its

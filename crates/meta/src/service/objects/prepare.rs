@@ -2,7 +2,7 @@
 
 use super::commit::blob_from;
 use crate::{
-    consensus::partition::RequestError,
+    consensus::partition::{Partition, RequestError},
     node::{chunk_rpc::volume_refs, placement_cache::LineKey},
     service::{Services, auth::capabilities::UploadTerms, parse_container, read_failed},
 };
@@ -35,31 +35,52 @@ impl Services {
         partition.check_is_leader()?;
         self.node.admission.check_log()?;
         self.node.space.check_growth().await?;
+        // The commit checks a new upload again. An error is final, so only a linearizable view may cause one.
+        let is_new_upload = message.blob.is_empty()
+            && message.append_to.is_none()
+            && message.job.is_none()
+            && message.session.is_none();
+        if is_new_upload
+            && let Some(view) = partition.recent_view()
+            && let Ok(prepared) =
+                self.prepare_in(partition, &*view, id, &message, quota_account.clone()).await
+        {
+            return Ok(prepared);
+        }
+        let view = partition.linearizable_view().await?;
+        self.prepare_in(partition, &*view, id, &message, quota_account).await
+    }
+
+    async fn prepare_in(
+        &self,
+        partition: &Partition,
+        view: &dyn kvstore::Read,
+        id: ContainerId,
+        message: &v1::PrepareRequest,
+        quota_account: Option<AccountName>,
+    ) -> Result<v1::PrepareResponse, RequestError> {
         let requested: Option<PolicyName> =
             message.policy.as_deref().map(str::parse).transpose()?;
         let (map, goals) = self.node.registry.map_and_goals()?;
         // Report an unknown policy before the caller creates a container for the object.
         requested.as_ref().map_or(Ok(()), |requested| map.policy(requested).map(drop))?;
-        let view = partition.linearizable_view().await?;
         // Write ids are minted from log time, because the GC watermark is in log time. If nothing was committed for a
         // while, log time is later than the value in the state.
-        let log_time = state::read::status(&*view).map_err(read_failed)?.log_time;
+        let log_time = state::read::status(view).map_err(read_failed)?.log_time;
         let log_time = self.node.mint_time(log_time.max(partition.time(self.node.now())))?;
         let container = match &message.job {
             // Only the job that makes a snapshot sees its target, which nothing else writes to.
-            Some(job) => {
-                state::read::show_snapshot_target(&*view, &id, &JobId::try_from(&job[..])?)
-            }
-            None => state::read::show_container(&*view, &id),
+            Some(job) => state::read::show_snapshot_target(view, &id, &JobId::try_from(&job[..])?),
+            None => state::read::show_container(view, &id),
         };
         let container = container.map_err(read_failed)?;
         if message.session.as_deref() != Some(&model::HEALING_SESSION.0[..]) {
             check_frozen(&container, log_time)?;
-            check_session(&*view, &container, message.session.as_deref()).map_err(read_failed)?;
+            check_session(view, &container, message.session.as_deref()).map_err(read_failed)?;
         }
         // Truncations and snapshots add no new data.
         if !message.shrinks {
-            self.check_quotas((partition, &*view), &container, &message, quota_account).await?;
+            self.check_quotas((partition, view), &container, message, quota_account).await?;
         }
         let write =
             WriteId::new(log_time / 1000, u16::from_le_bytes(self.node.seams.random_bytes()));
@@ -83,11 +104,11 @@ impl Services {
             [] => (new_blob(), None),
             given => {
                 let blob = blob_from(given)?;
-                (blob, self.check_upload(&*view, &blob, &container, &message.upload)?)
+                (blob, self.check_upload(view, &blob, &container, &message.upload)?)
             }
         };
-        let existing = match message.append_to {
-            Some(name) => policy_of_existing(&*view, &id, &name.parse()?, &map)?,
+        let existing = match &message.append_to {
+            Some(name) => policy_of_existing(view, &id, &name.parse()?, &map)?,
             None => None,
         };
         // Ignore the size of a part, because all parts of a version must have the same policy.

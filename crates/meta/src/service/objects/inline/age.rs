@@ -33,7 +33,7 @@ pub(super) fn recorded_result(
 }
 
 impl Services {
-    /// The log time of a command proposed now. On a new leader it is reliable only after a linearizable read.
+    /// The log time of a command proposed now. On a new leader it is reliable only once that has a view to serve.
     pub(crate) fn log_time(&self, partition: &Partition) -> Result<u64, Error> {
         self.node.admission.check_clock()?;
         Ok(partition.time(self.node.now()))
