@@ -101,6 +101,12 @@ impl Client {
         self.with_connections(self.inner.metadata.within_quotas(), self.inner.chunk_servers.clone())
     }
 
+    /// The cluster's feature level as of the cached map, which may be too low.
+    #[doc(hidden)]
+    pub fn known_level(&self) -> u32 {
+        self.inner.metadata.known_features().level
+    }
+
     /// Returns a client for a gateway, which moves overwritten and deleted versions into Swift archives itself.
     #[doc(hidden)]
     pub fn of_gateway(&self) -> Client {

@@ -3,7 +3,7 @@
 
 use crate::objects::{cluster_access::ClusterAccess, error::Error};
 use client::{AccountName, Container};
-use model::Quota;
+use model::{Quota, level};
 
 /// The property with the byte limit of a container or an account.
 pub const BYTE_LIMIT_PROPERTY: &str = Quota::CONTAINER_PROPERTIES[0];
@@ -26,6 +26,9 @@ pub async fn check(
     bytes: Option<u64>,
 ) -> Result<u64, Error> {
     let gateway = &access.gateway;
+    if gateway.client.known_level() >= level::QUOTAS {
+        return Ok(u64::MAX);
+    }
     let cached_account =
         gateway.account(account).await?.filter(|_| !access.privileges.is_quota_exempt);
     let account_quota = cached_account.and_then(|cached_account| {

@@ -3,9 +3,11 @@
 use crate::{
     http::condition,
     objects::{
-        address::VersionAddress, cluster_access::ClusterAccess, write_context::ChangeContext,
+        address::VersionAddress, archive::VersionArchive, cluster_access::ClusterAccess,
+        write_context::ChangeContext,
     },
     s3::{
+        bucket_lookup::S3Bucket,
         call::S3Call,
         error::{Result, S3Error},
         response,
@@ -14,7 +16,7 @@ use crate::{
 use client::Condition;
 use http::{
     HeaderMap, StatusCode,
-    header::{IF_MATCH, IF_MODIFIED_SINCE, IF_NONE_MATCH, IF_UNMODIFIED_SINCE},
+    header::{EXPECT, IF_MATCH, IF_MODIFIED_SINCE, IF_NONE_MATCH, IF_UNMODIFIED_SINCE},
 };
 use s3::object::condition::stored_etag;
 
@@ -44,6 +46,26 @@ pub fn failed_read_condition(
         _ => "If-Unmodified-Since",
     };
     Some((status, format!("{prefix}{name}")))
+}
+
+/// Whether a PUT may leave its precondition to the commit. A small body that is sent anyway costs less than the round
+/// trips of [`check_early`].
+pub fn can_wait_for_commit(
+    call: &S3Call,
+    bucket: &S3Bucket,
+    context: &ChangeContext,
+    length: Option<u64>,
+) -> bool {
+    // The commit does not know the ETag that S3 shows for an object without an MD5, so it cannot exclude one.
+    let is_same_at_commit = matches!(
+        context.conditions[..],
+        [Condition::Absent | Condition::Present | Condition::Etag(_)]
+    );
+    is_same_at_commit
+        && length.is_some_and(|length| length <= model::MAX_SMALL_BYTES)
+        && !call.headers.contains_key(EXPECT)
+        // The current version would be archived before the commit.
+        && VersionArchive::of(&bucket.container).is_none()
 }
 
 /// Rejects a write with a failed precondition before its body is sent. The metadata nodes check again at the commit. An

@@ -32,7 +32,9 @@ pub async fn store(call: &S3Call, bucket: &S3Bucket, incoming: IncomingData) -> 
     let draft = draft::from_request(call, bucket).await?;
     let UploadInput { source, length, verify, checksums } = UploadInput::of_body(incoming);
     let address = bucket.address(key, Which::Current);
-    conditions::check_early(&access, address, &draft.context).await?;
+    if !conditions::can_wait_for_commit(call, bucket, &draft.context, length) {
+        conditions::check_early(&access, address, &draft.context).await?;
+    }
 
     let mut headers = data_keys::draft_headers(call, &draft).await?;
     let tags = &draft.description.tags.clone();
