@@ -113,6 +113,14 @@ impl Client {
         self.with_connections(self.inner.metadata.of_gateway(), self.inner.chunk_servers.clone())
     }
 
+    /// Returns a client whose look-ups of access keys, principals, containers and the map save a round trip. Their
+    /// responses may lack the changes of the time that is returned with it.
+    #[doc(hidden)]
+    pub fn with_recent_lookups(&self) -> (Client, Duration) {
+        let metadata = self.inner.metadata.accepting_recent();
+        (self.with_connections(metadata, self.inner.chunk_servers.clone()), proto::RECENT_READ_AGE)
+    }
+
     /// Returns a client for one request at a gateway. It begins no change once `caller` has gone.
     #[doc(hidden)]
     pub fn for_caller(&self, caller: Arc<dyn WaitingCaller>) -> Client {

@@ -16,6 +16,7 @@ pub struct AuthInterceptor {
     trace: Option<MetadataValue<Ascii>>,
     within_quotas: bool,
     is_gateway: bool,
+    accepts_recent: bool,
     copy_of: Option<MetadataValue<Binary>>,
     expires: Option<u64>,
 }
@@ -24,12 +25,25 @@ impl AuthInterceptor {
     /// Sends `bearer` and `trace`. With `within_quotas`, account quotas apply to the calls.
     pub fn new(bearer: Bearer, trace: Option<&TraceId>, within_quotas: bool) -> Self {
         let trace = trace.and_then(|trace| trace.as_str().parse().ok());
-        Self { bearer, trace, within_quotas, is_gateway: false, copy_of: None, expires: None }
+        Self {
+            bearer,
+            trace,
+            within_quotas,
+            is_gateway: false,
+            accepts_recent: false,
+            copy_of: None,
+            expires: None,
+        }
     }
 
     /// Sets whether the calls are marked as a gateway's.
     pub fn of_gateway(self, is_gateway: bool) -> Self {
         Self { is_gateway, ..self }
+    }
+
+    /// Sets whether the calls accept a recent view in place of a linearizable one.
+    pub fn accepting_recent(self, accepts_recent: bool) -> Self {
+        Self { accepts_recent, ..self }
     }
 
     /// Sets the time after which the calls must change nothing, by the server's clock.
@@ -59,6 +73,11 @@ impl Interceptor for AuthInterceptor {
         }
         if self.is_gateway {
             request.metadata_mut().insert(proto::GATEWAY_HEADER, MetadataValue::from_static("1"));
+        }
+        if self.accepts_recent {
+            request
+                .metadata_mut()
+                .insert(proto::RECENT_READ_HEADER, MetadataValue::from_static("1"));
         }
         if let Some(source) = &self.copy_of {
             request.metadata_mut().insert_bin(proto::COPY_OF_HEADER, source.clone());

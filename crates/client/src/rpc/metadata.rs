@@ -123,6 +123,8 @@ pub(crate) struct MetadataRpc {
     within_quotas: bool,
     /// Whether the calls are marked as a gateway's.
     is_gateway: bool,
+    /// Whether look-ups accept a recent view in place of a linearizable one.
+    accepts_recent: bool,
     /// The source of the copy that the calls make.
     copy_of: Option<Arc<str>>,
     /// When the attempt that this handle sends expires, by its server's clock.
@@ -190,6 +192,7 @@ impl MetadataRpc {
             absolute_deadline: None,
             within_quotas: false,
             is_gateway: false,
+            accepts_recent: false,
             copy_of: None,
             caller: None,
             fails_fast: false,
@@ -244,6 +247,11 @@ impl MetadataRpc {
         Self { is_gateway: true, ..self.with_deadline(self.absolute_deadline) }
     }
 
+    /// Returns a handle whose look-ups accept a recent view.
+    pub(crate) fn accepting_recent(&self) -> Self {
+        Self { accepts_recent: true, ..self.with_deadline(self.absolute_deadline) }
+    }
+
     /// Returns a handle whose calls name the source of a copy, for the audit log.
     pub(crate) fn copy_of(&self, source: String) -> Arc<Self> {
         Arc::new(Self {
@@ -266,6 +274,7 @@ impl MetadataRpc {
             absolute_deadline: deadline,
             within_quotas: self.within_quotas,
             is_gateway: self.is_gateway,
+            accepts_recent: self.accepts_recent,
             copy_of: self.copy_of.clone(),
             caller: self.caller.clone(),
             fails_fast: self.fails_fast,
@@ -551,6 +560,7 @@ impl MetadataRpc {
         let bearer = self.session.bearer().clone();
         let credentials = AuthInterceptor::new(bearer, self.trace.as_ref(), self.within_quotas)
             .of_gateway(self.is_gateway)
+            .accepting_recent(self.accepts_recent)
             .copy_of(self.copy_of.as_deref())
             .expiring_at(self.expires);
         Ok(InterceptedService::new(channel, credentials))

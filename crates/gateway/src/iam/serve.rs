@@ -138,7 +138,7 @@ async fn admit(
             .because("The call must be signed with an access key.")
             .into());
     }
-    call.caller = authenticate::verify(gateway, signature).await?.0;
+    call.caller = authenticate::verify(gateway, signature, None).await?.0;
     Ok(gateway.admit()?)
 }
 

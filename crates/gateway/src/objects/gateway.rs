@@ -20,6 +20,7 @@ use client::{Client, WaitingCaller};
 use std::{
     ops::Deref,
     sync::{Arc, Weak},
+    time::Duration,
 };
 use transport::TokenKey;
 
@@ -34,6 +35,8 @@ pub struct Gateway {
     pub(super) reservation: Weak<MemoryReservation>,
     /// The request that this clone serves.
     pub(super) scope: Option<Arc<RequestScope>>,
+    /// By how much the responses to the look-ups of `client` may be out of date.
+    pub(super) lookup_age: Duration,
 }
 
 /// The shared state.
@@ -90,7 +93,13 @@ impl Gateway {
             user_index_level: FeatureLevelCheck::new(model::level::USER_INDEX),
         };
         let client = client.of_gateway();
-        Self { shared: Arc::new(shared), client, reservation: Weak::new(), scope: None }
+        Self {
+            shared: Arc::new(shared),
+            client,
+            reservation: Weak::new(),
+            scope: None,
+            lookup_age: Duration::ZERO,
+        }
     }
 
     /// Whether the cluster is known to be at the feature level that the gateway needs. Until then, every request
@@ -158,7 +167,14 @@ impl Gateway {
             client,
             reservation: Arc::downgrade(reservation),
             scope: Some(scope.clone()),
+            lookup_age: self.lookup_age,
         }
+    }
+
+    /// A clone whose look-ups are quicker, and count as older.
+    pub(super) fn with_recent_lookups(&self) -> Self {
+        let (client, lookup_age) = self.client.with_recent_lookups();
+        Self { client, lookup_age, ..self.clone() }
     }
 }
 

@@ -12,7 +12,7 @@ use client::{
     AccessKeyId, Account, AccountName, ClusterMap, Container, ContainerName, Error as ClientError,
     User, UserKey, UserName,
 };
-use model::{ContainerRole, PoliciesBind, Protocol};
+use model::{ContainerRole, IdentityName, PoliciesBind, Protocol};
 use s3::storage_class::StorageClasses;
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
@@ -23,6 +23,9 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Longer than a leader election, and shorter than the timeout of most health checks.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How long a request waits for look-ups that it may not need.
+const RENEWAL_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Maps a not-found error to `None`.
 fn absent_is_none<T>(outcome: Result<T, ClientError>) -> Result<Option<T>, Error> {
@@ -69,7 +72,7 @@ impl Gateway {
         account: &AccountName,
         container: &ContainerName,
     ) -> Result<Option<(Arc<Container>, ContainerRole)>, Error> {
-        let start = self.caches.containers.begin();
+        let start = self.caches.containers.begin().earlier_by(self.lookup_age);
         let value = absent_is_none(self.client.show_container_with_role(account, container).await)?;
         let value = value.map(|(found, role)| (Arc::new(found), role));
         let key = (account.clone(), container.clone());
@@ -128,8 +131,9 @@ impl Gateway {
         &self,
     ) -> Result<Arc<StorageClasses>, ClientError> {
         let (map, goals) = self.client.map_and_goals().await?;
+        let fetched_at = Instant::now() - self.lookup_age;
         let classes = Arc::new(StorageClasses { map, goals });
-        *self.caches.map.lock() = Some((Instant::now(), classes.clone()));
+        *self.caches.map.lock() = Some((fetched_at, classes.clone()));
         Ok(classes)
     }
 
@@ -209,11 +213,52 @@ impl Gateway {
             return Ok(Some(value));
         }
         let master = self.master_key().await?;
-        let start = self.caches.access_keys.begin();
+        let start = self.caches.access_keys.begin().earlier_by(self.lookup_age);
         let value = Box::pin(self.client.access_keys().open_details(id, master)).await?;
         let value = value.map(|(details, secret)| Arc::new(CachedAccessKey::new(details, secret)));
         self.caches.access_keys.update(start, id.clone(), value.clone());
+        match &value {
+            Some(key) => self.caches.key_users.insert(id.clone(), key.identity.clone()),
+            None => self.caches.key_users.remove(id),
+        }
         Ok(value)
+    }
+
+    /// Like `access_key`, for a request to `bucket`. If the cached key has expired, its user, the bucket and the storage
+    /// classes probably have too, so all are looked up concurrently.
+    pub(crate) async fn access_key_for(
+        &self,
+        id: &AccessKeyId,
+        bucket: Option<&ContainerName>,
+    ) -> Result<Option<Arc<CachedAccessKey>>, Error> {
+        if let Some(value) = self.caches.access_keys.get(id) {
+            return Ok(Some(value));
+        }
+        if let Some(user) = self.caches.key_users.get(id) {
+            let renewal = Box::pin(self.renew_lookups(id, &user, bucket));
+            let _ = tokio::time::timeout(RENEWAL_TIMEOUT, renewal).await;
+        }
+        Box::pin(self.access_key(id)).await
+    }
+
+    /// Fills the caches. Whatever is not found here, or fails, is looked up again when the request needs it.
+    async fn renew_lookups(
+        &self,
+        id: &AccessKeyId,
+        user: &IdentityName,
+        bucket: Option<&ContainerName>,
+    ) {
+        let gateway = self.with_recent_lookups();
+        let container = async {
+            let (account, bucket) = user.account.as_ref().zip(bucket)?;
+            gateway.container_and_role(account, bucket).await.ok()
+        };
+        let _ = tokio::join!(
+            gateway.access_key(id),
+            gateway.principal(user),
+            container,
+            gateway.storage_classes()
+        );
     }
 
     /// Checks a user's key.

@@ -57,7 +57,7 @@ impl Gateway {
         &self,
         name: &IdentityName,
     ) -> Result<Option<Arc<ParsedPrincipal>>, Error> {
-        let start = self.caches.principals.begin();
+        let start = self.caches.principals.begin().earlier_by(self.lookup_age);
         let found = self.client.iam().resolve(name).await?;
         let parse = |text: &str| self.parsed_policy(name, text);
         let parsed = found.map(|principal| ParsedPrincipal::new(principal, &parse));

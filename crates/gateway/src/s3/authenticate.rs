@@ -1,6 +1,7 @@
 //! Authenticates a request by its signature.
 
 use crate::{objects::gateway::Gateway, s3::error::Result};
+use client::ContainerName;
 use http::request::Parts;
 use replication::account::SITE_HEADER;
 use s3::{
@@ -28,7 +29,7 @@ pub async fn authenticate(
     let is_site = route.operation == Operation::Replica && head.headers.contains_key(SITE_HEADER);
     let (caller, chain) = match signature {
         Some(signature) if is_site => Box::pin(verify_site(gateway, signature)).await?,
-        signature => verify(gateway, signature).await?,
+        signature => verify(gateway, signature, route.bucket.as_ref()).await?,
     };
     Ok((caller, BodyFraming::of(&head.headers, chain)?))
 }
@@ -53,6 +54,7 @@ async fn verify_site(
 pub async fn verify(
     gateway: &Gateway,
     signature: Option<UnverifiedSignature>,
+    bucket: Option<&ContainerName>,
 ) -> Result<(S3Caller, Option<SignatureChain>)> {
     let Some(signature) = signature else { return Ok((S3Caller::Anonymous, None)) };
     let id = signature.key().clone();
@@ -65,7 +67,10 @@ pub async fn verify(
         count_rejection(error)
     };
     let Some(token) = signature.session_token() else {
-        let key = gateway.access_key(&id).await?.ok_or_else(|| reject_unknown(unknown_key()))?;
+        let key = gateway
+            .access_key_for(&id, bucket)
+            .await?
+            .ok_or_else(|| reject_unknown(unknown_key()))?;
         let unknown = || reject(unknown_key());
         if let Some(reason) = key.details.denial(gateway.env.now_seconds()) {
             gateway.note_invalid_credential(reason, Some(key.details.key.user.clone()));

@@ -18,7 +18,8 @@ impl Services {
     pub(super) fn for_call<T>(&self, request: &Request<T>) -> Self {
         let header = request.metadata().get(EXPIRES_HEADER);
         let expires = header.and_then(|value| value.to_str().ok()?.parse().ok());
-        Self { node: self.node.clone(), expires }
+        let accepts_recent = request.metadata().contains_key(proto::RECENT_READ_HEADER);
+        Self { node: self.node.clone(), expires, accepts_recent }
     }
 
     /// Adds the node's clock to the error of an attempt that expires, so that the next attempt has the right time.

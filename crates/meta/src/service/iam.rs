@@ -223,7 +223,7 @@ impl Services {
         message: v1::IdentityName,
         ignores_suspensions: bool,
     ) -> Result<v1::ResolvePrincipalResponse, RequestError> {
-        let view = self.node.directory().linearizable_view().await?;
+        let view = self.lookup_view(self.node.directory()).await?;
         let principal =
             read::resolve_principal(&*view, &message.try_into()?).map_err(read_failed)?;
         // An older gateway rejects the requests of a principal that it cannot find.

@@ -29,11 +29,13 @@ pub struct Services {
     pub(crate) node: Node,
     /// When the call that this clone serves expires, by the node's clock.
     expires: Option<u64>,
+    /// Whether that call accepts a recent view in place of a linearizable one.
+    accepts_recent: bool,
 }
 
 impl Services {
     pub(crate) fn new(node: Node) -> Self {
-        Self { node, expires: None }
+        Self { node, expires: None, accepts_recent: false }
     }
 
     /// The routes of all services of a node.
@@ -67,6 +69,19 @@ impl Services {
                     .max_decoding_message_size(cluster::peer::MAX_MESSAGE_BYTES)
                     .max_encoding_message_size(cluster::peer::MAX_MESSAGE_BYTES),
             )
+    }
+
+    /// The view for a look-up that gateways cache.
+    async fn lookup_view(
+        &self,
+        partition: &Partition,
+    ) -> Result<Box<dyn kvstore::Read>, RequestError> {
+        if self.accepts_recent
+            && let Some(view) = partition.recent_view()
+        {
+            return Ok(view);
+        }
+        partition.linearizable_view().await
     }
 
     /// Waits until the local replica of a partition has all acknowledged changes, for a call that another one serves.

@@ -23,6 +23,9 @@ pub const CACHE_TTL: Duration = Duration::from_secs(5);
 /// How long a bucket's parsed configurations are kept. Each use checks their revisions.
 const CONFIG_LIFETIME: Duration = Duration::from_secs(60);
 
+/// How long the user of an access key is remembered.
+const KEY_USER_LIFETIME: Duration = Duration::from_secs(24 * 3600);
+
 /// The maximum number of concurrent look-ups of principals, each of which can return 2.4 MB. One account can use half.
 const MAX_PRINCIPAL_LOOKUPS: u64 = 16;
 
@@ -44,6 +47,13 @@ pub struct TtlCache<K, V> {
 pub struct LookupStart {
     at: Instant,
     invalidations: u64,
+}
+
+impl LookupStart {
+    /// The start of a look-up whose response may be out of date by `age`.
+    pub fn earlier_by(self, age: Duration) -> Self {
+        Self { at: self.at - age, ..self }
+    }
 }
 
 impl<K, V> TtlCache<K, V>
@@ -142,6 +152,8 @@ pub struct LookupCaches {
     pub log_time_ahead: Mutex<Option<(Instant, u64)>>,
     /// Existing access keys.
     pub access_keys: TtlCache<AccessKeyId, Arc<CachedAccessKey>>,
+    /// The user that each access key had. It only says what to look up, and grants nothing.
+    pub key_users: Cache<AccessKeyId, IdentityName>,
     /// The keys of account mirrors.
     pub site_keys: TtlCache<AccountNumber, Arc<SiteKey>>,
     /// Existing KMS keys, as requests name them.
@@ -199,6 +211,9 @@ impl Default for LookupCaches {
                 let policy_bytes = key.details.key.policy.as_ref().map_or(0, String::len);
                 let bytes = size_of::<CachedAccessKey>() + 2 * NAMES_BYTES + policy_bytes;
                 (AccountTag::of_account(key.details.key.user.account()), bytes)
+            }),
+            key_users: Cache::new("key_users", 4 * MIB, KEY_USER_LIFETIME, |_, user| {
+                (AccountTag::of_account(user.account.as_ref()), NAMES_BYTES)
             }),
             site_keys: TtlCache::new("site_keys", MIB, |_, (_, key)| {
                 (AccountTag::of_account(key.user.account()), 2 * NAMES_BYTES)

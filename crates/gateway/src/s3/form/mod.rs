@@ -39,7 +39,7 @@ pub async fn post(call: &mut S3Call, resolved_bucket: &mut Option<S3Bucket>) -> 
     call.route.key = Some(fields.key()?);
     let signature = fields.signature()?;
     let is_version_4 = signature.as_ref().is_some_and(UnverifiedSignature::is_version_4);
-    (call.caller, _) = authenticate::verify(&call.gateway, signature).await?;
+    (call.caller, _) = authenticate::verify(&call.gateway, signature, None).await?;
     call.gateway.admit()?;
     let allowed_lengths = check_policy(&fields, name.as_str(), call.now())?;
     call.headers = headers_of(&fields, &call.headers)?;

@@ -168,7 +168,7 @@ impl Services {
         message: v1::FindAccessKeyRequest,
     ) -> Result<v1::FindAccessKeyResponse, RequestError> {
         let id = message.id.parse()?;
-        let view = self.node.directory().linearizable_view().await?;
+        let view = self.lookup_view(self.node.directory()).await?;
         let access_key = read::find_access_key(&*view, &id).map_err(read_failed)?;
         let Some((mut details, secret)) = access_key else { return Ok(Default::default()) };
         // Gateways of earlier releases know no expiry.

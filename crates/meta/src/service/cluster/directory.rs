@@ -313,7 +313,7 @@ impl Services {
         message: v1::GetMapRequest,
     ) -> Result<v1::ClusterMap, RequestError> {
         if message.leader {
-            drop(self.node.directory().linearizable_view().await?);
+            drop(self.lookup_view(self.node.directory()).await?);
         }
         let (map, goals) = self.node.registry.map_and_goals()?;
         let goals = Some(Arc::unwrap_or_clone(goals).into());

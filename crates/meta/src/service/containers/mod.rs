@@ -197,7 +197,7 @@ impl Services {
             [] => parse_container(&message.account, &message.container)?.2,
             id => ContainerId::try_from(id)?,
         };
-        let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
+        let view = self.lookup_view(self.node.partition_for_container(&id)?).await?;
         let record = state::read::show_container(&*view, &id);
         // An id does not reveal the account. A caller restricted to one account must not see the containers of
         // another, or learn whether they exist.
