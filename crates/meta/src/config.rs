@@ -39,6 +39,8 @@ pub struct Config {
     pub repairs_at_once: usize,
     /// Whether that limit grows with the cluster, and several repairs of small chunks count as one.
     pub adapts_repairs: bool,
+    /// How many threads the scans of all partitions may use.
+    pub scan_threads: usize,
     /// How long an upload may take. Older unreferenced chunks are garbage. At most
     /// `MAX_UPLOAD_LIMIT`.
     pub upload_limit: Duration,
@@ -103,6 +105,7 @@ impl Config {
             repairs_at_once: 8,
             upload_limit: Self::MAX_UPLOAD_LIMIT,
             adapts_repairs: true,
+            scan_threads: 1,
             repair_room: 5,
             cache_bytes: 32 * 1024 * 1024,
             snapshot_log_bytes: 64 * 1024 * 1024,

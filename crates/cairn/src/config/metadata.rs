@@ -246,6 +246,7 @@ impl MetadataSettings {
             volume_grace: section.volume_grace.map_or(default.volume_grace, |s| s.0),
             repairs_at_once: section.repairs_at_once.unwrap_or(default.repairs_at_once),
             adapts_repairs: section.repairs_at_once.is_none(),
+            scan_threads: std::thread::available_parallelism().map_or(1, |cores| cores.get() / 4),
             repair_room: section.repair_room.unwrap_or(default.repair_room),
             upload_limit: section.upload_limit.map_or(default.upload_limit, |s| s.0),
             small_bytes: section.small_bytes.map_or(default.small_bytes, |b| b.0),

@@ -106,6 +106,8 @@ pub struct NodeState {
     pub(crate) downloads: ActiveDownloads,
     pub(crate) repairs: RepairState,
     pub(crate) workers: WorkerState,
+    /// One permit for each long read, which keeps a core busy.
+    pub(crate) long_reads: tokio::sync::Semaphore,
     pub(crate) backlog: InlineBacklog,
     pub(crate) placements: placement_cache::PlacementCache,
     pub(crate) policies: PoliciesInUse,

@@ -103,6 +103,7 @@ impl Node {
                 downloads: Default::default(),
                 repairs: RepairState::new(config.repairs_at_once, config.adapts_repairs),
                 workers: WorkerState::default(),
+                long_reads: tokio::sync::Semaphore::new(config.scan_threads.max(1)),
                 placements: Default::default(),
                 policies: PoliciesInUse::default(),
                 backlog: InlineBacklog::default(),

@@ -183,7 +183,7 @@ impl PartitionHandle {
             }
             Ok((found, page.next))
         };
-        let _guard = self.node.workers.long_reads.lock().await;
+        let _permit = self.node.long_reads.acquire().await;
         disk::offload(&*self.node.seams.disk, scan).await.map_err(to_error)
     }
 

@@ -73,12 +73,12 @@ impl PartitionLeader {
         Ok(())
     }
 
-    /// Runs a long read on a blocking thread. A node runs one such read at a time.
+    /// Runs a long read on a blocking thread. A node runs at most `scan_threads` of them at a time.
     async fn run_long_read<T: Send + 'static>(
         &self,
         read: impl FnOnce() -> Result<T, state::Failure> + Send + 'static,
     ) -> Result<T, Error> {
-        let _guard = self.node.workers.long_reads.lock().await;
+        let _permit = self.node.long_reads.acquire().await;
         disk::offload(&*self.node.seams.disk, read).await.map_err(internal_error)
     }
 }

@@ -39,8 +39,6 @@ type RateLimiterKey = (WorkerId, Option<VolumeId>);
 pub(crate) struct WorkerState {
     meters: Mutex<BTreeMap<WorkerId, Vec<WorkMeter>>>,
     rate_limiters: Mutex<BTreeMap<RateLimiterKey, Arc<RateLimiter>>>,
-    /// Held during a long read, so that all scans of a node use at most one core.
-    pub(crate) long_reads: tokio::sync::Mutex<()>,
     pub(crate) census: CensusState,
     reencoding: Mutex<BTreeMap<PartitionId, ReencodeStatus>>,
     pub(crate) damage_reports: DamageInbox,
