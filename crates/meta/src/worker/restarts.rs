@@ -32,33 +32,44 @@ pub(super) struct RestartWorker {
     pause: Duration,
 }
 
-/// One scan of the partition's blobs, for all volumes that have restarted.
+/// A scan of the partition's blobs for the volumes that have restarted. It goes round until each volume has had a full
+/// circle.
 struct RestartPass {
     /// The volumes to check. One that fails is dropped from this pass, and waits for the next.
-    volumes: BTreeMap<VolumeId, VolumeStart>,
+    volumes: BTreeMap<VolumeId, VolumeCheck>,
     has_checked_files: bool,
-    /// The first blob that is not reconciled yet; `None` after the last.
-    position: Option<BlobId>,
+    /// The blob at which the next step begins.
+    position: BlobId,
+}
+
+/// The part that one volume has in a pass.
+struct VolumeCheck {
+    start: VolumeStart,
+    /// The position of the pass when the volume joined it.
+    joined_at: BlobId,
+    /// Whether the pass has reached the last blob since.
+    has_wrapped: bool,
 }
 
 impl BackgroundTask for RestartWorker {
     async fn step(&mut self, _: &WorkMeter) -> Result<NextStep, Error> {
         self.begin()?;
         let Some(mut pass) = self.current.take() else { return Ok(IDLE) };
-        let is_over = pass.advance(&self.leader).await;
+        let result = pass.advance(&self.leader).await;
         self.idle_since = Instant::now();
-        if !is_over? {
-            self.current = Some(pass);
-            return Ok(NextStep::More);
-        }
-        if !pass.volumes.is_empty() {
+        let checked = result?;
+        if !checked.is_empty() {
             let mut record =
                 read::passes(&*self.leader.partition.linearizable_view().await?, Worker::Scrub)
                     .map_err(internal_error)?;
-            record.settled.extend(pass.volumes.iter().map(|(id, start)| (*id, start.number)));
+            record.settled.extend(checked);
             self.leader.save_passes(Worker::Scrub, &mut record).await?;
         }
-        Ok(IDLE)
+        if pass.volumes.is_empty() {
+            return Ok(IDLE);
+        }
+        self.current = Some(pass);
+        Ok(NextStep::More)
     }
 }
 
@@ -68,8 +79,8 @@ impl RestartWorker {
         Self { leader, current: None, tried, idle_since, pause: RETRY_DELAYS.0 }
     }
 
-    /// Starts a pass if one is due. Another restart replaces the current pass, which may last longer than
-    /// [`HEALTH_WAIT`].
+    /// Starts a pass if one is due. After another restart, the unchecked volumes join the current pass, which may last
+    /// longer than [`HEALTH_WAIT`].
     fn begin(&mut self) -> Result<(), Error> {
         let mut volumes = self.leader.unchecked_starts()?;
         if volumes.is_empty() {
@@ -83,8 +94,8 @@ impl RestartWorker {
         if is_new || (may_retry && !volumes.is_empty()) {
             self.pause = if is_new { RETRY_DELAYS.0 } else { (2 * self.pause).min(RETRY_DELAYS.1) };
             self.tried.extend(volumes.iter().map(|(id, start)| (*id, start.number)));
-            let position = Some(BlobId::NONE);
-            self.current = Some(RestartPass { volumes, has_checked_files: false, position });
+            let pass = self.current.get_or_insert_with(RestartPass::new);
+            volumes.into_iter().for_each(|(id, start)| pass.join(id, start));
         }
         Ok(())
     }
@@ -128,39 +139,68 @@ impl PartitionLeader {
 }
 
 impl RestartPass {
-    /// Runs one step, and returns whether the pass is complete.
-    async fn advance(&mut self, leader: &PartitionLeader) -> Result<bool, Error> {
+    fn new() -> Self {
+        Self { volumes: BTreeMap::new(), has_checked_files: false, position: BlobId::NONE }
+    }
+
+    /// Adds a volume, unless the pass already checks this start.
+    fn join(&mut self, id: VolumeId, start: VolumeStart) {
+        if self.volumes.get(&id).is_none_or(|check| check.start.number != start.number) {
+            let check = VolumeCheck { start, joined_at: self.position, has_wrapped: false };
+            self.volumes.insert(id, check);
+            self.has_checked_files = false;
+        }
+    }
+
+    /// Moves on to `next`, or after the last blob to the first. Removes the volumes whose circle is complete, and
+    /// returns their start numbers.
+    fn move_to(&mut self, next: Option<BlobId>) -> Vec<(VolumeId, u64)> {
+        self.position = next.unwrap_or(BlobId::NONE);
+        let mut checked = Vec::new();
+        self.volumes.retain(|id, check| {
+            let has_second_wrap = check.has_wrapped && next.is_none();
+            check.has_wrapped |= next.is_none();
+            let is_complete =
+                has_second_wrap || check.has_wrapped && self.position >= check.joined_at;
+            if is_complete {
+                checked.push((*id, check.start.number));
+            }
+            !is_complete
+        });
+        checked
+    }
+
+    /// Runs one step, and returns the start numbers whose check it has completed.
+    async fn advance(&mut self, leader: &PartitionLeader) -> Result<Vec<(VolumeId, u64)>, Error> {
         let map = leader.node.registry.map()?;
         self.volumes
             .retain(|id, _| map.volume(*id).is_some_and(|volume| volume.liveness == Liveness::Up));
-        let Some(from) = self.position.filter(|_| !self.volumes.is_empty()) else {
-            return Ok(true);
-        };
-        if !self.has_checked_files {
+        if self.volumes.is_empty() || !self.has_checked_files {
             self.check_files(leader, &map).await;
-            return Ok(false);
+            return Ok(Vec::new());
         }
         let volumes: Vec<_> = self.volumes.keys().filter_map(|id| map.volume(*id)).collect();
-        let listed = leader.list_chunks(&map, volumes.into_iter(), VolumeArea::Chunks, from).await;
-        let Some(listing) = listed else { return Ok(true) };
+        let listed =
+            leader.list_chunks(&map, volumes.into_iter(), VolumeArea::Chunks, self.position).await;
+        let Some(listing) = listed else { return Ok(self.move_to(None)) };
         self.volumes.retain(|id, _| listing.volumes.contains(id));
         let reconciled = leader.reconcile_listing(listing).await?;
         let confirmed = leader.confirm_damage(&reconciled.unlisted).await?;
         for (_, volume) in &confirmed.unknown {
             self.volumes.remove(volume);
         }
-        self.position = reconciled.next;
         let chunks = reconciled.seen.values().sum::<u64>();
         let rate = || leader.node.registry.settings().rate(Worker::Comparison);
         leader.node.workers.rate_limiter(Worker::Comparison, None).acquire(chunks, rate).await;
-        Ok(false)
+        Ok(self.move_to(reconciled.next))
     }
 
     /// Asks the volumes to check their files, because after a clean stop the index still lists files that were removed
     /// since.
     async fn check_files(&mut self, leader: &PartitionLeader, map: &ClusterMap) {
         let mut checks = Vec::new();
-        for (&id, &VolumeStart { first_seen: seen, .. }) in &self.volumes {
+        for (&id, check) in &self.volumes {
+            let seen = check.start.first_seen;
             if let Some(volume) = map.volume(id) {
                 checks.push(async move { (id, leader.node.check_files(volume, seen).await) });
             }
@@ -175,5 +215,29 @@ impl RestartPass {
                 }
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_volume_that_joins_a_pass_is_checked_after_a_full_circle() {
+        let blob = |slot| Some(BlobId::new(model::Slot(slot), [0; 14]));
+        let start = |number| VolumeStart { number, first_seen: Instant::now() };
+        let [first, second, third] = [1, 2, 3].map(VolumeId);
+        let mut pass = RestartPass::new();
+        pass.join(first, start(10));
+        pass.join(third, start(30));
+        assert_eq!(pass.move_to(blob(5)), []);
+        pass.join(first, start(10));
+        pass.join(second, start(20));
+        assert_eq!(pass.move_to(blob(9)), []);
+        pass.join(third, start(31));
+        assert_eq!(pass.move_to(None), [(first, 10)]);
+        assert_eq!(pass.move_to(blob(4)), []);
+        assert_eq!(pass.move_to(blob(5)), [(second, 20)]);
+        assert_eq!(pass.move_to(None), [(third, 31)]);
     }
 }
