@@ -3,6 +3,7 @@
 import contextlib
 import http.client
 import json
+import math
 import os
 import subprocess
 import time
@@ -39,7 +40,7 @@ class Servers(ABC):
         """Waits until the store has recovered from a fault."""
 
     def by_leadership(self) -> list[int]:
-        """The hosts, first the one that leads the most."""
+        """The hosts, first the one that leads the bucket, and last one that leads neither it nor the directory."""
         return self.network.hosts
 
     def request(self, host: int, method: str, name: str, body: bytes = b"", headers: Headers | None = None) -> Request:
@@ -84,7 +85,11 @@ class Cluster(Servers):
         for server in self.servers.values():
             server.ready()
         self.wait_until_healthy()
+        most = math.ceil(len(self.terms()) / len(network.hosts)) + 1
+        eventually("the leaders are spread", lambda: max(self.partitions_led().values()) <= most or None)
         assert self.put(1, "", b"").status == 200
+        # Each of the 16 partitions has the ids with one first digit.
+        self.bucket_partition = 1 + int(json.loads(self.cairn(f"bucket show {BUCKET} --json").stdout)["id"][0], 16)
 
     def start(self, host: int) -> Daemon:
         name = f"{self.scratch}/node{host}"
@@ -127,5 +132,8 @@ class Cluster(Servers):
         return {host: led[f"{address(host)}:7800"] for host in self.network.hosts}
 
     def by_leadership(self) -> list[int]:
-        led = self.partitions_led()
-        return sorted(led, key=lambda host: -led[host])
+        status = self.status()
+        hosts = {f"{address(host)}:7800": host for host in self.network.hosts}
+        nodes = {node["id"]: hosts[node["address"]] for node in status["nodes"]}
+        leaders = {partition["id"]: nodes.get(partition["leader"]) for partition in status["partitions"]}
+        return sorted(self.network.hosts, key=lambda host: (host != leaders[self.bucket_partition], host != leaders[0]))

@@ -116,6 +116,18 @@ def test_a_follower_that_returns_deposes_nobody(cluster):
     assert cluster.terms() == before
 
 
+def test_a_host_gets_partitions_back_only_once_it_is_well(cluster):
+    slow = cluster.by_leadership()[0]
+    with cluster.network.throttled(slow, "10mbit"):
+        wait_for("the slow host leads nothing", lambda: cluster.partitions_led()[slow] == 0)
+        # Longer than a well host waits.
+        end = time.monotonic() + 40
+        while time.monotonic() < end:
+            assert cluster.partitions_led()[slow] == 0
+            time.sleep(1)
+    wait_for("the leaders are spread", lambda: max(cluster.partitions_led().values()) <= 7)
+
+
 def test_a_slow_host_is_named_and_neither_leads_nor_serves_downloads(cluster):
     slow, healthy, _ = cluster.by_leadership()
     data = os.urandom(MIB)

@@ -5,7 +5,7 @@ use crate::consensus::partition::Partition;
 use futures::future::join_all;
 use model::level;
 use openraft::{Instant, async_runtime::WatchReceiver};
-use proto::v1::{GetStatusRequest, LinkReport, link_report::Fault};
+use proto::v1::{GetStatusRequest, LinkReport, NodeStatus, link_report::Fault};
 use std::{ops::Range, time::Duration};
 use tokio::time::timeout;
 
@@ -85,12 +85,35 @@ impl Node {
 
     /// The links that fail when another node probes them.
     async fn probe_from(&self, id: u64) -> Option<LinkReport> {
-        let mut peer = self.peers.directory(self.peer_set().nodes.get(&id)?).ok()?;
-        let status = peer.get_status(GetStatusRequest { probe_links: true });
-        timeout(PROBE_TIMEOUT + RESPONSE_MARGIN, status).await.ok()?.ok()?.into_inner().probed_links
+        self.probed_status(id).await?.probed_links
     }
 
-    async fn hand_over_to(&self, partition: &Partition, successor: u64) {
+    async fn probed_status(&self, id: u64) -> Option<NodeStatus> {
+        let mut peer = self.peers.directory(self.peer_set().nodes.get(&id)?).ok()?;
+        let status = peer.get_status(GetStatusRequest { probe_links: true });
+        Some(timeout(PROBE_TIMEOUT + RESPONSE_MARGIN, status).await.ok()?.ok()?.into_inner())
+    }
+
+    /// Whether another node offers to lead, and reaches every server that this node reaches.
+    #[boxed::boxed]
+    pub(crate) async fn is_fit_to_lead(&self, id: u64) -> bool {
+        let (Ok(own), Some(other)) = tokio::join!(self.probe_links(), self.probed_status(id))
+        else {
+            return false;
+        };
+        other.offers_to_lead
+            && other.probed_links.is_some_and(|links| reaches_as_much(&links, &own))
+    }
+
+    /// Whether this node would serve a further partition well.
+    pub(crate) fn offers_to_lead(&self) -> bool {
+        self.ready().is_ok()
+            && !self.space.is_low()
+            && !self.partitions.values().any(Partition::is_yielding)
+    }
+
+    /// Passes a partition that this node leads to a voter, and waits until that leads.
+    pub(crate) async fn hand_over_to(&self, partition: &Partition, successor: u64) {
         tracing::info!(partition = %partition.id(), successor, "handing over the leadership of a partition");
         partition.note_handover();
         let raft = partition.raft();
@@ -113,7 +136,7 @@ impl Node {
 
     /// The voters that could lead instead of this node: first those with the best links, and then with the longest log.
     /// Empty if this node does not lead, or if nodes of older releases may be members.
-    fn successors(&self, partition: &Partition) -> Vec<u64> {
+    pub(crate) fn successors(&self, partition: &Partition) -> Vec<u64> {
         if partition.feature_level() < level::HANDOVERS {
             return Vec::new();
         }
@@ -154,10 +177,15 @@ fn has_newly_silent_follower(partition: &Partition) -> bool {
 /// Whether `other` reaches a server that is silent for `own`, and every server that `own` reaches. A link that only loses
 /// large probes may be full of chunks, so it waits for the daemons' reports.
 fn reaches_more(other: &LinkReport, own: &LinkReport) -> bool {
-    let fails = |report: &LinkReport, address: &str| {
-        report.links.iter().any(|link| link.address == address)
-    };
     let mut silent = own.links.iter().filter(|link| link.fault() == Fault::Silent);
-    silent.any(|link| !fails(other, &link.address))
-        && other.links.iter().all(|link| fails(own, &link.address))
+    silent.any(|link| !has_failed(other, &link.address)) && reaches_as_much(other, own)
+}
+
+/// Whether `other` reaches every server that `own` reaches.
+fn reaches_as_much(other: &LinkReport, own: &LinkReport) -> bool {
+    other.links.iter().all(|link| has_failed(own, &link.address))
+}
+
+fn has_failed(report: &LinkReport, address: &str) -> bool {
+    report.links.iter().any(|link| link.address == address)
 }

@@ -102,6 +102,7 @@ impl Node {
         workers.spawn_loop(generation::run);
         workers.spawn_loop(members::succession::run);
         workers.spawn_loop(members::succession::watch_for_broken_links);
+        workers.spawn_loop(members::balance::run);
         workers.spawn_loop(gauges::run);
         workers.spawn_loop(job_gauges::run);
         workers.spawn_loop(health_gauges::run);

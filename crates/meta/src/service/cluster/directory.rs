@@ -351,6 +351,7 @@ impl Services {
         message.log_time_ahead = self.node.log_time_ahead();
         message.links = self.node.links.recent();
         message.probed_links = probed_links;
+        message.offers_to_lead = self.node.offers_to_lead();
         Ok(message)
     }
 }

@@ -8,6 +8,7 @@
 //!
 //! Every step follows from the logs, so a new leader continues where the old one stopped.
 
+pub(super) mod balance;
 mod goal;
 mod group;
 pub(super) mod succession;

@@ -1,8 +1,8 @@
 //! Leadership changes that Raft alone would make late, or never.
 //!
 //! A follower without recent heartbeats calls its leader. If the call fails immediately, the leader's process is gone
-//! or no longer leads, and the follower starts an election without waiting for its timeout. A node that leads far more
-//! than its share of the groups yields one from time to time. A node that is no longer a voter yields all of them.
+//! or no longer leads, and the follower starts an election without waiting for its timeout. A node that is no longer a
+//! voter yields all its groups.
 //! A leader that yields, or that has worse links than another voter, hands its groups over.
 
 use crate::{
@@ -26,17 +26,13 @@ const ELECTION_STAGGER: Duration = Duration::from_millis(200);
 /// If the call to a leader takes longer than this to fail, the leader may only be slow.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// How long a node leads too many groups before it yields the first one, and then each further one.
-const YIELD_DELAYS: (Duration, Duration) = (Duration::from_secs(600), Duration::from_secs(60));
-
-/// How long the node stays out of that group's elections.
+/// How long a node stays out of the elections of a group that it yields.
 const YIELD_DURATION: Duration = Duration::from_secs(4);
 
 /// How long a leader's links must be worse than another voter's. Reports of one fault arrive up to this far apart.
 const POOR_LINK_DELAY: Duration = Duration::from_secs(3);
 
 pub(in crate::worker) async fn run(node: Node) {
-    let mut yields_at = Instant::now() + YIELD_DELAYS.0;
     let mut checked_at = Instant::now();
     let mut well_connected_at = Instant::now();
     loop {
@@ -67,15 +63,6 @@ pub(in crate::worker) async fn run(node: Node) {
         };
         let moving: Vec<_> = node.partitions.values().filter(must_move).collect();
         join_all(moving.into_iter().map(|partition| node.hand_over(partition))).await;
-        match excess_partition(&node, voters) {
-            None => yields_at = Instant::now() + YIELD_DELAYS.0,
-            Some(partition) if Instant::now() >= yields_at => {
-                tracing::info!(partition = %partition.id(), "this node leads too many partitions, and is yielding one");
-                partition.yield_for(YIELD_DURATION);
-                yields_at = Instant::now() + YIELD_DELAYS.1;
-            }
-            Some(_) => {}
-        }
     }
 }
 
@@ -137,13 +124,4 @@ fn overdue_leader(node: &Node, partition: &Partition) -> Option<u64> {
     (may_lead
         && partition.leader_silence() > LEASE + CHECK_INTERVAL + ELECTION_STAGGER * turn as u32)
         .then_some(leader)
-}
-
-/// A group to yield, if this node leads more than twice its share.
-fn excess_partition(node: &Node, voters: usize) -> Option<&Partition> {
-    let led = || node.partitions.values().filter(|partition| partition.is_leader());
-    if led().count() <= 2 * node.partitions.len().div_ceil(voters.max(1)) {
-        return None;
-    }
-    led().next_back()
 }

@@ -28,6 +28,7 @@ pub(crate) fn status_to_proto(
         highest_level: status.highest_level,
         recovering: status.recovering,
         log_time_ahead: 0,
+        offers_to_lead: false,
         links: Vec::new(),
         probed_links: None,
         audit_trouble: audit_trouble.unwrap_or_default(),

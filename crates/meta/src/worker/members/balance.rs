@@ -1,0 +1,105 @@
+//! Spreads the leadership of the data partitions over the voters.
+//!
+//! A node that leads more than its share plus one hands partitions over, idle ones first. The directory stays, because
+//! its leader keeps the cluster's time and decides which volumes are down.
+
+use crate::{consensus::partition::Partition, node::Node};
+use model::{PartitionId, level};
+use std::{collections::BTreeMap, time::Duration};
+use tokio::time::{Instant, sleep};
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Interval at which a node without peers checks for new ones.
+const SOLO_CHECK_INTERVAL: Duration = Duration::from_secs(10);
+
+/// How long a node must have been well before it gets a partition. Longer than a flapping link stays up.
+const WELL_FOR: Duration = Duration::from_secs(30);
+
+/// Until a new cluster is balanced, a partition with a shorter log moves at once, or this long after a node was unwell.
+const NEW_LOG_ENTRIES: u64 = 32;
+const WELL_FOR_NEW: Duration = Duration::from_secs(3);
+
+pub(in crate::worker) async fn run(node: Node) {
+    let mut balancer = Balancer::new(&node);
+    let mut was_balanced = false;
+    loop {
+        let is_solo = node.directory().voter_count() <= 1;
+        sleep(if is_solo { SOLO_CHECK_INTERVAL } else { CHECK_INTERVAL }).await;
+        // An upgrade raises the directory last.
+        if node.directory().feature_level() < level::HANDOVERS {
+            continue;
+        }
+        if has_excess(&node) {
+            balancer.hand_over_excess(&node, was_balanced).await;
+            balancer.applied = applied_indexes(&node);
+        } else {
+            balancer = Balancer::new(&node);
+            was_balanced = was_balanced || node.ready().is_ok();
+        }
+    }
+}
+
+struct Balancer {
+    /// Since when this node leads too many partitions, and watches the others.
+    since: Instant,
+    /// When each other voter was last silent, had a faulty link, or declined.
+    unwell_at: BTreeMap<u64, Instant>,
+    /// The applied index of each partition at the last check.
+    applied: BTreeMap<PartitionId, u64>,
+}
+
+impl Balancer {
+    fn new(node: &Node) -> Self {
+        Self { since: Instant::now(), unwell_at: BTreeMap::new(), applied: applied_indexes(node) }
+    }
+
+    async fn hand_over_excess(&mut self, node: &Node, was_balanced: bool) {
+        let applied = applied_indexes(node);
+        let mut led: Vec<_> = node.data_partitions().filter(|p| p.is_leader()).collect();
+        led.sort_by_key(|p| applied[&p.id()].saturating_sub(self.applied[&p.id()]));
+        let Some(idlest) = led.first() else { return };
+        let successors = node.successors(idlest);
+        for id in idlest.peer_set().voters() {
+            if !successors.contains(&id) || node.link_penalty(id) > 0 {
+                self.unwell_at.insert(id, Instant::now());
+            }
+        }
+        for partition in led {
+            let is_new = !was_balanced && applied[&partition.id()] < NEW_LOG_ENTRIES;
+            let Some(target) = self.target(node, partition, is_new) else { continue };
+            if node.is_fit_to_lead(target).await {
+                node.hand_over_to(partition, target).await;
+            } else {
+                self.unwell_at.insert(target, Instant::now());
+            }
+        }
+    }
+
+    /// The well node that leads the fewest groups, if a handover to it would improve the balance.
+    fn target(&self, node: &Node, partition: &Partition, is_new: bool) -> Option<u64> {
+        if !has_excess(node) {
+            return None;
+        }
+        let is_well = |id: &u64| match self.unwell_at.get(id) {
+            Some(at) => at.elapsed() >= if is_new { WELL_FOR_NEW } else { WELL_FOR },
+            None => is_new || self.since.elapsed() >= WELL_FOR,
+        };
+        let candidates = node.successors(partition).into_iter().filter(is_well);
+        let target = candidates.min_by_key(|id| groups_led_by(node, *id))?;
+        (groups_led_by(node, target) + 1 < groups_led_by(node, node.id().0)).then_some(target)
+    }
+}
+
+fn has_excess(node: &Node) -> bool {
+    let share = node.partitions.len().div_ceil(node.directory().voter_count().max(1));
+    groups_led_by(node, node.id().0) > share + 1
+}
+
+fn groups_led_by(node: &Node, id: u64) -> usize {
+    node.partitions.values().filter(|partition| partition.leader() == Some(id)).count()
+}
+
+fn applied_indexes(node: &Node) -> BTreeMap<PartitionId, u64> {
+    node.data_partitions().map(|p| (p.id(), *p.watch_applied().borrow())).collect()
+}
