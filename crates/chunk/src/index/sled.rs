@@ -25,9 +25,6 @@ pub struct SledIndexes;
 /// Bytes sled may cache per volume. A machine has many volumes and the index is rarely read.
 const CACHE_BYTES: u64 = 2 << 20;
 
-/// Milliseconds between flushes. The index is rebuilt after a crash anyway, so there is no need to wake the disk often.
-const FLUSH_EVERY_MS: u64 = 10_000;
-
 /// The value of every key. Release 0.1 decodes three numbers from it, and uses none of them.
 const PLACEHOLDER_VALUE: &[u8] = &[0; 3];
 
@@ -89,10 +86,8 @@ const LOCK_ATTEMPTS: u32 = 40;
 const LOCK_PAUSE: Duration = Duration::from_millis(50);
 
 fn open(path: &Path) -> Result<sled::Db, IndexError> {
-    let config = sled::Config::new()
-        .path(path)
-        .cache_capacity(CACHE_BYTES)
-        .flush_every_ms(Some(FLUSH_EVERY_MS));
+    // The index is rebuilt after a crash, so it needs no periodic flush, which would keep an idle disk awake.
+    let config = sled::Config::new().path(path).cache_capacity(CACHE_BYTES).flush_every_ms(None);
     for _ in 1..LOCK_ATTEMPTS {
         match catch_panic(|| config.open()) {
             Err(error) if error.0.contains("lock") => std::thread::sleep(LOCK_PAUSE),
