@@ -94,6 +94,15 @@ impl Services {
             .map_err(|error| Error::unavailable(error.message))?)
     }
 
+    /// Waits for the local replica of the directory if it lacks a policy, which another node may have just created.
+    async fn catch_up_with_policy(&self, name: Option<&str>) -> Result<(), RequestError> {
+        let Some(Ok(name)) = name.map(str::parse) else { return Ok(()) };
+        if self.node.registry.logged_map()?.policy(&name).is_err() {
+            Box::pin(self.catch_up(self.node.directory())).await?;
+        }
+        Ok(())
+    }
+
     /// Replicates a command in a partition, and returns its result.
     async fn propose(
         &self,

@@ -117,6 +117,7 @@ impl Services {
     ) -> Result<v1::Jobs, RequestError> {
         let after = message.after.map(Job::try_from).transpose()?.map(|job| job.place());
         drop(self.node.directory().linearizable_view().await?);
+        self.node.catch_up_data(|partition| !partition.is_leader()).await?;
         let mut jobs = Vec::new();
         for partition in self.node.partitions.values() {
             jobs.extend(

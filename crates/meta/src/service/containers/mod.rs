@@ -83,6 +83,7 @@ impl Services {
         message: v1::CreateContainerRequest,
         setter: Option<UserName>,
     ) -> Result<v1::CreatedResponse, RequestError> {
+        self.catch_up_with_policy(message.policy.as_deref()).await?;
         let request_id = message.request_id.clone();
         let mut new = self.new_container(message)?;
         let is_replica = new.properties.remove(s3::settings::mirror::NEW_REPLICA).is_some();
@@ -227,6 +228,7 @@ impl Services {
     ) -> Result<v1::Empty, RequestError> {
         let (_, name, id) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&id)?;
+        self.catch_up_with_policy(message.policy.as_deref()).await?;
         let policy = match message.policy {
             None => None,
             Some(name) if name.is_empty() => Some(None),

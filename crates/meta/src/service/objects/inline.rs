@@ -62,6 +62,8 @@ impl Services {
             verify_inline_data(message.content, object.size, hash_from(object.hash.clone())?)?;
         let request_id = take(&mut object.request_id);
 
+        self.catch_up_with_policy(Some(object.policy.as_str()).filter(|name| !name.is_empty()))
+            .await?;
         // Only a linearizable view can decline, so an attempt that a recent view does not admit is checked again.
         let mut recent_view = partition.recent_view();
         loop {

@@ -55,6 +55,7 @@ impl Services {
     ) -> Result<v1::CreateUploadResponse, RequestError> {
         let (_, _, container) = parse_container(&message.account, &message.container)?;
         let partition = self.node.partition_for_container(&container)?;
+        self.catch_up_with_policy(message.policy.as_deref()).await?;
         let requested: Option<PolicyName> = message.policy.map(|name| name.parse()).transpose()?;
         let of_container = match requested {
             Some(_) => None,

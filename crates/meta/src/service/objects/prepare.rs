@@ -35,6 +35,7 @@ impl Services {
         partition.check_is_leader()?;
         self.node.admission.check_log()?;
         self.node.space.check_growth().await?;
+        self.catch_up_with_policy(message.policy.as_deref()).await?;
         // The commit checks a new upload again. An error is final, so only a linearizable view may cause one.
         let is_new_upload = message.blob.is_empty()
             && message.append_to.is_none()

@@ -50,6 +50,10 @@ impl Services {
         partition.check_is_leader()?;
         let (reservation, elsewhere) =
             Box::pin(self.node.reserve_quota((&account, quota), partition, growth)).await?;
+        // Near the quota the replicas have caught up, and may show that it was just raised.
+        let Some(quota) = self.node.account_quota(&account)? else {
+            return self.propose(partition, request_id, command).await;
+        };
         let command = Command::WithinQuota(Box::new(WithinQuota { quota, elsewhere, command }));
         let (services, partition, request_id) =
             (self.clone(), partition.clone(), request_id.to_vec());
@@ -96,14 +100,14 @@ impl Services {
             check(quota, Subject::Container, &container.name, used)?;
         }
         let Some((account, quota)) = account_quota else { return Ok(()) };
-        let check_account = || {
+        let check_account = |quota| {
             let (here, elsewhere) = self.node.account_usage(&account, partition)?;
             check(quota, Subject::Account, &account, here + elsewhere)
         };
-        if check_account().is_err() {
-            // A local replica may not have applied an acknowledged deletion yet, so catch up and check again.
+        if check_account(quota).is_err() {
+            // A local replica may not have applied an acknowledged deletion or a new quota yet, so catch up and check again.
             Box::pin(self.node.catch_up_data(|partition| !partition.is_leader())).await?;
-            check_account()?;
+            self.node.account_quota(&account)?.map_or(Ok(()), check_account)?;
         }
         Ok(())
     }

@@ -46,6 +46,7 @@ impl Services {
         if partition.feature_level() < level::REENCODING {
             return Err(feature_level_error(level::REENCODING, partition.feature_level()).into());
         }
+        self.catch_up_with_policy(Some(&message.policy)).await?;
         let requested: PolicyName = message.policy.parse()?;
         let plans = message
             .items
