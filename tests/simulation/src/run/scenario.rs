@@ -418,8 +418,13 @@ impl ScenarioRunner<'_, '_> {
         let lost =
             if self.month == 0 { self.cluster.context.observer.lost_volumes() } else { Vec::new() };
         let marked_out = lost.clone();
-        self.spawn_client(OPERATOR, &done, |worker| async move {
-            worker.repair_all(&marked_out).await
+        let tenant_partitions = self.options.network.then_some(self.options.partitions);
+        self.spawn_client(OPERATOR, &done, move |worker| async move {
+            worker.repair_all(&marked_out).await?;
+            match tenant_partitions {
+                Some(partitions) => worker.repair_tenant(partitions, &marked_out).await,
+                None => Ok(()),
+            }
         })?;
         self.run_until("the verification of all chunks", FINISH_TIMEOUT, &mut None, |_| {
             *done.lock() == 1

@@ -9,7 +9,7 @@ use super::{
 use crate::invariant::quota::{MAX_OBJECTS, OBJECT_BYTES};
 use client::{AccountName, ContainerName, Error};
 use futures::future::{join_all, try_join_all};
-use model::{ContainerId, MAX_SMALL_BYTES, PartitionTable, Quota};
+use model::{ContainerId, MAX_SMALL_BYTES, PartitionTable, Quota, VolumeId};
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::sleep;
 
@@ -87,6 +87,13 @@ impl WorkloadClient {
             Ok::<_, Error>(())
         };
         try_join_all(containers.iter().map(write)).await.map(drop)
+    }
+
+    /// Has the chunk servers verify the tenant's chunks, as [`Self::repair_all`] does for the workload's.
+    pub async fn repair_tenant(&self, partitions: u32, lost: &[VolumeId]) -> Result<(), Error> {
+        let (account, containers) = spread_account(TENANT, partitions)?;
+        let repairs = containers.iter().map(|name| self.repair(&account, name.as_str(), lost));
+        try_join_all(repairs).await.map(drop)
     }
 
     /// Fills the quota by one write at a time, and then writes once more to each container. Returns the number of the

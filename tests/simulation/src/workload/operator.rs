@@ -178,22 +178,24 @@ impl WorkloadClient {
         if self.reencode && !self.history.observer().totals().contains_key("bits flipped") {
             return Ok(());
         }
-        try_join_all(
-            containers()
-                .filter(|name| self.uses(name))
-                .map(|container| self.repair(container, lost)),
-        )
-        .await
-        .map(drop)
+        let used = containers().filter(|name| self.uses(name));
+        try_join_all(used.map(|container| self.repair(&self.account, container, lost)))
+            .await
+            .map(drop)
     }
 
-    async fn repair(&self, container: &str, lost: &[VolumeId]) -> Result<(), Error> {
+    pub(super) async fn repair(
+        &self,
+        account: &model::AccountName,
+        container: &str,
+        lost: &[VolumeId],
+    ) -> Result<(), Error> {
         let container = container.parse()?;
-        let list = || self.client.list_objects(&self.account, &container);
+        let list = || self.client.list_objects(account, &container);
         let versions = retry_until_ok(|| list().versions(true).limit(10_000)).await.items;
         let entries = versions.into_iter().filter_map(ListedName::entry);
         for entry in entries.filter(|entry| !entry.marker && !entry.drained) {
-            let repair = || self.client.repair_object(&self.account, &container, &entry.name);
+            let repair = || self.client.repair_object(account, &container, &entry.name);
             // Volumes that were marked out do not respond, and a scan finds their chunks. All other volumes must
             // respond.
             let is_verified = |r: &Repaired| r.before.unknown == 0 || !lost.is_empty();
