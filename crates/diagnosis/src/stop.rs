@@ -9,6 +9,9 @@ use std::collections::BTreeSet;
 /// different moments.
 const MAX_LAG: u64 = 1000;
 
+/// A host whose probes take this long counts as cut off for a stop. Every request could have to wait for it, several times.
+const MAX_PROBE_MILLIS: u32 = 250;
+
 /// Whether one host may stop.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct StopVerdict {
@@ -126,7 +129,8 @@ impl Survey {
         StopVerdict { host: host.to_owned(), objections }
     }
 
-    /// The broken links that would remain if a host stopped. If no daemon has reported one, a missing heartbeat counts.
+    /// The broken links and the very slow hosts that would remain if a host stopped. If no daemon has reported one, a
+    /// missing heartbeat counts.
     pub fn broken_links_without(&self, host: &str, warnings: &[Warning]) -> Vec<Warning> {
         let stays = |name: &String| {
             let is_in_domain =
@@ -136,6 +140,9 @@ impl Survey {
             !is_in_domain && !is_at_address
         };
         let remaining = |warning: &Warning| {
+            if let Warning::HostSlow { host, millis } = warning {
+                return (stays(host) && *millis >= MAX_PROBE_MILLIS).then(|| warning.clone());
+            }
             let mut warning = warning.clone();
             let Warning::LinkBroken { host, others, .. } = &mut warning else { return None };
             others.retain(stays);

@@ -86,3 +86,15 @@ fn only_an_end_of_a_broken_link_may_stop() {
     survey.nodes[1].unheard = vec![VolumeId(5), VolumeId(6)];
     assert_only_ends_may_stop(&survey, &[]);
 }
+
+#[test]
+fn only_a_very_slow_host_itself_may_stop() {
+    let mut survey = Survey::new(Arc::new(servers()), Vec::new());
+    survey.nodes = nodes();
+    let slow = |millis| warnings(&[(1, 3), (2, 3)], LinkFault::Slow(millis));
+    assert_eq!(survey.broken_links_without("node1", &slow(50)), []);
+    // Some probes to such a host time out, which looks like one broken link.
+    let reported = [warnings(&[(2, 3)], LinkFault::Broken), slow(1050)].concat();
+    assert_eq!(survey.broken_links_without("node2", &reported), slow(1050));
+    assert_eq!(survey.broken_links_without("node3", &reported), []);
+}
