@@ -122,6 +122,13 @@ def test_a_retry_gets_the_first_response(main, s3, bucket, key, method, headers)
     assert method == "DELETE" or key.read() == b"abc"
 
 
+def test_a_retry_keeps_an_object_without_an_md5_whose_etag_it_excludes(store, main, bucket):
+    store.cairn("object", "put", bucket, "key", "-", "-a", "main", "--no-md5", input=b"")
+    etag = main.send("HEAD", f"/{bucket}/key").headers["etag"]
+    headers = {"if-none-match": etag, "amz-sdk-invocation-id": "one", "amz-sdk-request": "attempt=2; max=5"}
+    assert main.send("PUT", f"/{bucket}/key", b"new", headers).error == (412, "PreconditionFailed")
+
+
 def test_a_copy_keeps_or_replaces_metadata_and_tags(s3, bucket, key):
     source = Key(s3, bucket, "a +%?&=/é")
     source.put_object(Body=b"abc", Tagging="a=1", WebsiteRedirectLocation="/x", **METADATA)

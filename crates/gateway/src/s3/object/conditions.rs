@@ -75,11 +75,17 @@ pub async fn check_early(
     address: VersionAddress<'_>,
     context: &ChangeContext,
 ) -> Result<()> {
-    if context.conditions.is_empty() || context.attempt.is_some_and(|(_, number)| number > 1) {
+    let is_retry = context.attempt.is_some_and(|(_, number)| number > 1);
+    let excludes_etag = context.conditions.iter().any(|it| matches!(it, Condition::NotEtag(_)));
+    if context.conditions.is_empty() || (is_retry && !excludes_etag) {
         return Ok(());
     }
-    let etag =
-        access.reader.head_if_exists(address).await?.map(|object| response::etag(&object.entry));
+    let current = access.reader.head_if_exists(address).await?;
+    // Only the gateway knows the ETag that S3 shows for an object without an MD5, so a retry needs this check too.
+    if is_retry && current.as_ref().is_none_or(|object| object.entry.md5.is_some()) {
+        return Ok(());
+    }
+    let etag = current.map(|object| response::etag(&object.entry));
     for condition in &context.conditions {
         let holds = match (condition, etag.as_deref().map(stored_etag)) {
             (Condition::Present | Condition::Etag(_), None) => return Err(S3Error::no_key()),
