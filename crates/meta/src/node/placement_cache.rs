@@ -11,6 +11,9 @@ const VOLUMES_PER_USE: usize = 8;
 
 const MAX_LINES: usize = 16;
 
+/// A caller chooses the volumes to avoid. A longer list would take memory here, and time under the lock.
+const MAX_AVOIDED: usize = 256;
+
 /// What a line depends on, besides the map.
 #[derive(Clone, PartialEq)]
 pub(crate) struct LineKey {
@@ -31,13 +34,16 @@ struct CachedLine {
 pub(crate) struct PlacementCache(Mutex<Vec<CachedLine>>);
 
 impl PlacementCache {
-    /// The line for one placement. `None` if too few volumes accept chunks.
+    /// The line for one placement. `None` if too few volumes accept chunks, or too many are to be avoided.
     pub(crate) fn line(
         &self,
         map: &Arc<ClusterMap>,
         key: &LineKey,
         seed: u64,
     ) -> Option<Arc<VolumeLine>> {
+        if key.avoid.len() > MAX_AVOIDED {
+            return None;
+        }
         let mut lines = self.0.lock();
         lines.retain(|cached| cached.uses_left > 0 && Arc::ptr_eq(&cached.map, map));
         if let Some(cached) = lines.iter_mut().find(|cached| cached.key == *key) {
