@@ -129,6 +129,16 @@ def test_a_retry_keeps_an_object_without_an_md5_whose_etag_it_excludes(store, ma
     assert main.send("PUT", f"/{bucket}/key", b"new", headers).error == (412, "PreconditionFailed")
 
 
+@pytest.mark.parametrize("appended", [b"", b"more"])
+def test_the_commit_knows_the_etag_of_an_object_without_an_md5(store, main, bucket, appended):
+    store.cairn("object", "put", bucket, "key", "-", "-a", "main", "--no-md5", input=appended)
+    if appended:
+        store.cairn("object", "put", bucket, "key", "-", "-a", "main", "--append", input=appended)
+    headers = {"if-match": main.send("HEAD", f"/{bucket}/key").headers["etag"]}
+    assert main.send("PUT", f"/{bucket}/key", b"new", headers).status == 200
+    assert main.send("PUT", f"/{bucket}/key", b"newer", headers).error == (412, "PreconditionFailed")
+
+
 def test_a_copy_keeps_or_replaces_metadata_and_tags(s3, bucket, key):
     source = Key(s3, bucket, "a +%?&=/é")
     source.put_object(Body=b"abc", Tagging="a=1", WebsiteRedirectLocation="/x", **METADATA)

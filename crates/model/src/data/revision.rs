@@ -105,6 +105,7 @@ pub enum Condition {
     /// The revision has this number.
     Version(Version),
     /// The version has this ETag: the one in its listing attributes, else its MD5, else its BLAKE3 hash.
+    /// From feature level 13 on, the ETag that S3 shows for a version without an MD5 matches too.
     Etag(String),
     /// There is no version with this ETag.
     NotEtag(String),

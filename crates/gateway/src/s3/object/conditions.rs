@@ -56,7 +56,7 @@ pub fn can_wait_for_commit(
     context: &ChangeContext,
     length: Option<u64>,
 ) -> bool {
-    // The commit does not know the ETag that S3 shows for an object without an MD5, so it cannot exclude one.
+    // Below feature level 13, the commit cannot exclude the ETag that S3 shows for an object without an MD5.
     let is_same_at_commit = matches!(
         context.conditions[..],
         [Condition::Absent | Condition::Present | Condition::Etag(_)]
@@ -81,7 +81,7 @@ pub async fn check_early(
         return Ok(());
     }
     let current = access.reader.head_if_exists(address).await?;
-    // Only the gateway knows the ETag that S3 shows for an object without an MD5, so a retry needs this check too.
+    // Below feature level 13, only the gateway knows the ETag of an object without an MD5, so a retry is checked too.
     if is_retry && current.as_ref().is_none_or(|object| object.entry.md5.is_some()) {
         return Ok(());
     }

@@ -375,6 +375,18 @@ impl VersionRecord {
         let md5 = self.md5.map(|md5| format!("{:032x}", u128::from_be_bytes(md5)));
         md5.or_else(|| self.hash.map(|hash| hash.to_string()))
     }
+
+    /// The ETag that S3 shows for a version that is empty and has no MD5, or that has no hash at all.
+    pub(crate) fn substitute_etag(&self) -> Option<String> {
+        const EMPTY_MD5: &str = "d41d8cd98f00b204e9800998ecf8427e";
+        if self.notes.etag.is_some() || self.md5.is_some() {
+            return None;
+        }
+        if self.clear_size() == 0 {
+            return Some(EMPTY_MD5.to_owned());
+        }
+        self.hash.is_none().then(|| format!("{}{:x}", self.content, self.modified))
+    }
 }
 
 /// The key prefix of all revisions in a container.

@@ -7,7 +7,7 @@ use crate::{
     machine::ApplyContext,
     reason::Reason,
 };
-use model::{Condition, MAX_CONDITIONS, ObjectName, Precondition, Rules, Which};
+use model::{Condition, MAX_CONDITIONS, ObjectName, Precondition, Rules, Which, level};
 
 /// Rejects a command unless all its conditions hold for a revision.
 pub(crate) fn check(
@@ -50,11 +50,7 @@ fn check_all(
     let is_present = version.is_some() || markers && revision.is_some();
     let is_current = revisions.current(cx)?.map(|(current, _)| current) == number;
     let is_newest = revisions.newest().map(|(newest, _)| *newest) == number;
-    let has_etag = |expected: &str| {
-        let etag =
-            version.and_then(|record| record.notes.etag.clone().or_else(|| record.content_etag()));
-        etag.is_some_and(|etag| etag.eq_ignore_ascii_case(expected))
-    };
+    let has_etag = |etag: &str| version.is_some_and(|record| matches_etag(cx, record, etag));
     let expires_at = |record: &VersionRecord| {
         revisions.current_until().filter(|_| is_current).or(record.delete_at)
     };
@@ -82,6 +78,16 @@ fn check_all(
         }
     }
     Ok(())
+}
+
+fn matches_etag(cx: &ApplyContext, record: &VersionRecord, expected: &str) -> bool {
+    let is_expected = |etag: String| etag.eq_ignore_ascii_case(expected);
+    let stored_etag = record.notes.etag.clone().or_else(|| record.content_etag());
+    if stored_etag.is_some_and(is_expected) {
+        return true;
+    }
+    cx.partition.feature_level >= level::SUBSTITUTE_ETAGS
+        && record.substitute_etag().is_some_and(is_expected)
 }
 
 /// Whether an object with this latest revision is absent at `now`, in microseconds since 1970. A delete marker or an
