@@ -90,7 +90,13 @@ impl ChunkHandler {
                 tracing::debug!(%method, error = %error.error, "a chunk request failed");
                 let kind = error.error.kind.as_str();
                 metrics::counter!("cairn_chunk_refusals_total", "kind" => kind).increment(1);
-                error.into_response(method == Method::HEAD)
+                let mut response = error.into_response(method == Method::HEAD);
+                if method == Method::PUT {
+                    // The connection ends if the rest of the body is not read. A client must not send another chunk on it.
+                    let close = http::HeaderValue::from_static("close");
+                    response.headers_mut().insert(header::CONNECTION, close);
+                }
+                response
             }
         }
     }
