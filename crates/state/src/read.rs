@@ -43,7 +43,7 @@ pub(crate) use account::existing as existing_account;
 pub use account::{account_quota, account_usage, list_accounts, list_containers, show_account};
 pub use audit::{audit_small, small_objects};
 pub use bucket::{bucket_configuration, claim, oldest_container};
-pub use cluster::{cluster_map, former_codes, goals, volume_by_identity, volume_starts};
+pub use cluster::{cluster_map, former_codes, goals, map_epoch, volume_by_identity, volume_starts};
 pub use container::{
     find_container, find_containers, list_objects, list_snapshot_target, lost_history,
     policies_in_use, show_container, show_snapshot_target,

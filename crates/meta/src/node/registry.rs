@@ -104,20 +104,34 @@ impl ClusterRegistry {
             return Ok(logged.clone());
         }
         let view = self.directory.snapshot();
-        let map = state::read::cluster_map(&*view)
-            .map_err(|e| Error::internal(e.to_string()))?
-            .ok_or_else(|| {
-                Error::new(
-                    model::ErrorKind::Unavailable,
-                    Subject::Partition,
-                    "the cluster has not been bootstrapped yet: its metadata nodes have not \
-                     all reached each other",
-                )
-            })?;
+        let map = self.read_map(&*view).map_err(|e| Error::internal(e.to_string()))?;
+        let map = map.ok_or_else(|| {
+            Error::new(
+                model::ErrorKind::Unavailable,
+                Subject::Partition,
+                "the cluster has not been bootstrapped yet: its metadata nodes have not \
+                 all reached each other",
+            )
+        })?;
         let goals = state::read::goals(&*view).map_err(|e| Error::internal(e.to_string()))?;
-        let logged = (Arc::new(map), Arc::new(goals));
+        let logged = (map, Arc::new(goals));
         *self.logged_map_cache.lock() = Some((applied, logged.clone()));
         Ok(logged)
+    }
+
+    /// Reads the map only if its epoch has changed. Most commands of the directory concern users and keys.
+    fn read_map(
+        &self,
+        view: &dyn kvstore::Read,
+    ) -> Result<Option<Arc<ClusterMap>>, state::Failure> {
+        let cached = self.logged_map_cache.lock().as_ref().map(|(_, (map, _))| map.clone());
+        if let Some(map) = cached
+            && state::read::map_epoch(view)? == Some(map.epoch)
+        {
+            debug_assert_eq!(state::read::cluster_map(view)?.as_ref(), Some(&*map));
+            return Ok(Some(map));
+        }
+        Ok(state::read::cluster_map(view)?.map(Arc::new))
     }
 
     /// The settings of the workers; their defaults while the directory cannot be read.

@@ -45,6 +45,12 @@ pub fn cluster_map(view: &dyn Read) -> Result<Option<ClusterMap>, Failure> {
     }))
 }
 
+/// The epoch of the cluster map, which rises with each change of the map.
+pub fn map_epoch(view: &dyn Read) -> Result<Option<u64>, Failure> {
+    let record = kv::get::<cluster::ClusterRecord>(view, cluster::key().as_bytes())?;
+    Ok(record.map(|record| record.epoch))
+}
+
 /// The redundancy goals and the former default policies.
 pub fn goals(view: &dyn Read) -> Result<Goals, Failure> {
     let goals: Vec<goal::GoalRecord> = all(view, &goal::all())?;
