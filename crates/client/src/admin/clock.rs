@@ -14,7 +14,7 @@ use proto::v1::{self, directory_client::DirectoryClient, upkeep_client::UpkeepCl
 use std::sync::Arc;
 
 pub(super) async fn fetch(metadata: &Arc<MetadataRpc>) -> Result<ClockState, Error> {
-    let request = v1::GetMapRequest { leader: true };
+    let request = v1::GetMapRequest { leader: true, without_volumes: false };
     let map = call!(metadata, DIRECTORY, Read, DirectoryClient::get_map, request).await?;
     let steps = ClockSteps(map.clock_steps.into_iter().map(Into::into).collect());
     Ok(ClockState { time: map.time, log_time_ahead: map.log_time_ahead, steps })

@@ -90,7 +90,8 @@ impl Cluster {
     /// Fetches the current map from the leader of the directory partition.
     #[boxed]
     pub async fn map(&self) -> Result<Arc<ClusterMap>, Error> {
-        let (request, sent_at) = (v1::GetMapRequest { leader: true }, Instant::now());
+        let (request, sent_at) =
+            (v1::GetMapRequest { leader: true, without_volumes: false }, Instant::now());
         let response =
             call!(self.metadata, DIRECTORY, Read, DirectoryClient::get_map, request).await?;
         self.metadata.cache_map(response, sent_at)

@@ -51,8 +51,7 @@ async fn a_follower_with_a_wrong_clock_uses_the_cluster_time_and_reports_its_ske
     for ahead in [AHEAD, -AHEAD] {
         cluster.clock_offsets[skewed].store(ahead, Ordering::Relaxed);
         let mut directory = client(&token(now + 900));
-        let map =
-            directory.get_map(v1::GetMapRequest { leader: false }).await.unwrap().into_inner();
+        let map = directory.get_map(v1::GetMapRequest::default()).await.unwrap().into_inner();
         assert!(is_now(map.time), "{}", map.time);
         let status =
             directory.get_status(v1::GetStatusRequest::default()).await.unwrap().into_inner();

@@ -151,7 +151,7 @@ impl DirectoryConnection {
     pub async fn map(&self) -> Result<ClusterMap, Error> {
         let mut last_error = Error::unavailable("no metadata node is known");
         for address in self.configured.iter().cloned().chain(self.nodes()) {
-            match self.map_of(&address).await {
+            match self.map_of(&address, v1::GetMapRequest::default()).await {
                 Ok(map) => return Ok(map),
                 Err(error) => last_error = error,
             }
@@ -159,8 +159,8 @@ impl DirectoryConnection {
         Err(last_error)
     }
 
-    async fn map_of(&self, address: &str) -> Result<ClusterMap, Error> {
-        let response = self.client(address)?.get_map(v1::GetMapRequest { leader: false }).await;
+    async fn map_of(&self, address: &str, request: v1::GetMapRequest) -> Result<ClusterMap, Error> {
+        let response = self.client(address)?.get_map(request).await;
         response.map_err(|status| proto::from_status(&status))?.into_inner().try_into()
     }
 
@@ -168,7 +168,8 @@ impl DirectoryConnection {
     /// delay the next heartbeat.
     async fn learn_nodes(&self, node: &str, epoch: u64) {
         let is_behind = self.state.lock().epoch < epoch;
-        if is_behind && let Ok(map) = self.map_of(node).await {
+        let request = v1::GetMapRequest { leader: false, without_volumes: true };
+        if is_behind && let Ok(map) = self.map_of(node, request).await {
             let mut state = self.state.lock();
             (state.epoch, state.cluster) = (map.epoch, Some(map.cluster));
             state.learned_nodes = map.nodes.into_iter().map(|n| n.address).collect();

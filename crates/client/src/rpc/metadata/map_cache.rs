@@ -49,7 +49,7 @@ impl MetadataRpc {
         let send = |channel| async move {
             v1::directory_client::DirectoryClient::new(channel)
                 .max_decoding_message_size(MAX_MESSAGE_BYTES)
-                .get_map(v1::GetMapRequest { leader: false })
+                .get_map(v1::GetMapRequest::default())
                 .await
         };
         let try_server = |address: String| async move {

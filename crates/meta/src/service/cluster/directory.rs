@@ -324,6 +324,16 @@ impl Services {
         let level = state::read::status(&*view).map_err(read_failed)?.feature_level;
         let bind = state::read::policies_bind(&*view).map_err(read_failed)?;
         let steps = self.node.directory().clock_steps(self.node.now()).map_err(read_failed)?;
+        let map = ClusterMap {
+            volumes: if message.without_volumes { Vec::new() } else { map.volumes.clone() },
+            nodes: map.nodes.clone(),
+            policies: map.policies.clone(),
+            classes: map.classes.clone(),
+            default_policy: map.default_policy.clone(),
+            partitions: map.partitions.clone(),
+            slots: map.slots.clone(),
+            ..*map
+        };
         Ok(v1::ClusterMap {
             clock_steps: steps.0.into_iter().map(Into::into).collect(),
             log_time_ahead: self.node.log_time_ahead(),
@@ -332,7 +342,7 @@ impl Services {
             goals,
             level,
             policies_bind_all: bind == model::PoliciesBind::All,
-            ..ClusterMap::clone(&map).into()
+            ..map.into()
         })
     }
 
