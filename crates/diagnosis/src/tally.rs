@@ -1,8 +1,8 @@
 //! Counts how many lost volumes the metachunks survive: now, and after the loss of each host, rack and site.
 
 use model::{
-    BlobId, Census, DataKind, Extent, ExtentUse, Load, LockedData, Margin, PolicyCount, PolicyName,
-    Spread, StoredData, Volume, VolumeId,
+    BlobId, Census, DataKind, Extent, ExtentUse, Load, LockedData, Margin, Method, PolicyCount,
+    PolicyName, Spread, StoredData, Volume, VolumeId,
 };
 use placement::FailureDomains;
 use std::collections::{BTreeMap, BTreeSet};
@@ -103,7 +103,8 @@ impl CensusBuilder {
     }
 
     fn add_metachunks(&mut self, extent: &Extent, spread: Spread, queued: &BTreeMap<u32, u32>) {
-        let (method, policy_index) = (extent.method, self.policy_index(extent));
+        let (method, policy_index) =
+            (extent.method, self.policy_index(&extent.policy, extent.method));
         let (count, without) = &mut self.policies[policy_index];
         let mut domains = Vec::new();
         for (metachunk_index, metachunk) in (0..).zip(&extent.metachunks) {
@@ -144,13 +145,35 @@ impl CensusBuilder {
         }
     }
 
-    fn policy_index(&mut self, extent: &Extent) -> usize {
-        let is_same =
-            |count: &PolicyCount| count.method == extent.method && count.policy == extent.policy;
+    /// Adds the counts of another range of the same census.
+    pub fn merge(&mut self, other: Self) {
+        for (added, added_without) in other.policies {
+            let index = self.policy_index(&added.policy, added.method);
+            let (count, without) = &mut self.policies[index];
+            count.metachunks += added.metachunks;
+            count.lost += added.lost;
+            count.crowded += added.crowded;
+            count.now = count.now.with(added.now);
+            for (margin, added_margin) in without.iter_mut().zip(added_without) {
+                *margin = margin.with(added_margin);
+            }
+        }
+        for (volume, load) in other.volumes {
+            *self.volumes.entry(volume).or_default() += load;
+        }
+        let room = MAX_LISTED_LOST - self.lost.len();
+        self.lost.extend(other.lost.into_iter().take(room));
+        for data in other.stored {
+            self.add_stored(data);
+        }
+    }
+
+    fn policy_index(&mut self, policy: &PolicyName, method: Method) -> usize {
+        let is_same = |count: &PolicyCount| count.method == method && count.policy == *policy;
         self.policies.iter().position(|(count, _)| is_same(count)).unwrap_or_else(|| {
             let count = PolicyCount {
-                policy: extent.policy.clone(),
-                method: extent.method,
+                policy: policy.clone(),
+                method,
                 metachunks: 0,
                 lost: 0,
                 crowded: 0,

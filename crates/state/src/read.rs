@@ -72,8 +72,8 @@ pub use repair::{
 };
 
 pub use chunk_maps::{
-    ChunkMapCursor, ChunkMapPage, chunk_maps, chunk_maps_of_records, has_chunk_maps,
-    referenced_chunks,
+    ChunkMapCursor, ChunkMapPage, chunk_maps, chunk_maps_between, chunk_maps_of_records,
+    has_chunk_maps, referenced_chunks,
 };
 pub use inline::{
     SmallObjectInfo, SmallSource, UnpackedObject, inline_object, inline_objects, oldest_unpacked,

@@ -225,3 +225,25 @@ async fn parts_count_from_the_completion_of_their_upload() {
     assert_eq!((count.objects, count.rewrite_bytes), (1, SIZE));
     fixture.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_census_in_ranges_counts_the_same_as_one_without() {
+    let mut fixture = GoalFixture::start().await;
+    for _ in 0..10 {
+        fixture.commit(fixture.prepare().await).await;
+    }
+    let PartitionLeader { node, partition } = fixture.leader.clone();
+    let mut results = Vec::new();
+    for ranges in [1, 3] {
+        assert_eq!(fixture.census.cuts.len() + 1, ranges);
+        node.workers.census.request(partition.id(), *partition.watch_applied().borrow());
+        while fixture.census.step(&WorkMeter::default()).await.unwrap() == work::NextStep::More {}
+        results.push(fixture.leader.report().unwrap().census.unwrap());
+    }
+    assert_eq!(results[0].policies[0].metachunks, 10);
+    assert_ne!(results[0].began, results[1].began);
+    let [whole, merged] = [0, 1].map(|n| model::Census { began: 0, took: 0, ..results[n].clone() });
+    assert_eq!(whole, merged);
+    drop((node, partition));
+    fixture.stop().await;
+}

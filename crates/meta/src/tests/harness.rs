@@ -129,6 +129,7 @@ impl NodeCluster {
         let mut config = Config::new(self.path(n), announced.into(), "EC42".parse().unwrap());
         config.peers = self.addresses.clone();
         config.partitions = 1;
+        config.scan_threads = 3;
         // No chunk server sends heartbeats.
         config.volume_silence = Duration::from_secs(3600);
         config.snapshot_log_bytes = 16 * 1024;

@@ -1,24 +1,25 @@
 //! The census: a scan that counts how many losses each metachunk of a partition survives. It proposes no commands. Its
 //! result is kept in the leader's memory, so a new leader scans again.
 
+mod range;
+
 use super::{PartitionLeader, internal_error};
 use crate::{
     node::worker_state::census::{CensusInputs, CensusResult, PartitionCensus},
     storage::goal_watch::GoalCheck,
 };
 use diagnosis::CensusBuilder;
-use model::{BlobId, ClusterMap, Error, LockedData, PartitionReport, VolumeId, Worker};
+use futures::future::try_join_all;
+use model::{ClusterMap, Error, PartitionReport, VolumeId, Worker};
 use placement::GoalRules;
+use range::RangeScan;
 use state::read::{self, ChunkMapCursor};
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, timeout};
 use work::{BackgroundTask, NextStep, WorkMeter};
 
 /// Interval between checks for a due scan, and the minimum time between unrequested scans.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-
-/// Records and chunk locations per step, which holds one view for a few milliseconds.
-const STEP_RECORDS: usize = 8192;
 
 /// After volumes or chunks change, the next scan waits this multiple of the last scan's duration.
 const DELAY_AFTER_CHANGE: u32 = 10;
@@ -119,19 +120,13 @@ fn dated_passes(view: &dyn kvstore::Read, worker: Worker) -> Result<model::Passe
 pub(crate) struct CensusWorker {
     leader: PartitionLeader,
     scan: Option<CensusScan>,
+    /// Where the next scan is split into concurrent ranges, as the last scan has noted.
+    pub(crate) cuts: Vec<ChunkMapCursor>,
 }
 
 struct CensusScan {
-    builder: CensusBuilder,
-    check: Arc<GoalCheck>,
-    outdated: BTreeMap<i32, u64>,
-    /// The locked data of the extents and packs that the scan has not reached yet.
-    locked: BTreeMap<BlobId, LockedData>,
-    has_goal_work: bool,
+    ranges: Vec<RangeScan>,
     alarms: u64,
-    cursor: ChunkMapCursor,
-    began: u64,
-    took: Duration,
     inputs: CensusInputs,
     requests: u64,
     applied: u64,
@@ -147,7 +142,7 @@ impl Drop for CensusWorker {
 
 impl CensusWorker {
     pub(crate) fn new(leader: PartitionLeader) -> Self {
-        Self { leader, scan: None }
+        Self { leader, scan: None, cuts: Vec::new() }
     }
 
     /// Starts a scan, if one is due.
@@ -182,71 +177,29 @@ impl CensusWorker {
         let rules = GoalRules::new(map.clone(), goals.clone());
         let check = Arc::new(GoalCheck { rules, off: inputs.unavailable_volumes.clone() });
         let alarms = partition.goal_watch().set((!goals.goals.is_empty()).then(|| check.clone()));
-        Ok(Some(CensusScan {
-            builder: CensusBuilder::new(&map.volumes, inputs.unavailable_volumes.clone()),
-            check,
-            outdated: BTreeMap::new(),
-            locked: BTreeMap::new(),
-            has_goal_work: false,
-            alarms,
-            cursor: ChunkMapCursor::default(),
-            began: node.time(),
-            took: Duration::ZERO,
-            inputs,
-            requests: state.requests,
-            applied,
-        }))
+        let builder = CensusBuilder::new(&map.volumes, inputs.unavailable_volumes.clone());
+        let ranges = RangeScan::new(builder, check, node.time()).split(&self.cuts);
+        Ok(Some(CensusScan { ranges, alarms, inputs, requests: state.requests, applied }))
     }
-}
 
-impl CensusScan {
-    /// Scans the next page. Returns its number of chunks, and whether it was the last page.
-    fn scan_page(&mut self, view: &dyn kvstore::Read) -> Result<(u64, bool), state::Failure> {
-        let (start, mut chunks) = (Instant::now(), 0);
-        let page = read::chunk_maps(view, &self.cursor, STEP_RECORDS)?;
-        let has_queue = read::status(view)?.repairs > 0;
-        for (policy, bytes, lock) in page.inline {
-            self.builder.add_inline(policy, bytes, lock.binds(self.began));
+    /// Scans the next page of a range, unless the range is finished.
+    async fn advance(&self, mut range: RangeScan, meter: &WorkMeter) -> Result<RangeScan, Error> {
+        if range.is_finished() {
+            return Ok(range);
         }
-        for (blob, lock, data) in page.locks {
-            if lock.binds(self.began) {
-                *self.locked.entry(blob).or_default() += data;
-            }
-        }
-        let rules = &self.check.rules;
-        for (extent, usage) in page.extents.iter().zip(page.uses) {
-            let queued =
-                has_queue.then(|| read::queued_positions(view, &extent.blob)).transpose()?;
-            let mut locked = self.locked.remove(&extent.blob).unwrap_or_default();
-            // Objects may have left a pack since the scan saw them.
-            locked.objects = locked.objects.min(usage.objects);
-            locked.bytes = locked.bytes.min(usage.bytes);
-            self.builder.add_extent(
-                extent,
-                usage,
-                locked,
-                rules.spread(extent),
-                &queued.unwrap_or_default(),
-            );
-            chunks += (extent.metachunks.len() * extent.method.width()) as u64;
-            if locked.bytes == usage.bytes && rules.weakens(extent) {
-                continue;
-            }
-            self.has_goal_work = self.has_goal_work || self.check.finds_work(extent, usage);
-            if usage.kind.follows_goals() && rules.needs_rewrite(extent) {
-                *self.outdated.entry(rules.margin(extent)).or_default() += usage.bytes;
-            }
-        }
-        let is_last = page.next.is_none();
-        self.cursor = page.next.unwrap_or_default();
-        self.took += start.elapsed();
-        Ok((chunks, is_last))
+        let PartitionLeader { node, partition } = self.leader.clone();
+        let read = move || Ok((range.scan_page(&*partition.local_view())?, range));
+        let (chunks, range) = self.leader.run_long_read(read).await?;
+        meter.count(chunks);
+        let rate = || node.registry.settings().rate(Worker::Census);
+        node.workers.rate_limiter(Worker::Census, None).acquire(chunks, rate).await;
+        Ok(range)
     }
 }
 
 impl BackgroundTask for CensusWorker {
     async fn step(&mut self, meter: &WorkMeter) -> Result<NextStep, Error> {
-        let (node, partition) = (self.leader.node.clone(), self.leader.partition.clone());
+        let node = self.leader.node.clone();
         let Some(mut scan) = self.scan.take() else {
             let request = node.workers.census.requested.notified();
             self.scan = self.begin().await?;
@@ -256,17 +209,24 @@ impl BackgroundTask for CensusWorker {
             }
             return Ok(NextStep::More);
         };
-        let step = move || Ok((scan.scan_page(&*partition.local_view())?, scan));
-        let ((chunks, is_last), scan) = self.leader.run_long_read(step).await?;
-        meter.count(chunks);
-        let rate = || node.registry.settings().rate(Worker::Census);
-        node.workers.rate_limiter(Worker::Census, None).acquire(chunks, rate).await;
-        if !is_last {
+        let steps: Vec<_> = scan.ranges.drain(..).map(|range| self.advance(range, meter)).collect();
+        scan.ranges = try_join_all(steps).await?;
+        if !scan.ranges.iter().all(RangeScan::is_finished) {
             self.scan = Some(scan);
             return Ok(NextStep::More);
         }
-        let (mut census, lost) = scan.builder.finish(scan.began, scan.took.as_micros() as u64);
-        let CensusScan { outdated, has_goal_work, alarms, inputs, requests, applied, .. } = scan;
+        let merged = scan.ranges.drain(..).reduce(RangeScan::merge);
+        let mut whole = merged.ok_or_else(|| Error::internal("the census has no range"))?;
+        if !whole.includes_packs() {
+            self.cuts = whole.cuts(node.config.scan_threads);
+            whole.include_packs();
+            scan.ranges.push(whole);
+            self.scan = Some(scan);
+            return Ok(NextStep::More);
+        }
+        let RangeScan { builder, outdated, has_goal_work, began, took, .. } = whole;
+        let CensusScan { alarms, inputs, requests, applied, .. } = scan;
+        let (mut census, lost) = builder.finish(began, took.as_micros() as u64);
         census.epoch = inputs.epoch;
         let result = CensusResult {
             census,

@@ -25,8 +25,20 @@ use std::ops::Bound;
 const KINDS: [RecordKind; 3] = [RecordKind::Head, RecordKind::Part, RecordKind::Pack];
 
 /// The last record that a scan has visited. The default is the start.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ChunkMapCursor(Vec<u8>);
+
+impl ChunkMapCursor {
+    /// The position after all versions and parts, and before the packs.
+    pub fn before_packs() -> Self {
+        Self(RecordKey::new(RecordKind::Pack).into_bytes())
+    }
+
+    /// The position after all records.
+    pub fn end() -> Self {
+        Self(RecordKey::new(RecordKind::Pack).successor())
+    }
+}
 
 /// A page of chunk maps.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -49,6 +61,16 @@ pub fn chunk_maps(
     after: &ChunkMapCursor,
     limit: usize,
 ) -> Result<ChunkMapPage, Failure> {
+    chunk_maps_between(view, after, &ChunkMapCursor::end(), limit)
+}
+
+/// As [`chunk_maps`], up to and including the record at `last`.
+pub fn chunk_maps_between(
+    view: &dyn Read,
+    after: &ChunkMapCursor,
+    last: &ChunkMapCursor,
+    limit: usize,
+) -> Result<ChunkMapPage, Failure> {
     let mut builder = PageBuilder::new(view);
     for kind in KINDS {
         let (first, end) = (RecordKey::new(kind).into_bytes(), RecordKey::new(kind).successor());
@@ -58,6 +80,9 @@ pub fn chunk_maps(
         let from = first.max(after.0.clone());
         for pair in view.range(Bound::Excluded(&from), Bound::Excluded(&end), false) {
             let (key, value) = pair?;
+            if key > last.0 {
+                return Ok(builder.page);
+            }
             builder.add_record(kind, &key, &value)?;
             if builder.seen >= limit {
                 return Ok(ChunkMapPage { next: Some(ChunkMapCursor(key)), ..builder.page });

@@ -1,0 +1,135 @@
+//! One range of a census. The ranges of versions and parts are scanned concurrently. The packs follow, because their
+//! locked data is known only from the versions.
+
+use crate::storage::goal_watch::GoalCheck;
+use diagnosis::CensusBuilder;
+use model::{BlobId, LockedData};
+use state::read::{self, ChunkMapCursor};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use tokio::time::Instant;
+
+/// Records and chunk locations per step, which holds one view for a few milliseconds.
+const STEP_RECORDS: usize = if cfg!(test) { 2 } else { 8192 };
+
+/// The position and the counts of a range.
+#[derive(Clone)]
+pub(super) struct RangeScan {
+    pub(super) builder: CensusBuilder,
+    pub(super) outdated: BTreeMap<i32, u64>,
+    pub(super) has_goal_work: bool,
+    pub(super) began: u64,
+    pub(super) took: Duration,
+    check: Arc<GoalCheck>,
+    /// The locked data of the extents and packs that the scan has not reached yet.
+    locked: BTreeMap<BlobId, LockedData>,
+    cursor: ChunkMapCursor,
+    last: ChunkMapCursor,
+    /// The end of each full page so far.
+    page_ends: Vec<ChunkMapCursor>,
+}
+
+impl RangeScan {
+    /// The range of all versions and parts.
+    pub(super) fn new(builder: CensusBuilder, check: Arc<GoalCheck>, began: u64) -> Self {
+        Self {
+            builder,
+            outdated: BTreeMap::new(),
+            has_goal_work: false,
+            began,
+            took: Duration::ZERO,
+            check,
+            locked: BTreeMap::new(),
+            cursor: ChunkMapCursor::default(),
+            last: ChunkMapCursor::before_packs(),
+            page_ends: Vec::new(),
+        }
+    }
+
+    /// Splits a new range at ascending positions.
+    pub(super) fn split(mut self, cuts: &[ChunkMapCursor]) -> Vec<Self> {
+        let mut ranges = Vec::new();
+        for cut in cuts {
+            ranges.push(Self { last: cut.clone(), ..self.clone() });
+            self.cursor = cut.clone();
+        }
+        ranges.push(self);
+        ranges
+    }
+
+    /// Joins a finished range with the finished range that follows it.
+    pub(super) fn merge(mut self, next: Self) -> Self {
+        self.builder.merge(next.builder);
+        for (margin, bytes) in next.outdated {
+            *self.outdated.entry(margin).or_default() += bytes;
+        }
+        for (blob, data) in next.locked {
+            *self.locked.entry(blob).or_default() += data;
+        }
+        self.has_goal_work |= next.has_goal_work;
+        self.took += next.took;
+        self.page_ends.extend(next.page_ends);
+        Self { cursor: next.cursor, last: next.last, ..self }
+    }
+
+    /// The positions that divide the scanned records into at most `count` ranges of similar size.
+    pub(super) fn cuts(&self, count: usize) -> Vec<ChunkMapCursor> {
+        let pages_per_range = (self.page_ends.len() + 1).div_ceil(count.max(1));
+        self.page_ends.iter().skip(pages_per_range - 1).step_by(pages_per_range).cloned().collect()
+    }
+
+    pub(super) fn is_finished(&self) -> bool {
+        self.cursor == self.last
+    }
+
+    pub(super) fn includes_packs(&self) -> bool {
+        self.last == ChunkMapCursor::end()
+    }
+
+    pub(super) fn include_packs(&mut self) {
+        self.last = ChunkMapCursor::end();
+    }
+
+    /// Scans the next page, and returns its number of chunks.
+    pub(super) fn scan_page(&mut self, view: &dyn kvstore::Read) -> Result<u64, state::Failure> {
+        let start = Instant::now();
+        let mut chunks = 0;
+        let page = read::chunk_maps_between(view, &self.cursor, &self.last, STEP_RECORDS)?;
+        let has_queue = read::status(view)?.repairs > 0;
+        for (policy, bytes, lock) in page.inline {
+            self.builder.add_inline(policy, bytes, lock.binds(self.began));
+        }
+        for (blob, lock, data) in page.locks {
+            if lock.binds(self.began) {
+                *self.locked.entry(blob).or_default() += data;
+            }
+        }
+        let rules = &self.check.rules;
+        for (extent, usage) in page.extents.iter().zip(page.uses) {
+            let queued =
+                has_queue.then(|| read::queued_positions(view, &extent.blob)).transpose()?;
+            let mut locked = self.locked.remove(&extent.blob).unwrap_or_default();
+            // Objects may have left a pack since the scan saw them.
+            locked.objects = locked.objects.min(usage.objects);
+            locked.bytes = locked.bytes.min(usage.bytes);
+            self.builder.add_extent(
+                extent,
+                usage,
+                locked,
+                rules.spread(extent),
+                &queued.unwrap_or_default(),
+            );
+            chunks += (extent.metachunks.len() * extent.method.width()) as u64;
+            if locked.bytes == usage.bytes && rules.weakens(extent) {
+                continue;
+            }
+            self.has_goal_work = self.has_goal_work || self.check.finds_work(extent, usage);
+            if usage.kind.follows_goals() && rules.needs_rewrite(extent) {
+                *self.outdated.entry(rules.margin(extent)).or_default() += usage.bytes;
+            }
+        }
+        self.page_ends.extend(page.next.clone());
+        self.cursor = page.next.unwrap_or_else(|| self.last.clone());
+        self.took += start.elapsed();
+        Ok(chunks)
+    }
+}
