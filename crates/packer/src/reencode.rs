@@ -89,7 +89,11 @@ impl BackgroundTask for ReencodeWorker {
         }
         sleep(interval).await;
         if is_check {
-            timeout(IDLE_INTERVAL, applied.changed()).await.ok();
+            tokio::select! {
+                biased;
+                _ = applied.changed() => {}
+                () = partition.pause(IDLE_INTERVAL) => {}
+            }
         }
         Ok(NextStep::Wait(Duration::ZERO))
     }

@@ -103,7 +103,7 @@ pub async fn ensure_own(
 pub async fn track_members<T>(node: &Node, address: &str, file: &Path) -> T {
     let mut written = BTreeSet::new();
     loop {
-        tokio::time::sleep(MEMBER_POLL_INTERVAL).await;
+        node.pause(MEMBER_POLL_INTERVAL).await;
         let members = node.member_addresses();
         if members == written {
             continue;

@@ -250,6 +250,17 @@ impl Partition {
         }
     }
 
+    /// The index of the last entry in this replica's log.
+    pub fn last_log_index(&self) -> Option<u64> {
+        self.inner.replica.raft.metrics().borrow_watched().last_log_index
+    }
+
+    /// Whether the group has a voter or learner besides this replica.
+    pub fn has_other_members(&self) -> bool {
+        let metrics = self.inner.replica.raft.metrics();
+        metrics.borrow_watched().membership_config.nodes().any(|(id, _)| !self.is_on_node(*id))
+    }
+
     /// The number of voters.
     pub fn voter_count(&self) -> usize {
         self.inner.replica.raft.metrics().borrow_watched().membership_config.voter_ids().count()

@@ -186,8 +186,15 @@ impl Node {
             let has_leader = partition.observed_silence() < replica::MIN_OBSERVED_SILENCE
                 && partition.leader_address().is_some();
             let elections = may_lead && !has_leader && self.admission.is_admitted();
-            partition.set_timers(Timers { elections, heartbeats: may_lead });
+            // An idle node has no peers.
+            let heartbeats = may_lead && !self.workers.idle.is_idle();
+            partition.set_timers(Timers { elections, heartbeats });
         }
+    }
+
+    /// Pauses a task that has no work for `interval`, or longer while this is an idle single node.
+    pub async fn pause(&self, interval: Duration) {
+        self.workers.idle.pause(interval).await;
     }
 
     /// Whether this node is the only metadata node, learners included.

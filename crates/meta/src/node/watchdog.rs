@@ -1,6 +1,7 @@
-//! Checks the log disk every second, and yields leadership while it hangs or is full.
+//! Checks the log disk every second, and yields leadership while it hangs or is full. Also notices when the node is idle.
 
 use super::Node;
+use model::{Administrative, Liveness};
 use std::time::Duration;
 
 /// Interval between checks of the log.
@@ -10,6 +11,24 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const MIN_VOTERS: usize = 3;
 
 impl Node {
+    /// A number that changes with every new log entry.
+    pub(crate) fn log_index_sum(&self) -> u64 {
+        self.partitions.values().filter_map(|partition| partition.last_log_index()).sum()
+    }
+
+    /// Whether the node has no peer and no fault that its workers must watch.
+    fn may_idle(&self) -> bool {
+        let is_down = |volume: &model::Volume| {
+            volume.liveness == Liveness::Down
+                && volume.exists()
+                && volume.administrative != Administrative::Out
+        };
+        !self.directory().has_other_members()
+            && !self.space.is_low()
+            && !self.admission.hang_detector().is_hung()
+            && self.registry.map().is_ok_and(|map| !map.volumes.iter().any(is_down))
+    }
+
     /// Checks the log disk. While it hangs, the node yields leadership if other nodes can lead. It resumes as
     /// soon as the disk responds.
     pub(crate) fn check_log_disk(&self) {
@@ -35,8 +54,16 @@ impl Node {
 
 /// Checks the log disk for as long as the node runs, without ever blocking on it.
 pub async fn run(node: Node) {
+    let mut previous_sum = 0;
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
         node.check_log_disk();
+        let sum = node.log_index_sum();
+        if sum == previous_sum && node.may_idle() {
+            node.workers.idle.note_quiet_check();
+        } else {
+            node.workers.idle.note_activity();
+        }
+        previous_sum = sum;
     }
 }

@@ -34,6 +34,11 @@ impl PartitionHandle {
         self.node.clone().run_worker(model::Worker::Packs, || true, new).await;
     }
 
+    /// Pauses a worker that has no work for `interval`, or longer while the node is idle.
+    pub async fn pause(&self, interval: std::time::Duration) {
+        self.node.pause(interval).await;
+    }
+
     /// A watch on the applied log index.
     pub fn applied(&self) -> watch::Receiver<u64> {
         self.partition.watch_applied()

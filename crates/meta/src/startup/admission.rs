@@ -146,6 +146,12 @@ async fn keep_announcing(mut announcement: AdmissionRound) {
                 (announcement, began, is_first) =
                     (AdmissionRound::new(&node, true), Instant::now(), false);
             }
+            Ok(()) if node.workers.idle.is_idle() => {
+                let pause = node.workers.idle.pause(RETRY_DELAY);
+                // This task must not keep a closed node alive.
+                drop(node);
+                pause.await;
+            }
             Ok(()) => {}
             Err(AdmissionError::NotMember(_)) if !is_first => {
                 tracing::warn!("this metadata node is no longer a member, and can be shut down");

@@ -15,7 +15,7 @@ use placement::GoalRules;
 use range::RangeScan;
 use state::read::{self, ChunkMapCursor};
 use std::{sync::Arc, time::Duration};
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 use work::{BackgroundTask, NextStep, WorkMeter};
 
 /// Interval between checks for a due scan, and the minimum time between unrequested scans.
@@ -204,7 +204,11 @@ impl BackgroundTask for CensusWorker {
             let request = node.workers.census.requested.notified();
             self.scan = self.begin().await?;
             if self.scan.is_none() {
-                let _ = timeout(CHECK_INTERVAL, request).await;
+                tokio::select! {
+                    biased;
+                    () = request => {}
+                    () = node.pause(CHECK_INTERVAL) => {}
+                }
                 return Ok(NextStep::Wait(Duration::ZERO));
             }
             return Ok(NextStep::More);

@@ -19,7 +19,7 @@ pub async fn run(node: Node) {
         if let Err(error) = publish(&node) {
             tracing::debug!(%error, "cannot update the cluster metrics");
         }
-        tokio::time::sleep(UPDATE_INTERVAL).await;
+        node.pause(UPDATE_INTERVAL).await;
     }
 }
 

@@ -13,7 +13,7 @@ use model::{ClusterMap, VolumeId};
 
 use proto::v1;
 use std::{collections::BTreeMap, time::Duration};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -24,7 +24,7 @@ pub(super) async fn run(node: Node) {
         {
             poll_silent_volumes(&node, &map, generation).await;
         }
-        sleep(POLL_INTERVAL).await;
+        node.pause(POLL_INTERVAL).await;
     }
 }
 

@@ -21,7 +21,7 @@ pub async fn run(node: Node) {
     let mut policies = BTreeMap::new();
     let (mut surveyed, mut queues) = (Instant::now(), queue_tolerances(&node));
     loop {
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        node.pause(CHECK_INTERVAL).await;
         let previous_queues = std::mem::replace(&mut queues, queue_tolerances(&node));
         if previous_queues == queues && surveyed.elapsed() < SURVEY_INTERVAL {
             continue;

@@ -45,7 +45,7 @@ pub async fn run(node: Node) {
     let mut trackers = BTreeMap::<_, IdleTracker>::new();
     let mut is_log_long = false;
     loop {
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        node.pause(CHECK_INTERVAL).await;
         let partitions = || node.partitions.values();
         // Partitions share log segments, so once the shared log is long, every partition with enough entries purges
         // its own. The two divisors give hysteresis.

@@ -42,6 +42,7 @@ impl BackgroundTask for LivenessWorker {
         for outcome in join_all(proposals).await {
             outcome?;
         }
-        Ok(NextStep::Wait(CHECK_INTERVAL))
+        leader.node.pause(CHECK_INTERVAL).await;
+        Ok(NextStep::Wait(Duration::ZERO))
     }
 }

@@ -14,12 +14,8 @@ const CHECKS_PER_ROUND: u32 = 10;
 pub async fn run(node: Node) {
     let mut synced = 0;
     for check in 0u32.. {
-        tokio::time::sleep(CHECK_INTERVAL).await;
-        let log_index_sum: u64 = node
-            .partitions
-            .values()
-            .filter_map(|partition| partition.metrics().last_log_index)
-            .sum();
+        node.pause(CHECK_INTERVAL).await;
+        let log_index_sum = node.log_index_sum();
         node.space.maintain_ballast(log_index_sum != synced).await;
         if let Err(error) = node.space.measure().await {
             tracing::warn!(%error, "cannot measure the free space of the metadata disk");

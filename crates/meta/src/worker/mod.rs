@@ -40,8 +40,11 @@ use std::{future::Future, time::Duration};
 use tokio::task::JoinSet;
 use work::{BackgroundTask, NextStep, WorkMeter};
 
-/// The result of a step that found no work: check again in a second.
-const IDLE: NextStep = NextStep::Wait(Duration::from_secs(1));
+/// How often a worker without work looks for some.
+const IDLE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The result of a step that found no work.
+const IDLE: NextStep = NextStep::Wait(IDLE_INTERVAL);
 
 /// A partition, together with the node that leads it.
 #[derive(Clone)]
@@ -148,12 +151,35 @@ impl Node {
         self,
         worker: impl Into<WorkerId>,
         is_active: impl Fn() -> bool,
-        new: impl FnMut() -> W,
+        mut new: impl FnMut() -> W,
     ) {
         let worker: WorkerId = worker.into();
         let meter = self.workers.register(worker);
         let is_paused = || self.registry.settings().pause_by_id(worker, self.time()).is_some();
+        let new = || PacedTask { task: new(), node: self.clone(), had_work: true };
         work::run(worker, meter, || is_active() && !is_paused(), new).await;
+    }
+}
+
+/// A worker whose pauses are longer while its node is idle.
+struct PacedTask<W> {
+    task: W,
+    node: Node,
+    /// Whether the previous step found work. The runner must then first record that the worker is no longer busy.
+    had_work: bool,
+}
+
+impl<W: BackgroundTask> BackgroundTask for PacedTask<W> {
+    async fn step(&mut self, meter: &WorkMeter) -> Result<NextStep, Error> {
+        let next = self.task.step(meter).await?;
+        let had_work = std::mem::replace(&mut self.had_work, next == NextStep::More);
+        match next {
+            NextStep::Wait(interval) if interval >= IDLE_INTERVAL && !had_work => {
+                self.node.pause(interval).await;
+                Ok(NextStep::Wait(Duration::ZERO))
+            }
+            next => Ok(next),
+        }
     }
 }
 

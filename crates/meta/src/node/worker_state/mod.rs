@@ -4,6 +4,7 @@ mod busy_nodes;
 pub(crate) mod census;
 pub(crate) mod damage_reports;
 mod gateways;
+mod idle;
 pub(crate) mod last_copies;
 pub(crate) mod locks;
 pub(crate) mod losses;
@@ -43,6 +44,7 @@ pub(crate) struct WorkerState {
     reencoding: Mutex<BTreeMap<PartitionId, ReencodeStatus>>,
     pub(crate) damage_reports: DamageInbox,
     pub(crate) gateways: GatewayReports,
+    pub(crate) idle: idle::IdleTracker,
     pub(crate) suspects: SuspectVolumes,
     /// Held during a step of an examination, which checks a volume that lost a chunk against the metadata.
     pub(crate) examination_lock: tokio::sync::Mutex<()>,

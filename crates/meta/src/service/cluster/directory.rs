@@ -168,6 +168,9 @@ impl Services {
                 failed: (!report.failed.is_empty()).then_some(report.failed),
                 vitals,
             });
+            if !report.damaged.is_empty() {
+                self.node.workers.idle.note_activity();
+            }
             let handled = self.accept_damage_reports(id, &report.damaged)?;
             noted.extend(
                 handled.iter().map(|chunk| Noted { volume: id.0, chunk: chunk.to_string() }),

@@ -12,7 +12,7 @@ use crate::{
 use futures::future::join_all;
 use openraft::ServerState;
 use std::time::Duration;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const LINK_CHECK_INTERVAL: Duration = Duration::from_millis(300);
@@ -38,7 +38,7 @@ pub(in crate::worker) async fn run(node: Node) {
     loop {
         let voters = node.directory().peer_set().voters().len();
         let interval = if voters > 1 { CHECK_INTERVAL } else { SOLO_CHECK_INTERVAL };
-        sleep(interval).await;
+        node.pause(interval).await;
         // A longer gap means that this process was suspended. The leader's messages may still wait in its sockets.
         let running_time = checked_at.elapsed().min(interval + PROBE_TIMEOUT);
         checked_at = Instant::now();
@@ -70,7 +70,7 @@ pub(in crate::worker) async fn run(node: Node) {
 pub(in crate::worker) async fn watch_for_broken_links(node: Node) {
     loop {
         let is_solo = node.directory().voter_count() <= 1;
-        sleep(if is_solo { SOLO_CHECK_INTERVAL } else { LINK_CHECK_INTERVAL }).await;
+        node.pause(if is_solo { SOLO_CHECK_INTERVAL } else { LINK_CHECK_INTERVAL }).await;
         node.hand_over_after_broken_link().await;
     }
 }
