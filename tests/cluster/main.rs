@@ -13,6 +13,7 @@ mod crashes;
 mod dashboards;
 mod data_loss;
 mod disk_faults;
+mod disk_sleep;
 mod erasure_coding;
 mod feature_levels;
 mod gateway;

@@ -24,6 +24,8 @@ pub struct Config {
     /// Whether startup fails if the disks of all volumes are dead or missing. Startup always continues if a
     /// replacement disk is mounted.
     pub needs_volume: bool,
+    /// The time without use after which a volume's periodic checks pause, so that its disk can spin down.
+    pub disk_sleep_after: Option<std::time::Duration>,
 }
 
 /// The settings of one volume.

@@ -4,8 +4,9 @@
 //! - `set`: the volumes that the server serves, and those that failed to open.
 //! - `state`: the state file; `generation`: fencing between the generations of a restored cluster.
 //! - `verify`: verifies a whole chunk; `missing`: detects and reports lost chunk files.
-//! - `wipe`: erases a volume.
+//! - `activity`: lets an unused disk sleep; `wipe`: erases a volume.
 
+mod activity;
 pub(crate) mod generation;
 mod missing;
 pub(crate) mod open;
@@ -56,6 +57,7 @@ pub struct Volume {
     /// When the metadata nodes last confirmed the volume's ID.
     pub(crate) id_confirmed_at: Mutex<Option<tokio::time::Instant>>,
     pub(crate) scrub_meter: WorkMeter,
+    pub(crate) activity: activity::Activity,
     /// Limits the concurrent uploads of a remote volume.
     uploads: Budget,
     /// The start of the last complete check of the chunk files. Locked during a check.

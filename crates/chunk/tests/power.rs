@@ -50,6 +50,7 @@ async fn open(disk: &MemoryDisk) -> Result<ChunkServer, chunk::VolumeOpenError> 
         cluster: None,
         format: false,
         needs_volume: true,
+        disk_sleep_after: None,
         reserve_bytes: None,
     };
     let indexes = Arc::new(MemoryIndexes);

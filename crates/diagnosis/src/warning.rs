@@ -6,7 +6,7 @@ use model::{
     ReplicationFailure, Volume, VolumeId, WorkerId,
 };
 use serde::Serialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A condition that is reported beside the [findings](crate::Finding). New kinds are added here.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -152,6 +152,12 @@ pub enum Warning {
         /// The milliseconds that 16 KiB take to the host and back.
         millis: u32,
     },
+    /// Volumes are not checked, so that their disks can sleep. Health assumes that they still work.
+    #[non_exhaustive]
+    DisksAsleep {
+        /// The volumes.
+        volumes: Vec<VolumeId>,
+    },
     /// A worker that runs in gateways is paused. It has the kind of the finding about other workers.
     #[non_exhaustive]
     #[serde(rename = "worker_paused")]
@@ -273,6 +279,12 @@ impl Warning {
         (seconds > 0).then_some(Self::ClockUnconfirmed { seconds })
     }
 
+    /// The warning about sleeping volumes, if there are any.
+    #[doc(hidden)]
+    pub fn of_sleeping_disks(volumes: BTreeSet<VolumeId>) -> Option<Self> {
+        (!volumes.is_empty()).then(|| Self::DisksAsleep { volumes: Vec::from_iter(volumes) })
+    }
+
     /// The warning about an account's mirror, if it has a problem.
     #[doc(hidden)]
     pub fn of_account_mirror(mirror: model::sites::AccountMirror) -> Option<Self> {
@@ -305,6 +317,7 @@ impl Warning {
             Self::GatewayWorkerFailing { .. } => "worker_failing",
             Self::LinkBroken { .. } => "link_broken",
             Self::HostSlow { .. } => "host_slow",
+            Self::DisksAsleep { .. } => "disks_asleep",
             Self::VaultFailing { .. } => "vault_failing",
             Self::VaultTokenExpiring { .. } => "vault_token_expiring",
             Self::ReplicationBehind { .. } => "replication_behind",

@@ -41,7 +41,7 @@ pub use cluster::map::{
 };
 pub use cluster::members::{MAX_VOTERS, Member, MemberReport, Members, MembersReport};
 pub use cluster::redundancy::Encoding;
-pub use cluster::volume_status::{Drive, ScrubStatus, Standing, Vitals};
+pub use cluster::volume_status::{Drive, SPIN_UP_TIME, ScrubStatus, Standing, Vitals};
 pub use data::bucket::{Claim, DocumentKind, Documents, MAX_DOCUMENT_BYTES};
 pub use data::chunk::{ChunkName, Extent, Metachunk};
 pub use data::description::{

@@ -1,8 +1,8 @@
 //! The sections `[server]`, `[meta]` and `[chunk]`, and the complete settings of each daemon.
 
 use super::{
-    AuditSettings, ByteSize, ClusterTls, ListenAddress, ListenAddresses, SettingsFile, Volume,
-    VolumeSpec,
+    AuditSettings, ByteSize, ClusterTls, ListenAddress, ListenAddresses, SettingsFile, TimeSpan,
+    Volume, VolumeSpec,
     gateway::{DEFAULT_ADMIN_LISTEN, DEFAULT_SWIFT_LISTEN},
     metadata::{DEFAULT_POLICY, MetadataSettings},
     policy::{fitting_cluster_policy, fitting_policy},
@@ -53,6 +53,10 @@ section! {
         #[arg(long = "volume", value_name = "PATH[=LOCATION]", variable = "CAIRN_VOLUMES",
               value_delimiter = ',', help_default = format!("DATA/volumes/1 to {DEFAULT_VOLUMES}"))]
         volumes: Vec<VolumeSpec>,
+        /// Pause the checks of a volume that is unused for this time, so that its disk can spin down;
+        /// a disk then counts as hung after 30 seconds, not 5 [default: never]
+        #[arg(long, value_name = "TIME", variable = "CAIRN_DISK_SLEEP_AFTER")]
+        disk_sleep_after: Option<TimeSpan>,
         /// Address of the Swift API; port 0 picks a free port, `none` disables it
         #[arg(long, value_name = "HOST:PORT", variable = "CAIRN_SWIFT_LISTEN",
               help_default = DEFAULT_SWIFT_LISTEN)]
@@ -137,7 +141,7 @@ impl ServerSettings {
             peers: section.peers,
             secret: section.secret,
             apply: section.apply,
-            chunk: chunk_config(volumes, metadata.reserve),
+            chunk: chunk_config(volumes, metadata.reserve, section.disk_sleep_after)?,
             metadata: MetadataSettings::new(metadata, policies?, policy, section.join, tls)?,
             listeners: ListenAddresses::new(swift, &gateway, &s3)?.with_console(),
             gateway: gateway.config(&s3, &limits, file.oidc, file.vault)?,
@@ -321,6 +325,10 @@ section! {
         /// 1% of the disk, 64MiB to 4GiB]
         #[arg(long, value_name = "SIZE", variable = "CAIRN_RESERVE")]
         reserve: Option<ByteSize>,
+        /// Pause the checks of a volume that is unused for this time, so that its disk can spin down;
+        /// a disk then counts as hung after 30 seconds, not 5 [default: never]
+        #[arg(long, value_name = "TIME", variable = "CAIRN_DISK_SLEEP_AFTER")]
+        disk_sleep_after: Option<TimeSpan>,
     }
 }
 
@@ -361,14 +369,25 @@ impl ChunkSettings {
             address: ListenAddress::new(section.listen, section.advertise, DEFAULT_CHUNK_LISTEN),
             meta,
             secret,
-            chunk: chunk_config(volumes, section.reserve),
+            chunk: chunk_config(volumes, section.reserve, section.disk_sleep_after)?,
         })
     }
 }
 
 /// The chunk server's configuration. The daemon fills in the data directory and the address.
-fn chunk_config(volumes: Vec<Volume>, reserve: Option<ByteSize>) -> chunk::Config {
-    chunk::Config {
+fn chunk_config(
+    volumes: Vec<Volume>,
+    reserve: Option<ByteSize>,
+    disk_sleep_after: Option<TimeSpan>,
+) -> anyhow::Result<chunk::Config> {
+    let disk_sleep_after = disk_sleep_after.map(|span| span.0);
+    // A volume must stay awake from one heartbeat to the next, or no proof could see it awake.
+    if disk_sleep_after.is_some_and(|time| time < Duration::from_secs(5)) {
+        return Err(usage!(
+            "--disk-sleep-after must be at least 5s; omit it to keep the disks awake"
+        ));
+    }
+    Ok(chunk::Config {
         data_dir: PathBuf::new(),
         address: String::new(),
         volumes,
@@ -376,7 +395,8 @@ fn chunk_config(volumes: Vec<Volume>, reserve: Option<ByteSize>) -> chunk::Confi
         reserve_bytes: reserve.map(|bytes| bytes.0),
         format: true,
         needs_volume: true,
-    }
+        disk_sleep_after,
+    })
 }
 
 fn require_meta(daemon: &str, addresses: Vec<String>) -> anyhow::Result<Vec<String>> {

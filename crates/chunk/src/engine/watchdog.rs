@@ -2,15 +2,17 @@
 //! finish.
 
 use disk::{DirEntry, Disk, DiskHardware, DiskSpace, File, OpenMode, ThreadShare};
+use parking_lot::Mutex;
 use std::{
     io,
     path::Path,
     sync::{
         Arc,
-        atomic::{AtomicU32, AtomicU64, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed},
     },
     time::Duration,
 };
+use tokio::time::Instant;
 
 /// The interval between checks of a disk.
 pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -18,6 +20,9 @@ pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Consecutive checks without progress after which a disk counts as hung. A merely busy disk finishes some call in that
 /// time, and clients also give up on a chunk after such a stall.
 const MAX_STALLED_CHECKS: u32 = 5;
+
+/// A disk is assumed to spin up at most this often.
+const MIN_SPIN_UP_INTERVAL: Duration = Duration::from_secs(5 * 60);
 
 /// The progress of one kind of call.
 #[derive(Debug, Default)]
@@ -47,10 +52,6 @@ impl CallProgress {
             false => _ = self.stalled_checks.fetch_add(1, Relaxed),
         }
     }
-
-    fn hangs(&self) -> bool {
-        self.stalled_checks.load(Relaxed) >= MAX_STALLED_CHECKS
-    }
 }
 
 /// Kinds of reads, by rising dependence on the disk. A file system may still know its free space and cached
@@ -74,9 +75,38 @@ pub(crate) struct DiskCalls {
     changes: CallProgress,
     /// The moving average of the time of reads and syncs, in microseconds.
     latency: AtomicU64,
+    /// Whether any call may have to wait for the disk to spin up. The server cannot know when that is: a disk also spins
+    /// down while all reads hit the page cache.
+    may_spin_up: AtomicBool,
+    /// When the disk last seemed to finish a spin-up.
+    spun_up_at: Mutex<Option<Instant>>,
 }
 
 impl DiskCalls {
+    /// Gives every call the time that a sleeping disk needs.
+    pub(crate) fn allow_spin_up(&self) {
+        self.may_spin_up.store(true, Relaxed);
+    }
+
+    /// Whether a spin-up explains the duration of a call. A disk that is slow again and again has no such excuse.
+    fn waited_for_spin_up(&self, start: Instant) -> bool {
+        if !self.may_spin_up.load(Relaxed) || start.elapsed() < CHECK_INTERVAL {
+            return false;
+        }
+        let mut spun_up_at = self.spun_up_at.lock();
+        spun_up_at.take_if(|at| at.elapsed() >= MIN_SPIN_UP_INTERVAL);
+        start < *spun_up_at.get_or_insert_with(Instant::now)
+    }
+
+    fn hangs(&self, calls: &CallProgress) -> bool {
+        let stalled_checks = calls.stalled_checks.load(Relaxed);
+        if self.may_spin_up.load(Relaxed) {
+            CHECK_INTERVAL * stalled_checks >= model::SPIN_UP_TIME
+        } else {
+            stalled_checks >= MAX_STALLED_CHECKS
+        }
+    }
+
     /// How long recent reads and syncs took on average, in microseconds.
     pub(crate) fn latency_micros(&self) -> u64 {
         self.latency.load(Relaxed)
@@ -84,8 +114,12 @@ impl DiskCalls {
 
     /// Runs a read or a sync, and adds its duration to the average. Losing a sample to a race is harmless.
     fn timed<T>(&self, call: impl FnOnce() -> T) -> T {
-        let start = tokio::time::Instant::now();
+        let start = Instant::now();
         let result = call();
+        // A spin-up would stay in the average of an idle disk, and mark the disk as slow.
+        if self.waited_for_spin_up(start) {
+            return result;
+        }
         let took = start.elapsed().as_micros() as u64;
         self.latency.store((self.latency.load(Relaxed) * 31 + took) / 32, Relaxed);
         result
@@ -113,12 +147,12 @@ impl DiskCalls {
 
     /// Whether reads are hung.
     pub(crate) fn reads_hang(&self) -> bool {
-        self.reads.iter().any(CallProgress::hangs)
+        self.reads.iter().any(|calls| self.hangs(calls))
     }
 
     /// Whether changes or reads are hung.
     pub(crate) fn changes_hang(&self) -> bool {
-        self.changes.hangs() || self.reads_hang()
+        self.hangs(&self.changes) || self.reads_hang()
     }
 }
 
@@ -254,7 +288,7 @@ mod tests {
 
     fn hangs_after_checks(progress: &CallProgress, count: u32) -> bool {
         (0..count).for_each(|_| progress.check());
-        progress.hangs()
+        DiskCalls::default().hangs(progress)
     }
 
     #[test]

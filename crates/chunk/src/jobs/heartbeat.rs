@@ -54,6 +54,8 @@ pub struct HeartbeatReply {
     pub acknowledged: Vec<(VolumeId, ChunkName)>,
     /// The settings of the scrub.
     pub scrub: WorkerSetting,
+    /// The sleeping volumes that a proof waits for.
+    pub wake: Vec<VolumeId>,
 }
 
 /// A request to register a volume.
@@ -102,6 +104,10 @@ pub struct VolumeHeartbeat {
     pub clock: u64,
     /// Free space, score and health.
     pub report: VolumeReport,
+    /// Whether the volume's disk may spin down.
+    pub may_sleep: bool,
+    /// Whether the server has left out checks, so that the disk can sleep.
+    pub asleep: bool,
 }
 
 /// Maximum damaged chunks per volume in one heartbeat. The list rotates, so that all get reported.
@@ -330,7 +336,14 @@ impl HeartbeatSender {
             let damaged: Vec<_> = findings.iter().take(MAX_REPORTED_CHUNKS).copied().collect();
             findings.rotate_left(damaged.len());
             let (identity, clock) = (volume.identity().identity, (dependencies.now)() * 1000);
-            heartbeats.push(VolumeHeartbeat { identity, damaged, clock, report });
+            heartbeats.push(VolumeHeartbeat {
+                identity,
+                damaged,
+                clock,
+                report,
+                may_sleep: volume.activity.may_sleep(),
+                asleep: volume.activity.is_asleep(),
+            });
         }
         if heartbeats.is_empty() && self.volumes.unserved().is_empty() {
             return Ok(());
@@ -344,6 +357,9 @@ impl HeartbeatSender {
                 volume.id().is_some_and(|id| reply.acknowledged.contains(&(id, *name)))
             };
             volume.state.lock().damaged.retain(|name| !is_acknowledged(name));
+            if volume.id().is_some_and(|id| reply.wake.contains(&id)) {
+                volume.activity.note_use();
+            }
             if volume.id().is_some_and(|id| reply.unknown.contains(&id)) {
                 tracing::info!(path = %volume.path().display(), "the metadata nodes do not know the volume; registering it again");
                 state.registered = false;

@@ -1,5 +1,5 @@
-//! Checks each volume's disk once a second, also while no request uses it. A volume that has failed
-//! is closed, so that its disk can be unmounted.
+//! Checks each volume's disk once a second, also while no request uses it, unless the disk is left to sleep. A volume
+//! that has failed is closed, so that its disk can be unmounted.
 
 use crate::{
     VolumeOpenError,
@@ -9,12 +9,14 @@ use crate::{
     paths::VolumePaths,
     volume::{Volume, set::VolumeSet},
 };
-use disk::{Disk, can_allocate, offload};
-use std::{convert::Infallible, sync::Arc};
+use disk::{Disk, OpenMode, can_allocate, is_full, offload};
+use std::{convert::Infallible, io, path::Path, sync::Arc, time::Duration};
 use tokio::task::{AbortHandle, JoinSet};
 
 /// Bytes that must be allocatable before a volume that was out of space accepts chunks again.
 const PROBE_BYTES: u64 = 4 << 20;
+
+const WAKE_RETRY_DELAY: Duration = Duration::from_secs(30);
 
 /// Checks every volume's disk for as long as the server runs.
 pub(crate) async fn run(volumes: Arc<VolumeSet>, disk: Arc<dyn Disk>) -> Infallible {
@@ -55,8 +57,13 @@ impl DiskProbes {
 
 async fn probe(volume: Arc<Volume>, disk: Arc<dyn Disk>) {
     let (health, paths) = (volume.health(), VolumePaths::new(volume.path(), VolumePaths::DIGITS));
+    if volume.activity.should_sleep() {
+        volume.activity.set_asleep(true);
+    } else if volume.activity.is_asleep() {
+        wake(&volume, &paths).await;
+    }
     // Skipped on a simulated disk, whose injected read failures are meant for chunks.
-    if health.failed().is_none() && disk.blocks() {
+    if health.failed().is_none() && disk.blocks() && !volume.activity.is_asleep() {
         let (task_disk, file, identity) =
             (disk.clone(), paths.identity(), volume.identity().identity);
         let stored_identity =
@@ -78,6 +85,56 @@ async fn probe(volume: Arc<Volume>, disk: Arc<dyn Disk>) {
             health.set_out_of_space(false);
         }
     }
+}
+
+/// Repeats the checks that a sleeping volume has missed. The volume counts as awake only when its disk has synced a
+/// write, and the metadata nodes have acknowledged every lost chunk.
+async fn wake(volume: &Arc<Volume>, paths: &VolumePaths) {
+    let health = volume.health();
+    if health.problem().is_some() {
+        return;
+    }
+    let disk = volume.disk.clone();
+    let identity = volume.identity().identity;
+    let identity_file = paths.identity();
+    let probe_file = paths.temporaries().join(crate::engine::temporaries::PROBE);
+    let find_fault =
+        move || match identity_fault(VolumeIdentity::read(&*disk, &identity_file), &identity) {
+            Some(why) => Ok(Some(why)),
+            None => sync_probe_file(&*disk, &probe_file).map(|()| None),
+        };
+    match offload(&*volume.disk, find_fault).await {
+        Ok(None) => {}
+        Ok(Some(why)) => return health.fail(why),
+        Err(error) if is_full(&error) => {}
+        Err(error) if matches!(error.raw_os_error(), Some(ENOMEM | ENFILE | EMFILE)) => return,
+        Err(error) => return health.fail(format!("cannot write after its sleep: {error}")),
+    }
+    match volume.clone().check_files(volume.file_check_interval()).await {
+        Ok(true) => {}
+        Ok(false) => return,
+        Err(error) => {
+            tracing::warn!(volume = %volume.path().display(), %error, "cannot check the chunk files after a sleep");
+            return tokio::time::sleep(WAKE_RETRY_DELAY).await;
+        }
+    }
+    while health.problem().is_none() && !volume.activity.should_sleep() {
+        if volume.state.lock().damaged.is_empty() {
+            return volume.activity.set_asleep(false);
+        }
+        tokio::time::sleep(CHECK_INTERVAL).await;
+    }
+}
+
+/// Reaches the disk itself. The page cache could serve any read.
+fn sync_probe_file(disk: &dyn Disk, path: &Path) -> io::Result<()> {
+    if disk.exists(path)? {
+        disk.remove_file(path)?;
+    }
+    let file = disk.open(path, OpenMode::CreateNew)?;
+    file.write_all_at(&[io::IoSlice::new(&[0])], 0)?;
+    file.sync_data()?;
+    disk.remove_file(path)
 }
 
 /// Why the volume with this identity is not at its path any more.

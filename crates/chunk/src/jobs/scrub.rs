@@ -101,7 +101,7 @@ async fn scrub_volume(volume: Arc<Volume>, settings: ScrubSettings) {
         saved_at: Instant::now(),
     };
     let scrub = work::run(Worker::Scrub, volume.scrub_meter.clone(), is_enabled, new);
-    tokio::join!(scrub, volume.watch_files(is_enabled));
+    tokio::join!(scrub, volume.watch_files(|| is_enabled() && !volume.activity.is_asleep()));
 }
 
 /// The result of scrubbing one chunk.
@@ -131,6 +131,7 @@ impl BackgroundTask for VolumeScrub<'_> {
             let began = unacknowledged < MAX_DAMAGED && self.begin_pass_if_due().await?;
             return Ok(if began { NextStep::More } else { NextStep::Wait(POLL_INTERVAL) });
         };
+        self.volume.activity.note_use();
         let after = pass.after.map(|name| name.to_string()).unwrap_or_default();
         let names = self.volume.engine()?.list(&after, PAGE_NAMES).await?;
         if names.is_empty() {

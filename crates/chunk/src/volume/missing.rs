@@ -20,12 +20,14 @@ impl Volume {
     /// Checks the files periodically while `is_enabled` returns true. Parity is normally not read, so only this check
     /// detects its loss early.
     pub(crate) async fn watch_files(self: &Arc<Self>, is_enabled: impl Fn() -> bool) {
-        let (min_interval, per_chunk) = CHECK_INTERVAL;
+        let (min_interval, _) = CHECK_INTERVAL;
         let mut last_check = Instant::now();
         loop {
             sleep(min_interval).await;
-            let chunks = u32::try_from(self.chunks()).unwrap_or(u32::MAX);
-            if chunks == 0 || last_check.elapsed() < per_chunk * chunks || !is_enabled() {
+            if self.chunks() == 0
+                || last_check.elapsed() < self.file_check_interval()
+                || !is_enabled()
+            {
                 continue;
             }
             last_check = Instant::now();
@@ -33,6 +35,12 @@ impl Volume {
                 tracing::debug!(volume = %self.path().display(), %error, "cannot check the chunk files");
             }
         }
+    }
+
+    /// The time for which a check of the files is recent enough, by the number of chunks.
+    pub(crate) fn file_check_interval(&self) -> Duration {
+        let (_, per_chunk) = CHECK_INTERVAL;
+        per_chunk * u32::try_from(self.chunks()).unwrap_or(u32::MAX)
     }
 
     /// Reports a chunk that is missing, or that the disk cannot read.

@@ -35,6 +35,7 @@ pub(crate) struct OpenContext {
     pub(crate) cluster: Option<ClusterId>,
     pub(crate) may_format: bool,
     pub(crate) reserve_bytes: Option<u64>,
+    pub(crate) disk_sleep_after: Option<std::time::Duration>,
     pub(crate) cached_files: CachedFileCount,
     /// Counts the requests in flight on all volumes.
     pub(crate) in_flight: Arc<AtomicUsize>,
@@ -134,6 +135,10 @@ impl OpenContext {
     ) -> Result<Volume, VolumeOpenError> {
         let paths = VolumePaths::new(&config.path, identity.fan_out_digits);
         let health = HealthMonitor::new(&config.path, self.reserve_bytes, self.in_flight.clone());
+        let sleep_after = if config.remote.is_none() { self.disk_sleep_after } else { None };
+        if sleep_after.is_some() {
+            health.calls().allow_spin_up();
+        }
         let disk = watchdog::watch_disk(self.dependencies.disk.clone(), health.calls());
         let dependencies = ChunkDependencies { disk: disk.clone(), ..self.dependencies.clone() };
         let (path, engine_health) = (config.path.clone(), health.clone());
@@ -188,6 +193,7 @@ impl OpenContext {
             save_lock: Arc::default(),
             id_confirmed_at: Mutex::default(),
             scrub_meter: WorkMeter::default(),
+            activity: super::activity::Activity::new(sleep_after),
             uploads: Budget::new(MAX_UPLOADS as u64),
             files_checked_at: Arc::default(),
             lock: Mutex::new(Some(lock)),

@@ -47,7 +47,10 @@ impl VolumeSet {
 
     /// The volume with this ID.
     pub fn get(&self, id: VolumeId) -> Result<Arc<Volume>, VolumeError> {
-        self.by_id.read().get(&id).cloned().ok_or(VolumeError::NoVolume(id))
+        let volume = self.by_id.read().get(&id).cloned().ok_or(VolumeError::NoVolume(id))?;
+        // Every request finds its volume here.
+        volume.activity.note_use();
+        Ok(volume)
     }
 
     /// Changes the set.

@@ -94,6 +94,7 @@ pub(crate) async fn open(
         cluster: None,
         may_format: config.format,
         reserve_bytes: config.reserve_bytes,
+        disk_sleep_after: config.disk_sleep_after,
         cached_files: Default::default(),
         in_flight: Arc::default(),
     };

@@ -98,6 +98,7 @@ pub fn config(dir: &Path, volumes: &[&str]) -> Config {
         cluster: None,
         format: false,
         needs_volume: true,
+        disk_sleep_after: None,
         reserve_bytes: None,
     }
 }

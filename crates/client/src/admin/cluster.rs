@@ -150,7 +150,7 @@ impl Cluster {
         let mut workers = GatewayReports::default();
         let (nodes, statuses): (Vec<_>, Vec<_>) =
             self.refetch_statuses(survey).await.into_iter().unzip();
-        warnings.extend(self.confirm_link_warnings(&survey.map, &statuses).await);
+        warnings.extend(self.warnings_of_statuses(&survey.map, &statuses).await);
         for (node, status) in nodes.into_iter().zip(statuses) {
             log_time_ahead = log_time_ahead.max(status.log_time_ahead);
             if !status.audit_trouble.is_empty() {

@@ -4,7 +4,7 @@ use crate::{Cluster, Error};
 use boxed::boxed;
 use diagnosis::{FaultyLink, Warning};
 use futures::future::{join_all, try_join_all};
-use model::{ClusterMap, Liveness, NodeId};
+use model::{ClusterMap, Liveness, NodeId, VolumeId};
 use proto::v1::{self, link_report::Fault, upkeep_client::UpkeepClient};
 use std::{collections::BTreeSet, convert::Infallible, time::Duration};
 use tokio::time::{sleep, timeout};
@@ -76,6 +76,24 @@ impl Cluster {
         self.confirm_link_warnings(map, &statuses).await
     }
 
+    /// The warnings that limit the verdict on safety: [`Self::link_warnings`], and the disks that sleep.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn verdict_warnings(&self, map: &ClusterMap, nodes: &[NodeId]) -> Vec<Warning> {
+        self.warnings_of_statuses(map, &self.reported_links(map, nodes).await).await
+    }
+
+    pub(super) async fn warnings_of_statuses(
+        &self,
+        map: &ClusterMap,
+        statuses: &[v1::NodeStatus],
+    ) -> Vec<Warning> {
+        let mut warnings = self.confirm_link_warnings(map, statuses).await;
+        let asleep = statuses.iter().flat_map(|status| &status.asleep);
+        warnings.extend(Warning::of_sleeping_disks(asleep.copied().map(VolumeId).collect()));
+        warnings
+    }
+
     /// Like [`Self::link_warnings`], but each node first probes every server, so that a link that has just broken counts.
     /// Takes up to five seconds if a server is silent. Fails unless all of these nodes respond.
     #[boxed]
@@ -95,7 +113,7 @@ impl Cluster {
 
     /// The warnings that follow from these statuses. A server that has just started may still be reported as refusing
     /// connections, so such a warning must be found twice.
-    pub(super) async fn confirm_link_warnings(
+    async fn confirm_link_warnings(
         &self,
         map: &ClusterMap,
         statuses: &[v1::NodeStatus],

@@ -24,6 +24,18 @@ const VOLUME_CHECK_WAIT: Duration = Duration::from_secs(5);
 /// How long an operation waits for the census that it depends on.
 pub(crate) const CENSUS_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// How long a census waits for sleeping disks to spin up and be checked, or to count as hung.
+const WAKE_TIMEOUT: Duration = model::SPIN_UP_TIME.saturating_add(Duration::from_secs(10));
+
+/// A census that this client has requested.
+#[derive(Default)]
+struct NewCensus {
+    /// The nodes that have received the request. Any other node would present its previous census as the new one.
+    started_by: BTreeSet<NodeId>,
+    /// Whether a node has reported that it waits for sleeping disks.
+    is_waking: bool,
+}
+
 impl Cluster {
     /// Fetches the latest census from each partition's leader, and the state of all workers. Health and plans are
     /// computed from the result: see [`Survey::health`].
@@ -32,27 +44,62 @@ impl Cluster {
     /// Fails if no metadata node responds, or if the caller lacks permission.
     #[boxed]
     pub async fn survey(&self) -> Result<Survey, Error> {
-        self.fetch_survey(None).await
+        self.fetch_survey(Default::default(), None).await
+    }
+
+    /// Like [`Self::survey`], for a proof that waits: wakes the disks that have fallen asleep since [`Self::count`].
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn survey_and_wake(&self) -> Result<Survey, Error> {
+        self.fetch_survey(v1::GetUpkeepRequest { wake: true, ..Default::default() }, None).await
     }
 
     /// Runs a new census, and then returns the same as [`Self::survey`]. If the census takes longer than
     /// `max_wait`, the survey contains the previous census, and [`Survey::is_exact`] is false. The census relies only
-    /// on volumes that respond after the call began.
+    /// on volumes that respond after the call began. Sleeping disks are woken, for which the call waits up to 40 seconds
+    /// more.
     #[boxed]
     pub async fn count(&self, max_wait: Duration) -> Result<Survey, Error> {
-        let (start_time, mut poll_interval) = (Instant::now(), POLL_INTERVAL.0);
-        let mut census_nodes = BTreeSet::new();
-        let mut survey = self.fetch_survey(Some(&mut census_nodes)).await?;
-        let is_pending = |survey: &Survey| {
-            !survey.is_counted()
-                || (survey.is_examining() && start_time.elapsed() < VOLUME_CHECK_WAIT)
-        };
-        while is_pending(&survey) && start_time.elapsed() < max_wait {
+        self.run_census(max_wait, Default::default()).await
+    }
+
+    /// Like [`Self::count`], but assumes that sleeping disks still work, so the result proves nothing about them.
+    /// [`Self::access_warnings`] names those disks.
+    #[boxed]
+    pub async fn count_without_waking(&self, max_wait: Duration) -> Result<Survey, Error> {
+        let request = v1::GetUpkeepRequest { let_disks_sleep: true, ..Default::default() };
+        self.run_census(max_wait, request).await
+    }
+
+    async fn run_census(
+        &self,
+        max_wait: Duration,
+        mut request: v1::GetUpkeepRequest,
+    ) -> Result<Survey, Error> {
+        let mut census = NewCensus::default();
+        let mut start_time = Instant::now();
+        let wake_deadline = start_time + WAKE_TIMEOUT;
+        let mut poll_interval = POLL_INTERVAL.0;
+        loop {
+            let was_waking = std::mem::take(&mut census.is_waking);
+            let survey = self.fetch_survey(request, Some(&mut census)).await?;
+            census.is_waking &= !request.let_disks_sleep;
+            if census.is_waking {
+                start_time = Instant::now().min(wake_deadline);
+            } else if was_waking {
+                // The first census did not know what the checks of the disks have found.
+                census.started_by.clear();
+                request.let_disks_sleep = true;
+                continue;
+            }
+            let is_pending = !survey.is_counted()
+                || (survey.is_examining() && start_time.elapsed() < VOLUME_CHECK_WAIT);
+            if !is_pending || start_time.elapsed() >= max_wait {
+                return Ok(survey);
+            }
             sleep(poll_interval).await;
             poll_interval = (2 * poll_interval).min(POLL_INTERVAL.1);
-            survey = self.fetch_survey(Some(&mut census_nodes)).await?;
         }
-        Ok(survey)
     }
 
     /// Runs a new census like [`Self::count`], and waits for it without a timeout.
@@ -75,33 +122,34 @@ impl Cluster {
     /// heartbeats. Nodes that do not respond are skipped; the status reports them.
     #[boxed]
     pub async fn probe_volumes(&self) -> Result<(), Error> {
-        let request = v1::GetUpkeepRequest { count: false, probe: true };
+        let request = v1::GetUpkeepRequest { probe: true, ..Default::default() };
         let nodes = self.cached_map().await?.nodes.clone();
         let requests = nodes.into_iter().map(|node| self.fetch_maintenance_report(node, request));
         stream::iter(requests).buffer_unordered(MAX_CONCURRENT_NODES).count().await;
         Ok(())
     }
 
-    /// Fetches all nodes' reports. `census_nodes`, if given, holds the nodes that have started the new census: the call
-    /// requests a census from every other node, and adds those that respond. Otherwise a node that missed the first
-    /// request would present its previous census as the new one.
+    /// Fetches all nodes' reports, and requests a `census` from the nodes that have not started it.
     async fn fetch_survey(
         &self,
-        mut census_nodes: Option<&mut BTreeSet<NodeId>>,
+        request: v1::GetUpkeepRequest,
+        mut census: Option<&mut NewCensus>,
     ) -> Result<Survey, Error> {
-        let (map, already_started) = (self.map().await?, census_nodes.as_deref().cloned());
+        let map = self.map().await?;
+        let already_started = census.as_ref().map(|census| census.started_by.clone());
         let requests = map.nodes.clone().into_iter().map(|node| {
             let count = already_started.as_ref().is_some_and(|ids| !ids.contains(&node.id));
-            self.fetch_maintenance_report(node, v1::GetUpkeepRequest { count, probe: false })
+            self.fetch_maintenance_report(node, v1::GetUpkeepRequest { count, ..request })
         });
         let responses = stream::iter(requests).buffered(MAX_CONCURRENT_NODES).collect::<Vec<_>>();
         let (responses, statuses) = tokio::join!(responses, self.status());
         let (mut reports, mut failure) = (Vec::new(), None);
         for (node, response) in map.nodes.iter().zip(responses) {
             match response {
-                Ok(report) => {
-                    if let Some(census_nodes) = &mut census_nodes {
-                        census_nodes.insert(node.id);
+                Ok((report, is_waking)) => {
+                    if let Some(census) = &mut census {
+                        census.started_by.insert(node.id);
+                        census.is_waking |= is_waking;
                     }
                     reports.push(report);
                 }
@@ -123,11 +171,12 @@ impl Cluster {
         Ok(survey)
     }
 
+    /// A node's report, and whether the node waits for sleeping disks.
     async fn fetch_maintenance_report(
         &self,
         node: Node,
         request: v1::GetUpkeepRequest,
-    ) -> Result<Upkeep, Error> {
+    ) -> Result<(Upkeep, bool), Error> {
         let send = |channel| async move {
             UpkeepClient::new(channel)
                 .max_decoding_message_size(MAX_MESSAGE_BYTES)
@@ -136,6 +185,8 @@ impl Cluster {
                 .map_err(|status| explain_older_release(status, level::MAINTENANCE))
         };
         let response = self.metadata.attempt(&node.address, self.status_deadline(), &send).await;
-        Ok(response.map_err(|failure| failure.error)?.try_into()?)
+        let report = response.map_err(|failure| failure.error)?;
+        let is_waking = report.waking;
+        Ok((report.try_into()?, is_waking))
     }
 }

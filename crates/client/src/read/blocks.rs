@@ -82,7 +82,8 @@ impl BlockStream {
     }
 
     fn idle_timeout(&self) -> Duration {
-        if self.source.volume.remote { IDLE_TIMEOUT * 4 } else { IDLE_TIMEOUT }
+        let volume = &self.source.volume;
+        volume.timeout(if volume.remote { IDLE_TIMEOUT * 4 } else { IDLE_TIMEOUT })
     }
 
     async fn read_block(&mut self, stripe: &Stripe) -> Result<Fragment, ChunkLoss> {

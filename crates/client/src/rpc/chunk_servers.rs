@@ -36,12 +36,20 @@ pub struct VolumeRef {
     /// Whether this is a remote volume, whose chunks are at a cloud provider.
     #[serde(skip)]
     pub(crate) remote: bool,
+    /// Whether the volume's disk may have to spin up before it responds.
+    #[serde(skip)]
+    pub(crate) may_sleep: bool,
     /// The capabilities to present to the chunk server.
     #[serde(skip)]
     pub(crate) capabilities: CapabilitySet,
 }
 
 impl VolumeRef {
+    /// A timeout for this volume: the usual one, and the time that its disk may need to spin up.
+    pub(crate) fn timeout(&self, usual: Duration) -> Duration {
+        if self.may_sleep { usual + model::SPIN_UP_TIME } else { usual }
+    }
+
     /// A placeholder for a volume that a response does not describe.
     pub(crate) fn unknown(id: VolumeId) -> Self {
         Self {
@@ -50,6 +58,7 @@ impl VolumeRef {
             up: false,
             score: 0,
             remote: false,
+            may_sleep: false,
             capabilities: CapabilitySet::default(),
         }
     }
@@ -64,6 +73,7 @@ impl From<proto::v1::VolumeRef> for VolumeRef {
             up: message.up,
             score: message.score,
             remote: message.remote,
+            may_sleep: message.may_sleep,
             capabilities,
         }
     }
@@ -414,7 +424,8 @@ impl ChunkClient {
     /// The state of a chunk as its server reports it, with the chunk's footer.
     pub(crate) async fn inspect(&self, volume: &VolumeRef, chunk: &ChunkName) -> ChunkState {
         let unknown = |reason| ChunkState::Unknown { reason };
-        match timeout(REQUEST_TIMEOUT, self.read_footer(volume, chunk)).await {
+        let limit = volume.timeout(REQUEST_TIMEOUT);
+        match timeout(limit, self.read_footer(volume, chunk)).await {
             Ok(Ok((bytes, tail))) => match StoredFooter::parse(&tail) {
                 Ok((footer, _))
                     if (footer.metachunk, footer.position) == (chunk.metachunk, chunk.position) =>
@@ -432,7 +443,7 @@ impl ChunkClient {
             Ok(Err(ChunkLoss::Missing)) => ChunkState::Missing,
             Ok(Err(ChunkLoss::Corrupt(reason))) => ChunkState::Damaged { reason },
             Ok(Err(loss)) => unknown(loss.to_string()),
-            Err(_) => unknown(format!("no response within {REQUEST_TIMEOUT:?}")),
+            Err(_) => unknown(format!("no response within {limit:?}")),
         }
     }
 

@@ -167,6 +167,7 @@ impl ChunkFixture {
             cluster: None,
             format: false,
             needs_volume: true,
+            disk_sleep_after: None,
             reserve_bytes: None,
         };
         let server = ChunkServer::open(config, Arc::new(disk::OsDisk)).await.unwrap();

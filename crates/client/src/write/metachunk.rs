@@ -262,6 +262,7 @@ impl WritePlanDriver {
         let (mut plan, mut commands) =
             WritePlan::new(self.context.quorum, &volumes, spares, Duration::ZERO);
         plan.remote = placement.volumes.iter().flatten().any(|volume| volume.remote);
+        plan.may_sleep = self.volumes.values().filter(|v| v.may_sleep).map(|v| v.id).collect();
         let mut ticks = interval_at(Instant::now() + TICK, TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {

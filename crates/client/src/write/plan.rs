@@ -93,6 +93,8 @@ pub(crate) struct WritePlan {
     pub(crate) minimum: usize,
     /// The volumes whose servers are unreachable.
     pub(crate) unreachable: BTreeSet<VolumeId>,
+    /// The volumes whose disks may have to spin up.
+    pub(crate) may_sleep: BTreeSet<VolumeId>,
     positions: Vec<PositionProgress>,
     spares: VecDeque<VolumeId>,
     /// The longest time that a position took to open, or to be acknowledged after its last byte.
@@ -131,6 +133,7 @@ impl WritePlan {
                 quorum,
                 minimum: quorum,
                 unreachable: BTreeSet::new(),
+                may_sleep: BTreeSet::new(),
                 positions,
                 spares,
                 slowest_step: slowest,
@@ -267,6 +270,7 @@ impl WritePlan {
             {
                 UNREACHABLE_STALL_TIMEOUT
             }
+            _ if self.may_sleep.contains(&position.volume) => model::SPIN_UP_TIME + STALL_TIMEOUT,
             false => NEEDED_STALL_TIMEOUT,
             true if replaceable || self.durable() >= self.quorum => {
                 (self.slowest_step * SLOWDOWN_FACTOR).clamp(MIN_STALL_TIMEOUT, STALL_TIMEOUT)

@@ -381,6 +381,7 @@ async fn open_volumes(dir: &Path, address: &str, disk: Arc<VolumeDisk>) -> Chunk
         reserve_bytes: None,
         format: false,
         needs_volume: true,
+        disk_sleep_after: None,
     };
     ChunkServer::open(config, disk).await.unwrap()
 }

@@ -74,7 +74,10 @@ impl SafetyReport {
             hosts => hosts,
         };
         let down_hosts = DownHost::all(&survey.map, &survey.problems);
-        let advice = health_advice(&health, &warnings, hosts, &down_hosts);
+        let mut advice = health_advice(&health, &warnings, hosts, &down_hosts);
+        if warnings.iter().any(|warning| matches!(warning, Warning::DisksAsleep { .. })) {
+            advice.verdict.push_str(" Sleeping disks were not checked.");
+        }
         Self { health, warnings, advice }
     }
 
@@ -104,6 +107,7 @@ impl SafetyReport {
                     | Warning::CheaperCode { .. }
                     | Warning::StrongerGoal { .. }
                     | Warning::ClockUnconfirmed { .. }
+                    | Warning::DisksAsleep { .. }
                     | Warning::PoliciesBindS3
                     | Warning::NoMinParity { .. }
                     | Warning::LogTimeAhead { dates_follow_clock: true, .. }

@@ -34,6 +34,11 @@ impl Warning {
                 format!("{} are on one disk, and would fail together", volume_list(volumes)),
                 "give each volume its own disk".to_owned(),
             ),
+            Self::DisksAsleep { volumes } => note(
+                "disks",
+                format!("asleep, and not checked: {}", volume_list(volumes)),
+                "`cairn cluster health --require-tolerance 0` wakes and checks the disks".to_owned(),
+            ),
             Self::HostNeeded { policy, hosts, .. } => note(
                 "disks",
                 format!("{policy} objects do not survive the loss of host {}", hosts.join(" or ")),

@@ -61,7 +61,7 @@ impl HealthCache {
             let cluster = client.cluster();
             let mut survey = Box::pin(cluster.survey()).await?;
             if should_start_census(&survey) {
-                survey = Box::pin(cluster.count(CENSUS_TIMEOUT)).await?;
+                survey = Box::pin(cluster.count_without_waking(CENSUS_TIMEOUT)).await?;
             }
             let listed = timeout(SOURCES_TIMEOUT, client.list_replications(None)).await;
             let mut sources = if let Ok(Ok(all)) = listed { all.sources } else { Vec::new() };

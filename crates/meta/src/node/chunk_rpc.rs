@@ -1,6 +1,6 @@
 //! Calls to chunk servers, and the addresses of volumes.
 
-use super::Node;
+use super::{Node, registry::sleep::SleepStates};
 use crate::peers::connections::PeerConnection;
 use futures::future::join_all;
 use model::{BlobId, ChunkName, ClusterMap, Error, ErrorKind, Liveness, Volume, VolumeId};
@@ -214,6 +214,7 @@ pub(crate) fn find_volume(map: &ClusterMap, id: VolumeId) -> Result<&Volume, Err
 /// chunks lost.
 pub(crate) fn volume_refs(
     map: &ClusterMap,
+    sleep: &SleepStates,
     volumes: impl Iterator<Item = VolumeId>,
 ) -> Result<Vec<v1::VolumeRef>, Error> {
     let ids: BTreeSet<_> = volumes.collect();
@@ -225,6 +226,7 @@ pub(crate) fn volume_refs(
             up: volume.liveness == model::Liveness::Up,
             score: volume.score.into(),
             remote: volume.is_remote(),
+            may_sleep: sleep.may_sleep(id),
         })
     };
     ids.into_iter().map(reference).collect()
@@ -254,8 +256,9 @@ mod tests {
             partitions: Vec::new(),
             slots: model::PartitionTable::even(1),
         };
-        let error = volume_refs(&map, std::iter::once(VolumeId(3))).unwrap_err();
+        let error =
+            volume_refs(&map, &SleepStates::default(), std::iter::once(VolumeId(3))).unwrap_err();
         assert_eq!(error.kind, ErrorKind::Unavailable);
-        assert!(volume_refs(&map, std::iter::empty()).unwrap().is_empty());
+        assert!(volume_refs(&map, &SleepStates::default(), std::iter::empty()).unwrap().is_empty());
     }
 }

@@ -1,6 +1,7 @@
 //! This node's current view of the cluster: the map from its replica of the directory, and the latest heartbeat of
 //! every volume, which is not logged.
 
+pub(crate) mod sleep;
 mod slow;
 
 use crate::Config;
@@ -41,6 +42,7 @@ pub struct ClusterRegistry {
     /// Percentage of each volume that is reserved for repairs.
     repair_reserve_percent: u8,
     slow: Mutex<slow::SlowVolumes>,
+    pub(crate) sleep: sleep::SleepStates,
     logged_map_cache: Mutex<Option<(u64, MapAndGoals)>>,
     settings: Mutex<Option<(u64, Arc<WorkerSettings>)>>,
     members: Mutex<Option<(u64, Arc<Members>)>>,
@@ -74,6 +76,7 @@ impl ClusterRegistry {
             heartbeat_timeout: config.volume_silence,
             repair_reserve_percent: config.repair_room,
             slow: Mutex::default(),
+            sleep: Default::default(),
             settings: Mutex::default(),
             members: Mutex::default(),
             started: Instant::now(),

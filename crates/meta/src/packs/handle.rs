@@ -118,7 +118,7 @@ impl PartitionHandle {
     /// The addresses of the volumes of an extent.
     pub fn volumes(&self, extent: &Extent) -> Result<Vec<v1::VolumeRef>, Error> {
         let map = self.node.registry.map()?;
-        volume_refs(&map, extent.chunks().map(|(volume, _)| volume))
+        volume_refs(&map, &self.node.registry.sleep, extent.chunks().map(|(volume, _)| volume))
     }
 
     /// Verifies chunks that a read found missing or damaged, and queues the lost ones for repair.

@@ -123,7 +123,11 @@ impl BlobPlacer {
             blob: self.blob(slot).0.to_vec(),
             write: self.write.0,
             policy: Some(self.policy.clone().into()),
-            volumes: volume_refs(&map, placements.iter().flat_map(all_volumes))?,
+            volumes: volume_refs(
+                &map,
+                &self.services.node.registry.sleep,
+                placements.iter().flat_map(all_volumes),
+            )?,
             placements: placements
                 .into_iter()
                 .map(|placement| placement_to_proto(placement, width))

@@ -60,6 +60,7 @@ impl PartitionLeader {
     pub(crate) fn report(&self) -> Result<PartitionReport, Error> {
         // Read these first: a finished reconciliation or examination has then queued its findings before the view is
         // taken.
+        let awaits_disks = self.node.registry.sleep.delays_proofs(&*self.node.registry.map()?);
         let restarted_volumes = self.awaited_starts()?;
         let suspects = self.suspects()?;
         let (id, view) = (self.partition.id(), self.partition.local_view());
@@ -77,6 +78,7 @@ impl PartitionLeader {
         // not prove that anything is lost.
         let mut unavailable = inputs.unavailable_volumes.clone();
         unavailable.extend(suspects.keys().chain(&unconfirmed));
+        unavailable.extend(registry.sleep.overdue(&*registry.map()?));
         // The tolerances in the repair queue account for lost volumes, but not for those that are only unresponsive.
         let lost = read::lost_volumes(&*view).map_err(internal_error)?;
         let exists = |id: &VolumeId| map.volume(*id).is_some_and(model::Volume::exists);
@@ -86,7 +88,8 @@ impl PartitionLeader {
             let load = last.and_then(|last| last.census.volumes.get(id));
             !unavailable.contains(id) && load.is_some_and(|load| load.chunks > 0)
         };
-        let is_unsure = !unconfirmed.is_empty() || restarted_volumes.iter().any(is_relied_on);
+        let is_unsure =
+            awaits_disks || !unconfirmed.is_empty() || restarted_volumes.iter().any(is_relied_on);
         let mut reencode = self.node.workers.reencode_status(id);
         reencode.per_second /= self.node.led_partitions().count().max(1) as u64;
         reencode.queued = read::status(&*view).map_err(internal_error)?.transitions;

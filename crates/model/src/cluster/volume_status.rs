@@ -53,6 +53,9 @@ impl Drive {
     }
 }
 
+/// How long a disk that may sleep has to respond.
+pub const SPIN_UP_TIME: std::time::Duration = std::time::Duration::from_secs(30);
+
 /// A volume's health, from its latest heartbeat.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Vitals {

@@ -50,6 +50,7 @@ impl From<Upkeep> for v1::UpkeepReport {
                 .map(|(name, setting)| setting_to(name, setting))
                 .collect(),
             workers: value.workers.into_iter().map(worker).collect(),
+            waking: false,
             partitions: value.partitions.into_iter().map(Into::into).collect(),
         }
     }

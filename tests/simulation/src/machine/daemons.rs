@@ -136,6 +136,7 @@ impl Machine {
             cluster: None,
             format: true,
             needs_volume: true,
+            disk_sleep_after: None,
             reserve_bytes: None,
         };
         let client = context.network.then(|| connect(context, &rng.lock(), ClientRole::Operator));

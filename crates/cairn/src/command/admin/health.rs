@@ -95,8 +95,16 @@ async fn check_tolerance(
         None => health.is_readable(),
     };
     let mut has_started_census = false;
+    let is_proof = without.is_some() || args.require_tolerance.is_some() || args.lost;
     let request = async || {
-        let survey = waiting::next_survey(cluster, &mut has_started_census).await?;
+        let survey = if is_proof {
+            waiting::next_survey(cluster, &mut has_started_census).await?
+        } else if has_started_census {
+            cluster.survey().await?
+        } else {
+            cluster.count_without_waking(waiting::CENSUS_TIMEOUT).await?
+        };
+        has_started_census = true;
         let broken_links = match &without {
             Some(domain) => {
                 let links = cluster.probe_links(&survey.map, &responding_nodes(&survey)).await?;
@@ -139,6 +147,12 @@ async fn check_tolerance(
                 format!("{}\n\n{}{}", report.advice.verdict, table(&report.rows()), advised.notes())
             })?
         }
+    }
+    let has_unchecked_disks = !report.health.counted
+        && report.warnings.iter().any(|warning| matches!(warning, Warning::DisksAsleep { .. }));
+    if is_proof && has_unchecked_disks {
+        output.note("disks that slept are still being checked: --wait waits for them");
+        return Ok(false);
     }
     Ok(passes(&report.health) && broken_links.is_empty())
 }
@@ -278,7 +292,7 @@ pub async fn quick_verdict(client: &Client) -> String {
     let mut survey = cluster().survey().await;
     let is_cheap = survey.as_ref().is_ok_and(Survey::is_cheap);
     if is_cheap {
-        survey = cluster().count(VERDICT_CENSUS_WAIT).await;
+        survey = cluster().count_without_waking(VERDICT_CENSUS_WAIT).await;
     }
     let verdict = verdict_or_error(&cluster(), &survey).await;
     match survey {
@@ -293,8 +307,8 @@ pub async fn quick_verdict(client: &Client) -> String {
 async fn verdict_or_error(cluster: &Cluster, survey: &Result<Survey, Error>) -> String {
     match survey {
         Ok(survey) => {
-            let links = cluster.link_warnings(&survey.map, &responding_nodes(survey)).await;
-            SafetyReport::with_warnings(survey, links).advice.verdict
+            let warnings = cluster.verdict_warnings(&survey.map, &responding_nodes(survey)).await;
+            SafetyReport::with_warnings(survey, warnings).advice.verdict
         }
         Err(error) => format!("It is not known whether all objects are readable: {error}"),
     }

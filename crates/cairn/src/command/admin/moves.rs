@@ -50,7 +50,7 @@ pub async fn drain(
 pub async fn rebalance(command: RebalanceCommand, output: Output) -> anyhow::Result<Exit> {
     let RebalanceCommand { access, options } = command;
     let cluster = session::open(&access, output).await?.cluster();
-    let survey = cluster.count(waiting::CENSUS_TIMEOUT).await?;
+    let survey = cluster.count_without_waking(waiting::CENSUS_TIMEOUT).await?;
     if survey.uncounted() > 0 {
         let message =
             "the redundancy scan has not finished yet: try again, or see `cairn cluster health`";

@@ -100,7 +100,7 @@ struct VolumeView<'a> {
 pub async fn latest_census(client: &Client) -> Option<Survey> {
     let mut survey = client.cluster().survey().await.ok()?;
     if survey.is_cheap() {
-        survey = client.cluster().count(Duration::from_secs(2)).await.ok()?;
+        survey = client.cluster().count_without_waking(Duration::from_secs(2)).await.ok()?;
     }
     (survey.uncounted() == 0).then_some(survey)
 }

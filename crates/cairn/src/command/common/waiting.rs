@@ -24,14 +24,14 @@ pub async fn poll_survey(
     poll(wait.map(|span| span.0).unwrap_or_default(), output, request, pending_reason).await
 }
 
-/// One survey of a series, of which the first starts a new census.
+/// One survey of a series, of which the first starts a new census. Each wakes sleeping disks.
 pub async fn next_survey(
     cluster: &Cluster,
     has_started_census: &mut bool,
 ) -> Result<Survey, Error> {
     match *has_started_census {
         false => cluster.count(CENSUS_TIMEOUT).await.inspect(|_| *has_started_census = true),
-        true => cluster.survey().await,
+        true => cluster.survey_and_wake().await,
     }
 }
 

@@ -35,6 +35,7 @@ fn read_from(
         up: true,
         score: 100,
         remote: true,
+        may_sleep: true,
     };
     let length = extent.length();
     let opened =

@@ -116,6 +116,7 @@ async fn serve(
         reserve_bytes: None,
         format: false,
         needs_volume: true,
+        disk_sleep_after: None,
     };
     let opened = ChunkServer::open(config, Arc::new(disk::OsDisk)).await;
     let server = opened.context(

@@ -317,6 +317,7 @@ impl DirectoryApi for DirectoryConnection {
         let mut time = 0;
         // Each node acknowledges damage for the partitions that it leads.
         let mut acknowledged = Vec::new();
+        let mut wake = Vec::new();
         let mut newer = BTreeMap::new();
         let mut last_error = Error::unavailable("no metadata node responded in time");
         while let Ok(Some(response)) = timeout_at(deadline, responses.next()).await {
@@ -332,6 +333,7 @@ impl DirectoryApi for DirectoryConnection {
                 Ok(response) => {
                     deadline = deadline.min(Instant::now() + STRAGGLER_TIMEOUT);
                     time = response.1.time.max(time);
+                    wake.extend(response.1.wake.iter().copied().map(VolumeId));
                     let noted_damage = response.1.noted.iter();
                     acknowledged.extend(noted_damage.filter_map(|damage| {
                         Some((VolumeId(damage.volume), damage.chunk.parse().ok()?))
@@ -357,6 +359,7 @@ impl DirectoryApi for DirectoryConnection {
             time,
             acknowledged,
             scrub,
+            wake,
         })
     }
 }
@@ -372,6 +375,8 @@ fn report(heartbeat: VolumeHeartbeat) -> v1::heartbeat_request::Report {
         vitals: Some(heartbeat.report.vitals.into()),
         damaged: heartbeat.damaged.iter().map(ToString::to_string).collect(),
         clock: heartbeat.clock,
+        may_sleep: heartbeat.may_sleep,
+        asleep: heartbeat.asleep,
     }
 }
 

@@ -1,4 +1,4 @@
-use super::{reserve_repair_space, slow::SlowVolumes};
+use super::{reserve_repair_space, sleep::SleepStates, slow::SlowVolumes};
 use model::{
     Administrative, ClusterId, ClusterMap, Liveness, PartitionTable, Policy, Vitals, Volume,
     VolumeId,
@@ -24,6 +24,20 @@ fn volumes(specs: &[(u64, u64)]) -> Vec<Volume> {
     (1..).zip(specs).map(volume).collect()
 }
 
+fn map_of(volumes: Vec<Volume>) -> ClusterMap {
+    ClusterMap {
+        classes: Default::default(),
+        epoch: 1,
+        cluster: ClusterId([1; 16]),
+        nodes: Vec::new(),
+        volumes,
+        policies: Policy::built_in(),
+        default_policy: "TWOCOPIES".parse().unwrap(),
+        partitions: Vec::new(),
+        slots: PartitionTable::even(1),
+    }
+}
+
 fn scores(volumes: &[Volume]) -> Vec<u8> {
     volumes.iter().map(|volume| volume.score).collect()
 }
@@ -31,17 +45,7 @@ fn scores(volumes: &[Volume]) -> Vec<u8> {
 #[test]
 fn space_is_reserved_for_repairs_only_with_more_volumes_than_the_policy_needs() {
     let scores_with_reserve = |free: &[u64], percent| {
-        let map = ClusterMap {
-            classes: Default::default(),
-            epoch: 1,
-            cluster: ClusterId([1; 16]),
-            nodes: Vec::new(),
-            volumes: volumes(&free.iter().map(|free| (*free, 0)).collect::<Vec<_>>()),
-            policies: Policy::built_in(),
-            default_policy: "TWOCOPIES".parse().unwrap(),
-            partitions: Vec::new(),
-            slots: PartitionTable::even(1),
-        };
+        let map = map_of(volumes(&free.iter().map(|free| (*free, 0)).collect::<Vec<_>>()));
         scores(&reserve_repair_space(Arc::new(map), percent).volumes)
     };
     assert_eq!(scores_with_reserve(&[49, 50, 900], 5), [0, 50, 50]);
@@ -68,4 +72,20 @@ async fn a_volume_that_lags_for_ten_minutes_gets_hardly_any_chunks() {
         [50; 4],
         "the volume has to lag for ten minutes again"
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn proofs_wait_for_a_sleeping_volume_and_then_do_without_it() {
+    let map = map_of(volumes(&[(900, 0); 2]));
+    let [healthy, stuck] = [1, 2].map(VolumeId);
+    let sleep = SleepStates::default();
+    assert!(!sleep.record(healthy, true, true) && !sleep.delays_proofs(&map));
+    sleep.wake_all(&map);
+    assert!(sleep.record(healthy, true, true) && !sleep.record(healthy, true, false));
+    assert!(sleep.delays_proofs(&map), "the other volume has sent no heartbeat");
+    assert!(sleep.record(stuck, true, true) && sleep.overdue(&map).is_empty());
+    tokio::time::advance(Duration::from_secs(300)).await;
+    assert!(!sleep.delays_proofs(&map));
+    assert_eq!(sleep.overdue(&map), [stuck]);
+    assert!(!sleep.record(stuck, true, false) && sleep.overdue(&map).is_empty());
 }

@@ -62,7 +62,8 @@ impl Services {
         let chunks = extents.flat_map(|e| e.chunks().map(|(volume, _)| (e.blob, volume)));
         let chunks: Vec<_> = chunks.collect();
         let map = self.node.registry.map()?;
-        let volumes = volume_refs(&map, chunks.iter().map(|(_, volume)| *volume))?;
+        let volumes =
+            volume_refs(&map, &self.node.registry.sleep, chunks.iter().map(|(_, volume)| *volume))?;
         Ok((volumes, self.mint_capabilities(chunks.into_iter(), Verbs::GET)))
     }
 

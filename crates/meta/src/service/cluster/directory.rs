@@ -135,6 +135,7 @@ impl Services {
         let (mut unknown, mut noted, time) = (Vec::new(), Vec::new(), self.node.cluster_time());
         let mut vitals = message.volumes.iter().filter_map(|report| report.vitals.as_ref());
         let has_shortage = vitals.any(|vitals| vitals.shortage.is_some());
+        let mut wake = Vec::new();
         for report in message.volumes {
             let id = VolumeId(report.id);
             let is_known = map.volume(id).is_some_and(|v| {
@@ -168,6 +169,9 @@ impl Services {
                 failed: (!report.failed.is_empty()).then_some(report.failed),
                 vitals,
             });
+            if self.node.registry.sleep.record(id, report.may_sleep, report.asleep) {
+                wake.push(id.0);
+            }
             if !report.damaged.is_empty() {
                 self.node.workers.idle.note_activity();
             }
@@ -187,6 +191,7 @@ impl Services {
             unknown,
             time: time.unwrap_or(0),
             noted,
+            wake,
             scrub,
             era: Some(generation),
             minority: !self.node.is_in_majority(),
@@ -364,6 +369,9 @@ impl Services {
         message.log_time_ahead = self.node.log_time_ahead();
         message.links = self.node.links.recent();
         message.probed_links = probed_links;
+        if let Ok(map) = self.node.registry.map() {
+            message.asleep = self.node.registry.sleep.asleep(&map).iter().map(|id| id.0).collect();
+        }
         message.offers_to_lead = self.node.offers_to_lead();
         Ok(message)
     }

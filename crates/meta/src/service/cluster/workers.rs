@@ -89,7 +89,11 @@ impl Services {
         &self,
         message: v1::GetUpkeepRequest,
     ) -> Result<v1::UpkeepReport, RequestError> {
-        let v1::GetUpkeepRequest { count, probe } = message;
+        let v1::GetUpkeepRequest { count, probe, let_disks_sleep, wake } = message;
+        let registry = &self.node.registry;
+        if wake || (count && !let_disks_sleep) {
+            registry.sleep.wake_all(&*registry.logged_map()?);
+        }
         if count || probe {
             self.node.probe_volumes().await?;
         }
@@ -101,7 +105,8 @@ impl Services {
                     .request(partition.id(), *partition.watch_applied().borrow());
             }
         }
-        Ok(self.node.worker_report()?.into())
+        let waking = registry.map().is_ok_and(|map| registry.sleep.is_waking(&map));
+        Ok(v1::UpkeepReport { waking, ..self.node.worker_report()?.into() })
     }
 
     pub(crate) async fn set_worker(

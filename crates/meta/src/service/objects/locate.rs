@@ -186,7 +186,11 @@ impl Services {
                             .await?;
                 }
                 let map = self.node.registry.map()?;
-                volumes = volume_refs(&map, extent.chunks().map(|(volume, _)| volume))?;
+                volumes = volume_refs(
+                    &map,
+                    &self.node.registry.sleep,
+                    extent.chunks().map(|(volume, _)| volume),
+                )?;
                 small.pack = Some(extent.into());
             }
         }

@@ -251,7 +251,9 @@ impl RepairAttempt {
                     }
                 }
             };
-            timeout(CHECK_TIMEOUT, check).await.ok()?.then_some((chunk, id))
+            let limit =
+                if node.registry.sleep.may_sleep(id) { model::SPIN_UP_TIME } else { CHECK_TIMEOUT };
+            timeout(limit, check).await.ok()?.then_some((chunk, id))
         };
         let mut others = task.sources(&assessment.damaged);
         others.retain(|(chunk, _)| is_damaged || !verified.contains(&chunk.position));

@@ -29,6 +29,7 @@ pub(crate) fn status_to_proto(
         recovering: status.recovering,
         log_time_ahead: 0,
         offers_to_lead: false,
+        asleep: Vec::new(),
         links: Vec::new(),
         probed_links: None,
         audit_trouble: audit_trouble.unwrap_or_default(),

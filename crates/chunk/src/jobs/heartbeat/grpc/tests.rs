@@ -91,8 +91,14 @@ async fn a_hung_metadata_node_does_not_delay_the_next_heartbeat() {
         failed: None,
         vitals: Default::default(),
     };
-    let heartbeat =
-        VolumeHeartbeat { identity: "one".into(), report, clock: 0, damaged: Vec::new() };
+    let heartbeat = VolumeHeartbeat {
+        identity: "one".into(),
+        report,
+        clock: 0,
+        may_sleep: false,
+        asleep: false,
+        damaged: Vec::new(),
+    };
     let start = Instant::now();
     let reply = directory.heartbeat("127.0.0.1:7000", vec![heartbeat]).await;
     assert_eq!(reply, Ok(HeartbeatReply { time: 7, ..HeartbeatReply::default() }));
