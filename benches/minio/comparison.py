@@ -15,13 +15,14 @@ from collections import defaultdict
 from pathlib import Path
 
 import traffic
+from applications import rest_table, workloads_table
 from contenders import BUCKET, Contender, set_up_network, start_cairn, start_minio
 from processes import eventually, expect
 from results import Case, Measurement, Results, chart, table
 from subject import positive, run
 
 # The objects of a turn with eight clients, by size in KiB. One client stores half as many.
-OBJECTS = {4: 2000, 64: 800, 256: 400, 1024: 200, 16384: 24}
+OBJECTS = {4: 2000, 64: 800, 256: 400, 1024: 200, 16384: 24, 65536: 8}
 
 # How often a turn reads each object.
 READS = 3
@@ -84,20 +85,28 @@ def compare(machines: int, scratch: str, options: argparse.Namespace) -> Results
 
 def main() -> None:
     parser = argparse.ArgumentParser("benches/minio/run", description=__doc__)
+    tables = ["requests", "applications", "rest"]
+    parser.add_argument("--tables", nargs="+", choices=tables, default=tables, help="what to measure (all)")
     parser.add_argument("--rounds", type=positive, default=3, help="rounds, of which the median is shown (3)")
     parser.add_argument("--machines", type=int, nargs="+", choices=[1, 3], default=[1, 3], help="servers of each store")
     parser.add_argument("--kib", type=int, nargs="+", choices=OBJECTS, default=list(OBJECTS), help="sizes of objects")
     parser.add_argument("--chart", type=Path, metavar="FILE.svg", help="also draw the CPU times with eight clients")
     parser.add_argument("server", nargs="*", metavar="-- OPTION", help="further options of `cairn server`")
     options = parser.parse_args()
+    if options.chart and "requests" not in options.tables:
+        parser.error("--chart needs the table of requests")
     set_up_network()
     results: Results = {}
     # Nothing is deleted before the end: ext4 without a journal creates files slowly after many deletions.
     with tempfile.TemporaryDirectory(prefix="cairn-bench-") as scratch:
-        for machines in options.machines:
+        for machines in options.machines if "requests" in options.tables else []:
             measured = compare(machines, scratch, options)
             print(table(measured), end="\n\n", flush=True)
             results |= measured
+        if "applications" in options.tables:
+            print(*workloads_table(scratch, options.rounds, options.server), "", sep="\n", flush=True)
+        if "rest" in options.tables:
+            print(*rest_table(scratch, options.server), sep="\n")
     if options.chart:
         options.chart.write_text(chart(results))
 

@@ -1,9 +1,11 @@
 """Cairn and MinIO with erasure coding 4+2 on six directories, as one server or as three."""
 
 import contextlib
+import http.client
 import os
 import secrets
 import socket
+import ssl
 import subprocess
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -80,7 +82,9 @@ def start_cairn(stack: contextlib.ExitStack, root: Path, machines: int, options:
     return Contender("Cairn", urls, pids, key["access_key"], key["secret_key"], is_packed)
 
 
-def start_minio(stack: contextlib.ExitStack, root: Path, machines: int, host: str = MINIO_HOST) -> Contender:
+def start_minio(
+    stack: contextlib.ExitStack, root: Path, machines: int, host: str = MINIO_HOST, certificates: Path | None = None
+) -> Contender:
     user, password = "bench", secrets.token_hex(16)
     environment = {
         "PATH": os.environ["PATH"],
@@ -94,11 +98,12 @@ def start_minio(stack: contextlib.ExitStack, root: Path, machines: int, host: st
         "MINIO_ROOTDRIVE_THRESHOLD_SIZE": "1MiB",
     }
     ports = [int(address.rpartition(":")[2]) for address in free_addresses(machines)]
-    urls = [f"http://{host}:{port}" for port in ports]
+    urls = [f"{'https' if certificates else 'http'}://{host}:{port}" for port in ports]
     drives = [f"{urls[disk % machines] if machines > 1 else ''}{root}/disk{disk}" for disk in range(DISKS)]
     log, processes = stack.enter_context((root / "log").open("wb")), []
     for port in ports:
-        command = [os.environ["CAIRN_MINIO"], "server", "--address", f"{host}:{port}", *drives]
+        command = [os.environ["CAIRN_MINIO"], "server", "--address", f"{host}:{port}"]
+        command += ["--certs-dir", str(certificates), *drives] if certificates else drives
         processes.append(stack.enter_context(subprocess.Popen(command, env=environment, stdout=log, stderr=log)))
         stack.callback(processes[-1].kill)
 
@@ -110,6 +115,11 @@ def start_minio(stack: contextlib.ExitStack, root: Path, machines: int, host: st
                 return False
         # In a cluster, `maintenance` also requires all drives of the other machines.
         path = "/minio/health/cluster" + "?maintenance=true" * (machines > 1)
+        if certificates:
+            context = ssl.create_default_context(cafile=certificates / "public.crt")
+            with contextlib.closing(http.client.HTTPSConnection(host, port, context=context)) as connection:
+                connection.request("GET", path)
+                return connection.getresponse().status == 200
         return Http(f"http://{host}:{port}").ask("GET", path).status == 200
 
     eventually("MinIO serves", lambda: all(map(is_ready, ports)), 0.5)
