@@ -61,6 +61,12 @@ pub trait StorageEngine: Send + Sync + 'static {
     /// Adds the stored chunks that the index lacks.
     async fn index_unlisted_chunks(&self) -> Result<(), VolumeError>;
 
+    /// Whether every indexed chunk has a file that is not empty. Also false if there are so many chunks that
+    /// [`Self::reconcile_index`] costs less.
+    async fn has_all_of_few_chunks(&self) -> bool {
+        false
+    }
+
     /// Reconciles the index with the stored chunks, and returns some of the names whose chunks have vanished or are
     /// empty. An engine without an index has nothing to do.
     async fn reconcile_index(&self) -> Result<Vec<ChunkName>, VolumeError> {

@@ -189,12 +189,12 @@ impl ChunkServer {
             scrub_settings: scrub_settings.clone(),
         };
         let mut sender = heartbeat::HeartbeatSender::new(self.volumes.clone(), context);
-        let (volumes, disk) = (self.volumes.clone(), self.context.dependencies.disk.clone());
+        let volumes = self.volumes.clone();
         async move {
             tokio::select! {
                 () = shutdown => {}
                 rejection = sender.run() => return Err(rejection),
-                never = probe::run(volumes.clone(), disk) => match never {},
+                never = probe::run(volumes.clone()) => match never {},
                 never = scrub::run(volumes, scrub_settings) => match never {},
             }
             sender.report_shutdown().await;

@@ -36,7 +36,7 @@ use transport::{AccountTag, Budget, Permit, Tenant};
 use work::WorkMeter;
 
 /// The timeout for querying a volume's space.
-const SPACE_TIMEOUT: Duration = Duration::from_secs(1);
+pub(crate) const SPACE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long a heartbeat waits for a volume to save its ID.
 const SAVE_ID_TIMEOUT: Duration = Duration::from_secs(2);
@@ -47,6 +47,8 @@ pub struct Volume {
     /// The remote engine, if this is a remote volume.
     pub(crate) remote: Option<RemoteEngine>,
     pub(crate) disk: Arc<dyn Disk>,
+    /// For reads that the page cache serves. On `disk` they would count as progress, and hide hung reads.
+    pub(crate) unwatched_disk: Arc<dyn Disk>,
     identity: Arc<RwLock<VolumeIdentity>>,
     engine: Arc<dyn StorageEngine>,
     health: Arc<HealthMonitor>,
@@ -134,6 +136,11 @@ impl Volume {
     pub(crate) fn tick(&self) {
         self.health.check_progress();
         self.engine.close_expired_files();
+    }
+
+    /// Whether a loop with one round a second checks this volume in a round.
+    pub(crate) fn is_check_due(&self, round: u32) -> bool {
+        round.is_multiple_of(self.activity.rounds_per_check()) || self.health.warning().is_some()
     }
 
     /// The number of chunks, as far as known.

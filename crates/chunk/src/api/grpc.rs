@@ -6,8 +6,11 @@ use crate::{
     VolumeError,
     engine::{ChunkReader, TrashOperation},
     error::VerifyFailure,
-    jobs::rebuild::{RebuildSpec, Rebuilder},
-    volume::{Volume, set::VolumeSet, verify::verify},
+    jobs::{
+        probe::check_identity,
+        rebuild::{RebuildSpec, Rebuilder},
+    },
+    volume::{SPACE_TIMEOUT, Volume, set::VolumeSet, verify::verify},
 };
 use futures::future::join_all;
 use model::{BlobId, ChunkName, Error, Label, VolumeId, WriteId};
@@ -301,7 +304,9 @@ fn page(mut names: Vec<ChunkName>, limit: u32) -> Response<v1::ListChunksRespons
 }
 
 async fn describe(volume: &Volume) -> v1::list_volumes_response::Volume {
-    let space = volume.space().await;
+    // Proofs rely on this call, and the routine check of an unused volume may be ten seconds old.
+    let identity_check = tokio::time::timeout(SPACE_TIMEOUT, check_identity(volume));
+    let (space, _) = tokio::join!(volume.space(), identity_check);
     v1::list_volumes_response::Volume {
         id: volume.id().map_or(0, |id| id.0),
         identity: volume.identity().identity,

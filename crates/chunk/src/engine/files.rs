@@ -233,6 +233,10 @@ impl StorageEngine for FileEngine {
         Ok(())
     }
 
+    async fn has_all_of_few_chunks(&self) -> bool {
+        self.run(|shared| Ok(shared.has_all_of_few_chunks())).await.unwrap_or(false)
+    }
+
     async fn reconcile_index(&self) -> Result<Vec<ChunkName>, VolumeError> {
         self.reconcile().await
     }

@@ -137,6 +137,7 @@ pub(crate) struct HeartbeatSender {
     volumes: Arc<VolumeSet>,
     context: HeartbeatContext,
     states: Vec<(Arc<Volume>, RegistrationState)>,
+    round: u32,
 }
 
 /// The server's address and dependencies, and the directory that it calls.
@@ -174,7 +175,7 @@ struct RegistrationState {
 
 impl HeartbeatSender {
     pub(crate) fn new(volumes: Arc<VolumeSet>, context: HeartbeatContext) -> Self {
-        Self { volumes, context, states: Vec::new() }
+        Self { volumes, context, states: Vec::new(), round: 0 }
     }
 
     /// Sends heartbeats until the directory rejects every volume.
@@ -269,7 +270,13 @@ impl HeartbeatSender {
 
     /// Measures every volume, and returns the scores in the same order.
     async fn measure(&mut self) -> Vec<u8> {
-        let spaces = join_all(self.states.iter().map(|(volume, _)| volume.space())).await;
+        self.round = self.round.wrapping_add(1);
+        let round = self.round;
+        let queries = self.states.iter().map(|(volume, state)| {
+            let is_due = state.file_system_space.is_none() || volume.is_check_due(round);
+            async move { if is_due { volume.space().await } else { None } }
+        });
+        let spaces = join_all(queries.collect::<Vec<_>>()).await;
         let states = self.states.iter_mut().zip(spaces);
         states
             .map(|((volume, state), space)| {

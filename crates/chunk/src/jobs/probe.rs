@@ -1,5 +1,5 @@
-//! Checks each volume's disk once a second, also while no request uses it, unless the disk is left to sleep. A volume
-//! that has failed is closed, so that its disk can be unmounted.
+//! Checks each volume's disk once a second, less often while the volume is unused, and not while its disk is left to
+//! sleep. A volume that has failed is closed, so that its disk can be unmounted.
 
 use crate::{
     VolumeOpenError,
@@ -19,59 +19,49 @@ const PROBE_BYTES: u64 = 4 << 20;
 const WAKE_RETRY_DELAY: Duration = Duration::from_secs(30);
 
 /// Checks every volume's disk for as long as the server runs.
-pub(crate) async fn run(volumes: Arc<VolumeSet>, disk: Arc<dyn Disk>) -> Infallible {
-    let mut probes = DiskProbes::new(disk);
+pub(crate) async fn run(volumes: Arc<VolumeSet>) -> Infallible {
+    let mut probes = DiskProbes::default();
+    let mut round = 0u32;
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
+        round = round.wrapping_add(1);
         for volume in volumes.all() {
             volume.tick();
-            probes.start(volume);
+            if volume.is_check_due(round) {
+                probes.start(volume);
+            }
         }
     }
 }
 
 /// The probes in flight: at most one per volume, so a hung disk blocks only one thread.
+#[derive(Default)]
 struct DiskProbes {
-    /// The raw disk, not the volumes' watched ones: cached reads would count as progress and hide hung reads.
-    disk: Arc<dyn Disk>,
     tasks: JoinSet<()>,
     running: Vec<(Arc<Volume>, AbortHandle)>,
 }
 
 impl DiskProbes {
-    fn new(disk: Arc<dyn Disk>) -> Self {
-        Self { disk, tasks: JoinSet::new(), running: Vec::new() }
-    }
-
     /// Probes a volume, unless its last probe is still running.
     fn start(&mut self, volume: Arc<Volume>) {
         while self.tasks.try_join_next().is_some() {}
         self.running.retain(|(_, task)| !task.is_finished());
         let is_running = self.running.iter().any(|(other, _)| Arc::ptr_eq(other, &volume));
         if !is_running && volume.remote.is_none() && !volume.is_closed() {
-            let task = self.tasks.spawn(probe(volume.clone(), self.disk.clone()));
+            let task = self.tasks.spawn(probe(volume.clone()));
             self.running.push((volume, task));
         }
     }
 }
 
-async fn probe(volume: Arc<Volume>, disk: Arc<dyn Disk>) {
+async fn probe(volume: Arc<Volume>) {
     let (health, paths) = (volume.health(), VolumePaths::new(volume.path(), VolumePaths::DIGITS));
     if volume.activity.should_sleep() {
         volume.activity.set_asleep(true);
     } else if volume.activity.is_asleep() {
         wake(&volume, &paths).await;
     }
-    // Skipped on a simulated disk, whose injected read failures are meant for chunks.
-    if health.failed().is_none() && disk.blocks() && !volume.activity.is_asleep() {
-        let (task_disk, file, identity) =
-            (disk.clone(), paths.identity(), volume.identity().identity);
-        let stored_identity =
-            offload(&*disk, move || VolumeIdentity::read(&*task_disk, &file)).await;
-        if let Some(why) = identity_fault(stored_identity, &identity) {
-            health.fail(why);
-        }
-    }
+    check_identity(&volume).await;
     if health.failed().is_some() {
         volume.close().await;
         let path = volume.path().display();
@@ -84,6 +74,21 @@ async fn probe(volume: Arc<Volume>, disk: Arc<dyn Disk>) {
         if probed.is_ok_and(|has_space| has_space) {
             health.set_out_of_space(false);
         }
+    }
+}
+
+/// Fails a volume that is no longer at its path, unless its disk sleeps.
+pub(crate) async fn check_identity(volume: &Volume) {
+    // The injected read failures of a simulated disk are meant for chunks.
+    let is_real_disk = volume.remote.is_none() && volume.disk.blocks();
+    if !is_real_disk || volume.activity.is_asleep() || volume.health().failed().is_some() {
+        return;
+    }
+    let disk = volume.unwatched_disk.clone();
+    let file = VolumePaths::new(volume.path(), VolumePaths::DIGITS).identity();
+    let stored_identity = offload(&*volume.disk, move || VolumeIdentity::read(&*disk, &file)).await;
+    if let Some(why) = identity_fault(stored_identity, &volume.identity().identity) {
+        volume.health().fail(why);
     }
 }
 

@@ -7,6 +7,10 @@ use std::{
 };
 use tokio::time::Instant;
 
+/// A volume that is unused for this long is checked only once in [`IDLE_ROUNDS`] rounds.
+const IDLE_AFTER: Duration = Duration::from_secs(20);
+const IDLE_ROUNDS: u32 = 10;
+
 /// The use of a volume by requests and by the scrub. The server's periodic checks do not count.
 pub(crate) struct Activity {
     sleep_after: Option<Duration>,
@@ -25,6 +29,11 @@ impl Activity {
 
     pub(crate) fn note_use(&self) {
         *self.last_use.lock() = Instant::now();
+    }
+
+    /// The number of rounds, of one second each, between two routine checks.
+    pub(crate) fn rounds_per_check(&self) -> u32 {
+        if self.last_use.lock().elapsed() >= IDLE_AFTER { IDLE_ROUNDS } else { 1 }
     }
 
     pub(crate) fn may_sleep(&self) -> bool {

@@ -31,6 +31,9 @@ impl Volume {
                 continue;
             }
             last_check = Instant::now();
+            if self.engine.has_all_of_few_chunks().await {
+                continue;
+            }
             if let Err(error) = self.clone().check_files(min_interval).await {
                 tracing::debug!(volume = %self.path().display(), %error, "cannot check the chunk files");
             }

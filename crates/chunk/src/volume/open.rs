@@ -185,6 +185,7 @@ impl OpenContext {
             config: config.clone(),
             remote,
             disk,
+            unwatched_disk: self.dependencies.disk.clone(),
             identity: Arc::new(RwLock::new(identity)),
             engine,
             health,

@@ -66,6 +66,17 @@ impl FileEngine {
 }
 
 impl FileStore {
+    /// Opens each chunk, if there are fewer chunks than directories.
+    pub(super) fn has_all_of_few_chunks(&self) -> bool {
+        let limit = self.paths.chunk_dir_count() as usize;
+        let Ok(names) = self.index.list("", limit) else { return false };
+        let has_data = |name: &ChunkName| {
+            let file = self.disk.open(&self.paths.chunk(name), OpenMode::Read);
+            file.and_then(|file| file.len()).is_ok_and(|bytes| bytes > 0)
+        };
+        names.len() < limit && names.iter().all(has_data)
+    }
+
     /// Indexes the files of some directories. Returns the hashes of their names, and the sampled files that are empty.
     fn read_directories(&self, directories: Range<u32>) -> io::Result<(Vec<u64>, Vec<ChunkName>)> {
         let is_empty = |name: &ChunkName| {
