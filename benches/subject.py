@@ -2,7 +2,6 @@
 
 import argparse
 import contextlib
-import functools
 import os
 import sys
 import tempfile
@@ -14,12 +13,10 @@ sys.path.extend(str(Path(__file__).resolve().parents[1] / "tests" / name) for na
 
 import traffic
 from processes import ENVIRONMENT, Failed, Http, Server, eventually, expect
-from wire import Request, sha256
+from wire import Request
 
 USER, KEY, ROOT = "bench:admin", "the key of the bench", "/v1/AUTH_bench"
-PROTOCOLS = SWIFT, UNSIGNED, SIGNED = "Swift", "S3", "S3, signed body"
-
-digest = functools.lru_cache(1)(sha256)
+SWIFT, UNSIGNED = "Swift", "S3"
 
 
 class Subject:
@@ -37,7 +34,7 @@ class Subject:
         if protocol == SWIFT:
             path, headers = ROOT + path, self.token | {"host": "bench"}
         else:
-            headers = self.sign(method, path, digest(body) if protocol == SIGNED else "UNSIGNED-PAYLOAD").headers
+            headers = self.sign(method, path, "UNSIGNED-PAYLOAD").headers
         return traffic.prepare(method, path, headers, body, min_bytes)
 
     def sign(self, method: str, path: str, payload: str) -> Request:
@@ -81,9 +78,6 @@ class Subject:
 
     def waiting(self) -> int:
         return int((self.server.cli("cluster", "status").get("waiting") or {}).get("contents", 0))
-
-    def wait_for_chunk_bytes(self, limit: int) -> None:
-        eventually(f"the volumes hold at most {limit} bytes", lambda: self.chunk_bytes() <= limit, pause=0.5)
 
     def chunk_bytes(self) -> int:
         return sum(allocated(chunks, directories=False) for chunks in self.data.glob("volumes/*/chunks"))
