@@ -128,6 +128,18 @@ impl<'a> MetachunkReader<'a> {
         (0..self.method.width()).filter(is_degraded).fold(0, |mask, p| mask | 1 << p)
     }
 
+    /// Probes the servers of a slow read, and returns whether a link is known to be poor. Hedges are rationed for the sake
+    /// of busy disks. The loss of a host stalls all reads at once, and no ration would suffice.
+    fn probe_finds_poor_link(&self) -> bool {
+        let links = &self.context.servers.links;
+        let mut has_poor_link = false;
+        for source in (0..self.method.width()).filter_map(|position| self.source(position)) {
+            links.probe(&source.volume.address);
+            has_poor_link |= links.is_poor(&source.volume.address);
+        }
+        has_poor_link
+    }
+
     /// Reads the requested range of a stripe.
     async fn read_stripe(
         &mut self,
@@ -212,7 +224,7 @@ impl ChunkSources<BlockStream> for MetachunkReader<'_> {
     }
 
     fn hedge(&mut self, start: impl FnOnce() -> usize) {
-        if self.context.servers.health.take_hedge() {
+        if self.context.servers.health.take_hedge() || self.probe_finds_poor_link() {
             Counters::add(&self.context.counters.fetches_hedged, start() as u64);
         }
     }

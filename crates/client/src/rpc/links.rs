@@ -1,7 +1,7 @@
 //! The state of the network between this process and each server.
 //!
 //! A probe is a liveness check that needs no disk, so it distinguishes a server that is busy from one that is out of
-//! reach. Daemons probe all servers in turn. Other clients probe only the servers of an upload that takes long.
+//! reach. Daemons probe all servers in turn. Other clients probe only the servers of a transfer that takes long.
 
 use parking_lot::Mutex;
 use proto::v1::link_report;

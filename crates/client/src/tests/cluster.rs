@@ -121,6 +121,8 @@ pub(super) struct ChunkFixture {
     dir: tempfile::TempDir,
     faults: Arc<Mutex<BTreeMap<u32, VolumeFault>>>,
     requests: Arc<Mutex<Vec<String>>>,
+    /// The volumes that the client looks for at another server.
+    pub(super) other_addresses: BTreeMap<u32, String>,
     pub(super) servers: Arc<ChunkClient>,
     pub(super) counters: Arc<Counters>,
     pub(super) reports: Arc<Mutex<Vec<Damage>>>,
@@ -196,6 +198,7 @@ impl ChunkFixture {
             md5: true,
             stall_timeout: SOURCE_STALL_TIMEOUT,
             relocates: false,
+            other_addresses: BTreeMap::new(),
             address,
             volume_count: count,
         }
@@ -217,7 +220,7 @@ impl ChunkFixture {
     pub(super) fn volumes(&self) -> Vec<VolumeRef> {
         let volume = |id| VolumeRef {
             remote: false,
-            address: self.address.clone(),
+            address: self.other_addresses.get(&id).unwrap_or(&self.address).clone(),
             up: true,
             ..VolumeRef::unknown(VolumeId(id))
         };

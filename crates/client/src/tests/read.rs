@@ -225,6 +225,18 @@ async fn read_bypasses_a_hung_or_failing_server() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_read_from_a_silent_host_is_hedged_when_no_token_is_left() {
+    let mut fixture = StoredFixture::new("ec/algo=rs_vand,k=3,m=2", 16, 3 * BLOCK).await;
+    let silent_host = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    fixture.cluster.other_addresses.insert(2, silent_host.local_addr().unwrap().to_string());
+    while fixture.cluster.servers.health.take_hedge() {}
+    let (read, damages) = fixture.read_all().await;
+    assert_eq!(read.unwrap().len(), 3 * BLOCK);
+    assert_eq!(damages, [], "no fetch has timed out");
+    assert!(fixture.cluster.counters.fetches_hedged() > 0);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn chunks_that_moved_are_found_and_not_reported() {
     let fixture = StoredFixture::new("plain/nb_copy=1", 4, 3 * BLOCK).await;
     let (volume, name) = fixture.chunk(0, 0);
