@@ -155,6 +155,8 @@ def slow(store: Servers) -> Iterator[str]:
 def busy(store: Servers) -> Iterator[str]:
     if not isinstance(store, Cluster):
         return
+    # After a fault, hosts get their partitions back, and each handover begins a term too.
+    eventually("the leaders are spread", lambda: max(store.partitions_led().values()) <= 7, 1)
     end, before = time.monotonic() + 30, store.terms()
 
     def write(client: int) -> int:
