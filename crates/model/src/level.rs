@@ -95,6 +95,9 @@ pub const EXPIRING_ENTRIES: u32 = 13;
 /// The feature level of the first release whose metadata nodes know pre-votes, and take over leadership on request.
 pub const HANDOVERS: u32 = 13;
 
+/// Proofs wake sleeping disks.
+pub const DISK_SLEEP: u32 = 13;
+
 /// The feature level from which a condition also matches the ETag that S3 shows for a version without an MD5.
 pub const SUBSTITUTE_ETAGS: u32 = 13;
 

@@ -56,6 +56,8 @@ pub struct HeartbeatReply {
     pub scrub: WorkerSetting,
     /// The sleeping volumes that a proof waits for.
     pub wake: Vec<VolumeId>,
+    /// Whether every metadata node wakes disks for its proofs.
+    pub wakes_disks: bool,
 }
 
 /// A request to register a volume.
@@ -364,6 +366,7 @@ impl HeartbeatSender {
                 volume.id().is_some_and(|id| reply.acknowledged.contains(&(id, *name)))
             };
             volume.state.lock().damaged.retain(|name| !is_acknowledged(name));
+            volume.activity.allow_sleep(reply.wakes_disks, volume.path());
             if volume.id().is_some_and(|id| reply.wake.contains(&id)) {
                 volume.activity.note_use();
             }

@@ -360,6 +360,7 @@ impl DirectoryApi for DirectoryConnection {
             acknowledged,
             scrub,
             wake,
+            wakes_disks: newest.wakes_disks,
         })
     }
 }

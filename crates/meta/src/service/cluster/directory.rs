@@ -192,6 +192,7 @@ impl Services {
             time: time.unwrap_or(0),
             noted,
             wake,
+            wakes_disks: self.node.directory().feature_level() >= level::DISK_SLEEP,
             scrub,
             era: Some(generation),
             minority: !self.node.is_in_majority(),
