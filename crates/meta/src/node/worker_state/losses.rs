@@ -64,11 +64,12 @@ impl LossTracker {
 fn pause_reason(map: &ClusterMap) -> Option<String> {
     let counted =
         || map.volumes.iter().filter(|v| v.administrative != Administrative::Out && !v.is_remote());
-    let machines: BTreeSet<&str> = counted().map(|v| v.location.host()).collect();
+    let first_host = counted().next()?.location.host();
+    let has_several_hosts = counted().any(|volume| volume.location.host() != first_host);
     let mut domains = BTreeMap::<&str, usize>::new();
     for volume in counted().filter(|v| v.liveness == Liveness::Down) {
         let location = &volume.location;
-        let domain = if machines.len() > 1 { location.host() } else { location.as_str() };
+        let domain = if has_several_hosts { location.host() } else { location.as_str() };
         *domains.entry(domain).or_default() += 1;
     }
     let (down, total) = (domains.values().sum::<usize>(), counted().count());
