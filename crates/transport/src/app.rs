@@ -180,6 +180,8 @@ impl App {
             .keep_alive_interval(Some(Duration::from_secs(20)))
             .initial_stream_window_size(1 << 20)
             .initial_connection_window_size(4 << 20)
+            // After a stall, a leader cancels the pipelined messages of all its partitions together.
+            .max_pending_accept_reset_streams(256)
             .max_frame_size(256 * 1024)
             .max_concurrent_streams(1024);
         let service = hyper::service::service_fn(move |mut request: Request<Incoming>| {

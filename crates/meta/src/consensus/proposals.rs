@@ -11,6 +11,7 @@ use super::{
 use crate::peers::{
     admission_state::AdmissionState, connections::PeerConnections, window::MIN_WINDOW_BYTES,
 };
+use futures::future::maybe_done;
 use kvstore::Store;
 use model::Error;
 use openraft::{
@@ -18,7 +19,7 @@ use openraft::{
     errors::{ClientWriteError, ForwardReason},
     impls::ProgressResponder,
 };
-use std::{sync::Arc, time::Duration};
+use std::{pin::pin, sync::Arc, time::Duration};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, oneshot},
     time::{Instant, timeout},
@@ -28,6 +29,12 @@ use tokio::{
 /// previous one is synced. A full batch takes only its part of two send windows. A single voter has no followers to send
 /// to, so it keeps one batch in flight while the next one grows.
 const PERMITS: usize = 64;
+
+/// A batch that takes longer keeps only the permits for its bytes, so that commands do not wait for a long round trip.
+const SLOW_BATCH: Duration = Duration::from_millis(20);
+
+/// The fewest permits that a slow batch keeps.
+const MIN_PERMITS: usize = 8;
 
 /// Maximum batch size of a single voter. Larger groups use [`MIN_WINDOW_BYTES`].
 const SOLO_BATCH_BYTES: usize = 512 * 1024;
@@ -108,12 +115,25 @@ pub async fn propose_batches(
             }
             continue;
         }
-        write_batch(&raft, batch, permit).await;
+        let batch_bytes: usize = batch.iter().map(|pending| pending.entry.0.len()).sum();
+        let kept = (full_batch_permits() * batch_bytes / MIN_WINDOW_BYTES).max(MIN_PERMITS);
+        let spare = if is_sole_voter {
+            None
+        } else {
+            permit.split(permit.num_permits().saturating_sub(kept))
+        };
+        write_batch(&raft, batch, permit, spare).await;
     }
 }
 
-/// Submits a batch to Raft. A task delivers the results, and holds the permit until then.
-async fn write_batch(raft: &Raft, batch: Vec<PendingCommand>, permit: OwnedSemaphorePermit) {
+/// Submits a batch to Raft. A task delivers the results, and holds `permit` until then. It holds `spare` for at
+/// most [`SLOW_BATCH`].
+async fn write_batch(
+    raft: &Raft,
+    batch: Vec<PendingCommand>,
+    permit: OwnedSemaphorePermit,
+    spare: Option<OwnedSemaphorePermit>,
+) {
     let (entries, senders): (Vec<_>, Vec<_>) =
         batch.into_iter().map(|p| (p.entry, p.reply_to)).unzip();
     // Openraft preserves the order in which batches are submitted.
@@ -123,9 +143,14 @@ async fn write_batch(raft: &Raft, batch: Vec<PendingCommand>, permit: OwnedSemap
             tokio::spawn(async move {
                 // Openraft never responds for an entry that another leader's snapshot has replaced. Later batches must
                 // not wait for it.
-                let result = timeout(DEADLINE, response).await;
+                let mut response = pin!(maybe_done(timeout(DEADLINE, response)));
+                if let Some(spare) = spare {
+                    let _ = timeout(SLOW_BATCH, &mut response).await;
+                    drop(spare);
+                }
+                response.as_mut().await;
                 drop(permit);
-                let Ok(result) = result else { return };
+                let Some(Ok(result)) = response.take_output() else { return };
                 send_replies(result.map(|r| r.map(|w| w.data)).ok(), senders);
             });
         }

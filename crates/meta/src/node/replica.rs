@@ -118,6 +118,8 @@ fn consensus_config(id: PartitionId) -> Result<Arc<openraft::Config>, String> {
         enable_pre_vote: Some(true),
         backoff: Some("100ms 300ms 300ms 300ms".to_owned()),
         max_payload_entries: 64,
+        // Followers get an entry after its own sync, not after those of all waiting entries.
+        broadcast_submitted_on_append: Some(true),
         install_snapshot_timeout: SNAPSHOT_DEADLINE.as_millis() as u64,
         // The maintenance worker triggers snapshots and log purges. It decides by bytes, and keeps all entries not yet
         // covered by two snapshots.

@@ -39,6 +39,8 @@ pub struct Reservation<'a> {
     _permit: Option<SemaphorePermit<'a>>,
     /// The bytes that were unacknowledged when the message was sent, its own included.
     in_flight: usize,
+    /// The size of the window at that time.
+    window_bytes: usize,
     sent_at: Instant,
 }
 
@@ -61,7 +63,13 @@ impl SendWindow {
         let _permit = self.permits.acquire_many(permits as u32).await.ok();
         let others = PERMITS.saturating_sub(self.permits.available_permits() + permits);
         let in_flight = bytes + others * size / PERMITS;
-        Reservation { window: self, _permit, in_flight, sent_at: Instant::now() }
+        Reservation {
+            window: self,
+            _permit,
+            in_flight,
+            window_bytes: self.bytes(),
+            sent_at: Instant::now(),
+        }
     }
 }
 
@@ -75,7 +83,8 @@ impl Reservation<'_> {
             let possible = self.in_flight as f64 * TARGET_DELAY.div_duration_f64(delay);
             (possible as usize).clamp(size, 2 * size)
         } else {
-            size / 2
+            // Concurrent messages that are all late halve the window once.
+            size.min(self.window_bytes / 2)
         };
         let new_size = new_size.clamp(MIN_WINDOW_BYTES, MAX_WINDOW_BYTES);
         self.window.bytes.store(new_size, Ordering::Relaxed);

@@ -5,6 +5,7 @@ mod changed_keys;
 mod log;
 mod machine;
 mod network;
+mod pipeline;
 mod restore;
 mod runtime;
 mod snapshot;
@@ -13,6 +14,7 @@ pub mod wire;
 pub use log::LogStore;
 pub use machine::{StateMachine, applied_sequence};
 pub use network::{NetworkFactory, SNAPSHOT_DEADLINE};
+pub use pipeline::await_previous_entries;
 pub use restore::create_group;
 pub use runtime::with_seed;
 pub use snapshot::{

@@ -1,14 +1,17 @@
 //! Sends Raft messages to other nodes, over the `Peer` service.
 
 use super::{
-    Snapshot, SnapshotFile, TypeConfig, Vote, command_bytes, encode,
+    Snapshot, SnapshotFile, TypeConfig, Vote, encode,
+    pipeline::Pipeline,
     wire::{self, AppendResponse},
 };
 use crate::peers::{
     admission_state::AdmissionState,
     connections::{PeerChannel, PeerConnections},
+    window::SendWindow,
 };
 use bytes::Bytes;
+use futures::{FutureExt, Stream, future::BoxFuture, stream::BoxStream};
 use model::PartitionId;
 use openraft::{
     BasicNode, OptionalSend, RaftNetworkFactory, RaftNetworkV2,
@@ -23,9 +26,6 @@ use proto::v1;
 use serde::{Serialize, de::DeserializeOwned};
 use std::{future::Future, sync::Arc, time::Duration};
 use tonic::{Code, Status};
-
-/// Log entries with more bytes wait for the peer's send window.
-const LARGE_BYTES: usize = 16 * 1024;
 
 /// Timeout for a message, from when it starts sending.
 const MESSAGE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -71,6 +71,7 @@ impl RaftNetworkFactory<TypeConfig> for NetworkFactory {
             partition: self.partition,
             target,
             address: node.addr.clone(),
+            window: self.peers.window(&node.addr),
             peers: self.peers.clone(),
             admission: self.admission.clone(),
         }
@@ -82,6 +83,7 @@ pub struct RaftConnection {
     partition: PartitionId,
     target: u64,
     address: String,
+    window: Arc<SendWindow>,
     peers: Arc<PeerConnections>,
     admission: Arc<AdmissionState>,
 }
@@ -89,7 +91,13 @@ pub struct RaftConnection {
 impl RaftConnection {
     fn message(&self, payload: Bytes) -> v1::RaftMessage {
         let sender = Some(self.admission.sender());
-        v1::RaftMessage { partition: self.partition.0, target: self.target, payload, sender }
+        v1::RaftMessage {
+            partition: self.partition.0,
+            target: self.target,
+            payload,
+            sender,
+            pipelined: false,
+        }
     }
 
     fn peer(&self) -> Result<PeerChannel, model::Error> {
@@ -154,29 +162,24 @@ impl RaftNetworkV2<TypeConfig> for RaftConnection {
 
     async fn append_entries(
         &mut self,
-        mut request: AppendEntriesRequest<TypeConfig>,
+        request: AppendEntriesRequest<TypeConfig>,
         _: RPCOption,
     ) -> Rpc<AppendResult<TypeConfig>> {
-        let mut bytes = request.entries.iter().map(command_bytes).sum();
-        let window = (bytes > LARGE_BYTES).then(|| self.peers.window(&self.address));
-        let mut reservation = None;
-        if let Some(window) = &window {
-            // Openraft sends the remaining entries once it sees that the follower has accepted only these.
-            while bytes > window.bytes() && request.entries.len() > 1 {
-                bytes -= request.entries.pop().as_ref().map_or(0, command_bytes);
-            }
-            reservation = Some(window.reserve(bytes).await);
-        }
-        let sent =
-            self.call(&request, async |mut peer, message| peer.append_entries(message).await).await;
-        if let Some(reservation) = reservation {
-            reservation.finish(sent.is_ok());
-        }
-        let response: AppendResponse = sent.map_err(unreachable::<RPCError<_>>)?;
-        let result = response.into_result(request.prev_log_id, request.last_log_id());
-        result.ok_or_else(|| {
-            unreachable(failed("the follower reports a conflict before the first entry"))
-        })
+        self.send_entries(request, false).await
+    }
+
+    fn stream_append<'s, S>(
+        &'s mut self,
+        requests: S,
+        _: RPCOption,
+    ) -> BoxFuture<'s, Rpc<BoxStream<'s, Rpc<AppendResult<TypeConfig>>>>>
+    where
+        S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
+    {
+        let this = &*self;
+        let results = Pipeline::new(requests, &this.window)
+            .run(move |request, is_pipelined| this.send_entries(request, is_pipelined).boxed());
+        Box::pin(std::future::ready(Ok(results)))
     }
 
     async fn vote(
@@ -229,6 +232,22 @@ impl RaftNetworkV2<TypeConfig> for RaftConnection {
 }
 
 impl RaftConnection {
+    async fn send_entries(
+        &self,
+        request: AppendEntriesRequest<TypeConfig>,
+        is_pipelined: bool,
+    ) -> Rpc<AppendResult<TypeConfig>> {
+        let sent = self.call(&request, async move |mut peer, mut message| {
+            message.get_mut().pipelined = is_pipelined;
+            peer.append_entries(message).await
+        });
+        let response: AppendResponse = sent.await.map_err(unreachable::<RPCError<_>>)?;
+        let result = response.into_result(request.prev_log_id, request.last_log_id());
+        result.ok_or_else(|| {
+            unreachable(failed("the follower reports a conflict before the first entry"))
+        })
+    }
+
     async fn send_snapshot(
         &self,
         vote: Vote,

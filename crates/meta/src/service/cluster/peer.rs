@@ -4,7 +4,7 @@ use crate::{
     consensus::{
         partition::Partition,
         raft::{
-            Snapshot, TypeConfig, Vote,
+            Snapshot, TypeConfig, Vote, await_previous_entries,
             wire::{self, AppendResponse},
         },
     },
@@ -210,10 +210,14 @@ impl v1::peer_server::Peer for Services {
     ) -> Result<Response<v1::RaftMessage>, Status> {
         let message = request.into_inner();
         let leader = message.sender.filter(|_| message.partition == PartitionId::DIRECTORY.0);
+        let is_pipelined = message.pipelined;
         let append = async |replica: Partition, request: AppendEntriesRequest<TypeConfig>| {
             replica.note_leader_message();
             if let Some(leader) = &leader {
                 self.node.admission.adopt_leader_time(leader);
+            }
+            if is_pipelined {
+                await_previous_entries(replica.raft(), &request).await;
             }
             let last = request.last_log_id();
             let result = replica.raft().append_entries(request).await;
@@ -286,6 +290,7 @@ impl v1::peer_server::Peer for Services {
             partition: first.partition,
             target: first.target,
             payload: encode(installed)?,
+            pipelined: false,
             sender: Some(self.node.admission.sender()),
         }))
     }
