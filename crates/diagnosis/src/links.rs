@@ -65,14 +65,10 @@ pub fn link_warnings(
             of_host.into_iter().flat_map(|(ends, _)| ends).filter(|other| *other != host).collect();
         warnings.push(Warning::LinkBroken { host, others, large_packets_only });
     }
-    let addresses = map.nodes.iter().map(|node| &node.address);
-    let addresses =
-        addresses.chain(map.volumes.iter().filter(|v| v.exists()).map(|volume| &volume.address));
-    let other_hosts = addresses
-        .map(|address| host_name(map, address))
-        .collect::<BTreeSet<_>>()
-        .len()
-        .saturating_sub(1);
+    if slow.is_empty() {
+        return warnings;
+    }
+    let other_hosts = count_hosts(map).saturating_sub(1);
     for (host, times) in slow {
         if 2 * times.len() > other_hosts {
             warnings
@@ -80,6 +76,13 @@ pub fn link_warnings(
         }
     }
     warnings
+}
+
+/// Reads all volumes once for each server.
+fn count_hosts(map: &ClusterMap) -> usize {
+    let mut addresses = BTreeSet::from_iter(map.nodes.iter().map(|node| &node.address));
+    addresses.extend(map.volumes.iter().filter(|v| v.exists()).map(|volume| &volume.address));
+    BTreeSet::from_iter(addresses.into_iter().map(|address| host_name(map, address))).len()
 }
 
 /// Removes the problems that only repeat a broken link, once for each volume behind it.
