@@ -1,12 +1,12 @@
 //! Errors, grouped by what the caller can do about them.
 
-use model::{ErrorKind, Frozen, ReplicaRefusal, Subject, TraceId, VolumeId};
+use model::{
+    ErrorCondition, ErrorKind, ReplicaRefusal, Subject, TraceId, VolumeId,
+    error_condition::TRACE_PREFIX,
+};
 use serde::Serialize;
 use std::{fmt, io, path::Path};
 use transport::SecretError;
-
-/// Precedes the trace ID at the end of an error message.
-const TRACE_PREFIX: &str = " (trace ";
 
 /// Why a call failed. [`Error::kind`] returns the category.
 #[derive(Debug, thiserror::Error)]
@@ -188,7 +188,7 @@ impl Error {
     /// Whether a write was rejected because the container is frozen. With [`Error::Conflict`], the container is frozen
     /// until it is thawed. With [`Error::Unavailable`], it is frozen only while a snapshot is taken.
     pub fn is_frozen(&self) -> bool {
-        self.untraced_refusal().is_some_and(|error| Frozen::refused(&error))
+        self.condition() == Some(ErrorCondition::Frozen)
     }
 
     /// Whether a write was rejected because the container is a replica. The error is an [`Error::Conflict`].
@@ -199,28 +199,35 @@ impl Error {
     /// For gateways: why a replica rejected the call.
     #[doc(hidden)]
     pub fn replica_refusal(&self) -> Option<ReplicaRefusal> {
-        ReplicaRefusal::of(&self.untraced_refusal()?)
+        match self.condition() {
+            Some(ErrorCondition::Replica(refusal)) => Some(refusal),
+            _ => None,
+        }
     }
 
     /// Whether the call needs a higher feature level, or a later release of the metadata nodes.
     pub(crate) fn needs_level(&self) -> bool {
-        matches!(self, Self::Unavailable(error) if error.message.starts_with(proto::NEEDS_LEVEL))
+        self.condition() == Some(ErrorCondition::NeedsLevel)
     }
 
-    /// A server's error without the trace ID, so that the end of its message can be matched.
-    fn untraced_refusal(&self) -> Option<model::Error> {
-        let (Self::Conflict(error) | Self::Unavailable(error)) = self else { return None };
-        let mut error = error.clone();
-        if let Some(end) = error.message.rfind(TRACE_PREFIX) {
-            error.message.truncate(end);
+    /// For gateways and the command line: the condition that the message reports.
+    #[doc(hidden)]
+    pub fn condition(&self) -> Option<ErrorCondition> {
+        match self {
+            Self::Invalid(error)
+            | Self::Denied(error)
+            | Self::Conflict(error)
+            | Self::Exhausted(error)
+            | Self::Unavailable(error)
+            | Self::Indeterminate(error) => error.condition(),
+            _ => None,
         }
-        Some(error)
     }
 
     /// Whether a login with the right key was rejected because the user or its account is suspended. The error is an
     /// [`Error::Denied`].
     pub fn is_suspended(&self) -> bool {
-        matches!(self, Self::Denied(error) if model::Suspension::is_login_error(error))
+        self.condition() == Some(ErrorCondition::Suspended)
     }
 
     /// Whether the version's retention or legal hold prevented the change.
@@ -331,6 +338,7 @@ pub(crate) fn with_path(path: &Path, error: io::Error) -> io::Error {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use model::Frozen;
 
     #[test]
     fn trace_id_is_appended_once_and_keeps_is_frozen() {

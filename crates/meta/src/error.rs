@@ -1,5 +1,6 @@
 //! Errors that stop a metadata node or prevent its start.
 
+use model::error_condition::mentions_full_disk;
 use std::path::{Path, PathBuf};
 
 /// A failure of the node as a whole. Failures of requests are [`model::Error`]s.
@@ -127,19 +128,12 @@ pub enum Error {
     },
 }
 
-/// The suffixes of the OS errors for a full disk and an exceeded quota. Openraft reports causes only as text.
-const DISK_FULL_SUFFIXES: [&str; 2] = ["(os error 28)", "(os error 122)"];
-
 impl Error {
-    /// Wraps this error in `Full` if a full disk caused it.
+    /// Wraps this error in `Full` if a full disk caused it. Openraft reports causes only as text.
     pub(crate) fn or_full(self, data_dir: &Path) -> Self {
-        let is_full = |error: &dyn std::error::Error| {
-            let text = error.to_string();
-            DISK_FULL_SUFFIXES.iter().any(|end| text.contains(end))
-        };
         let mut cause: Option<&dyn std::error::Error> = Some(&self);
         while let Some(error) = cause {
-            if is_full(error) {
+            if mentions_full_disk(&error.to_string()) {
                 return Self::Full { path: data_dir.into(), source: Box::new(self) };
             }
             cause = error.source();

@@ -14,6 +14,7 @@ mod clock_and_random;
 mod cluster;
 mod data;
 mod error;
+pub mod error_condition;
 pub mod iam;
 mod id;
 pub mod level;
@@ -61,8 +62,8 @@ pub use data::protection::{
 };
 pub use data::quota::{Quota, Usage};
 pub use data::replica::{
-    Checkpoints, CurrentVersion, Foreign, HEALING_SESSION, Peer, ReplicaAction, ReplicaRefusal,
-    ReplicaStatus, VersionAttributes,
+    Checkpoints, CurrentVersion, Foreign, HEALING_SESSION, Peer, ReplicaAction, ReplicaStatus,
+    VersionAttributes,
 };
 pub use data::replication::{
     Change, ChangeOutcome, ChangesQuery, ComparedRange, Comparison, ContainerRole, DataCheck,
@@ -75,6 +76,7 @@ pub use data::revision::{
 pub use data::small::{MAX_SMALL_BYTES, PACKS_ACCOUNT, PACKS_CONTAINER, SmallBytes, SmallPlace};
 pub use data::upload::{Assembly, MAX_PARTS, Part, PartsPage, Upload, UploadsPage, UploadsQuery};
 pub use error::{Error, ErrorKind, Subject};
+pub use error_condition::{ErrorCondition, ReplicaRefusal};
 pub use iam::{
     AccountNumber, ClusterFeatures, EffectivePolicy, Identity, IdentityKind, IdentityName, Limits,
     PoliciesBind, PolicyVersion, Principal, Protocol, Session,

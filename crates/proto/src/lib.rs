@@ -53,13 +53,6 @@ pub const ATTEMPT_LIFETIME: std::time::Duration = std::time::Duration::from_secs
 /// The binary header in which a link or a snapshot names its source, for the audit log.
 pub const COPY_OF_HEADER: &str = "x-cairn-copy-of-bin";
 
-/// The message prefix of the *unavailable* error for a request that needs a higher feature level than the partition
-/// has. Callers do not retry it, because only an operator can upgrade the feature level.
-pub const NEEDS_LEVEL: &str = "the request needs feature level";
-
-/// The message of the *unavailable* error while an upgrade reads all ACLs. The caller repeats its request.
-pub const UPGRADE_CONTINUES: &str = "the upgrade is still reading the ACLs of all objects";
-
 /// Messages, clients and servers of protocol version 1.
 pub mod v1 {
     #![allow(missing_docs, clippy::all)]

@@ -57,5 +57,5 @@ pub use relay::{Relay, relay_path};
 pub use seal::SealingKey;
 pub use secret::Secret;
 pub use time::ClusterTime;
-pub use tls::{OTHER_PUBLIC_KEY, PublicKey, TlsConnector};
+pub use tls::{PublicKey, TlsConnector};
 pub use token::{Claims, Delegation, TokenKey};

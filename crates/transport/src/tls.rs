@@ -9,6 +9,7 @@ pub(crate) use accept::MaybeTlsStream;
 
 use crate::{App, BoxIo, Connect, Secret};
 use futures::{FutureExt, future::BoxFuture};
+use model::error_condition::OTHER_PUBLIC_KEY;
 use ring::signature::{Ed25519KeyPair, KeyPair};
 use std::{fmt, io, net::Ipv4Addr, str::FromStr, sync::Arc, time::Duration};
 use tokio::io::BufReader;
@@ -40,10 +41,6 @@ const READ_BYTES: usize = 64 * 1024;
 const WRITE_BYTES: usize = 160 * 1024;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// Part of the error of a connection to a daemon whose key is not trusted.
-pub const OTHER_PUBLIC_KEY: &str = "the daemon presented another public key than expected: its cluster secret \
-     differs from the one that this secret file or these credentials belong to";
 
 /// The public key that a cluster's daemons present.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -12,7 +12,7 @@ const SKIPPED: [&str; 6] = [
     "tests",
     "cairn/src/arguments",
     "cairn/src/manual",
-    "model/src/data/replica.rs",
+    "model/src/error_condition/replica.rs",
     "python/",
     "state/src/compat/messages.rs",
 ];

@@ -9,7 +9,7 @@ use crate::{
 };
 use client::{Client, ErrorKind};
 use diagnosis::declarations::{REPORT_LIFETIME, expired_reports, report, report_key};
-use model::{AccountName, SYSTEM_ACCOUNT};
+use model::{AccountName, ErrorCondition, SYSTEM_ACCOUNT};
 use parking_lot::Mutex;
 use std::{path::Path, time::Duration};
 use tokio::{sync::Notify, time::Instant};
@@ -203,7 +203,7 @@ impl Outcome {
         let error = failure.downcast_ref::<client::Error>()?;
         let is_transient =
             matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Indeterminate)
-                && !error.to_string().contains(proto::NEEDS_LEVEL);
+                && error.condition() != Some(ErrorCondition::NeedsLevel);
         is_transient.then_some(failure)
     }
 

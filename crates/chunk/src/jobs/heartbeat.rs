@@ -16,7 +16,7 @@ use disk::DiskSpace;
 use futures::future::join_all;
 use model::{
     ChunkName, ClusterId, Drive, Error, ErrorKind, Location, RequestId, Subject, Vitals, VolumeId,
-    VolumeReport, Worker, WorkerSetting,
+    VolumeReport, Worker, WorkerSetting, error_condition::SERVER_STOPPED,
 };
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
@@ -127,9 +127,6 @@ const MAX_REGISTER_BACKOFF: Duration = Duration::from_secs(10);
 /// Maximum backoff after heartbeats without a response. It is shorter than the silence that marks a volume down, so a
 /// metadata node that has just started gets every volume's heartbeat in time.
 const MAX_HEARTBEAT_BACKOFF: Duration = Duration::from_secs(2);
-
-/// The failure reason shown for volumes whose server was shut down cleanly.
-const STOPPING: &str = "its server was stopped";
 
 /// The delay before a rejected volume registers again: the other server with its identity may go away.
 const REJECTED_BACKOFF: Duration = Duration::from_secs(30);
@@ -259,7 +256,7 @@ impl HeartbeatSender {
     /// timeout.
     pub(crate) async fn report_shutdown(&mut self) {
         let scores = vec![0; self.states.len()];
-        if let Err(error) = self.send_heartbeat(scores, Some(STOPPING)).await {
+        if let Err(error) = self.send_heartbeat(scores, Some(SERVER_STOPPED)).await {
             tracing::info!(%error, "cannot report the shutdown to the metadata nodes");
         }
     }

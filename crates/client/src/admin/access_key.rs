@@ -5,7 +5,9 @@ use crate::{
     rpc::metadata::{DIRECTORY, MetadataRpc, call},
 };
 use boxed::boxed;
-use model::{AccessKey, AccessKeyDetails, AccessKeyId, Sealed, SecretKey, UserName, level};
+use model::{
+    AccessKey, AccessKeyDetails, AccessKeyId, Sealed, SecretKey, UserName, error_condition, level,
+};
 use proto::v1::{
     self,
     keys_client::KeysClient,
@@ -166,10 +168,7 @@ impl AccessKeys {
         if (Cluster { metadata: self.metadata.clone() }).features().await?.level >= level {
             return Ok(());
         }
-        Err(Error::unavailable(format!(
-            "{} {level}: run `cairn cluster upgrade`",
-            proto::NEEDS_LEVEL
-        )))
+        Err(error_condition::needs_level(level).into())
     }
 
     async fn update_as(

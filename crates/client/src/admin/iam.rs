@@ -227,14 +227,12 @@ impl Iam {
         let error = match send!(self, Read, resolve_principal, v1::IdentityName::from(name.clone()))
         {
             Ok(response) => return Ok(response.principal.map(TryInto::try_into).transpose()?),
-            Err(Error::Unavailable(error)) if error.message.starts_with(proto::NEEDS_LEVEL) => {
-                error
-            }
+            Err(error) if error.needs_level() => error,
             Err(error) => return Err(error),
         };
         // The older node may have been left out of an upgrade. Only the leader knows that no policies can exist.
         if self.client.cluster().features().await?.level >= level::IAM {
-            return Err(error.into());
+            return Err(error);
         }
         let Some(user) = name.user_name() else { return Ok(None) };
         match self.client.users().show(&user).await {

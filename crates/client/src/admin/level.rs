@@ -6,7 +6,7 @@ use crate::{
 };
 use boxed::boxed;
 use diagnosis::leaders;
-use model::{ErrorKind, NodeId, PartitionId, Subject};
+use model::{ErrorCondition, ErrorKind, NodeId, PartitionId, Subject, error_condition};
 use proto::v1::{self, directory_client::DirectoryClient};
 use serde::Serialize;
 
@@ -90,10 +90,10 @@ impl Cluster {
                 call!(self.metadata, route, Write, DirectoryClient::raise_level, request.clone())
             };
             while let Err(error) = raise().await {
-                if !error.to_string().contains(proto::UPGRADE_CONTINUES) {
+                if error.condition() != Some(ErrorCondition::UpgradeContinues) {
                     return Err(error);
                 }
-                tracing::warn!("{}", proto::UPGRADE_CONTINUES);
+                tracing::warn!("{}", error_condition::upgrade_continues());
             }
             tracing::debug!(%partition, level, "a partition was raised");
         }

@@ -7,7 +7,8 @@ use crate::{
 };
 use boxed::boxed;
 use model::{
-    AccountName, AccountNumber, ErrorKind, ReplicaStatus, Subject, UserName, level,
+    AccountName, AccountNumber, ErrorKind, ReplicaStatus, Subject, UserName, error_condition,
+    level,
     sites::{
         AccountMirror, BucketChange, BucketSite, Remote, SharedChange, SharedName, SharedOutcome,
         SharedState, SiteList,
@@ -250,9 +251,7 @@ impl Replication {
         // Older metadata nodes would ignore the field, and the source would stop its writers.
         let cluster = crate::Cluster { metadata: self.handle.metadata.clone() };
         if cluster.features().await?.level < level::SITES {
-            let prefix = proto::NEEDS_LEVEL;
-            let message = format!("{prefix} {}: run `cairn cluster upgrade`", level::SITES);
-            return Err(Error::unavailable(message));
+            return Err(error_condition::needs_level(level::SITES).into());
         }
         self.promote_as(true).await
     }

@@ -92,10 +92,10 @@ impl Client {
         );
         match response.await {
             Ok(response) => Ok(response.suspended),
-            Err(Error::Unavailable(error)) if error.message.starts_with(proto::NEEDS_LEVEL) => {
+            Err(error) if error.needs_level() => {
                 // The older node may have been left out of an upgrade. Only the leader knows the feature level.
                 let has_suspensions = self.cluster().features().await?.level >= level::SUSPENSIONS;
-                if has_suspensions { Err(error.into()) } else { Ok(false) }
+                if has_suspensions { Err(error) } else { Ok(false) }
             }
             Err(error) => Err(error),
         }

@@ -15,7 +15,7 @@ use crate::{
 use bytes::{BufMut, Bytes, BytesMut};
 use cipher::{Encryptor, Format, SEGMENT_BYTES, StreamId, StreamKey, WrappingKey};
 use futures::stream;
-use model::{Hash, ObjectName, UploadId, level};
+use model::{ErrorCondition, Hash, ObjectName, UploadId, level};
 use multimd5::{Hashers, Md5Stream};
 use proto::v1::{self, data_keys_client::DataKeysClient};
 use std::{
@@ -72,7 +72,7 @@ impl KeySource {
 /// Whether a write was rejected as plaintext. A writer learns of default encryption only in this way, so that other
 /// writes need no further call.
 pub(crate) fn needs_encryption(error: &Error) -> bool {
-    matches!(error, Error::Invalid(error) if error.message.contains(" has default encryption"))
+    error.condition() == Some(ErrorCondition::NeedsEncryption)
 }
 
 /// Returns a key with which to repeat a write that [`needs_encryption`], or its `rejection` below feature level 12.

@@ -5,9 +5,7 @@ use crate::{
     Finding, Health,
     words::{format_count, format_duration, format_metachunks},
 };
-
-/// The reason that a chunk server gives for its volumes in the last heartbeat of a clean shutdown.
-pub(super) const SERVER_STOPPED: &str = "its server was stopped";
+use model::error_condition::SERVER_STOPPED;
 
 /// The next step for a volume that is down because its server was shut down.
 pub(super) fn start_server_step(finding: &Finding) -> Option<String> {

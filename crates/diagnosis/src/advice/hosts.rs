@@ -1,13 +1,13 @@
 //! Reports a host that is down once, instead of each of its volumes and its metadata node.
 
-use super::{Note, findings::SERVER_STOPPED, note, volume_list};
+use super::{Note, note, volume_list};
 use crate::{
     Finding, Kind, Problem,
     links::host_name,
     rules::volume_label,
     words::{format_duration, format_silent_node},
 };
-use model::{Administrative, ClusterMap, Liveness, Node, Volume};
+use model::{Administrative, ClusterMap, Liveness, Node, Volume, error_condition::SERVER_STOPPED};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A host whose volumes are all down, because their chunk server is silent.

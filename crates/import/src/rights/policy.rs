@@ -6,6 +6,7 @@ use super::{
     pattern::{self, Renames, S3_ARN},
     version_actions::add_version_actions,
 };
+use model::error_condition::STATEMENT_NEVER_APPLIES;
 use s3::access::{MINIO_POLICY_ID, MINIO_RULES_ID, Policy, known_action};
 use serde_json::{Map, Value, json};
 
@@ -198,7 +199,8 @@ pub fn checked(
     check: &dyn Fn(&str) -> s3::Result<()>,
 ) -> Result<Option<String>, String> {
     let has_no_effect = |policy: Value| {
-        check(&policy.to_string()).is_err_and(|error| error.message.contains("can never apply"))
+        check(&policy.to_string())
+            .is_err_and(|error| error.message.contains(STATEMENT_NEVER_APPLIES))
     };
     if has_no_effect(json!(policy)) {
         let frame = json!(policy);

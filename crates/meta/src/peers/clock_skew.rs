@@ -13,9 +13,6 @@ const MAX_SKEW: Duration = Duration::from_secs(5);
 /// How far a joining node's clock may be from the cluster's time.
 pub const MAX_JOIN_SKEW: Duration = Duration::from_secs(1);
 
-/// The beginning of the error for a joining node that exceeds [`MAX_JOIN_SKEW`].
-pub const JOIN_SKEW_ERROR: &str = "the new node's clock is off";
-
 /// How long a peer's clock reading stays valid: many heartbeats.
 const READING_LIFETIME: Duration = Duration::from_secs(10);
 

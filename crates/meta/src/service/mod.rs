@@ -144,14 +144,6 @@ fn error_status(request_error: impl Into<RequestError>) -> Status {
     status
 }
 
-/// The error for a request that needs a higher feature level than the cluster has.
-fn feature_level_error(needed: u32, level: u32) -> Error {
-    let prefix = proto::NEEDS_LEVEL;
-    Error::unavailable(format!(
-        "{prefix} {needed}, and the cluster is at {level}: run `cairn cluster upgrade`"
-    ))
-}
-
 /// Converts the error of a state read.
 fn read_failed(failure: state::Failure) -> RequestError {
     match failure {

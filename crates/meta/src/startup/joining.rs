@@ -1,13 +1,8 @@
 //! Joins a new node to an existing cluster as a learner. The leaders do the rest (`worker::members`).
 
 use super::admission::{ANNOUNCE_INTERVAL, RETRY_DELAY};
-use crate::{
-    Error,
-    consensus::partition::Partition,
-    node::Node,
-    peers::clock_skew::{JOIN_SKEW_ERROR, MAX_JOIN_SKEW},
-};
-use model::{ErrorKind, level};
+use crate::{Error, consensus::partition::Partition, node::Node, peers::clock_skew::MAX_JOIN_SKEW};
+use model::{ErrorCondition, ErrorKind, level};
 use proto::v1;
 use tokio::time::{Instant, sleep};
 
@@ -81,7 +76,9 @@ impl Node {
             let Err(status) = peer.join(request).await else { return Ok(()) };
             let mut error = proto::from_status(&status);
             // The leader cannot distinguish the request's delay from a clock that is behind.
-            if error.message.contains(JOIN_SKEW_ERROR) && sent_at.elapsed() > MAX_JOIN_SKEW {
+            if error.condition() == Some(ErrorCondition::JoinClockSkew)
+                && sent_at.elapsed() > MAX_JOIN_SKEW
+            {
                 error.message = format!(
                     "the request took {:.1} s, too long to compare the clocks; trying again",
                     sent_at.elapsed().as_secs_f64()

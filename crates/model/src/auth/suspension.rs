@@ -1,10 +1,7 @@
 //! Suspensions, with which an operator locks out a user or a whole account.
 
-use crate::{Account, Error, ErrorKind, Subject, User};
+use crate::{Account, Error, User, error_condition};
 use serde::{Deserialize, Serialize};
-
-/// The end of the message of a rejected login, by which clients recognize it.
-const LOGIN_ADVICE: &str = "suspended: ask an operator to lift the suspension";
 
 /// Why a user or IAM role is locked out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,17 +46,10 @@ impl Suspension {
 
     /// The error for a login with the right key.
     pub fn login_error(self) -> Error {
-        let subject = match self {
-            Self::User => "user",
-            Self::Account => "user's account",
-        };
-        let message = format!("the {subject} is {LOGIN_ADVICE}");
-        Error::new(ErrorKind::Unauthenticated, Subject::User, message)
-    }
-
-    /// Whether an error is a [`Self::login_error`].
-    pub fn is_login_error(error: &Error) -> bool {
-        error.subject == Subject::User && error.message.contains(LOGIN_ADVICE)
+        match self {
+            Self::User => error_condition::user_suspended(),
+            Self::Account => error_condition::account_suspended(),
+        }
     }
 }
 

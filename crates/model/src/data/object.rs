@@ -2,8 +2,9 @@
 
 use crate::{
     AccountName, Assembly, Checksum, ContainerId, ContainerLock, ContainerName, ContentId,
-    Description, Documents, Encryption, Error, ErrorKind, Extent, Grant, Hash, JobId, Lock, Method,
-    Notes, ObjectName, PolicyName, Properties, Rules, Subject, Tags, Version, VersionId,
+    Description, Documents, Encryption, Error, ErrorCondition, Extent, Grant, Hash, JobId, Lock,
+    Method, Notes, ObjectName, PolicyName, Properties, Rules, Tags, Version, VersionId,
+    error_condition,
 };
 use serde::{Deserialize, Serialize};
 
@@ -49,11 +50,6 @@ pub struct ContainerEntry {
     pub created: Option<u64>,
 }
 
-/// The endings of the errors with which a permanently frozen container rejects a write and a snapshot. They must not
-/// change, because clients of releases 0.1 and 0.2 match them.
-const PERMANENTLY_FROZEN_SUFFIXES: [&str; 2] =
-    ["is frozen until somebody thaws it", "is frozen for good"];
-
 /// Whether a container rejects writes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -84,28 +80,16 @@ impl Frozen {
 
     /// Whether `error` is a rejection because a container is frozen, either permanently or during a snapshot.
     pub fn refused(error: &Error) -> bool {
-        error.subject == Subject::Container
-            && match error.kind {
-                ErrorKind::Unavailable => true,
-                ErrorKind::Conflict => {
-                    PERMANENTLY_FROZEN_SUFFIXES.iter().any(|suffix| error.message.ends_with(suffix))
-                }
-                _ => false,
-            }
+        error.condition() == Some(ErrorCondition::Frozen)
     }
 
     /// The error for a write at Raft log time `now`, if the container is frozen then.
     pub fn refusal(self, container: &ContainerName, now: u64) -> Option<Error> {
-        let reject = |kind, message| Some(Error::new(kind, Subject::Container, message));
         match self {
-            Self::Lease { .. } if self.at(now) => reject(
-                ErrorKind::Unavailable,
-                format!("container {container} is frozen while a snapshot of it is made"),
-            ),
-            Self::Forever => reject(
-                ErrorKind::Conflict,
-                format!("container {container} is frozen until somebody thaws it"),
-            ),
+            Self::Lease { .. } if self.at(now) => {
+                Some(error_condition::frozen_for_snapshot(container))
+            }
+            Self::Forever => Some(error_condition::frozen_until_thawed(container)),
             Self::Lease { .. } | Self::No => None,
         }
     }
@@ -434,6 +418,7 @@ pub struct Listing<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::{ErrorKind, Subject};
 
     #[test]
     fn frozen_errors_are_distinguished_from_other_errors() {

@@ -1,6 +1,6 @@
 //! Quotas that are properties of containers and accounts, and the usage that counts against them.
 
-use crate::{Error, ErrorKind, Properties, Subject};
+use crate::{Error, ErrorCondition, Properties, Subject, error_condition};
 use serde::{Deserialize, Serialize};
 use std::{fmt::Display, ops};
 
@@ -32,9 +32,6 @@ impl ops::Sub for Usage {
 /// The maximum usage of a container or an account. `u64::MAX` means no limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Quota(pub Usage);
-
-/// The prefix of the error message of [`Quota::check`].
-const EXCEEDED_PREFIX: &str = "the write exceeds a quota";
 
 impl Quota {
     /// The property keys of a container's byte limit and object limit.
@@ -76,15 +73,15 @@ impl Quota {
         };
         let kind = if subject == Subject::Account { "account" } else { "container" };
         let (added, plural) = (total - used, if limit == 1 { "" } else { "s" });
-        let message = format!(
-            "{EXCEEDED_PREFIX}: {kind} {name} has a limit of {limit} {unit}{plural} and uses {used}, and \
+        let details = format!(
+            "{kind} {name} has a limit of {limit} {unit}{plural} and uses {used}, and \
              the write adds {added}; delete objects, abort open uploads, or have the quota raised"
         );
-        Err(Error::new(ErrorKind::Exhausted, subject, message))
+        Err(error_condition::quota_exceeded(subject, &details))
     }
 
     /// Whether an error came from [`Self::check`].
     pub fn is_exceeded_error(error: &Error) -> bool {
-        error.kind == ErrorKind::Exhausted && error.message.starts_with(EXCEEDED_PREFIX)
+        error.condition() == Some(ErrorCondition::QuotaExceeded)
     }
 }

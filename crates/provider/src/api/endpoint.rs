@@ -14,6 +14,7 @@ use hyper::{
     client::conn::http1::{self, SendRequest},
 };
 use hyper_util::rt::TokioIo;
+use model::error_condition::UNTRUSTED_CERTIFICATE;
 use parking_lot::Mutex;
 use std::{
     io,
@@ -325,7 +326,7 @@ impl Server {
 fn explain(server: &str, error: &io::Error) -> ApiError {
     match error.get_ref().and_then(|cause| cause.downcast_ref()) {
         Some(rustls::Error::InvalidCertificate(why)) => ApiError::invalid(format!(
-            "the certificate of {server} is not trusted ({why}): check the URL and this machine's clock, or \
+            "{UNTRUSTED_CERTIFICATE} {server} is not trusted ({why}): check the URL and this machine's clock, or \
              name the file of its certificate authority, if need be in SSL_CERT_FILE"
         )),
         Some(rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType)) => {

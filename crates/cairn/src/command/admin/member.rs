@@ -7,7 +7,9 @@ use crate::{
     output::{Output, Table, printable, words},
 };
 use client::{Cluster, Error, MemberReport, MembersReport, NodeId};
-use model::{Administrative, ErrorKind, Goals, Liveness, Subject, Volume, VolumeId};
+use model::{
+    Administrative, ErrorCondition, ErrorKind, Goals, Liveness, Subject, Volume, VolumeId,
+};
 use serde::Serialize;
 use std::time::Duration;
 
@@ -153,9 +155,10 @@ fn removal_advice(volumes: &[&Volume], is_empty: impl Fn(VolumeId) -> bool) -> S
 }
 
 fn with_majority_hint(error: Error) -> anyhow::Error {
-    let text = error.to_string();
-    let has_other_cause =
-        text.contains(proto::NEEDS_LEVEL) || text.contains(transport::OTHER_PUBLIC_KEY);
+    let has_other_cause = matches!(
+        error.condition(),
+        Some(ErrorCondition::NeedsLevel | ErrorCondition::OtherPublicKey)
+    );
     match error {
         Error::Unavailable(_) if !has_other_cause => anyhow::Error::new(error).context(NO_MAJORITY),
         error => error.into(),

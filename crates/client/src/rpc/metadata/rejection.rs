@@ -1,7 +1,7 @@
 //! Classifies errors from metadata servers for the retry logic.
 
 use crate::Error;
-use model::{ErrorKind, Subject};
+use model::{ErrorCondition, ErrorKind, Subject, error_condition};
 use tonic::Status;
 
 /// A failed attempt, and whether to retry it.
@@ -85,7 +85,7 @@ fn is_connect_error(status: &Status) -> bool {
 
 /// Whether the request needs a higher feature level than the partition has, or than the server's release supports.
 fn needs_higher_level(error: &model::Error) -> bool {
-    error.kind == ErrorKind::Unavailable && error.message.starts_with(proto::NEEDS_LEVEL)
+    error.condition() == Some(ErrorCondition::NeedsLevel)
 }
 
 /// If the server's release predates the feature level `level`, replaces its error with advice to upgrade. Such a server
@@ -97,9 +97,5 @@ pub(crate) fn explain_older_release(status: Status, level: u32) -> Status {
     {
         return status;
     }
-    proto::to_status(&model::Error::unavailable(format!(
-        "{} {level}, and a metadata node runs an older release: install the new one on every \
-         node; a cluster then needs `cairn cluster upgrade`",
-        proto::NEEDS_LEVEL
-    )))
+    proto::to_status(&error_condition::node_needs_level(level))
 }

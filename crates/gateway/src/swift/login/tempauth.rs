@@ -12,7 +12,7 @@ use crate::{
 };
 use client::{AccountName, Error, Role, User, UserKey, UserName};
 use http::{HeaderMap, Method, Response, StatusCode, header};
-use model::IdentityName;
+use model::{ErrorCondition, IdentityName};
 use s3::access::{ParsedPrincipal, S3Caller};
 use std::sync::Arc;
 use transport::{Claims, full_body};
@@ -177,7 +177,10 @@ impl Gateway {
 /// The delay that the message of a throttled login names; 0 for other errors.
 fn seconds_to_wait(error: &Error) -> u32 {
     let Error::Exhausted(cause) = error else { return 0 };
-    cause.to_string().rsplit(' ').find_map(|word| word.parse().ok()).unwrap_or(1)
+    match cause.condition() {
+        Some(ErrorCondition::LoginThrottled { seconds }) => seconds,
+        _ => 1,
+    }
 }
 
 /// Handles a TempAuth login. `account` is the user's account, if the path has it.

@@ -1,14 +1,16 @@
 //! The lines of the audit log for one call.
 
 use super::{
-    encryption::asks_for_encryption,
     match_message,
     needs::{Need, Scope},
     users::login_origin,
 };
 use crate::service::sites::{describe_mirror, describe_remote};
 use audit::{AuditLog, Event, Kind, Outcome};
-use model::{Error, ErrorKind, IdentityName, Protocol, Right, UserName, Version, VersionId, Which};
+use model::{
+    Error, ErrorCondition, ErrorKind, IdentityName, Protocol, Right, UserName, Version, VersionId,
+    Which,
+};
 use proto::{
     Effect, ResourceNames,
     v1::{
@@ -76,8 +78,9 @@ impl<'a> AuditedCall<'a> {
     }
 
     pub(super) fn record_error(&mut self, error: &Error) {
+        let needs_encryption = error.condition() == Some(ErrorCondition::NeedsEncryption);
         // Nothing has happened, and the client tries again: at the leader, or with a key.
-        if error.kind != ErrorKind::Unavailable && !asks_for_encryption(error) {
+        if error.kind != ErrorKind::Unavailable && !needs_encryption {
             self.record_all(self.outcome_of(error), &error.message);
         }
     }

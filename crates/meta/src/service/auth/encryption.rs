@@ -5,6 +5,7 @@ use http::{HeaderMap, HeaderValue};
 use kvstore::Read;
 use model::{
     AccountName, AccountNumber, Encryption, Error, ErrorKind, KeyHolder, KmsKeyRef, Subject,
+    error_condition,
 };
 use s3::{
     object::encryption::{ALGORITHM, KMS_ALGORITHM, KMS_KEY_HEADER, SSE_S3_HEADER},
@@ -12,35 +13,26 @@ use s3::{
 };
 use state::{Failure, read};
 
-/// The library looks for the first three words, and then repeats an upload with a key.
-const NEEDS_ENCRYPTION: &str = "has default encryption, and this write is not encrypted. A link or an \
-    append cannot encrypt: upload the whole object. An upload needs S3, Swift, or a current client and \
-    feature level 12";
-
 /// Rejects new data that the bucket's settings rule out.
+///
+/// An earlier attempt may have been committed before the setting. Both errors have the subject *policy*, with which
+/// clients of every release keep the chunks of such an attempt.
 pub(super) fn check_settings(
     bucket: &str,
     settings: &BucketSettings,
     encryption: Option<&Encryption>,
 ) -> Result<(), Error> {
     // The legacy format counts: the console sends it below feature level 12, and that of an older gateway always.
-    let rule = if settings.encrypts_by_default() && encryption.is_none() {
-        NEEDS_ENCRYPTION
-    } else if settings.blocks_customer_keys()
-        && encryption.is_some_and(|encryption| encryption.by == KeyHolder::Customer)
-    {
-        "blocks encryption with customer keys"
-    } else {
-        return Ok(());
-    };
-    // An earlier attempt may have been committed before the setting. With this subject, clients of every release keep
-    // the chunks of such an attempt.
-    Err(Error::new(ErrorKind::Invalid, Subject::Policy, format!("bucket {bucket} {rule}")))
-}
-
-/// Whether this is the error by which a writer learns of default encryption.
-pub(super) fn asks_for_encryption(error: &Error) -> bool {
-    error.subject == Subject::Policy && error.message.ends_with(NEEDS_ENCRYPTION)
+    if settings.encrypts_by_default() && encryption.is_none() {
+        return Err(error_condition::needs_encryption(bucket));
+    }
+    let has_customer_key =
+        encryption.is_some_and(|encryption| encryption.by == KeyHolder::Customer);
+    if settings.blocks_customer_keys() && has_customer_key {
+        let message = format!("bucket {bucket} blocks encryption with customer keys");
+        return Err(Error::new(ErrorKind::Invalid, Subject::Policy, message));
+    }
+    Ok(())
 }
 
 /// Rejects the sealed key of another account. Otherwise a user could have data from a stolen disk decrypted.

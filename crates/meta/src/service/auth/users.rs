@@ -9,7 +9,7 @@ use crate::{
 use kvstore::Read;
 use model::{
     AccountName, Error, ErrorKind, IdentityName, KeyHash, Principal, Protocol, Subject, User,
-    UserDetails, UserKey, UserName, level,
+    UserDetails, UserKey, UserName, error_condition, level,
 };
 use proto::{convert::role_from, v1};
 use state::{Command, PutUser};
@@ -112,9 +112,7 @@ impl Services {
                 Protocol::Native => ErrorKind::Unauthenticated,
                 _ => ErrorKind::Exhausted,
             };
-            let seconds = wait.as_secs_f32().ceil();
-            let message = format!("too many failed logins: try again in {seconds} s");
-            Error::new(kind, Subject::User, message)
+            error_condition::login_throttled(kind, wait)
         })?;
         let is_valid = checker.check(&client.0, key, stored, kind).await?;
         logins.end(&client, fingerprint, is_valid);

@@ -2,12 +2,12 @@
 
 use crate::{
     consensus::partition::RequestError,
-    service::{Services, feature_level_error, read_failed, unexpected_result},
+    service::{Services, read_failed, unexpected_result},
     worker::status::status_to_proto,
 };
 use model::{
     Administrative, ChunkName, ClusterId, ClusterMap, Error, ErrorKind, PartitionId, Policy,
-    Subject, Vitals, VolumeId, VolumeReport, Worker, level,
+    Subject, Vitals, VolumeId, VolumeReport, Worker, error_condition::cluster_needs_level, level,
 };
 use proto::v1::{self, heartbeat_response::Noted};
 use state::{Command, CommandResponse, OpenVolume, RegisterVolume};
@@ -227,7 +227,7 @@ impl Services {
         if administrative == Administrative::Draining && level < level::MAINTENANCE {
             // Leaders of older releases would move nothing.
             self.node.directory().check_is_leader()?;
-            return Err(feature_level_error(level::MAINTENANCE, level).into());
+            return Err(cluster_needs_level(level::MAINTENANCE, level).into());
         }
         if administrative == Administrative::Out && !message.force {
             self.check_volume_is_down(VolumeId(message.id)).await?;

@@ -5,7 +5,7 @@ use crate::{
     service::{Services, read_failed},
     storage::grant_scan::{self, Accounts, GrantScan},
 };
-use model::Error;
+use model::{Error, error_condition};
 use std::time::Duration;
 
 /// How long a request waits for the scan, which goes on without the request.
@@ -26,7 +26,7 @@ impl Services {
         };
         match tokio::time::timeout(MAX_WAIT, finish).await {
             Ok(result) => result,
-            Err(_) => Err(Error::unavailable(proto::UPGRADE_CONTINUES).into()),
+            Err(_) => Err(error_condition::upgrade_continues().into()),
         }
     }
 

@@ -2,10 +2,14 @@
 
 use crate::{
     consensus::partition::RequestError,
-    peers::clock_skew::{JOIN_SKEW_ERROR, MAX_JOIN_SKEW},
-    service::{Services, feature_level_error, read_failed},
+    peers::clock_skew::MAX_JOIN_SKEW,
+    service::{Services, read_failed},
 };
-use model::{Error, Members, NodeId, level};
+use model::{
+    Error, Members, NodeId,
+    error_condition::{cluster_needs_level, join_clock_skew},
+    level,
+};
 use proto::v1;
 use state::{Command, SetMembers, read};
 use std::net::SocketAddr;
@@ -30,7 +34,7 @@ impl Services {
         let _guard = self.node.workers.membership_lock.lock().await;
         let (directory, expected) = (self.node.directory(), self.members().await?);
         if directory.feature_level() < level::MEMBERS {
-            return Err(feature_level_error(level::MEMBERS, directory.feature_level()).into());
+            return Err(cluster_needs_level(level::MEMBERS, directory.feature_level()).into());
         }
         let mut members = expected.clone();
         change(&mut members)?;
@@ -82,8 +86,7 @@ impl Services {
         }
         let skew = joiner.clock.abs_diff(self.node.time());
         if u128::from(skew) > MAX_JOIN_SKEW.as_micros() {
-            let why = format!("{JOIN_SKEW_ERROR} by {:.1} s: synchronise it", skew as f64 / 1e6);
-            return Err(Error::unavailable(why));
+            return Err(join_clock_skew(skew));
         }
         Ok(())
     }

@@ -5,14 +5,13 @@
 
 use crate::{
     consensus::partition::{Partition, RequestError},
-    service::{
-        Services, auth::caller::check_kms, feature_level_error, parse_container, read_failed,
-    },
+    service::{Services, auth::caller::check_kms, parse_container, read_failed},
 };
 use cipher::{DataKey, KeyId, StreamId, StreamKey, WrappingKey};
 use model::{
     AccountName, ContainerId, DocumentKind, Encryption, Error, ErrorKind, KeyHolder, KmsKey,
-    KmsKeyRef, ObjectName, Subject, UploadId, iam::AccountNumber, level,
+    KmsKeyRef, ObjectName, Subject, UploadId, error_condition::cluster_needs_level,
+    iam::AccountNumber, level,
 };
 use proto::{
     convert::{lookup_from, part_number},
@@ -73,7 +72,7 @@ impl Services {
         let partition = self.caught_up_partition(&container).await?;
         let (needed, level) = (level::AUTHENTICATED_ENCRYPTION, partition.feature_level());
         if level < needed {
-            return Err(feature_level_error(needed, level).into());
+            return Err(cluster_needs_level(needed, level).into());
         }
         if let Some(upload) = &message.upload {
             let (upload, part) =

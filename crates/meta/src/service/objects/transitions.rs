@@ -4,15 +4,14 @@ use super::delete::{concerns_one_object, derived_id, object_error};
 use crate::{
     consensus::partition::RequestError,
     service::{
-        Services, auth::caller::DeniedItems, feature_level_error, parse_container, read_failed,
-        unexpected_result,
+        Services, auth::caller::DeniedItems, parse_container, read_failed, unexpected_result,
     },
 };
 use futures::future::join_all;
 use kvstore::Read;
 use model::{
     ClusterMap, ContainerId, Encoding, Error, ErrorKind, Lookup, Object, ObjectEntry, Policy,
-    PolicyName, Subject, Version, level,
+    PolicyName, Subject, Version, error_condition::cluster_needs_level, level,
 };
 use proto::{
     convert::{conditions_from, which_from},
@@ -44,7 +43,7 @@ impl Services {
         let partition = self.node.partition_for_container(&container)?;
         let view = partition.linearizable_view().await?;
         if partition.feature_level() < level::REENCODING {
-            return Err(feature_level_error(level::REENCODING, partition.feature_level()).into());
+            return Err(cluster_needs_level(level::REENCODING, partition.feature_level()).into());
         }
         self.catch_up_with_policy(Some(&message.policy)).await?;
         let requested: PolicyName = message.policy.parse()?;

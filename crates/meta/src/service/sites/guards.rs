@@ -6,7 +6,7 @@ use crate::{
 };
 use model::{
     AccountName, AccountNumber, ContainerId, ContainerName, DocumentKind, Error, ErrorKind, Right,
-    Subject,
+    Subject, error_condition,
     sites::{MirrorRole, SourceSettings, account_remote},
 };
 use proto::v1::set_replication_request::Action;
@@ -96,10 +96,7 @@ impl Services {
         let view = self.node.directory().local_view();
         let mirror = read::account_mirror(&*view, account).map_err(read_failed)?;
         if mirror.is_some_and(|mirror| mirror.role.stops_writes()) {
-            return Err(conflict(format!(
-                "account {account} is fenced, because another site takes its writes: create the \
-                 bucket there; here the account is frozen until somebody thaws it"
-            )));
+            return Err(error_condition::account_fenced(account).into());
         }
         Ok(())
     }

@@ -8,7 +8,7 @@ use crate::{
         peer_set::PeerSet,
     },
 };
-use model::{ErrorKind, Subject};
+use model::{ErrorCondition, ErrorKind, Subject};
 use proto::v1;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -174,7 +174,7 @@ async fn ask_peer(
         }
         Err(error)
             if error.kind == ErrorKind::Unauthenticated
-                || error.message.contains(transport::OTHER_PUBLIC_KEY) =>
+                || error.condition() == Some(ErrorCondition::OtherPublicKey) =>
         {
             Ok(PeerVerdict::Distrusted(error.message))
         }

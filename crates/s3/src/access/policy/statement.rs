@@ -19,7 +19,7 @@ use crate::{
         request::{AnyRequest, Keys, WebIdentity},
     },
 };
-use model::AccountName;
+use model::{AccountName, error_condition::STATEMENT_NEVER_APPLIES};
 
 const ONLY_DENIED: &str = "a policy can deny a cairn: action, but only a base role grants it";
 
@@ -266,7 +266,7 @@ impl PolicyStatement {
             && actions.all(|action| self.obstacle(&action.name, kind).is_some())
         {
             let action = &first.name;
-            return Err(malformed(format!("a statement can never apply to {action}: {reason}")));
+            return Err(malformed(format!("{STATEMENT_NEVER_APPLIES} {action}: {reason}")));
         }
         Ok(())
     }

@@ -1,0 +1,245 @@
+//! Builds and recognizes the errors that differ from others only in their words.
+//!
+//! [`Error`] is released and cannot gain a field. Other releases and scripts match these texts, so never reword them.
+//!
+//! A name in a message can contain any of the texts. So a condition also has a fixed kind, and its text a fixed place.
+
+mod replica;
+
+pub use replica::ReplicaRefusal;
+
+use crate::{AccountName, ContainerName, Error, ErrorKind, Subject, TraceId};
+use std::time::Duration;
+
+/// Precedes the trace ID that the client library appends to a message. A closing parenthesis follows the ID.
+pub const TRACE_PREFIX: &str = " (trace ";
+
+/// Ends the rejection of a write to a frozen or fenced container.
+pub const FROZEN_UNTIL_THAWED: &str = "is frozen until somebody thaws it";
+
+/// Ends the rejection of a snapshot of a frozen container.
+pub const FROZEN_FOR_GOOD: &str = "is frozen for good";
+
+/// How the messages with those endings begin, in all releases. Another conflict may end with a name.
+const FROZEN_BEGINNINGS: [&str; 4] =
+    ["container ", "bucket ", "account ", "cannot start the snapshot: "];
+
+const QUOTA_EXCEEDED: &str = "the write exceeds a quota";
+
+/// The Python module `oio` matches the last three words.
+const NEEDS_LEVEL: &str = "the request needs feature level";
+
+const NEEDS_ENCRYPTION: &str = "has default encryption, and this write is not encrypted. A link or an \
+    append cannot encrypt: upload the whole object. An upload needs S3, Swift, or a current client and \
+    feature level 12";
+
+const USER_SUSPENDED: &str = "the user is suspended: ask an operator to lift the suspension";
+
+const ACCOUNT_SUSPENDED: &str =
+    "the user's account is suspended: ask an operator to lift the suspension";
+
+const LOGIN_THROTTLED: &str = "too many failed logins: try again in ";
+
+const JOIN_CLOCK_SKEW: &str = "the new node's clock is off";
+
+const UPGRADE_CONTINUES: &str = "the upgrade is still reading the ACLs of all objects";
+
+/// The cause of a failed TLS handshake with a daemon whose key is not trusted.
+pub const OTHER_PUBLIC_KEY: &str = "the daemon presented another public key than expected: its cluster secret \
+     differs from the one that this secret file or these credentials belong to";
+
+/// The failure that a chunk server reports for its volumes in the last heartbeat of a clean shutdown.
+pub const SERVER_STOPPED: &str = "its server was stopped";
+
+/// Begins the error for a server outside the cluster whose certificate is not trusted.
+pub const UNTRUSTED_CERTIFICATE: &str = "the certificate of";
+
+/// Precedes the action in the rejection of an access policy whose statement does not fit that action.
+pub const STATEMENT_NEVER_APPLIES: &str = "a statement can never apply to";
+
+/// A cause of failure that callers react to, and that the kind and the subject of an [`Error`] do not identify.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ErrorCondition {
+    /// The container is frozen or fenced: permanently if the error is a *conflict*, and otherwise for a snapshot.
+    Frozen,
+    /// The write exceeds a quota in the properties of a container or an account.
+    QuotaExceeded,
+    /// A replica, or a container that should be one, has rejected the call.
+    Replica(ReplicaRefusal),
+    /// The call needs a higher feature level. Callers do not retry, because only an operator can upgrade.
+    NeedsLevel,
+    /// The bucket has default encryption. The library repeats an upload with a key.
+    NeedsEncryption,
+    /// A login has the right key, but the user or its account is suspended.
+    Suspended,
+    /// Too many logins have failed.
+    LoginThrottled {
+        /// How long the client must wait.
+        seconds: u32,
+    },
+    /// The clock of a joining node differs too much from the cluster's.
+    JoinClockSkew,
+    /// An upgrade is still running, and the caller repeats its request. Retries put their own words around the text, so
+    /// rely on this condition only after a call that has no user's names.
+    UpgradeContinues,
+    /// A daemon has another cluster secret. TLS and gRPC put their own words around the text, so the same limit applies.
+    OtherPublicKey,
+}
+
+impl Error {
+    /// The condition that this error reports, if any. A trace ID in the message makes no difference.
+    pub fn condition(&self) -> Option<ErrorCondition> {
+        use ErrorKind::{
+            Conflict, Exhausted, Indeterminate, Invalid, Unauthenticated, Unavailable,
+        };
+        let message = without_trace_id(&self.message);
+        match (self.kind, self.subject) {
+            (Unavailable, Subject::Container) => Some(ErrorCondition::Frozen),
+            (Conflict, Subject::Container) if says_frozen(message) => Some(ErrorCondition::Frozen),
+            (Conflict, Subject::Container) => {
+                ReplicaRefusal::of_message(message).map(ErrorCondition::Replica)
+            }
+            (Exhausted, _) if message.starts_with(QUOTA_EXCEEDED) => {
+                Some(ErrorCondition::QuotaExceeded)
+            }
+            (Invalid, Subject::Policy) if asks_for_encryption(message) => {
+                Some(ErrorCondition::NeedsEncryption)
+            }
+            (Unauthenticated | Exhausted, Subject::User) => login_condition(message),
+            (Unavailable, _) if message.starts_with(NEEDS_LEVEL) => {
+                Some(ErrorCondition::NeedsLevel)
+            }
+            (Unavailable, _) if message.starts_with(JOIN_CLOCK_SKEW) => {
+                Some(ErrorCondition::JoinClockSkew)
+            }
+            (Unavailable | Indeterminate, Subject::Request) => wrapped_condition(message),
+            _ => None,
+        }
+    }
+}
+
+fn without_trace_id(message: &str) -> &str {
+    let Some((before, after)) = message.rsplit_once(TRACE_PREFIX) else { return message };
+    let is_trace_id = after.strip_suffix(')').is_some_and(|id| id.parse::<TraceId>().is_ok());
+    if is_trace_id { before } else { message }
+}
+
+fn says_frozen(message: &str) -> bool {
+    let has_beginning = FROZEN_BEGINNINGS.iter().any(|beginning| message.starts_with(beginning));
+    let has_ending = message.ends_with(FROZEN_UNTIL_THAWED) || message.ends_with(FROZEN_FOR_GOOD);
+    has_beginning && has_ending
+}
+
+fn asks_for_encryption(message: &str) -> bool {
+    message.starts_with("bucket ") && message.ends_with(NEEDS_ENCRYPTION)
+}
+
+fn login_condition(message: &str) -> Option<ErrorCondition> {
+    if message == USER_SUSPENDED || message == ACCOUNT_SUSPENDED {
+        return Some(ErrorCondition::Suspended);
+    }
+    let number = message.strip_prefix(LOGIN_THROTTLED)?.strip_suffix(" s")?;
+    Some(ErrorCondition::LoginThrottled { seconds: number.parse().ok()? })
+}
+
+/// The conditions whose text arrives inside the message of another layer.
+fn wrapped_condition(message: &str) -> Option<ErrorCondition> {
+    if message.contains(UPGRADE_CONTINUES) {
+        Some(ErrorCondition::UpgradeContinues)
+    } else if message.contains(OTHER_PUBLIC_KEY) {
+        Some(ErrorCondition::OtherPublicKey)
+    } else {
+        None
+    }
+}
+
+/// Whether a text quotes the operating system's error for a full disk or an exceeded disk quota. For libraries that
+/// report causes only as text.
+pub fn mentions_full_disk(text: &str) -> bool {
+    text.contains("(os error 28)") || text.contains("(os error 122)")
+}
+
+pub(crate) fn frozen_until_thawed(container: &ContainerName) -> Error {
+    let message = format!("container {container} {FROZEN_UNTIL_THAWED}");
+    Error::new(ErrorKind::Conflict, Subject::Container, message)
+}
+
+pub(crate) fn frozen_for_snapshot(container: &ContainerName) -> Error {
+    let message = format!("container {container} is frozen while a snapshot of it is made");
+    Error::new(ErrorKind::Unavailable, Subject::Container, message)
+}
+
+/// [`ErrorCondition::Frozen`], for a new bucket in an account whose writes another site takes.
+pub fn account_fenced(account: &AccountName) -> Error {
+    let message = format!(
+        "account {account} is fenced, because another site takes its writes: create the bucket \
+         there; here the account {FROZEN_UNTIL_THAWED}"
+    );
+    Error::new(ErrorKind::Conflict, Subject::Container, message)
+}
+
+pub(crate) fn quota_exceeded(subject: Subject, details: &str) -> Error {
+    Error::new(ErrorKind::Exhausted, subject, format!("{QUOTA_EXCEEDED}: {details}"))
+}
+
+/// [`ErrorCondition::NeedsLevel`], from a client that has checked the level itself.
+pub fn needs_level(needed: u32) -> Error {
+    Error::unavailable(format!("{NEEDS_LEVEL} {needed}: run `cairn cluster upgrade`"))
+}
+
+/// [`ErrorCondition::NeedsLevel`], from a service of a cluster that is at `level`.
+pub fn cluster_needs_level(needed: u32, level: u32) -> Error {
+    Error::unavailable(format!(
+        "{NEEDS_LEVEL} {needed}, and the cluster is at {level}: run `cairn cluster upgrade`"
+    ))
+}
+
+/// [`ErrorCondition::NeedsLevel`], for a command that cannot enter the log of a partition at `level`.
+pub fn partition_needs_level(needed: u32, level: u32) -> Error {
+    Error::unavailable(format!(
+        "{NEEDS_LEVEL} {needed}, and the partition is at level {level}: run \
+         `cairn cluster upgrade`, then repeat the request"
+    ))
+}
+
+/// [`ErrorCondition::NeedsLevel`], for a metadata node whose release does not know the level.
+pub fn node_needs_level(needed: u32) -> Error {
+    Error::unavailable(format!(
+        "{NEEDS_LEVEL} {needed}, and a metadata node runs an older release: install the new one on \
+         every node; a cluster then needs `cairn cluster upgrade`"
+    ))
+}
+
+/// Builds [`ErrorCondition::NeedsEncryption`].
+pub fn needs_encryption(bucket: &str) -> Error {
+    Error::new(ErrorKind::Invalid, Subject::Policy, format!("bucket {bucket} {NEEDS_ENCRYPTION}"))
+}
+
+pub(crate) fn user_suspended() -> Error {
+    Error::new(ErrorKind::Unauthenticated, Subject::User, USER_SUSPENDED)
+}
+
+pub(crate) fn account_suspended() -> Error {
+    Error::new(ErrorKind::Unauthenticated, Subject::User, ACCOUNT_SUSPENDED)
+}
+
+/// Builds [`ErrorCondition::LoginThrottled`]. The kind is *unauthenticated* or *exhausted*.
+pub fn login_throttled(kind: ErrorKind, wait: Duration) -> Error {
+    let seconds = wait.as_secs_f32().ceil();
+    Error::new(kind, Subject::User, format!("{LOGIN_THROTTLED}{seconds} s"))
+}
+
+/// Builds [`ErrorCondition::JoinClockSkew`].
+pub fn join_clock_skew(skew_micros: u64) -> Error {
+    let seconds = skew_micros as f64 / 1e6;
+    Error::unavailable(format!("{JOIN_CLOCK_SKEW} by {seconds:.1} s: synchronise it"))
+}
+
+/// Builds [`ErrorCondition::UpgradeContinues`].
+pub fn upgrade_continues() -> Error {
+    Error::unavailable(UPGRADE_CONTINUES)
+}
+
+#[cfg(test)]
+mod tests;
