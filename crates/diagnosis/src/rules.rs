@@ -242,7 +242,7 @@ impl ProblemFinder<'_> {
             let (role, alternative) = match policy.name == default.name {
                 true => (
                     "the default policy",
-                    "choose another default with `cairn policy set POLICY --default`",
+                    "choose another default with `cairn storage-policy set POLICY --default`",
                 ),
                 false => (
                     "a bucket's policy",

@@ -35,7 +35,7 @@ pub(crate) fn undefined<'a>(class: &str, policies: impl Iterator<Item = &'a Poli
     let names = Vec::from_iter([STANDARD].into_iter().chain(others)).join(", ");
     Code::InvalidStorageClass.because(format!(
         "There is no storage class {class:.40}. The storage classes are {names}. An operator adds \
-         one with `cairn policy set NAME METHOD`. Classes \
+         one with `cairn storage-policy set NAME METHOD`. Classes \
          below the cluster's minimum parity are left out."
     ))
 }

@@ -193,7 +193,7 @@ Example: cairn volume rebuild 7 8")]
     },
 }
 
-/// `cairn policy`.
+/// `cairn storage-policy`.
 #[derive(Debug, Args)]
 pub struct PolicyCommand {
     #[command(flatten)]
@@ -206,14 +206,15 @@ pub struct PolicyCommand {
 #[derive(Debug, Subcommand)]
 pub enum PolicyAction {
     /// List the storage policies
-    #[command(after_help = "Example: cairn policy list")]
+    #[command(after_help = "Example: cairn storage-policy list")]
     List,
     /// Create a storage policy, or change one for future writes
     #[command(after_help = "\
 Examples:
-  cairn policy set EC22 --default
-  cairn policy set EC82 ec/algo=rs_vand,k=8,m=2
-  cairn policy set MIXED ec/algo=rs_vand,k=6,m=3 --small-bytes 128KiB --small-policy THREECOPIES")]
+  cairn storage-policy set EC22 --default
+  cairn storage-policy set EC82 ec/algo=rs_vand,k=8,m=2
+  cairn storage-policy set MIXED ec/algo=rs_vand,k=6,m=3 \\
+      --small-bytes 128KiB --small-policy THREECOPIES")]
     Set {
         /// Policy name
         policy: String,

@@ -146,7 +146,7 @@ pub struct AccountArgs {
     pub cid: bool,
 }
 
-/// `cairn container`.
+/// `cairn bucket`.
 #[derive(Debug, Args)]
 pub struct ContainerCommand {
     #[command(flatten)]
@@ -330,7 +330,7 @@ pub struct ContainerSettings {
     pub lock: ContainerLockArgs,
 }
 
-/// `cairn container set`.
+/// `cairn bucket set`.
 #[derive(Debug, Args)]
 pub struct ContainerChange {
     /// Bucket name
@@ -348,7 +348,7 @@ pub struct ContainerChange {
     pub thaw: bool,
 }
 
-/// `cairn container unset`.
+/// `cairn bucket unset`.
 #[derive(Debug, Args)]
 pub struct ContainerRemoval {
     /// Bucket name
@@ -370,7 +370,7 @@ pub struct ContainerRemoval {
     pub retention: bool,
 }
 
-/// `cairn container snapshot`.
+/// `cairn bucket snapshot`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 The source bucket is read-only while the snapshot is taken. The snapshot shares the source's data,

@@ -7,7 +7,7 @@ const MIN_WRAPPED_LINE_LEN: usize = 80;
 /// The headings of `cairn --help`, with their commands.
 pub(super) const GROUPS: [(&str, &[&str]); 6] = [
     ("Run", &["server", "meta", "chunk", "gateway", "ready"]),
-    ("Data", &["container", "object", "account", "policy", "import", "replication", "remote"]),
+    ("Data", &["bucket", "object", "account", "storage-policy", "import", "replication", "remote"]),
     ("Access", &["user", "key", "iam", "kms", "apply", "console", "secret"]),
     (
         "Operate",
@@ -48,7 +48,7 @@ fn grouped_template(command: &clap::Command) -> String {
                 Some(subcommand) => description(subcommand),
                 None => "Print the help of a command".to_owned(),
             };
-            lines.push(format!("  {literal}{name:<11}{literal:#}  {text}"));
+            lines.push(format!("  {literal}{name:<14}{literal:#}  {text}"));
         }
     }
     lines.push(format!("\n{header}Options:{header:#}"));

@@ -135,14 +135,14 @@ pub enum Command {
     Console(ConsoleCommand),
     /// Manage accounts, which own buckets and users
     Account(AccountCommand),
-    /// Manage buckets, which Swift calls containers
-    #[command(visible_alias = "bucket")]
+    /// Manage buckets
+    #[command(name = "bucket", visible_alias = "container")]
     Container(ContainerCommand),
     /// Upload, download, list and delete objects
     Object(ObjectCommand),
     /// Copy buckets and users from MinIO, S3 or Swift
     Import(Box<ImportArgs>),
-    /// Keep a bucket or an account at a second site; fail over and back
+    /// Keep a bucket or account at a second site; fail over and back
     Replication(ReplicationCommand),
     /// Add, list and remove the sites and stores to replicate to
     Remote(RemoteCommand),
@@ -175,6 +175,7 @@ pub enum Command {
     /// Monitor and finish the recovery that follows a restore
     Recovery(RecoveryCommand),
     /// List and define storage policies
+    #[command(name = "storage-policy", visible_alias = "policy")]
     Policy(PolicyCommand),
     /// Manage users and their roles
     User(UserCommand),
@@ -184,7 +185,7 @@ pub enum Command {
     Iam(IamCommand),
     /// Manage the keys for SSE-KMS
     Kms(KmsCommand),
-    /// Create and update accounts, users, keys and buckets from a file
+    /// Create or update accounts, users, keys and buckets from a file
     Apply(ApplyCommand),
     /// Create or rotate the cluster secret
     Secret(SecretCommand),

@@ -112,7 +112,7 @@ Example: cairn object change-policy photos 2026/cat.jpg THREECOPIES --wait 10m")
     ChangePolicy {
         #[command(flatten)]
         object: ObjectArgs,
-        /// New policy, as shown by `cairn policy list`
+        /// New policy, as shown by `cairn storage-policy list`
         policy: model::PolicyName,
         /// Wait up to this long for the change; on timeout the command fails and the change stays
         /// queued

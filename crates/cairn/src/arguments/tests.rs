@@ -173,8 +173,25 @@ fn every_command_is_in_exactly_one_group() {
         let line = text.lines().find(|line| line.starts_with(&start)).unwrap();
         assert!(line.len() <= 80, "{line}");
     }
-    assert!(text.contains("\nData:\n  container    Manage buckets"), "{text}");
-    assert!(text.contains("[alias: bucket]\n"), "{text}");
+    assert!(text.contains("\nData:\n  bucket          Manage buckets"), "{text}");
+    assert!(text.contains("[alias: container]\n"), "{text}");
+}
+
+#[test]
+fn every_help_text_says_bucket() {
+    let mut root = with_help_layout(Cli::command()).term_width(0);
+    root.build();
+    let mut unchecked = vec![root];
+    let mut checked = 0;
+    while let Some(mut command) = unchecked.pop() {
+        let help = format!("{}{}", command.render_help(), command.render_long_help());
+        // These two names are released.
+        let text = help.replace("[alias: container]", "").replace("CAIRN_CONTAINER_RATE", "");
+        assert!(!text.to_lowercase().contains("container"), "{help}");
+        checked += 1;
+        unchecked.extend(command.get_subcommands().filter(|sub| sub.get_name() != "help").cloned());
+    }
+    assert!(checked > 100, "{checked}");
 }
 
 #[test]
@@ -184,6 +201,11 @@ fn aliases_parse_like_the_original_names() {
         ("cairn bucket list", "cairn container list"),
         ("cairn bucket empty b --yes", "cairn container flush b -y"),
         ("cairn object discard-data b o --yes", "cairn object drain b o -y"),
+        ("cairn storage-policy list", "cairn policy list"),
+        ("cairn server --swift-url http://a", "cairn server --public-url http://a"),
+        ("cairn server --swift-region a,b", "cairn server --region a,b"),
+        ("cairn gateway --swift-domain a.test", "cairn gateway --storage-domain a.test"),
+        ("cairn gateway --bucket-rate 5", "cairn gateway --container-rate 5"),
     ] {
         assert_eq!(parsed(alias), parsed(original));
     }
@@ -266,11 +288,38 @@ fn required_arguments() -> BTreeSet<String> {
     lines
 }
 
+/// A line of `commands.txt`, in which each command or option that is now an alias has its current name.
+fn with_current_names(root: &clap::Command, line: &str) -> String {
+    let mut command = root;
+    let mut words = Vec::new();
+    for word in line.split(' ') {
+        if let Some(subcommand) = command.find_subcommand(word) {
+            command = subcommand;
+            words.push(subcommand.get_name().to_owned());
+        } else if let Some(option) = option_with_alias(command, word) {
+            words.push(format!("--{}", option.get_long().unwrap()));
+        } else {
+            words.push(word.to_owned());
+        }
+    }
+    words.join(" ")
+}
+
+fn option_with_alias<'a>(command: &'a clap::Command, flag: &str) -> Option<&'a clap::Arg> {
+    let name = flag.strip_prefix("--")?;
+    command
+        .get_arguments()
+        .find(|option| option.get_all_aliases().unwrap_or_default().contains(&name))
+}
+
 #[test]
 fn command_lines_of_the_earlier_releases_are_still_understood() {
     let released = include_str!("../../../../tests/released/commands.txt");
-    let (released_required, released_accepted): (BTreeSet<_>, BTreeSet<_>) =
-        released.lines().map(str::to_owned).partition(|line| line.contains(" needs "));
+    let root = built_command();
+    let (released_required, released_accepted): (BTreeSet<_>, BTreeSet<_>) = released
+        .lines()
+        .map(|line| with_current_names(&root, line))
+        .partition(|line| line.contains(" needs "));
     assert!(released_accepted.len() > 500, "{}", released_accepted.len());
     let removed: Vec<_> = released_accepted.difference(&grammar()).cloned().collect();
     assert!(removed.is_empty(), "no longer understood: {removed:#?}");

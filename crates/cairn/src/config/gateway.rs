@@ -57,9 +57,10 @@ section! {
     /// The flags of `[gateway]` for both `cairn gateway` and `cairn server`.
     #[command(next_help_heading = "Gateway")]
     pub struct HttpFlags {
-        /// URL to advertise to clients, for example behind a proxy [default: the URL that the
-        /// client logged in at]
-        #[arg(long, value_name = "URL", variable = "CAIRN_PUBLIC_URL")]
+        /// Public URL of the Swift API behind a proxy [default: the URL that the client logged in
+        /// at]
+        #[arg(long = "swift-url", alias = "public-url", value_name = "URL",
+              variable = "CAIRN_PUBLIC_URL")]
         public_url: Option<String>,
         /// Address or network of a proxy whose X-Forwarded-For header is believed; may be repeated
         #[arg(long = "trusted-proxy", value_name = "CIDR", variable = "CAIRN_TRUSTED_PROXIES",
@@ -85,27 +86,28 @@ section! {
         hash_downloads: Option<bool>,
         /// Maximum bucket creations and deletions per second, per account and gateway [default:
         /// unlimited]
-        #[arg(long, value_name = "NUMBER", variable = "CAIRN_CONTAINER_RATE")]
+        #[arg(long = "bucket-rate", alias = "container-rate", value_name = "NUMBER",
+              variable = "CAIRN_CONTAINER_RATE")]
         container_rate: Option<NonZeroU32>,
         /// Maximum object writes and deletions per second, per bucket and gateway [default:
         /// unlimited]
         #[arg(long, value_name = "NUMBER", variable = "CAIRN_OBJECT_RATE")]
         object_rate: Option<NonZeroU32>,
-        /// Domain for virtual-hosted Swift URLs, as in container.AUTH-account.DOMAIN; may be
-        /// repeated
-        #[arg(long = "storage-domain", value_name = "DOMAIN", variable = "CAIRN_STORAGE_DOMAINS",
-              list())]
+        /// Domain for virtual-hosted Swift URLs, as in bucket.AUTH-account.DOMAIN; may be repeated
+        #[arg(long = "swift-domain", alias = "storage-domain", value_name = "DOMAIN",
+              variable = "CAIRN_STORAGE_DOMAINS", list())]
         storage_domains: Vec<String>,
-        /// Region in the OpenStack service catalog (OS_REGION_NAME); may be repeated; ORD is always
-        /// included
-        #[arg(long = "region", value_name = "NAME", variable = "CAIRN_REGIONS", list(),
+        /// Region of the Swift API in the OpenStack service catalog (OS_REGION_NAME); may be
+        /// repeated; ORD is always included
+        #[arg(long = "swift-region", alias = "region", value_name = "NAME",
+              variable = "CAIRN_REGIONS", list(),
               help_default = Config::default().regions.join(","))]
         regions: Vec<String>,
-        /// Address for serving and managing public containers (Cloud Files CDN API); port 0 picks a
+        /// Address of Swift's CDN API (Cloud Files), which serves public buckets; port 0 picks a
         /// free port, `none` disables it [default: the Swift port plus one]
         #[arg(long, value_name = "HOST:PORT", variable = "CAIRN_CDN_LISTEN")]
         cdn_listen: Option<String>,
-        /// Public URL of the CDN endpoint [default: the host that the client used, with the CDN
+        /// Public URL of Swift's CDN API [default: the host that the client used, with the CDN
         /// port]
         #[arg(long, value_name = "URL", variable = "CAIRN_CDN_URL")]
         cdn_url: Option<String>,

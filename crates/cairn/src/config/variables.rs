@@ -116,17 +116,15 @@ impl Variables {
             _ => None,
         };
         let flag = text(ContextKind::InvalidArg)?.split([' ', '[']).next()?;
-        let words: Vec<_> = std::env::args_os().collect();
-        let is_given =
-            words.iter().any(|word| word.to_string_lossy().split('=').next() == Some(flag));
-        if is_given {
-            return None;
-        }
         let mut args = Vec::new();
         collect_args(command, &mut args);
         let rejected = text(ContextKind::InvalidValue).unwrap_or_default();
         let has_flag = |arg: &&Arg| arg.get_long() == flag.strip_prefix("--");
-        let mut names = args.into_iter().filter(has_flag).filter_map(variable_of);
+        let mut names = args
+            .into_iter()
+            .filter(has_flag)
+            .filter(|arg| !is_on_command_line(arg))
+            .filter_map(variable_of);
         let has_value =
             |name: &&str| self.0.get(*name).is_some_and(|value| value.contains(rejected));
         names.find(has_value).map(str::to_owned)
@@ -230,6 +228,17 @@ fn mentions(message: &str, flag: &str, value: &str) -> bool {
     words.contains(format!("--{flag}").as_str())
         || has_name && flag.contains('-')
         || value.split(',').map(str::trim).any(has_item)
+}
+
+/// Whether the command line has a flag, under any of its long names.
+fn is_on_command_line(arg: &Arg) -> bool {
+    let mut names = arg.get_all_aliases().unwrap_or_default();
+    names.extend(arg.get_long());
+    std::env::args_os().any(|word| {
+        let word = word.to_string_lossy();
+        let flag = word.split('=').next().unwrap_or_default();
+        names.iter().any(|name| flag.strip_prefix("--") == Some(*name))
+    })
 }
 
 fn variable_of(arg: &Arg) -> Option<&str> {

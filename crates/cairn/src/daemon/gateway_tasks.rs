@@ -45,7 +45,7 @@ impl GatewayTasks {
         let swift = swift.context("cannot serve the Swift API")?;
         let cdn = tasks.listen(ListenerKind::Cdn, &addresses.cdn, "--cdn-listen").await;
         let cdn =
-            cdn.context("cannot serve public containers (disable them with --cdn-listen none)")?;
+            cdn.context("cannot serve Swift's CDN API (disable it with --cdn-listen none)")?;
         let website =
             tasks.listen(ListenerKind::Website, &addresses.website, "--website-listen").await;
         let website = website.context("cannot serve websites")?;

@@ -296,7 +296,7 @@ fn policy_width_warning(map: &ClusterMap) -> Option<String> {
     (width > volume_count).then(|| {
         format!(
             "the default policy {name} needs {width} volumes, but the cluster has {volume_count}: \
-             add volumes, or choose another default with `cairn policy set POLICY --default`"
+             add volumes, or choose another default with `cairn storage-policy set POLICY --default`"
         )
     })
 }

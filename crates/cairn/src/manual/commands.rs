@@ -6,8 +6,8 @@ use clap::{Arg, Command};
 #[test]
 fn the_page_of_commands_is_current() {
     let root = grammar();
-    // `policy` has the options of all commands that contact a cluster, and none of its own.
-    let client = root.find_subcommand("policy").unwrap();
+    // `storage-policy` has the options of all commands that contact a cluster, and none of its own.
+    let client = root.find_subcommand("storage-policy").unwrap();
     let global: Vec<&Arg> = client.get_arguments().filter(|arg| arg.is_global_set()).collect();
     let mut page = format!("## Global options\n\n{}", options(&global));
     page += &section(&root, "cairn", &global);

@@ -147,7 +147,9 @@ impl<'a> Planner<'a, '_> {
                 Some(name) if self.state.storage_policies.contains(name) => {
                     format!("storage policy {name}")
                 }
-                Some(name) => bail!("there is no storage policy {name}: see `cairn policy list`"),
+                Some(name) => {
+                    bail!("there is no storage policy {name}: see `cairn storage-policy list`")
+                }
             };
             self.add(bucket, BucketChange::StoragePolicy(policy), &detail);
         }

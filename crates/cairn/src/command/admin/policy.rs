@@ -1,4 +1,4 @@
-//! `cairn policy`.
+//! `cairn storage-policy`.
 
 use crate::{
     arguments::{PolicyAction, PolicyCommand},

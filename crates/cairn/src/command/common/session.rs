@@ -192,9 +192,10 @@ pub async fn name_missing_container(
         return advise_account_option(account_error, account).into();
     }
     let name = printable(&container.to_string_lossy());
-    // Scripts written for earlier releases match "no container".
     let account = printable(account.as_str());
-    let message = format!("no such bucket: there is no container {name} in account {account}");
+    // Scripts written for earlier releases match "no such bucket" or "no container".
+    let message =
+        format!("no such bucket: {name} in account {account} (in Swift's words, no container)");
     anyhow::Error::new(model::Error::not_found(Subject::Container, message))
 }
 

@@ -134,7 +134,7 @@ pub async fn set_policy(request: &UserRequest) -> HandlerResult {
     let policy = match (map.policy(&name), is_new) {
         (Ok(_), true) => {
             return Err(ConsoleError::invalid(
-                "a policy with this name already exists: use `cairn policy set POLICY METHOD` to change \
+                "a policy with this name already exists: use `cairn storage-policy set POLICY METHOD` to change \
                  it",
             ));
         }

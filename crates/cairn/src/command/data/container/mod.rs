@@ -1,4 +1,4 @@
-//! `cairn container`.
+//! `cairn bucket`.
 
 mod maintenance;
 mod rewind;

@@ -1,4 +1,4 @@
-//! `cairn container create`, `set` and `unset`.
+//! `cairn bucket create`, `set` and `unset`.
 
 use super::show;
 use crate::{
