@@ -55,6 +55,7 @@ fn main() -> ExitCode {
 fn parse() -> Result<(Cli, VariableUse, Vec<String>), clap::Error> {
     let variables = Variables::of_process();
     let command = arguments::with_help_layout(Cli::command());
+    let command = arguments::with_server_summary(command, std::env::args_os());
     let matches = variables.clean(command.clone()).try_get_matches().map_err(|error| {
         let Some(name) = variables.rejected(&command, &error) else { return error };
         let text = error.render().to_string();

@@ -26,6 +26,13 @@ The first start creates the data directory with six volumes, a single-node clust
 credentials file; later starts reuse them. When the server is ready, it prints its addresses. With
 --json, it prints one line: {\"ready\":true,\"address\":..,\"credentials\":..,..}.
 
+These environment variables have no flag:
+  CAIRN_S3_ACCESS_KEY  ID of an access key to create
+  CAIRN_S3_SECRET_KEY  Secret of that key, at least 8 characters
+  CAIRN_S3_BUCKETS     Buckets to create, separated by commas
+
+CAIRN_S3_ACCESS_KEY_FILE and CAIRN_S3_SECRET_KEY_FILE name files with the first two values.
+
 Examples:
   cairn server
   cairn server --data /srv/cairn --listen 127.0.0.1:0 --json

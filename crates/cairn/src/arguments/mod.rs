@@ -19,6 +19,7 @@ mod recovery;
 mod redundancy;
 mod remote;
 mod replication;
+mod server_summary;
 mod transfer;
 mod user;
 
@@ -60,6 +61,7 @@ pub use recovery::{
 pub use redundancy::{GoalArgs, RedundancyAction, RedundancyCommand};
 pub use remote::{AddRemoteArgs, RemoteAction, RemoteCommand};
 pub use replication::{ReplicationAction, ReplicationCommand, StartArgs};
+pub use server_summary::with_server_summary;
 pub use transfer::{GetArgs, PutArgs, RangeArg};
 pub use user::{ConsoleCommand, UserAccess, UserAction, UserCommand, UserKeyArgs, UserSelector};
 
