@@ -20,9 +20,8 @@ pub const FROZEN_UNTIL_THAWED: &str = "is frozen until somebody thaws it";
 /// Ends the rejection of a snapshot of a frozen container.
 pub const FROZEN_FOR_GOOD: &str = "is frozen for good";
 
-/// How the messages with those endings begin, in all releases. Another conflict may end with a name.
-const FROZEN_BEGINNINGS: [&str; 4] =
-    ["container ", "bucket ", "account ", "cannot start the snapshot: "];
+/// Begins the only conflicts about a container that end with a name. Add no other such conflict.
+const OTHER_JOB: &str = "another job ";
 
 const QUOTA_EXCEEDED: &str = "the write exceeds a quota";
 
@@ -96,10 +95,7 @@ impl Error {
         let message = without_trace_id(&self.message);
         match (self.kind, self.subject) {
             (Unavailable, Subject::Container) => Some(ErrorCondition::Frozen),
-            (Conflict, Subject::Container) if says_frozen(message) => Some(ErrorCondition::Frozen),
-            (Conflict, Subject::Container) => {
-                ReplicaRefusal::of_message(message).map(ErrorCondition::Replica)
-            }
+            (Conflict, Subject::Container) => container_conflict(message),
             (Exhausted, _) if message.starts_with(QUOTA_EXCEEDED) => {
                 Some(ErrorCondition::QuotaExceeded)
             }
@@ -125,10 +121,15 @@ fn without_trace_id(message: &str) -> &str {
     if is_trace_id { before } else { message }
 }
 
-fn says_frozen(message: &str) -> bool {
-    let has_beginning = FROZEN_BEGINNINGS.iter().any(|beginning| message.starts_with(beginning));
-    let has_ending = message.ends_with(FROZEN_UNTIL_THAWED) || message.ends_with(FROZEN_FOR_GOOD);
-    has_beginning && has_ending
+/// Only the ending identifies these conflicts, because a server may put the failed step before the message.
+fn container_conflict(message: &str) -> Option<ErrorCondition> {
+    if message.starts_with(OTHER_JOB) {
+        return None;
+    }
+    if message.ends_with(FROZEN_UNTIL_THAWED) || message.ends_with(FROZEN_FOR_GOOD) {
+        return Some(ErrorCondition::Frozen);
+    }
+    ReplicaRefusal::of_message(message).map(ErrorCondition::Replica)
 }
 
 fn asks_for_encryption(message: &str) -> bool {

@@ -61,7 +61,6 @@ impl ReplicaRefusal {
     }
 
     pub(super) fn of_message(message: &str) -> Option<Self> {
-        let rest = message.strip_prefix("container ")?;
-        Self::ALL.into_iter().find(|refusal| rest.ends_with(refusal.ending()))
+        Self::ALL.into_iter().find(|refusal| message.ends_with(refusal.ending()))
     }
 }

@@ -105,6 +105,7 @@ fn a_name_that_contains_a_text_is_not_taken_for_its_condition() {
             conflict(format!("bucket {name} is not empty: it holds 1 version; empty it first")),
             conflict(format!("container {name} is not empty: 1 versions are in it")),
             conflict(format!("another job has taken over the snapshot {name}")),
+            conflict(format!("another job has frozen container {name}")),
             Error::new(ErrorKind::Invalid, Subject::Policy, blocked),
             about(ErrorKind::Invalid, Subject::Policy),
             about(ErrorKind::Invalid, Subject::Request),
@@ -124,11 +125,12 @@ fn a_name_that_contains_a_text_is_not_taken_for_its_condition() {
 }
 
 #[test]
-fn the_state_machines_words_for_a_frozen_container_are_recognized() {
+fn a_frozen_container_is_recognized_in_each_wording() {
     for message in [
         "container c is frozen for good",
         "bucket c is frozen until somebody thaws it",
         "cannot start the snapshot: bucket c is frozen for good",
+        "cannot unpack object o for this call: bucket c is frozen until somebody thaws it",
     ] {
         assert_eq!(conflict(message).condition(), Some(ErrorCondition::Frozen), "{message}");
     }
