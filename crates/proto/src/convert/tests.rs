@@ -1,8 +1,56 @@
+//! The submodules have a round trip for each converted type. Their messages set every field to a value of its own,
+//! except the fields that the model does not have.
+
+mod auth;
+mod cluster;
+mod containers;
+mod maintenance;
+mod objects;
+mod replication;
+
 use super::*;
 use model::{
-    Checksum, ChecksumAlgorithm, Condition, Description, Header, Notes, Object, ObjectEntry,
-    Precondition, Version, VersionId,
+    Checksum, ChecksumAlgorithm, Condition, Description, Header, Method, Notes, Object,
+    ObjectEntry, Precondition, Version, VersionId, Versioning,
 };
+use std::fmt::Debug;
+
+/// Checks that `message` sets every field of a `T`, and that the `T` converts back to `message`.
+#[track_caller]
+fn round_trip<T, M>(message: M)
+where
+    T: TryFrom<M, Error: Debug> + Debug,
+    M: From<T> + Clone + PartialEq + Debug,
+{
+    round_trip_except::<T, M>(message, &[]);
+}
+
+/// Like [`round_trip`], but the fields in `unset` may have their default values.
+#[track_caller]
+fn round_trip_except<T, M>(message: M, unset: &[&str])
+where
+    T: TryFrom<M, Error: Debug> + Debug,
+    M: From<T> + Clone + PartialEq + Debug,
+{
+    let value = T::try_from(message.clone()).unwrap();
+    // The compiler cannot demand a new field of a `#[non_exhaustive]` type, but the debug output shows the field.
+    for line in format!("{value:#?}").lines() {
+        if let Some((field, text)) = line.trim().split_once(": ") {
+            let is_default = ["None,", "0,", "false,", "\"\",", "[],", "{},"].contains(&text);
+            assert!(!is_default || unset.contains(&field), "{field} is not set in {value:?}");
+        }
+    }
+    assert_eq!(M::from(value), message);
+}
+
+#[track_caller]
+fn assert_invalid<T: Debug>(result: Result<T, Error>, text: &str) {
+    assert_eq!(result.unwrap_err(), Error::invalid(text));
+}
+
+fn method(data: u8, parity: u8) -> String {
+    Method::Erasure { data, parity }.to_string()
+}
 
 fn property(key: &str, value: &str) -> v1::Property {
     v1::Property { key: key.into(), value: value.into() }
