@@ -13,6 +13,7 @@ fi
 root=$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)
 
 if [ -f "${HOME:-}/.cargo/env" ]; then
+    # shellcheck source=/dev/null
     . "$HOME/.cargo/env"
 fi
 if ! command -v cargo >/dev/null; then
@@ -21,16 +22,9 @@ if ! command -v cargo >/dev/null; then
 fi
 # Rust links with the C compiler, and a few dependencies contain C code.
 if ! command -v cc >/dev/null; then
-    as_root=
-    if [ "$(id -u)" -ne 0 ]; then
-        if ! command -v sudo >/dev/null; then
-            echo "error: a C compiler is missing; as root: apt-get install build-essential" >&2
-            exit 1
-        fi
-        as_root=sudo
-    fi
-    $as_root apt-get update
-    $as_root env DEBIAN_FRONTEND=noninteractive apt-get install --yes build-essential
+    # shellcheck source=deploy/apt.sh
+    . "$root/deploy/apt.sh"
+    install_packages build-essential
 fi
 
 cargo build --release --locked --package cairn --manifest-path "$root/Cargo.toml"

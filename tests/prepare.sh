@@ -1,5 +1,8 @@
 # Sourced: installs the missing Debian packages that the build and the tests need.
 
+# shellcheck source=deploy/apt.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../deploy/apt.sh"
+
 need() {
     local missing=()
     local package
@@ -7,11 +10,7 @@ need() {
         dpkg -s "$package" >/dev/null 2>&1 || missing+=("$package")
     done
     [ ${#missing[@]} -gt 0 ] || return 0
-    local as_root=()
-    [ "$(id -u)" = 0 ] || as_root=(sudo)
-    echo "installing ${missing[*]}"
-    "${as_root[@]}" apt-get update -qq
-    "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq "${missing[@]}" >/dev/null
+    install_packages "${missing[@]}"
 }
 
 if ! command -v cargo >/dev/null; then
