@@ -1,7 +1,8 @@
 #!/bin/sh
 # Builds Cairn and starts it on this machine as one process, with its data in ./cairn-data.
 # Needs Debian 12 and a Rust toolchain (https://rustup.rs), and installs a C compiler if there is none.
-# Arguments are passed to `cairn server`. Stop it with Ctrl-C; the same command restarts it with
+# --quick uses the build of tests/run, which is ready sooner and runs slower.
+# Other arguments are passed to `cairn server`. Stop it with Ctrl-C; the same command restarts it with
 # the same data.
 set -eu
 
@@ -27,7 +28,21 @@ if ! command -v cc >/dev/null; then
     install_packages build-essential
 fi
 
-cargo build --release --locked --package cairn --manifest-path "$root/Cargo.toml"
+is_quick=false
+for argument do
+    shift
+    if [ "$argument" = --quick ]; then is_quick=true; else set -- "$@" "$argument"; fi
+done
+
 target=${CARGO_TARGET_DIR:-$root/target}
-echo "The cairn binary is $target/release/cairn" >&2
-exec "$target/release/cairn" server "$@"
+if $is_quick; then
+    # With one small test among the targets, cargo selects the same features as for tests/run.
+    cargo build --workspace --bin cairn --test dependencies --locked --manifest-path "$root/Cargo.toml"
+    binary=$target/debug/cairn
+    echo "This build is not optimised, so the server is several times slower than without --quick." >&2
+else
+    cargo build --release --locked --package cairn --manifest-path "$root/Cargo.toml"
+    binary=$target/release/cairn
+fi
+echo "The cairn binary is $binary" >&2
+exec "$binary" server "$@"
