@@ -1,4 +1,17 @@
-//! Conversions between messages and [`model`] types. All input is validated here, once.
+//! Conversions between messages and [`model`] types. Decoding validates the message.
+//!
+//! Most conversions are one list of fields, for `convert!` or one of its two variants in `macros.rs`. A conversion is
+//! written by hand if its fields do not correspond one to one, are checked together, or serve an older re
+//!
+//! A forgotten field must not compile. So every conversion takes its message apart without `..`, and builds it without
+//! `..Default::default()`. Only a new field of a `#[non_exhaustive]` type escapes the compiler; the round trips in
+//! `tests` find that one.
+
+// A field that is taken out of a message and not used would be lost.
+#![deny(unused_variables)]
+
+#[macro_use]
+mod macros;
 
 mod bucket;
 mod cluster;
@@ -22,6 +35,7 @@ mod tests;
 mod upload;
 mod user;
 mod volume_status;
+mod wire;
 
 pub use bucket::{document_kind_from, document_kind_to};
 pub use lock::{lock_from, lock_to, retention_change_from, retention_change_to};
@@ -37,10 +51,10 @@ pub use revision::{
 pub use upload::{part_number, part_refs_from, upload_description_from};
 pub use user::{role_from, role_to};
 
-use crate::v1;
+use crate::v1::{self, metachunk::Rewritten};
 use model::{
     Account, BlobId, Container, ContainerEntry, ContainerId, Error, Extent, Frozen, JobId,
-    Metachunk, ObjectName, Properties, Versioning, VolumeId, WriteId,
+    Metachunk, Properties, Versioning, VolumeId, WriteId,
 };
 
 /// The number of [`Versioning::Paused`] in requests. Release 0.1 rejects it and all higher numbers.
@@ -64,18 +78,11 @@ fn unknown(label: &str, value: impl std::fmt::Display) -> Error {
     Error::invalid(format!("{label} {value} is not known to this release"))
 }
 
-fn names_from(names: &[String]) -> Result<Vec<ObjectName>, Error> {
-    names.iter().map(|name| name.parse()).collect()
-}
-
-fn names_to(names: &[ObjectName]) -> Vec<String> {
-    names.iter().map(ToString::to_string).collect()
-}
-
 /// Converts a list of keys and values. Rejects duplicate keys.
 fn pairs_from(list: Vec<v1::Property>, label: &str) -> Result<Properties, Error> {
     let count = list.len();
-    let pairs: Properties = list.into_iter().map(|p| (p.key, p.value)).collect();
+    let pairs: Properties =
+        list.into_iter().map(|v1::Property { key, value }| (key, value)).collect();
     if pairs.len() != count {
         return Err(Error::invalid(format!("duplicate {label} key in the request")));
     }
@@ -94,66 +101,16 @@ pub fn properties_to(properties: Properties) -> Vec<v1::Property> {
     properties.into_iter().map(|(key, value)| v1::Property { key, value }).collect()
 }
 
-impl TryFrom<v1::Account> for Account {
-    type Error = Error;
-    fn try_from(m: v1::Account) -> Result<Self, Error> {
-        Ok(Self {
-            name: m.name.parse()?,
-            containers: m.containers,
-            objects: m.objects,
-            bytes: m.bytes,
-            live_objects: m.live_objects,
-            live_bytes: m.live_bytes,
-            created: m.created,
-            properties: properties_from(m.properties)?,
-        })
-    }
-}
+convert!(Account <=> v1::Account {
+    name, containers, objects, bytes, live_objects, live_bytes, created,
+    properties: (properties_from, properties_to),
+} message_only {
+    suspended: false,
+});
 
-impl From<Account> for v1::Account {
-    fn from(a: Account) -> Self {
-        Self {
-            name: a.name.to_string(),
-            containers: a.containers,
-            objects: a.objects,
-            bytes: a.bytes,
-            live_objects: a.live_objects,
-            live_bytes: a.live_bytes,
-            created: a.created,
-            properties: properties_to(a.properties),
-            suspended: false,
-        }
-    }
-}
-
-impl TryFrom<v1::ContainerEntry> for ContainerEntry {
-    type Error = Error;
-    fn try_from(m: v1::ContainerEntry) -> Result<Self, Error> {
-        Ok(Self {
-            name: m.name.parse()?,
-            objects: m.objects,
-            bytes: m.bytes,
-            live_objects: m.live_objects,
-            live_bytes: m.live_bytes,
-            modified: m.modified,
-            created: m.created,
-        })
-    }
-}
-
-impl From<ContainerEntry> for v1::ContainerEntry {
-    fn from(c: ContainerEntry) -> Self {
-        Self {
-            name: c.name.to_string(),
-            objects: c.objects,
-            bytes: c.bytes,
-            live_objects: c.live_objects,
-            live_bytes: c.live_bytes,
-            modified: c.modified,
-            created: c.created,
-        }
-    }
-}
+convert!(ContainerEntry <=> v1::ContainerEntry {
+    name, objects, bytes, live_objects, live_bytes, modified, created,
+});
 
 /// Decodes a versioning mode from its number in a request.
 pub fn versioning_from(number: i64) -> Result<Versioning, Error> {
@@ -176,26 +133,51 @@ pub fn versioning_to(versioning: Versioning) -> i64 {
 impl TryFrom<v1::Container> for Container {
     type Error = Error;
     fn try_from(m: v1::Container) -> Result<Self, Error> {
+        let v1::Container {
+            id,
+            account,
+            name,
+            incarnation,
+            created,
+            modified,
+            policy,
+            versioning,
+            quota,
+            objects,
+            bytes,
+            properties,
+            snapshot_of,
+            live_objects,
+            live_bytes,
+            exact_versioning,
+            lock,
+            uploading,
+            documents,
+            role: _,
+            lost_history: _,
+            history_since: _,
+            frozen,
+        } = m;
         Ok(Self {
-            id: ContainerId::try_from(&m.id[..])?,
-            account: m.account.parse()?,
-            name: m.name.parse()?,
-            incarnation: m.incarnation,
-            created: m.created,
-            modified: m.modified,
-            policy: m.policy.map(|p| p.parse()).transpose()?,
-            versioning: versioning_from(m.exact_versioning.unwrap_or(m.versioning))?,
-            lock: m.lock.map(TryInto::try_into).transpose()?,
-            quota: m.quota,
-            objects: m.objects,
-            bytes: m.bytes,
-            live_objects: m.live_objects,
-            live_bytes: m.live_bytes,
-            uploading: m.uploading,
-            documents: bucket::documents_from(m.documents),
-            frozen: m.frozen.map_or(Ok(Frozen::No), TryInto::try_into)?,
-            snapshot_of: m.snapshot_of.map(|id| ContainerId::try_from(&id[..])).transpose()?,
-            properties: properties_from(m.properties)?,
+            id: ContainerId::try_from(&id[..])?,
+            account: account.parse()?,
+            name: name.parse()?,
+            incarnation,
+            created,
+            modified,
+            policy: policy.map(|p| p.parse()).transpose()?,
+            versioning: versioning_from(exact_versioning.unwrap_or(versioning))?,
+            lock: lock.map(TryInto::try_into).transpose()?,
+            quota,
+            objects,
+            bytes,
+            live_objects,
+            live_bytes,
+            uploading,
+            documents: bucket::documents_from(documents),
+            frozen: frozen.map_or(Ok(Frozen::No), TryInto::try_into)?,
+            snapshot_of: snapshot_of.map(|id| ContainerId::try_from(&id[..])).transpose()?,
+            properties: properties_from(properties)?,
         })
     }
 }
@@ -205,8 +187,8 @@ impl TryFrom<v1::container::Frozen> for Frozen {
     fn try_from(m: v1::container::Frozen) -> Result<Self, Error> {
         use v1::container::Frozen as Message;
         Ok(match m {
-            Message::FrozenUntil(lease) => {
-                Self::Lease { job: JobId::try_from(&lease.job[..])?, until: lease.until }
+            Message::FrozenUntil(v1::FreezeLease { job, until }) => {
+                Self::Lease { job: JobId::try_from(&job[..])?, until }
             }
             Message::FrozenForever(true) => Self::Forever,
             Message::FrozenForever(false) => Self::No,
@@ -260,21 +242,23 @@ impl From<Container> for v1::Container {
 impl TryFrom<v1::Metachunk> for Metachunk {
     type Error = Error;
     fn try_from(m: v1::Metachunk) -> Result<Self, Error> {
-        if m.volumes.len() > model::MAX_WIDTH || m.rewritten.len() > model::MAX_WIDTH {
+        let v1::Metachunk { length, write, volumes, rewritten } = m;
+        if volumes.len() > model::MAX_WIDTH || rewritten.len() > model::MAX_WIDTH {
             return Err(Error::invalid(format!(
                 "a metachunk has {} positions; at most {} are possible",
-                m.volumes.len(),
+                volumes.len(),
                 model::MAX_WIDTH
             )));
         }
         Ok(Self {
-            length: m.length,
-            write: WriteId(m.write),
-            volumes: m.volumes.into_iter().map(|v| (v != 0).then_some(VolumeId(v))).collect(),
-            rewritten: m
-                .rewritten
+            length,
+            write: WriteId(write),
+            volumes: volumes.into_iter().map(|v| (v != 0).then_some(VolumeId(v))).collect(),
+            rewritten: rewritten
                 .into_iter()
-                .map(|r| Ok((narrow(r.position, "position")?, WriteId(r.write))))
+                .map(|Rewritten { position, write }| {
+                    Ok((narrow(position, "position")?, WriteId(write)))
+                })
                 .collect::<Result<_, Error>>()?,
         })
     }
@@ -282,7 +266,7 @@ impl TryFrom<v1::Metachunk> for Metachunk {
 
 impl From<Metachunk> for v1::Metachunk {
     fn from(m: Metachunk) -> Self {
-        let rewritten = |(position, write): (u8, WriteId)| v1::metachunk::Rewritten {
+        let rewritten = |(position, write): (u8, WriteId)| Rewritten {
             position: position.into(),
             write: write.0,
         };
@@ -298,23 +282,20 @@ impl From<Metachunk> for v1::Metachunk {
 impl TryFrom<v1::Extent> for Extent {
     type Error = Error;
     fn try_from(m: v1::Extent) -> Result<Self, Error> {
-        if m.metachunks.len() > MAX_METACHUNKS {
+        let v1::Extent { blob, origin, policy, chunk_method, chunk_blocks, metachunks } = m;
+        if metachunks.len() > MAX_METACHUNKS {
             return Err(Error::invalid(format!(
                 "an extent has {} metachunks; at most {MAX_METACHUNKS} fit in a message",
-                m.metachunks.len()
+                metachunks.len()
             )));
         }
         Ok(Self {
-            blob: BlobId::try_from(&m.blob[..])?,
-            origin: BlobId::try_from(&m.origin[..])?,
-            policy: m.policy.parse()?,
-            method: m.chunk_method.parse()?,
-            chunk_blocks: m.chunk_blocks,
-            metachunks: m
-                .metachunks
-                .into_iter()
-                .map(TryInto::try_into)
-                .collect::<Result<_, _>>()?,
+            blob: BlobId::try_from(&blob[..])?,
+            origin: BlobId::try_from(&origin[..])?,
+            policy: policy.parse()?,
+            method: chunk_method.parse()?,
+            chunk_blocks,
+            metachunks: metachunks.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
         })
     }
 }
@@ -331,3 +312,5 @@ impl From<Extent> for v1::Extent {
         }
     }
 }
+
+impl_wire!(Extent: TryFrom<v1::Extent>);

@@ -18,7 +18,9 @@ pub fn document_kind_to(kind: DocumentKind) -> i32 {
 /// Decodes a container's list of bucket configurations. Kinds of later releases are left out, so that applications can
 /// still use the container.
 pub(super) fn documents_from(list: Vec<v1::DocumentRevision>) -> Documents {
-    list.into_iter().filter_map(|m| Some((document_kind_from(m.kind).ok()?, m.revision))).collect()
+    let known =
+        |v1::DocumentRevision { kind, revision }| Some((document_kind_from(kind).ok()?, revision));
+    list.into_iter().filter_map(known).collect()
 }
 
 pub(super) fn documents_to(documents: Documents) -> Vec<v1::DocumentRevision> {
@@ -27,44 +29,27 @@ pub(super) fn documents_to(documents: Documents) -> Vec<v1::DocumentRevision> {
     documents.into_iter().map(to_message).collect()
 }
 
-impl TryFrom<v1::Claim> for Claim {
-    type Error = Error;
-    fn try_from(m: v1::Claim) -> Result<Self, Error> {
-        Ok(Self { account: m.account.parse()?, time: m.time })
-    }
-}
+convert!(Claim <=> v1::Claim { account, time });
 
-impl From<Claim> for v1::Claim {
-    fn from(claim: Claim) -> Self {
-        Self { account: claim.account.to_string(), time: claim.time }
-    }
-}
-
-impl TryFrom<v1::AccessKey> for AccessKey {
-    type Error = Error;
-    fn try_from(m: v1::AccessKey) -> Result<Self, Error> {
-        let v1::AccessKey { id, user, created, enabled, policy, .. } = m;
-        Ok(Self { id: id.parse()?, user: user.parse()?, created, enabled, policy })
-    }
-}
-
-impl From<AccessKey> for v1::AccessKey {
-    fn from(AccessKey { id, user, created, enabled, policy }: AccessKey) -> Self {
-        Self {
-            id: id.to_string(),
-            user: user.to_string(),
-            created,
-            enabled,
-            policy,
-            ..Self::default()
-        }
-    }
-}
+convert!(AccessKey <=> v1::AccessKey {
+    id, user, created, enabled, policy,
+} message_only {
+    expires: None,
+    is_created_by_user: false,
+});
 
 impl TryFrom<v1::AccessKey> for AccessKeyDetails {
     type Error = Error;
     fn try_from(m: v1::AccessKey) -> Result<Self, Error> {
-        let v1::AccessKey { expires, is_created_by_user, .. } = m;
+        let v1::AccessKey {
+            expires,
+            is_created_by_user,
+            id: _,
+            user: _,
+            created: _,
+            enabled: _,
+            policy: _,
+        } = m;
         let mut details = Self::new(m.try_into()?);
         details.expires = expires;
         details.is_created_by_user = is_created_by_user;

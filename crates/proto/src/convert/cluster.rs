@@ -1,13 +1,18 @@
 //! The cluster map and its parts.
 
-use super::{missing, narrow, volume_status::convert_same_fields};
+use super::{
+    missing, narrow,
+    wire::{decode, encode},
+};
 use crate::v1;
 use model::{
-    Administrative, ClusterId, ClusterMap, Error, Liveness, Node, NodeId, Partition, PartitionId,
+    Administrative, ClusterId, ClusterMap, Error, Liveness, Node, Partition, PartitionId,
     PartitionTable, Policy, Slot, SmallObjects, Volume, VolumeId, clock::ClockStep,
 };
 
-convert_same_fields!(ClockStep, v1::ClockStep: before, after, micros);
+convert_infallible!(ClockStep <=> v1::ClockStep { before, after, micros });
+convert!(Node <=> v1::Node { id, address });
+convert!(Partition <=> v1::Partition { id, members });
 
 impl TryFrom<v1::Administrative> for Administrative {
     type Error = Error;
@@ -36,19 +41,35 @@ impl From<Administrative> for v1::Administrative {
 impl TryFrom<v1::Volume> for Volume {
     type Error = Error;
     fn try_from(m: v1::Volume) -> Result<Self, Error> {
+        let v1::Volume {
+            id,
+            identity,
+            address,
+            location,
+            capacity,
+            free,
+            score,
+            up,
+            administrative,
+            trouble,
+            standing,
+            vitals,
+        } = m;
         Ok(Self {
-            id: VolumeId(m.id),
-            administrative: m.administrative().try_into()?,
-            identity: m.identity,
-            address: m.address,
-            location: m.location.parse()?,
-            capacity: m.capacity,
-            free: m.free,
-            score: narrow(m.score.min(100), "score")?,
-            liveness: if m.up { Liveness::Up } else { Liveness::Down },
-            trouble: (!m.trouble.is_empty()).then_some(m.trouble),
-            standing: m.standing.unwrap_or_default().try_into()?,
-            vitals: m.vitals.map(Into::into).unwrap_or_default(),
+            id: VolumeId(id),
+            administrative: v1::Administrative::try_from(administrative)
+                .unwrap_or_default()
+                .try_into()?,
+            identity,
+            address,
+            location: location.parse()?,
+            capacity,
+            free,
+            score: narrow(score.min(100), "score")?,
+            liveness: if up { Liveness::Up } else { Liveness::Down },
+            trouble: (!trouble.is_empty()).then_some(trouble),
+            standing: standing.unwrap_or_default().try_into()?,
+            vitals: vitals.map(Into::into).unwrap_or_default(),
         })
     }
 }
@@ -75,18 +96,13 @@ impl From<Volume> for v1::Volume {
 impl TryFrom<v1::Policy> for Policy {
     type Error = Error;
     fn try_from(m: v1::Policy) -> Result<Self, Error> {
-        let small = match (m.small_bytes, m.small_policy) {
+        let v1::Policy { name, chunk_method, chunk_blocks, small_bytes, small_policy } = m;
+        let small = match (small_bytes, small_policy) {
             (Some(bytes), Some(policy)) => Some(SmallObjects { bytes, policy: policy.parse()? }),
             (None, None) => None,
             _ => return Err(missing("small_bytes or no small_policy; set both or neither")),
         };
-        Self {
-            name: m.name.parse()?,
-            method: m.chunk_method.parse()?,
-            chunk_blocks: m.chunk_blocks,
-            small,
-        }
-        .checked()
+        Self { name: name.parse()?, method: chunk_method.parse()?, chunk_blocks, small }.checked()
     }
 }
 
@@ -106,34 +122,41 @@ impl From<Policy> for v1::Policy {
 impl TryFrom<v1::ClusterMap> for ClusterMap {
     type Error = Error;
     fn try_from(m: v1::ClusterMap) -> Result<Self, Error> {
-        let slot =
-            |r: v1::SlotRange| Ok((Slot(narrow(r.first, "slot")?), PartitionId(r.partition)));
+        let v1::ClusterMap {
+            epoch,
+            cluster,
+            nodes,
+            volumes,
+            policies,
+            default_policy,
+            partitions,
+            slots,
+            time: _,
+            small_bytes: _,
+            classes,
+            goals: _,
+            level: _,
+            policies_bind_all: _,
+            clock_steps: _,
+            log_time_ahead: _,
+        } = m;
+        let slot = |v1::SlotRange { first, partition }| {
+            Ok((Slot(narrow(first, "slot")?), PartitionId(partition)))
+        };
         Ok(Self {
-            epoch: m.epoch,
-            cluster: ClusterId::try_from(&m.cluster[..])?,
-            nodes: m
-                .nodes
-                .into_iter()
-                .map(|n| Node { id: NodeId(n.id), address: n.address })
-                .collect(),
-            volumes: m.volumes.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
-            policies: m.policies.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
-            classes: m
-                .classes
+            epoch,
+            cluster: ClusterId::try_from(&cluster[..])?,
+            nodes: decode(nodes)?,
+            volumes: volumes.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
+            policies: policies.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
+            classes: classes
                 .iter()
                 .map(|(policy, class)| Ok((policy.parse()?, class.parse()?)))
                 .collect::<Result<_, Error>>()?,
-            default_policy: m.default_policy.parse()?,
-            partitions: m
-                .partitions
-                .into_iter()
-                .map(|p| Partition {
-                    id: PartitionId(p.id),
-                    members: p.members.into_iter().map(NodeId).collect(),
-                })
-                .collect(),
+            default_policy: default_policy.parse()?,
+            partitions: decode(partitions)?,
             slots: PartitionTable::from_ranges(
-                m.slots.into_iter().map(slot).collect::<Result<_, Error>>()?,
+                slots.into_iter().map(slot).collect::<Result<_, Error>>()?,
             )?,
         })
     }
@@ -151,11 +174,7 @@ impl From<ClusterMap> for v1::ClusterMap {
             log_time_ahead: 0,
             epoch: map.epoch,
             cluster: map.cluster.0.to_vec(),
-            nodes: map
-                .nodes
-                .into_iter()
-                .map(|n| v1::Node { id: n.id.0, address: n.address })
-                .collect(),
+            nodes: encode(map.nodes),
             volumes: map.volumes.into_iter().map(Into::into).collect(),
             policies: map.policies.into_iter().map(Into::into).collect(),
             classes: map
@@ -164,14 +183,7 @@ impl From<ClusterMap> for v1::ClusterMap {
                 .map(|(policy, class)| (policy.to_string(), class.to_string()))
                 .collect(),
             default_policy: map.default_policy.to_string(),
-            partitions: map
-                .partitions
-                .into_iter()
-                .map(|p| v1::Partition {
-                    id: p.id.0,
-                    members: p.members.into_iter().map(|n| n.0).collect(),
-                })
-                .collect(),
+            partitions: encode(map.partitions),
             slots: map
                 .slots
                 .ranges()

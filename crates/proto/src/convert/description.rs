@@ -21,44 +21,30 @@ fn headers_to(headers: Headers) -> Vec<v1::Property> {
     headers.into_iter().map(property).collect()
 }
 
-impl From<v1::Notes> for Notes {
-    fn from(m: v1::Notes) -> Self {
-        Self { bytes: m.bytes, etag: m.etag, link: m.link }
-    }
+convert_infallible!(Notes <=> v1::Notes { bytes, etag, link });
+
+fn algorithm_from(number: u32) -> Result<ChecksumAlgorithm, Error> {
+    let known = number.checked_sub(1).and_then(|at| ChecksumAlgorithm::ALL.get(at as usize));
+    known.copied().ok_or_else(|| unknown("checksum algorithm", number))
 }
 
-impl From<Notes> for v1::Notes {
-    fn from(n: Notes) -> Self {
-        Self { bytes: n.bytes, etag: n.etag, link: n.link }
-    }
+fn algorithm_to(algorithm: ChecksumAlgorithm) -> u32 {
+    algorithm as u32 + 1
 }
 
-impl TryFrom<v1::Checksum> for Checksum {
-    type Error = Error;
-    fn try_from(m: v1::Checksum) -> Result<Self, Error> {
-        let known =
-            m.algorithm.checked_sub(1).and_then(|at| ChecksumAlgorithm::ALL.get(at as usize));
-        let algorithm = *known.ok_or_else(|| unknown("checksum algorithm", m.algorithm))?;
-        Ok(Self { algorithm, composite: m.composite, value: m.value })
-    }
-}
-
-impl From<Checksum> for v1::Checksum {
-    fn from(c: Checksum) -> Self {
-        Self { algorithm: c.algorithm as u32 + 1, composite: c.composite, value: c.value }
-    }
-}
+convert!(Checksum <=> v1::Checksum { algorithm: (algorithm_from, algorithm_to), composite, value });
 
 impl TryFrom<v1::Description> for Description {
     type Error = Error;
     fn try_from(m: v1::Description) -> Result<Self, Error> {
+        let v1::Description { media_type, notes, checksum, headers, tags, properties } = m;
         let description = Self {
-            media_type: m.media_type,
-            notes: m.notes.unwrap_or_default().into(),
-            checksum: m.checksum.map(TryInto::try_into).transpose()?,
-            headers: headers_from(m.headers)?,
-            tags: pairs_from(m.tags, "tag")?,
-            properties: pairs_from(m.properties, "property")?,
+            media_type,
+            notes: notes.unwrap_or_default().into(),
+            checksum: checksum.map(TryInto::try_into).transpose()?,
+            headers: headers_from(headers)?,
+            tags: pairs_from(tags, "tag")?,
+            properties: pairs_from(properties, "property")?,
         };
         description.check()?;
         Ok(description)
@@ -81,12 +67,15 @@ impl From<Description> for v1::Description {
 impl TryFrom<v1::DescriptionChanges> for DescriptionChanges {
     type Error = Error;
     fn try_from(m: v1::DescriptionChanges) -> Result<Self, Error> {
+        let v1::DescriptionChanges { media_type, notes, headers, tags, properties } = m;
         let changes = Self {
-            media_type: m.media_type,
-            notes: m.notes.map(Into::into),
-            headers: m.headers.map(|headers| headers_from(headers.list)).transpose()?,
-            tags: m.tags.map(|tags| pairs_from(tags.list, "tag")).transpose()?,
-            properties: m.properties.map(|p| properties_from(p.list)).transpose()?,
+            media_type,
+            notes: notes.map(Into::into),
+            headers: headers.map(|v1::Properties { list }| headers_from(list)).transpose()?,
+            tags: tags.map(|v1::Properties { list }| pairs_from(list, "tag")).transpose()?,
+            properties: properties
+                .map(|v1::Properties { list }| properties_from(list))
+                .transpose()?,
         };
         changes.clone().apply_to(Description::default()).check()?;
         Ok(changes)

@@ -1,6 +1,6 @@
 //! Redundancy goals, and the census's sums of stored data.
 
-use super::{missing, narrow};
+use super::{missing, narrow, wire::Narrow};
 use crate::v1::{
     self,
     census::{Kind, Stored},
@@ -23,43 +23,25 @@ impl TryFrom<v1::Goal> for Goal {
     type Error = Error;
 
     fn try_from(m: v1::Goal) -> Result<Self, Error> {
+        let v1::Goal { policy, hosts, disks, replaces, epoch } = m;
         Ok(Self {
-            policy: m.policy.parse()?,
+            policy: policy.parse()?,
             failures: Failures {
-                hosts: narrow(m.hosts, "the number of host failures")?,
-                disks: narrow(m.disks, "the number of disk failures")?,
+                hosts: narrow(hosts, "the number of host failures")?,
+                disks: narrow(disks, "the number of disk failures")?,
             },
-            replaces: m.replaces.iter().map(|name| name.parse()).collect::<Result<_, _>>()?,
-            epoch: m.epoch,
+            replaces: replaces.iter().map(|name| name.parse()).collect::<Result<_, _>>()?,
+            epoch,
         })
     }
 }
 
-impl From<Goals> for v1::Goals {
-    fn from(value: Goals) -> Self {
-        let former = value.former_defaults.iter().map(|(name, time)| (name.to_string(), *time));
-        Self {
-            goals: value.goals.into_iter().map(Into::into).collect(),
-            former_defaults: former.collect(),
-            restored_epoch: value.restored_epoch,
-            min_parity: value.min_parity.into(),
-        }
-    }
-}
+impl_wire!(Goal: TryFrom<v1::Goal>);
 
-impl TryFrom<v1::Goals> for Goals {
-    type Error = Error;
-
-    fn try_from(m: v1::Goals) -> Result<Self, Error> {
-        let former = m.former_defaults.iter().map(|(name, time)| Ok((name.parse()?, *time)));
-        Ok(Self {
-            goals: m.goals.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
-            former_defaults: former.collect::<Result<_, Error>>()?,
-            restored_epoch: m.restored_epoch,
-            min_parity: narrow(m.min_parity, "the minimum parity")?,
-        })
-    }
-}
+convert!(Goals <=> v1::Goals {
+    goals, former_defaults, restored_epoch,
+    min_parity: Narrow("the minimum parity"),
+});
 
 impl From<StoredData> for Stored {
     fn from(data: StoredData) -> Self {
@@ -89,22 +71,36 @@ impl TryFrom<Stored> for StoredData {
     type Error = Error;
 
     fn try_from(m: Stored) -> Result<Self, Error> {
+        let Stored {
+            policy,
+            method,
+            class,
+            kind,
+            margins,
+            objects,
+            bytes,
+            stored_bytes,
+            locked_objects,
+            locked_bytes,
+        } = m;
         Ok(Self {
-            kind: match m.kind() {
+            kind: match Kind::try_from(kind).unwrap_or_default() {
                 Kind::Plain => DataKind::Plain,
                 Kind::Linked => DataKind::Linked,
                 Kind::Packed => DataKind::Packed,
                 Kind::Inline => DataKind::Inline,
                 Kind::Upload => DataKind::Upload,
             },
-            policy: m.policy.parse()?,
-            method: m.method.map(|method| method.parse()).transpose()?,
-            class: m.class.map(|class| class.parse()).transpose()?,
-            margins: m.margins.first_chunk().copied().ok_or_else(|| missing("margins"))?,
-            objects: m.objects,
-            bytes: m.bytes,
-            stored_bytes: m.stored_bytes,
-            locked: LockedData { objects: m.locked_objects, bytes: m.locked_bytes },
+            policy: policy.parse()?,
+            method: method.map(|method| method.parse()).transpose()?,
+            class: class.map(|class| class.parse()).transpose()?,
+            margins: margins.first_chunk().copied().ok_or_else(|| missing("margins"))?,
+            objects,
+            bytes,
+            stored_bytes,
+            locked: LockedData { objects: locked_objects, bytes: locked_bytes },
         })
     }
 }
+
+impl_wire!(StoredData: TryFrom<Stored>);

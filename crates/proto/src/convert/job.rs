@@ -1,36 +1,44 @@
 //! Jobs and events.
 
-use super::{document_kind_from, id_from, id_to, missing, narrow, unknown};
+use super::{document_kind_from, id_from, id_to, missing, unknown, wire::Narrow};
 use crate::v1;
 use model::{
     Error, Event, EventId, EventKind, Job, JobCounts, JobId, JobKind, JobStep, Pass, Version,
     VersionId,
 };
 
-fn counts_from(message: Option<v1::JobCounts>) -> JobCounts {
-    let v1::JobCounts { seen, done, failed } = message.unwrap_or_default();
-    JobCounts { seen, done, failed }
-}
-
-fn counts_to(JobCounts { seen, done, failed }: JobCounts) -> v1::JobCounts {
-    v1::JobCounts { seen, done, failed }
-}
+convert_infallible!(JobCounts <=> v1::JobCounts { seen, done, failed });
 
 impl TryFrom<v1::Job> for Job {
     type Error = Error;
     fn try_from(m: v1::Job) -> Result<Self, Error> {
+        let v1::Job {
+            kind,
+            account,
+            container,
+            document,
+            holder,
+            due,
+            cursor,
+            counts,
+            last_ended,
+            last_counts,
+            waiting,
+            dropped,
+        } = m;
         Ok(Self {
-            kind: document_kind_from(m.kind)?.job().ok_or_else(|| unknown("job", m.kind))?,
-            account: m.account.parse()?,
-            container: m.container.parse()?,
-            document: m.document,
-            holder: m.holder.as_deref().map(JobId::try_from).transpose()?,
-            due: m.due,
-            cursor: m.cursor,
-            counts: counts_from(m.counts),
-            last: m.last_ended.map(|ended| Pass { ended, counts: counts_from(m.last_counts) }),
-            waiting: m.waiting,
-            dropped: m.dropped,
+            kind: document_kind_from(kind)?.job().ok_or_else(|| unknown("job", kind))?,
+            account: account.parse()?,
+            container: container.parse()?,
+            document,
+            holder: holder.as_deref().map(JobId::try_from).transpose()?,
+            due,
+            cursor,
+            counts: counts.unwrap_or_default().into(),
+            last: last_ended
+                .map(|ended| Pass { ended, counts: last_counts.unwrap_or_default().into() }),
+            waiting,
+            dropped,
         })
     }
 }
@@ -48,9 +56,9 @@ impl From<Job> for v1::Job {
             holder: job.holder.map(|holder| holder.0.to_vec()),
             due: job.due,
             cursor: job.cursor,
-            counts: Some(counts_to(job.counts)),
+            counts: Some(job.counts.into()),
             last_ended: job.last.map(|pass| pass.ended),
-            last_counts: job.last.map(|pass| counts_to(pass.counts)),
+            last_counts: job.last.map(|pass| pass.counts.into()),
             waiting: job.waiting,
             dropped: job.dropped,
         }
@@ -60,7 +68,8 @@ impl From<Job> for v1::Job {
 impl TryFrom<v1::Jobs> for Vec<Job> {
     type Error = Error;
     fn try_from(m: v1::Jobs) -> Result<Self, Error> {
-        m.jobs.into_iter().map(TryInto::try_into).collect()
+        let v1::Jobs { jobs } = m;
+        jobs.into_iter().map(TryInto::try_into).collect()
     }
 }
 
@@ -72,10 +81,11 @@ impl From<Vec<Job>> for v1::Jobs {
 
 impl From<v1::JobStep> for JobStep {
     fn from(m: v1::JobStep) -> Self {
-        let counts = counts_from(m.counts);
-        match m.cursor {
-            Some(cursor) => Self::Hold { lease: m.wait, cursor, counts },
-            None => Self::End { counts, pause: m.wait },
+        let v1::JobStep { counts, cursor, wait } = m;
+        let counts = counts.unwrap_or_default().into();
+        match cursor {
+            Some(cursor) => Self::Hold { lease: wait, cursor, counts },
+            None => Self::End { counts, pause: wait },
         }
     }
 }
@@ -86,41 +96,42 @@ impl From<JobStep> for v1::JobStep {
             JobStep::Hold { lease, cursor, counts } => (counts, Some(cursor), lease),
             JobStep::End { counts, pause } => (counts, None, pause),
         };
-        Self { counts: Some(counts_to(counts)), cursor, wait }
+        Self { counts: Some(counts.into()), cursor, wait }
     }
 }
 
-impl TryFrom<v1::EventId> for EventId {
-    type Error = Error;
-    fn try_from(m: v1::EventId) -> Result<Self, Error> {
-        Ok(Self { sequence: m.sequence, number: narrow(m.number, "event number")? })
-    }
-}
-
-impl From<EventId> for v1::EventId {
-    fn from(id: EventId) -> Self {
-        Self { sequence: id.sequence, number: id.number.into() }
-    }
-}
+convert!(EventId <=> v1::EventId { sequence, number: Narrow("event number") });
 
 impl TryFrom<v1::Event> for Event {
     type Error = Error;
     fn try_from(m: v1::Event) -> Result<Self, Error> {
+        let v1::Event {
+            id,
+            kind,
+            time,
+            object,
+            version_kind,
+            version,
+            size,
+            etag,
+            cause,
+            alias: _,
+        } = m;
         Ok(Self {
-            kind: match m.kind() {
+            kind: match v1::EventKind::try_from(kind).unwrap_or_default() {
                 v1::EventKind::Stored => EventKind::Stored,
                 v1::EventKind::Completed => EventKind::Completed,
                 v1::EventKind::Removed => EventKind::Removed,
                 v1::EventKind::Marked => EventKind::Marked,
-                v1::EventKind::Unspecified => return Err(unknown("event kind", m.kind)),
+                v1::EventKind::Unspecified => return Err(unknown("event kind", kind)),
             },
-            id: m.id.ok_or_else(|| missing("id"))?.try_into()?,
-            time: m.time,
-            object: m.object.parse()?,
-            version: id_from(m.version_kind, Version(m.version))?,
-            size: m.size,
-            etag: m.etag,
-            cause: m.cause.ok_or_else(|| missing("cause"))?.try_into()?,
+            id: id.ok_or_else(|| missing("id"))?.try_into()?,
+            time,
+            object: object.parse()?,
+            version: id_from(version_kind, Version(version))?,
+            size,
+            etag,
+            cause: cause.ok_or_else(|| missing("cause"))?.try_into()?,
         })
     }
 }

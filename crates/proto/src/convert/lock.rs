@@ -35,7 +35,7 @@ pub fn lock_to(lock: Lock) -> Option<v1::Lock> {
 pub fn retention_change_from(
     message: Option<v1::RetentionChange>,
 ) -> Result<Option<Option<Retention>>, Error> {
-    message.map(|change| change.to.map(TryInto::try_into).transpose()).transpose()
+    message.map(|v1::RetentionChange { to }| to.map(TryInto::try_into).transpose()).transpose()
 }
 
 /// The reverse of [`retention_change_from`].
@@ -43,50 +43,27 @@ pub fn retention_change_to(change: Option<Option<Retention>>) -> Option<v1::Rete
     change.map(|to| v1::RetentionChange { to: to.map(Into::into) })
 }
 
-impl TryFrom<v1::Retention> for Retention {
-    type Error = Error;
-    fn try_from(m: v1::Retention) -> Result<Self, Error> {
-        Ok(Self { mode: mode_from(m.mode)?, until: m.until })
-    }
+convert!(Retention <=> v1::Retention { mode: (mode_from, mode_to), until });
+
+fn period_from(message: Option<default_retention::Period>) -> Result<Period, Error> {
+    let period = match message.ok_or_else(|| missing("period"))? {
+        default_retention::Period::Days(days) => Period::Days(days),
+        default_retention::Period::Years(years) => Period::Years(years),
+    };
+    period.check()?;
+    Ok(period)
 }
 
-impl From<Retention> for v1::Retention {
-    fn from(r: Retention) -> Self {
-        Self { mode: mode_to(r.mode), until: r.until }
-    }
+fn period_to(period: Period) -> Option<default_retention::Period> {
+    Some(match period {
+        Period::Days(days) => default_retention::Period::Days(days),
+        Period::Years(years) => default_retention::Period::Years(years),
+    })
 }
 
-impl TryFrom<v1::DefaultRetention> for DefaultRetention {
-    type Error = Error;
-    fn try_from(m: v1::DefaultRetention) -> Result<Self, Error> {
-        let period = match m.period.ok_or_else(|| missing("period"))? {
-            default_retention::Period::Days(days) => Period::Days(days),
-            default_retention::Period::Years(years) => Period::Years(years),
-        };
-        period.check()?;
-        Ok(Self { mode: mode_from(m.mode)?, period })
-    }
-}
+convert!(DefaultRetention <=> v1::DefaultRetention {
+    period: (period_from, period_to),
+    mode: (mode_from, mode_to),
+});
 
-impl From<DefaultRetention> for v1::DefaultRetention {
-    fn from(r: DefaultRetention) -> Self {
-        let period = match r.period {
-            Period::Days(days) => default_retention::Period::Days(days),
-            Period::Years(years) => default_retention::Period::Years(years),
-        };
-        Self { mode: mode_to(r.mode), period: Some(period) }
-    }
-}
-
-impl TryFrom<v1::ContainerLock> for ContainerLock {
-    type Error = Error;
-    fn try_from(m: v1::ContainerLock) -> Result<Self, Error> {
-        Ok(Self { default: m.retention.map(TryInto::try_into).transpose()? })
-    }
-}
-
-impl From<ContainerLock> for v1::ContainerLock {
-    fn from(lock: ContainerLock) -> Self {
-        Self { retention: lock.default.map(Into::into) }
-    }
-}
+convert!(ContainerLock <=> v1::ContainerLock { default as retention });

@@ -8,14 +8,17 @@ use super::{
 };
 use crate::v1;
 use model::{
-    Body, ContentId, Description, Error, Hash, Notes, Object, ObjectEntry, Version, VersionId,
+    Body, ContentId, Description, Error, Hash, Headers, Notes, Object, ObjectEntry, Properties,
+    Version, VersionId,
 };
 
 /// Decodes an optional MD5.
 pub fn md5_from(bytes: Option<Vec<u8>>) -> Result<Option<[u8; 16]>, Error> {
-    bytes
-        .map(|b| <[u8; 16]>::try_from(b).map_err(|_| Error::invalid("an MD5 must have 16 bytes")))
-        .transpose()
+    bytes.map(required_md5_from).transpose()
+}
+
+pub(super) fn required_md5_from(bytes: Vec<u8>) -> Result<[u8; 16], Error> {
+    bytes.try_into().map_err(|_| Error::invalid("an MD5 must have 16 bytes"))
 }
 
 /// Decodes an optional BLAKE3 hash.
@@ -31,37 +34,65 @@ fn notes_in(mime_type: &str) -> Notes {
 impl TryFrom<v1::ObjectEntry> for ObjectEntry {
     type Error = Error;
     fn try_from(m: v1::ObjectEntry) -> Result<Self, Error> {
-        let version = Version(m.version);
-        let id = match m.id() {
+        let v1::ObjectEntry {
+            name,
+            version,
+            latest,
+            marker,
+            content,
+            size,
+            hash,
+            md5,
+            mime_type,
+            policy,
+            created,
+            modified,
+            drained,
+            properties,
+            delete_at,
+            id,
+            current_since,
+            current_until,
+            notes,
+            checksum,
+            lock,
+            tags,
+            owner,
+            parts,
+        } = m;
+        let version = Version(version);
+        let id = match v1::IdKind::try_from(id).unwrap_or_default() {
             // Release 0.1 identifies versions only by number.
             v1::IdKind::Unspecified => Some(VersionId::Number(version)),
-            _ => id_from(m.id, version)?,
+            _ => id_from(id, version)?,
         };
         Ok(Self {
-            name: m.name.parse()?,
+            name: name.parse()?,
             version,
             id,
-            latest: m.latest,
-            current_since: m.current_since,
-            current_until: m.current_until,
-            marker: m.marker,
-            drained: m.drained,
-            content: ContentId::try_from(&m.content[..])?,
-            size: m.size,
-            hash: hash_from(m.hash)?,
-            md5: md5_from(m.md5)?,
-            notes: m.notes.map_or_else(|| notes_in(&m.mime_type), Into::into),
-            mime_type: m.mime_type,
-            checksum: m.checksum.map(TryInto::try_into).transpose()?,
-            lock: lock_from(m.lock)?,
-            owner: m.owner.map(|owner| owner.parse()).transpose()?,
-            parts: m.parts.map(TryInto::try_into).transpose()?,
-            policy: m.policy.parse()?,
-            created: m.created,
-            modified: m.modified,
-            delete_at: m.delete_at,
-            properties: m.properties.map(|p| properties_from(p.list)).transpose()?,
-            tags: m.tags.map(|tags| pairs_from(tags.list, "tag")).transpose()?,
+            latest,
+            current_since,
+            current_until,
+            marker,
+            drained,
+            content: ContentId::try_from(&content[..])?,
+            size,
+            hash: hash_from(hash)?,
+            md5: md5_from(md5)?,
+            notes: notes.map_or_else(|| notes_in(&mime_type), Into::into),
+            mime_type,
+            checksum: checksum.map(TryInto::try_into).transpose()?,
+            lock: lock_from(lock)?,
+            owner: owner.map(|owner| owner.parse()).transpose()?,
+            parts: parts.map(TryInto::try_into).transpose()?,
+            policy: policy.parse()?,
+            created,
+            modified,
+            delete_at,
+            properties: properties
+                .map(|v1::Properties { list }| properties_from(list))
+                .transpose()?,
+            tags: tags.map(|v1::Properties { list }| pairs_from(list, "tag")).transpose()?,
         })
     }
 }
@@ -100,29 +131,42 @@ impl From<ObjectEntry> for v1::ObjectEntry {
 impl TryFrom<v1::Object> for Object {
     type Error = Error;
     fn try_from(m: v1::Object) -> Result<Self, Error> {
-        let entry: ObjectEntry = m.entry.ok_or_else(|| missing("entry"))?.try_into()?;
+        let v1::Object {
+            entry,
+            properties,
+            extents,
+            chunk_method,
+            tags,
+            grants,
+            encryption,
+            data_modified: _,
+            has_mirror_hash: _,
+        } = m;
+        let entry: ObjectEntry = entry.ok_or_else(|| missing("entry"))?.try_into()?;
         let body = if entry.marker {
             Body::Marker
         } else {
-            let extents = m.extents.into_iter().map(TryInto::try_into);
+            let extents = extents.into_iter().map(TryInto::try_into);
             Body::Extents(extents.collect::<Result<_, _>>()?)
         };
-        let method = match (m.chunk_method, &body) {
+        let method = match (chunk_method, &body) {
             (Some(method), _) => Some(method.parse()?),
             // If the server omits the method, use that of the first extent.
             (None, Body::Extents(extents)) => extents.first().map(|extent| extent.method),
             (None, Body::Marker) => None,
         };
-        let properties = properties_from(m.properties)?;
+        let properties = properties_from(properties)?;
         let mut description = Description {
             media_type: entry.media_type().to_owned(),
             notes: entry.notes.clone(),
             checksum: entry.checksum.clone(),
-            tags: pairs_from(m.tags, "tag")?,
-            ..Description::default()
+            tags: pairs_from(tags, "tag")?,
+            headers: Headers::new(),
+            properties: Properties::new(),
         };
         description.set_flat_properties(properties.clone());
-        let (grants, encryption) = (grants_from(m.grants)?, m.encryption.map(Into::into));
+        let grants = grants_from(grants)?;
+        let encryption = encryption.map(Into::into);
         Ok(Self { entry, properties, description, grants, encryption, method, body })
     }
 }

@@ -21,7 +21,8 @@ const VIAS: [Via; 4] = [Via::Request, Via::Form, Via::Copy, Via::Lifecycle];
 /// Decodes and validates an owner, ACL and encryption. An absent message sets none of them.
 pub fn protection_from(message: Option<v1::Protection>) -> Result<Protection, Error> {
     let v1::Protection { owner, grants, encryption } = message.unwrap_or_default();
-    let grants = grants.map(|grants| grants.list.into_iter().map(TryInto::try_into).collect());
+    let grants =
+        grants.map(|v1::Grants { list }| list.into_iter().map(TryInto::try_into).collect());
     let protection = Protection {
         owner: owner.map(|owner| owner.parse()).transpose()?,
         grants: grants.transpose()?,
@@ -42,7 +43,7 @@ pub fn protection_to(protection: Protection) -> Option<v1::Protection> {
 
 /// Decodes and validates an ACL.
 pub fn grants_from(grants: Option<v1::Grants>) -> Result<Option<Vec<Grant>>, Error> {
-    Ok(protection_from(Some(v1::Protection { grants, ..Default::default() }))?.grants)
+    Ok(protection_from(Some(v1::Protection { grants, owner: None, encryption: None }))?.grants)
 }
 
 impl From<Vec<Grant>> for v1::Grants {
@@ -54,15 +55,16 @@ impl From<Vec<Grant>> for v1::Grants {
 impl TryFrom<v1::Grant> for Grant {
     type Error = Error;
     fn try_from(m: v1::Grant) -> Result<Self, Error> {
-        let grantee = match m.grantee.ok_or_else(|| missing("grantee"))? {
+        let v1::Grant { permission, grantee } = m;
+        let grantee = match grantee.ok_or_else(|| missing("grantee"))? {
             grant::Grantee::Account(name) => Grantee::Account(name.parse()?),
             grant::Grantee::Group(1) => Grantee::AllUsers,
             grant::Grantee::Group(2) => Grantee::AuthenticatedUsers,
             grant::Grantee::Group(3) => Grantee::LogDelivery,
             grant::Grantee::Group(other) => return Err(unknown("group", other)),
         };
-        let known = m.permission.checked_sub(1).and_then(|at| PERMISSIONS.get(at as usize));
-        Ok(Self { grantee, permission: *known.ok_or_else(|| unknown("permission", m.permission))? })
+        let known = permission.checked_sub(1).and_then(|at| PERMISSIONS.get(at as usize));
+        Ok(Self { grantee, permission: *known.ok_or_else(|| unknown("permission", permission))? })
     }
 }
 
@@ -80,8 +82,9 @@ impl From<Grant> for v1::Grant {
 
 impl From<v1::Encryption> for Encryption {
     fn from(m: v1::Encryption) -> Self {
-        let by = if m.by_customer { KeyHolder::Customer } else { KeyHolder::Cluster };
-        Self { by, key: Sealed(m.sealed_key) }
+        let v1::Encryption { by_customer, sealed_key } = m;
+        let by = if by_customer { KeyHolder::Customer } else { KeyHolder::Cluster };
+        Self { by, key: Sealed(sealed_key) }
     }
 }
 
@@ -94,13 +97,14 @@ impl From<Encryption> for v1::Encryption {
 impl TryFrom<v1::Cause> for Cause {
     type Error = Error;
     fn try_from(m: v1::Cause) -> Result<Self, Error> {
-        let address = m.address.map(|address| address.parse()).transpose();
+        let v1::Cause { user, address, via } = m;
+        let address = address.map(|address| address.parse()).transpose();
         Ok(Self {
-            user: m.user.map(|user| user.parse()).transpose()?,
+            user: user.map(|user| user.parse()).transpose()?,
             address: address.map_err(|_| {
                 Error::invalid("the client address in the request is not an IP address")
             })?,
-            via: *VIAS.get(m.via as usize).ok_or_else(|| unknown("request kind", m.via))?,
+            via: *VIAS.get(via as usize).ok_or_else(|| unknown("request kind", via))?,
         })
     }
 }

@@ -1,6 +1,9 @@
 //! Replicas, the writes of their sessions, and listings of version details.
 
-use super::{lock_from, lock_to, missing, names_from, names_to, protection_from, protection_to};
+use super::{
+    lock_from, lock_to, missing, protection_from, protection_to,
+    wire::{OrDefault, Required, decode, encode},
+};
 use crate::v1::{
     self,
     sync_object_request::{Current, Numbered},
@@ -18,7 +21,8 @@ pub fn peer_from(message: Option<v1::ReplicationPeer>) -> Result<Peer, Error> {
 impl TryFrom<v1::ReplicationPeer> for Peer {
     type Error = Error;
     fn try_from(m: v1::ReplicationPeer) -> Result<Self, Error> {
-        Ok(Self::new(m.container[..].try_into()?, m.generation, m.accepted))
+        let v1::ReplicationPeer { container, generation, accepted } = m;
+        Ok(Self::new(container[..].try_into()?, generation, accepted))
     }
 }
 
@@ -28,73 +32,42 @@ impl From<Peer> for v1::ReplicationPeer {
     }
 }
 
-impl From<v1::ContainerRole> for ContainerRole {
-    fn from(v1::ContainerRole { rule, replica, aliases, fenced }: v1::ContainerRole) -> Self {
-        Self { rule, replica, aliases, fenced }
-    }
-}
+impl_wire!(Peer: TryFrom<v1::ReplicationPeer>);
 
-impl From<ContainerRole> for v1::ContainerRole {
-    fn from(ContainerRole { rule, replica, aliases, fenced }: ContainerRole) -> Self {
-        Self { rule, replica, aliases, fenced }
-    }
-}
+convert_infallible!(ContainerRole <=> v1::ContainerRole { rule, replica, aliases, fenced });
 
-impl From<v1::ReplicaCheckpoints> for Checkpoints {
-    fn from(m: v1::ReplicaCheckpoints) -> Self {
-        Self { received: m.received, required: m.required }
-    }
-}
+convert_infallible!(Checkpoints <=> v1::ReplicaCheckpoints { received, required });
 
-impl From<Checkpoints> for v1::ReplicaCheckpoints {
-    fn from(c: Checkpoints) -> Self {
-        Self { received: c.received, required: c.required }
-    }
-}
-
-impl TryFrom<v1::ReplicaStatus> for ReplicaStatus {
-    type Error = Error;
-    fn try_from(m: v1::ReplicaStatus) -> Result<Self, Error> {
-        let (user, identity) = (m.user.parse()?, peer_from(m.identity)?);
-        let mut status = Self::new(m.account.parse()?, m.container.parse()?, user, identity);
-        status.source = m.source.map(TryInto::try_into).transpose()?;
-        status.contact = m.contact;
-        status.leader = m.leader;
-        status.complete_up_to = m.complete_up_to;
-        status.checkpoints = m.checkpoints.unwrap_or_default().into();
-        Ok(status)
-    }
-}
-
-impl From<ReplicaStatus> for v1::ReplicaStatus {
-    fn from(s: ReplicaStatus) -> Self {
-        Self {
-            account: s.account.to_string(),
-            container: s.container.to_string(),
-            user: s.user.to_string(),
-            identity: Some(s.identity.into()),
-            source: s.source.map(Into::into),
-            contact: s.contact,
-            leader: s.leader,
-            complete_up_to: s.complete_up_to,
-            checkpoints: Some(s.checkpoints.into()),
-        }
-    }
-}
+convert_non_exhaustive!(
+    ReplicaStatus::new(account, container, user, identity: Required("identity"))
+    <=> v1::ReplicaStatus { source, contact, leader, complete_up_to, checkpoints: OrDefault }
+);
 
 impl TryFrom<v1::VersionAttributes> for VersionAttributes {
     type Error = Error;
     fn try_from(m: v1::VersionAttributes) -> Result<Self, Error> {
+        let v1::VersionAttributes {
+            version,
+            null,
+            created,
+            modified,
+            delete_at,
+            description,
+            protection,
+            lock,
+            foreign_id,
+            foreign_etag,
+        } = m;
         Ok(Self {
-            version: Version(m.version),
-            null: m.null,
-            created: m.created,
-            modified: m.modified,
-            delete_at: m.delete_at,
-            description: m.description.unwrap_or_default().try_into()?,
-            protection: protection_from(m.protection)?,
-            lock: lock_from(m.lock)?,
-            foreign: Foreign { id: m.foreign_id, etag: m.foreign_etag },
+            version: Version(version),
+            null,
+            created,
+            modified,
+            delete_at,
+            description: description.unwrap_or_default().try_into()?,
+            protection: protection_from(protection)?,
+            lock: lock_from(lock)?,
+            foreign: Foreign { id: foreign_id, etag: foreign_etag },
         })
     }
 }
@@ -140,28 +113,20 @@ pub fn current_to(current: CurrentVersion) -> Option<Current> {
     }
 }
 
-pub(super) fn position_from(
-    message: Option<v1::VersionPosition>,
-) -> Result<Option<VersionPosition>, Error> {
-    let Some(m) = message else { return Ok(None) };
-    Ok(Some(VersionPosition { name: m.name.parse()?, version: Version(m.version) }))
-}
-
-pub(super) fn position_to(position: Option<&VersionPosition>) -> Option<v1::VersionPosition> {
-    position.map(|p| v1::VersionPosition { name: p.name.to_string(), version: p.version.0 })
-}
+convert!(VersionPosition <=> v1::VersionPosition { name, version });
 
 impl TryFrom<v1::DetailsQuery> for DetailsQuery {
     type Error = Error;
     fn try_from(m: v1::DetailsQuery) -> Result<Self, Error> {
+        let v1::DetailsQuery { job, names, after, through, limit, current, data } = m;
         Ok(Self {
-            job: m.job.as_deref().map(JobId::try_from).transpose()?,
-            names: names_from(&m.names)?,
-            after: position_from(m.after)?,
-            through: position_from(m.through)?,
-            limit: m.limit,
-            current: m.current,
-            data: m.data,
+            job: job.as_deref().map(JobId::try_from).transpose()?,
+            names: decode(names)?,
+            after: decode(after)?,
+            through: decode(through)?,
+            limit,
+            current,
+            data,
         })
     }
 }
@@ -170,9 +135,9 @@ impl From<&DetailsQuery> for v1::DetailsQuery {
     fn from(q: &DetailsQuery) -> Self {
         Self {
             job: q.job.map(|job| job.0.to_vec()),
-            names: names_to(&q.names),
-            after: position_to(q.after.as_ref()),
-            through: position_to(q.through.as_ref()),
+            names: q.names.iter().map(ToString::to_string).collect(),
+            after: encode(q.after.clone()),
+            through: encode(q.through.clone()),
             limit: q.limit,
             current: q.current,
             data: q.data,
@@ -183,14 +148,24 @@ impl From<&DetailsQuery> for v1::DetailsQuery {
 impl TryFrom<v1::VersionDetails> for VersionDetails {
     type Error = Error;
     fn try_from(m: v1::VersionDetails) -> Result<Self, Error> {
+        let v1::VersionDetails {
+            entry,
+            null,
+            stored_size,
+            description,
+            protection,
+            foreign_id,
+            foreign_etag,
+            data,
+        } = m;
         Ok(Self {
-            entry: m.entry.ok_or_else(|| missing("entry"))?.try_into()?,
-            null: m.null,
-            stored_size: m.stored_size,
-            description: m.description.unwrap_or_default().try_into()?,
-            protection: protection_from(m.protection)?,
-            foreign: Foreign { id: m.foreign_id, etag: m.foreign_etag },
-            data: m.data.map(|data| SmallBytes(data.bytes)),
+            entry: entry.ok_or_else(|| missing("entry"))?.try_into()?,
+            null,
+            stored_size,
+            description: description.unwrap_or_default().try_into()?,
+            protection: protection_from(protection)?,
+            foreign: Foreign { id: foreign_id, etag: foreign_etag },
+            data: data.map(|data| SmallBytes(data.into())),
         })
     }
 }
@@ -210,23 +185,6 @@ impl From<VersionDetails> for v1::VersionDetails {
     }
 }
 
-impl TryFrom<v1::DetailsPage> for DetailsPage {
-    type Error = Error;
-    fn try_from(m: v1::DetailsPage) -> Result<Self, Error> {
-        Ok(Self {
-            versions: m.versions.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
-            queued: names_from(&m.queued)?,
-            next: position_from(m.next)?,
-        })
-    }
-}
+impl_wire!(VersionDetails: TryFrom<v1::VersionDetails>);
 
-impl From<DetailsPage> for v1::DetailsPage {
-    fn from(page: DetailsPage) -> Self {
-        Self {
-            versions: page.versions.into_iter().map(Into::into).collect(),
-            queued: names_to(&page.queued),
-            next: position_to(page.next.as_ref()),
-        }
-    }
-}
+convert!(DetailsPage <=> v1::DetailsPage { versions, queued, next });

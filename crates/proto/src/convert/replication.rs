@@ -1,19 +1,20 @@
 //! The rules, queues and jobs of replication.
 
 use super::{
-    missing, names_from, names_to,
-    replica::{peer_from, position_from, position_to},
+    missing,
+    replica::peer_from,
     unknown, versioning_from, versioning_to,
+    wire::{decode, encode},
 };
 use crate::v1::{
     self,
     record_replication_request::{Compared, Connected, Opened, Release, Settle, Step},
-    set_replication_request::Action,
+    set_replication_request::{Action, Resume},
 };
 use model::{
     Change, ChangeOutcome, ComparedRange, Comparison, Error, FailureReason, JobId, PauseReason,
     ReplicationAction, ReplicationFailure, ReplicationMode, ReplicationRule, ReplicationState,
-    ReplicationStatus, ReplicationStep, Version,
+    ReplicationStatus, ReplicationStep,
 };
 
 /// Decodes the index of a variant.
@@ -37,7 +38,8 @@ pub fn replication_state_from(number: u32) -> Result<ReplicationState, Error> {
 
 impl From<v1::ReplicationRule> for ReplicationRule {
     fn from(m: v1::ReplicationRule) -> Self {
-        Self::new(m.remote, m.bucket, m.document)
+        let v1::ReplicationRule { remote, bucket, document } = m;
+        Self::new(remote, bucket, document)
     }
 }
 
@@ -53,16 +55,18 @@ impl From<Action> for ReplicationAction {
             Action::Start(rule) => Self::Start(rule.into()),
             Action::Stop(_) => Self::Stop,
             Action::Verify(_) | Action::VerifyData(_) => Self::Verify,
-            Action::Resume(resume) => Self::Resume { discard: resume.discard },
+            Action::Resume(Resume { discard }) => Self::Resume { discard },
         }
     }
 }
 
 impl From<v1::ReplicationFailure> for ReplicationFailure {
     fn from(m: v1::ReplicationFailure) -> Self {
-        let reason = FailureReason::ALL.get(m.reason as usize).unwrap_or(&FailureReason::Other);
-        let mut failure = Self::new(*reason, &m.message);
-        (failure.time, failure.attempts) = (m.time, m.attempts);
+        let v1::ReplicationFailure { reason, message, time, attempts } = m;
+        let reason = FailureReason::ALL.get(reason as usize).unwrap_or(&FailureReason::Other);
+        let mut failure = Self::new(*reason, &message);
+        failure.time = time;
+        failure.attempts = attempts;
         failure
     }
 }
@@ -73,14 +77,17 @@ impl From<ReplicationFailure> for v1::ReplicationFailure {
     }
 }
 
+impl_wire!(ReplicationFailure: From<v1::ReplicationFailure>);
+
 impl From<v1::DataCheck> for model::DataCheck {
     fn from(m: v1::DataCheck) -> Self {
+        let v1::DataCheck { number, reads_data, versions_read, source_losses, target_losses } = m;
         let mut check = Self::default();
-        check.number = m.number;
-        check.reads_data = m.reads_data;
-        check.versions_read = m.versions_read;
-        check.source_losses = m.source_losses;
-        check.target_losses = m.target_losses;
+        check.number = number;
+        check.reads_data = reads_data;
+        check.versions_read = versions_read;
+        check.source_losses = source_losses;
+        check.target_losses = target_losses;
         check
     }
 }
@@ -97,31 +104,18 @@ impl From<model::DataCheck> for v1::DataCheck {
     }
 }
 
-impl TryFrom<v1::Change> for Change {
-    type Error = Error;
-    fn try_from(m: v1::Change) -> Result<Self, Error> {
-        let mut change = Self::new(m.name.parse()?, m.since, m.stamp, m.read);
-        (change.sent, change.failure) = (m.sent.map(Version), m.failure.map(Into::into));
-        change.changed = m.changed;
-        Ok(change)
-    }
-}
+convert_non_exhaustive!(Change::new(name, since, stamp, read) <=> v1::Change {
+    changed, sent, failure,
+});
 
-impl From<Change> for v1::Change {
-    fn from(c: Change) -> Self {
-        Self { since: c.since, changed: c.changed, ..outcome_to(c.outcome(c.failure.clone())) }
-    }
-}
+convert!(ChangeOutcome <=> v1::Change {
+    name, stamp, read, sent, failure,
+} message_only {
+    since: 0,
+    changed: None,
+});
 
-fn outcome_from(message: v1::Change) -> Result<ChangeOutcome, Error> {
-    let Change { name, stamp, read, sent, failure, .. } = message.try_into()?;
-    Ok(ChangeOutcome { name, stamp, read, sent, failure })
-}
-
-fn outcome_to(ChangeOutcome { name, stamp, read, sent, failure }: ChangeOutcome) -> v1::Change {
-    let (sent, failure) = (sent.map(|version| version.0), failure.map(Into::into));
-    v1::Change { name: name.to_string(), since: 0, changed: None, stamp, read, sent, failure }
-}
+convert!(ComparedRange <=> Compared { number, cursor, ended, versions, skipped, extra, differing });
 
 impl TryFrom<Step> for ReplicationStep {
     type Error = Error;
@@ -129,26 +123,16 @@ impl TryFrom<Step> for ReplicationStep {
         Ok(match m {
             Step::Take(lease) => Self::Take { lease },
             Step::Renew(lease) => Self::Renew { lease },
-            Step::Opened(m) => Self::Opened {
-                peer: peer_from(m.peer)?,
-                checkpoints: m.checkpoints.unwrap_or_default().into(),
+            Step::Opened(Opened { peer, checkpoints }) => Self::Opened {
+                peer: peer_from(peer)?,
+                checkpoints: checkpoints.unwrap_or_default().into(),
             },
-            Step::Connected(m) => {
-                Self::Connected { mode: mode_from(m.mode)?, peer: peer_from(m.peer)? }
+            Step::Connected(Connected { mode, peer }) => {
+                Self::Connected { mode: mode_from(mode)?, peer: peer_from(peer)? }
             }
-            Step::Settle(m) => {
-                Self::Settle(m.outcomes.into_iter().map(outcome_from).collect::<Result<_, _>>()?)
-            }
+            Step::Settle(Settle { outcomes }) => Self::Settle(decode(outcomes)?),
             Step::Compare(_) => Self::Compare,
-            Step::Compared(m) => Self::Compared(ComparedRange {
-                number: m.number,
-                cursor: position_from(m.cursor)?,
-                ended: m.ended,
-                versions: m.versions,
-                skipped: m.skipped,
-                extra: m.extra,
-                differing: names_from(&m.differing)?,
-            }),
+            Step::Compared(range) => Self::Compared(range.try_into()?),
             Step::Pause(reason) => Self::Pause(pause_from(reason)?),
             Step::Release(Release { pause, idle, error }) => {
                 Self::Release { pause, idle, error: error.map(Into::into) }
@@ -170,18 +154,10 @@ impl From<ReplicationStep> for Step {
                 Self::Connected(Connected { mode: mode as u32, peer: Some(peer.into()) })
             }
             ReplicationStep::Settle(outcomes) => {
-                Self::Settle(Settle { outcomes: outcomes.into_iter().map(outcome_to).collect() })
+                Self::Settle(Settle { outcomes: encode(outcomes) })
             }
             ReplicationStep::Compare => Self::Compare(v1::Empty {}),
-            ReplicationStep::Compared(range) => Self::Compared(Compared {
-                number: range.number,
-                cursor: position_to(range.cursor.as_ref()),
-                ended: range.ended,
-                versions: range.versions,
-                skipped: range.skipped,
-                extra: range.extra,
-                differing: names_to(&range.differing),
-            }),
+            ReplicationStep::Compared(range) => Self::Compared(range.into()),
             ReplicationStep::Pause(reason) => Self::Pause(reason as u32),
             ReplicationStep::Release { pause, idle, error } => {
                 Self::Release(Release { pause, idle, error: error.map(Into::into) })
@@ -190,77 +166,79 @@ impl From<ReplicationStep> for Step {
     }
 }
 
-impl TryFrom<v1::ReplicationComparison> for Comparison {
-    type Error = Error;
-    fn try_from(m: v1::ReplicationComparison) -> Result<Self, Error> {
-        let mut comparison = Self::default();
-        comparison.number = m.number;
-        comparison.initial = m.initial;
-        comparison.started = m.started;
-        comparison.ended = m.ended;
-        comparison.cursor = position_from(m.cursor)?;
-        comparison.versions = m.versions;
-        comparison.skipped = m.skipped;
-        comparison.differing = m.differing;
-        comparison.extra = m.extra;
-        comparison.names = names_from(&m.names)?;
-        Ok(comparison)
-    }
-}
-
-impl From<Comparison> for v1::ReplicationComparison {
-    fn from(c: Comparison) -> Self {
-        Self {
-            number: c.number,
-            initial: c.initial,
-            started: c.started,
-            ended: c.ended,
-            cursor: position_to(c.cursor.as_ref()),
-            versions: c.versions,
-            skipped: c.skipped,
-            differing: c.differing,
-            extra: c.extra,
-            names: names_to(&c.names),
-        }
-    }
-}
+convert_non_exhaustive!(Comparison::default() <=> v1::ReplicationComparison {
+    number, initial, started, ended, cursor, versions, skipped, differing, extra, names,
+});
 
 impl TryFrom<v1::ReplicationStatus> for ReplicationStatus {
     type Error = Error;
     fn try_from(m: v1::ReplicationStatus) -> Result<Self, Error> {
-        let rule = m.rule.ok_or_else(|| missing("rule"))?.into();
-        let mut status = Self::new(m.account.parse()?, m.container.parse()?, rule);
-        status.revision = m.revision;
-        status.started = m.started;
-        status.time = m.time;
-        status.identity = peer_from(m.identity)?;
-        status.versioning = versioning_from(m.versioning)?;
-        status.lock = m.lock.map(TryInto::try_into).transpose()?;
-        status.discard = m.discard;
-        status.mode = m.mode.map(mode_from).transpose()?;
-        status.peer = m.peer.map(TryInto::try_into).transpose()?;
-        status.connected = m.connected;
-        status.confirmed = m.confirmed;
-        status.error = m.error.map(Into::into);
-        status.paused = m.paused.map(pause_from).transpose()?;
-        status.holder = m.holder.as_deref().map(JobId::try_from).transpose()?;
-        status.due = m.due;
-        status.worker_paused = m.worker_paused;
-        status.fenced = m.fenced;
-        status.warnings = m.warnings;
-        status.queued = m.queued;
-        status.failed = m.failed;
-        status.behind_since = m.behind_since;
-        status.complete_up_to = m.complete_up_to;
-        status.comparison = m.comparison.map(TryInto::try_into).transpose()?;
-        status.compared = m.compared.map(TryInto::try_into).transpose()?;
-        status.data_check = m.data_check.map(Into::into);
-        status.date = m.date.unwrap_or(m.time);
-        if m.date.is_some() {
-            status.connected_date = m.connected_date;
-            status.compared_date = m.compared_date;
+        let v1::ReplicationStatus {
+            account,
+            container,
+            rule,
+            revision,
+            started,
+            time,
+            identity,
+            versioning,
+            lock,
+            discard,
+            mode,
+            peer,
+            connected,
+            error,
+            paused,
+            holder,
+            due,
+            queued,
+            failed,
+            behind_since,
+            complete_up_to,
+            comparison,
+            compared,
+            confirmed,
+            date,
+            connected_date,
+            compared_date,
+            data_check,
+            worker_paused,
+            fenced,
+            warnings,
+        } = m;
+        let rule = rule.ok_or_else(|| missing("rule"))?.into();
+        let mut status = Self::new(account.parse()?, container.parse()?, rule);
+        status.revision = revision;
+        status.started = started;
+        status.time = time;
+        status.identity = peer_from(identity)?;
+        status.versioning = versioning_from(versioning)?;
+        status.lock = lock.map(TryInto::try_into).transpose()?;
+        status.discard = discard;
+        status.mode = mode.map(mode_from).transpose()?;
+        status.peer = peer.map(TryInto::try_into).transpose()?;
+        status.connected = connected;
+        status.confirmed = confirmed;
+        status.error = error.map(Into::into);
+        status.paused = paused.map(pause_from).transpose()?;
+        status.holder = holder.as_deref().map(JobId::try_from).transpose()?;
+        status.due = due;
+        status.worker_paused = worker_paused;
+        status.fenced = fenced;
+        status.warnings = warnings;
+        status.queued = queued;
+        status.failed = failed;
+        status.behind_since = behind_since;
+        status.complete_up_to = complete_up_to;
+        status.comparison = comparison.map(TryInto::try_into).transpose()?;
+        status.compared = compared.map(TryInto::try_into).transpose()?;
+        status.data_check = data_check.map(Into::into);
+        status.date = date.unwrap_or(time);
+        if date.is_some() {
+            status.connected_date = connected_date;
+            status.compared_date = compared_date;
         } else {
-            status.connected_date = m.connected;
+            status.connected_date = connected;
             status.compared_date = status.compared.as_ref().and_then(|last| last.ended);
         }
         Ok(status)

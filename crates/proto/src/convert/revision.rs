@@ -66,8 +66,22 @@ pub fn which_to(which: Which) -> Option<v1::Which> {
 
 /// Decodes the revision that a read selects.
 pub fn lookup_from(m: &v1::LocateRequest) -> Result<Lookup, Error> {
-    let which = which_from(Some(v1::Which { version: m.version, null: m.null }))?;
-    Ok(Lookup { which, rules: rules_from(m.rules)?, markers: m.markers })
+    let v1::LocateRequest {
+        version,
+        null,
+        rules,
+        markers,
+        account: _,
+        container: _,
+        object: _,
+        pages: _,
+        cipher_text: _,
+        small: _,
+        place_only: _,
+        verify: _,
+    } = *m;
+    let which = which_from(Some(v1::Which { version, null }))?;
+    Ok(Lookup { which, rules: rules_from(rules)?, markers })
 }
 
 /// Decodes conditions, and checks their number.
@@ -89,7 +103,8 @@ pub fn conditions_to(conditions: Vec<Condition>) -> Vec<v1::Condition> {
 impl TryFrom<v1::Condition> for Condition {
     type Error = Error;
     fn try_from(m: v1::Condition) -> Result<Self, Error> {
-        let kind = m.kind.ok_or_else(|| Error::invalid("a condition is not known to this release"));
+        let v1::Condition { kind } = m;
+        let kind = kind.ok_or_else(|| Error::invalid("a condition is not known to this release"));
         Ok(match kind? {
             Kind::Absent(_) => Self::Absent,
             Kind::Present(_) => Self::Present,
@@ -126,7 +141,8 @@ impl From<Condition> for v1::Condition {
 impl From<v1::Precondition> for Precondition {
     fn from(m: v1::Precondition) -> Self {
         use v1::precondition::Condition;
-        match m.condition {
+        let v1::Precondition { condition } = m;
+        match condition {
             None | Some(Condition::Absent(false)) => Self::None,
             Some(Condition::Absent(true)) => Self::Absent,
             Some(Condition::Version(version)) => Self::Version(Version(version)),
@@ -152,8 +168,9 @@ impl From<Precondition> for v1::Precondition {
 impl TryFrom<v1::Revision> for Revision {
     type Error = Error;
     fn try_from(m: v1::Revision) -> Result<Self, Error> {
-        let version = Version(m.version);
-        Ok(Self { version, id: id_from(m.id, version)?, marker: m.marker })
+        let v1::Revision { version, id, marker } = m;
+        let version = Version(version);
+        Ok(Self { version, id: id_from(id, version)?, marker })
     }
 }
 
@@ -163,25 +180,6 @@ impl From<Revision> for v1::Revision {
     }
 }
 
-impl TryFrom<v1::Removal> for Removal {
-    type Error = Error;
-    fn try_from(m: v1::Removal) -> Result<Self, Error> {
-        Ok(Self {
-            found: m.found,
-            removed: m.removed.map(TryInto::try_into).transpose()?,
-            marker: m.marker.map(TryInto::try_into).transpose()?,
-            current: m.current.map(TryInto::try_into).transpose()?,
-        })
-    }
-}
+impl_wire!(Revision: TryFrom<v1::Revision>);
 
-impl From<Removal> for v1::Removal {
-    fn from(r: Removal) -> Self {
-        Self {
-            found: r.found,
-            removed: r.removed.map(Into::into),
-            marker: r.marker.map(Into::into),
-            current: r.current.map(Into::into),
-        }
-    }
-}
+convert!(Removal <=> v1::Removal { found, removed, marker, current });

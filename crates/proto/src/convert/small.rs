@@ -21,8 +21,8 @@ impl From<Bytes> for v1::SmallBytes {
 }
 
 impl From<v1::SmallBytes> for Bytes {
-    fn from(m: v1::SmallBytes) -> Self {
-        m.bytes
+    fn from(v1::SmallBytes { bytes }: v1::SmallBytes) -> Self {
+        bytes
     }
 }
 

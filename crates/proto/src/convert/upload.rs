@@ -1,10 +1,15 @@
 //! Multipart uploads and their parts.
 
-use super::{lock_from, lock_to, missing, protection_from, protection_to};
+use super::{
+    lock_from, lock_to, missing,
+    object::required_md5_from,
+    protection_from, protection_to,
+    wire::{Required, decode, encode},
+};
 use crate::v1::{self, listed_upload::Item};
 use model::{
-    Assembly, BlobId, Description, Error, Hash, ListedName, MAX_PARTS, Part, PartsPage, Upload,
-    UploadId, UploadsPage,
+    Assembly, BlobId, Description, Error, ListedName, MAX_PARTS, Part, PartsPage, Upload, UploadId,
+    UploadsPage,
 };
 
 /// Rejects a part number that is out of range.
@@ -22,7 +27,8 @@ pub fn part_refs_from(list: Vec<v1::PartRef>) -> Result<Vec<(u32, BlobId)>, Erro
             "completing a multipart upload needs at least one part, and ascending part numbers",
         ));
     }
-    list.iter().map(|m| Ok((part_number(m.number)?, BlobId::try_from(&m.blob[..])?))).collect()
+    let part = |v1::PartRef { number, blob }| Ok((part_number(number)?, decode(blob)?));
+    list.into_iter().map(part).collect()
 }
 
 /// Decodes the metadata of a multipart upload, whose checksum may have no value.
@@ -36,127 +42,57 @@ pub fn upload_description_from(message: Option<v1::Description>) -> Result<Descr
     Ok(description)
 }
 
+fn upload_description_to(description: Description) -> Option<v1::Description> {
+    Some(description.into())
+}
+
 impl From<&Part> for v1::PartRef {
     fn from(part: &Part) -> Self {
         Self { number: part.number, blob: part.blob.0.to_vec() }
     }
 }
 
-impl TryFrom<v1::Assembly> for Assembly {
-    type Error = Error;
-    fn try_from(m: v1::Assembly) -> Result<Self, Error> {
-        Ok(Self { upload: UploadId::try_from(&m.upload[..])?, count: m.count })
-    }
+convert!(Assembly <=> v1::Assembly { upload, count });
+
+fn salt_from(bytes: Option<Vec<u8>>) -> Result<Option<[u8; 12]>, Error> {
+    let salt = bytes.map(TryInto::try_into).transpose();
+    salt.map_err(|_| Error::invalid("a part's salt must have 12 bytes"))
 }
 
-impl From<Assembly> for v1::Assembly {
-    fn from(a: Assembly) -> Self {
-        Self { upload: a.upload.0.to_vec(), count: a.count }
-    }
+fn salt_to(salt: Option<[u8; 12]>) -> Option<Vec<u8>> {
+    salt.map(Vec::from)
 }
 
-impl TryFrom<v1::Part> for Part {
-    type Error = Error;
-    fn try_from(m: v1::Part) -> Result<Self, Error> {
-        let salt = m.salt.map(TryInto::try_into).transpose();
-        Ok(Self {
-            number: part_number(m.number)?,
-            blob: BlobId::try_from(&m.blob[..])?,
-            time: m.time,
-            size: m.size,
-            hash: Hash::try_from(&m.hash[..])?,
-            md5: m.md5.try_into().map_err(|_| Error::invalid("an MD5 must have 16 bytes"))?,
-            checksum: m.checksum.map(TryInto::try_into).transpose()?,
-            salt: salt.map_err(|_| Error::invalid("a part's salt must have 12 bytes"))?,
-        })
-    }
-}
+convert!(Part <=> v1::Part {
+    number: (part_number, encode),
+    blob, time, size, hash,
+    md5: (required_md5_from, Vec::from),
+    checksum,
+    salt: (salt_from, salt_to),
+});
 
-impl From<Part> for v1::Part {
-    fn from(p: Part) -> Self {
-        Self {
-            number: p.number,
-            blob: p.blob.0.to_vec(),
-            time: p.time,
-            size: p.size,
-            hash: p.hash.0.to_vec(),
-            md5: p.md5.to_vec(),
-            checksum: p.checksum.map(Into::into),
-            salt: p.salt.map(Vec::from),
-        }
-    }
-}
+convert!(Upload <=> v1::Upload {
+    id, object, created, initiator, policy, parts, bytes, completed,
+    description: (upload_description_from, upload_description_to),
+    protection: (protection_from, protection_to),
+    lock: (lock_from, lock_to),
+});
 
-impl TryFrom<v1::Upload> for Upload {
-    type Error = Error;
-    fn try_from(m: v1::Upload) -> Result<Self, Error> {
-        Ok(Self {
-            id: UploadId::try_from(&m.id[..])?,
-            object: m.object.parse()?,
-            created: m.created,
-            initiator: m.initiator.map(|user| user.parse()).transpose()?,
-            policy: m.policy.parse()?,
-            description: upload_description_from(m.description)?,
-            protection: protection_from(m.protection)?,
-            lock: lock_from(m.lock)?,
-            parts: m.parts,
-            bytes: m.bytes,
-            completed: m.completed,
-        })
-    }
-}
-
-impl From<Upload> for v1::Upload {
-    fn from(u: Upload) -> Self {
-        Self {
-            id: u.id.0.to_vec(),
-            object: u.object.to_string(),
-            created: u.created,
-            initiator: u.initiator.map(|user| user.to_string()),
-            policy: u.policy.to_string(),
-            description: Some(u.description.into()),
-            protection: protection_to(u.protection),
-            lock: lock_to(u.lock),
-            parts: u.parts,
-            bytes: u.bytes,
-            completed: u.completed,
-        }
-    }
-}
-
-impl TryFrom<v1::ListPartsResponse> for PartsPage {
-    type Error = Error;
-    fn try_from(m: v1::ListPartsResponse) -> Result<Self, Error> {
-        Ok(Self {
-            upload: m.upload.ok_or_else(|| missing("upload"))?.try_into()?,
-            parts: m.parts.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
-            truncated: m.truncated,
-        })
-    }
-}
-
-impl From<PartsPage> for v1::ListPartsResponse {
-    fn from(page: PartsPage) -> Self {
-        Self {
-            upload: Some(page.upload.into()),
-            parts: page.parts.into_iter().map(Into::into).collect(),
-            truncated: page.truncated,
-        }
-    }
-}
+convert!(PartsPage <=> v1::ListPartsResponse { upload: Required("upload"), parts, truncated });
 
 impl TryFrom<v1::ListUploadsResponse> for UploadsPage {
     type Error = Error;
     fn try_from(m: v1::ListUploadsResponse) -> Result<Self, Error> {
-        let item = |listed: v1::ListedUpload| match listed.item {
+        let v1::ListUploadsResponse { items, next_marker, next_upload } = m;
+        let item = |v1::ListedUpload { item }| match item {
             Some(Item::Entry(upload)) => Ok(ListedName::Entry(upload.try_into()?)),
             Some(Item::Prefix(prefix)) => Ok(ListedName::Prefix(prefix)),
             None => Err(missing("item")),
         };
-        let upload = m.next_upload.as_deref().map(UploadId::try_from).transpose()?;
+        let upload = next_upload.as_deref().map(UploadId::try_from).transpose()?;
         Ok(Self {
-            items: m.items.into_iter().map(item).collect::<Result<_, Error>>()?,
-            next: m.next_marker.map(|marker| (marker, upload)),
+            items: items.into_iter().map(item).collect::<Result<_, Error>>()?,
+            next: next_marker.map(|marker| (marker, upload)),
         })
     }
 }

@@ -1,5 +1,6 @@
 //! Users.
 
+use super::missing;
 use crate::v1;
 use model::{Error, Role, Suspension, User, UserDetails};
 
@@ -31,6 +32,23 @@ pub fn role_to(role: Option<Role>) -> v1::Role {
     }
 }
 
+/// A role of a later release counts as unspecified.
+pub(super) fn optional_role_from(number: i32) -> Result<Option<Role>, Error> {
+    Ok(role_from(v1::Role::try_from(number).unwrap_or_default()))
+}
+
+pub(super) fn optional_role_to(role: Option<Role>) -> i32 {
+    role_to(role).into()
+}
+
+fn required_role_from(number: i32) -> Result<Role, Error> {
+    optional_role_from(number)?.ok_or_else(|| missing("role"))
+}
+
+fn required_role_to(role: Role) -> i32 {
+    optional_role_to(Some(role))
+}
+
 /// Decodes a suspension. One of a later release counts as the user's.
 pub(super) fn suspension_from(number: i32) -> Option<Suspension> {
     match v1::Suspension::try_from(number) {
@@ -51,8 +69,8 @@ pub(super) fn suspension_to(suspension: Option<Suspension>) -> i32 {
 impl TryFrom<v1::User> for UserDetails {
     type Error = Error;
     fn try_from(m: v1::User) -> Result<Self, Error> {
-        let suspension = suspension_from(m.suspension);
-        Ok(Self::new(m.try_into()?, suspension))
+        let v1::User { suspension, name: _, role: _, revision: _, created: _, changed: _ } = m;
+        Ok(Self::new(m.try_into()?, suspension_from(suspension)))
     }
 }
 
@@ -62,32 +80,12 @@ impl From<UserDetails> for v1::User {
     }
 }
 
-impl TryFrom<v1::User> for User {
-    type Error = Error;
-    fn try_from(m: v1::User) -> Result<Self, Error> {
-        let role = role_from(m.role()).ok_or_else(|| super::missing("role"))?;
-        Ok(Self {
-            name: m.name.parse()?,
-            role,
-            revision: m.revision,
-            created: m.created,
-            changed: m.changed,
-        })
-    }
-}
-
-impl From<User> for v1::User {
-    fn from(user: User) -> Self {
-        Self {
-            name: user.name.to_string(),
-            role: role_to(Some(user.role)).into(),
-            created: user.created,
-            changed: user.changed,
-            revision: user.revision,
-            suspension: suspension_to(None),
-        }
-    }
-}
+convert!(User <=> v1::User {
+    role: (required_role_from, required_role_to),
+    name, revision, created, changed,
+} message_only {
+    suspension: suspension_to(None),
+});
 
 #[cfg(test)]
 mod tests {
