@@ -1,5 +1,6 @@
 //! Access keys and the master key.
 
+use super::cursor::key_after;
 use crate::{
     Failure,
     kv::{self, admin::access_key},
@@ -21,14 +22,17 @@ pub fn find_access_key(
     view: &dyn Read,
     id: &AccessKeyId,
 ) -> Result<Option<(AccessKeyDetails, Sealed)>, Failure> {
-    Ok(access_key::read(view, id)?.map(|record| {
-        let access_key::AccessKeyRecord { user, secret, created, enabled, policy, .. } = record;
-        let mut details =
-            AccessKeyDetails::new(AccessKey { id: id.clone(), user, created, enabled, policy });
-        details.expires = record.expiry.map(|expiry| expiry.at);
-        details.is_created_by_user = record.is_created_by_user;
-        (details, secret)
-    }))
+    let Some(record) = access_key::read(view, id)? else { return Ok(None) };
+    let mut details = AccessKeyDetails::new(AccessKey {
+        id: id.clone(),
+        user: record.user,
+        created: record.created,
+        enabled: record.enabled,
+        policy: record.policy,
+    });
+    details.expires = record.expiry.map(|expiry| expiry.at);
+    details.is_created_by_user = record.is_created_by_user;
+    Ok(Some((details, record.secret)))
 }
 
 /// A page of the keys of one user or of all users, sorted by user and id, and whether there are more.
@@ -37,17 +41,28 @@ pub fn list_access_keys(
     user: Option<&UserName>,
     after: Option<&AccessKey>,
 ) -> Result<(Vec<AccessKeyDetails>, bool), Failure> {
-    let within = user.map_or_else(access_key::index, access_key::user_prefix);
-    // A cursor never leads to the keys of another user.
-    let after = after.map(|key| access_key::index_key(user.unwrap_or(&key.user), &key.id).u8(0));
+    let prefix = match user {
+        Some(user) => access_key::user_prefix(user),
+        None => access_key::index(),
+    };
+    let from = match after {
+        Some(after) => {
+            // A cursor never leads to the keys of another user.
+            let user = user.unwrap_or(&after.user);
+            key_after(access_key::index_key(user, &after.id))
+        }
+        None => prefix.clone(),
+    };
     let mut keys = Vec::new();
-    for pair in kv::between(view, after.as_ref().unwrap_or(&within), &within) {
+    for pair in kv::between(view, &from, &prefix) {
         if keys.len() == MAX_PAGE_KEYS {
             return Ok((keys, true));
         }
-        keys.extend(
-            find_access_key(view, &access_key::parse_index_key(&pair?.0)?)?.map(|(key, _)| key),
-        );
+        let (index_key, _) = pair?;
+        let id = access_key::parse_index_key(&index_key)?;
+        if let Some((details, _secret)) = find_access_key(view, &id)? {
+            keys.push(details);
+        }
     }
     Ok((keys, false))
 }

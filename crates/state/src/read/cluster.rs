@@ -1,48 +1,64 @@
 //! The cluster map.
 
+use super::cursor::all_records;
 use crate::{
     BeginRecovery, Failure, Fatal,
     kv::{
-        self, Record,
-        admin::{cluster, goal, volume},
-        key::RecordKey,
+        self,
+        admin::{
+            class::{self, PolicyClassRecord, VolumeClassRecord},
+            cluster,
+            goal::{self, FormerDefault},
+            volume,
+        },
     },
 };
 use kvstore::Read;
-use model::{ClusterMap, Goals, Node, Partition, PartitionTable, VolumeId};
+use model::{ClusterMap, Goals, Node, Partition, PartitionTable, Volume, VolumeId};
 
 /// The cluster map; `None` before the bootstrap. Scores are not part of the state, so every volume has 100 here.
 pub fn cluster_map(view: &dyn Read) -> Result<Option<ClusterMap>, Failure> {
     let Some(record) = kv::get::<cluster::ClusterRecord>(view, cluster::key().as_bytes())? else {
         return Ok(None);
     };
-    let nodes: Vec<cluster::NodeRecord> = all(view, &cluster::nodes())?;
-    let volumes: Vec<volume::VolumeRecord> = all(view, &volume::all())?;
-    let policies: Vec<cluster::PolicyRecord> = all(view, &cluster::policies())?;
-    let members: Vec<cluster::PartitionReplicas> = all(view, &cluster::all_members())?;
-    let mut volumes: Vec<model::Volume> = volumes.into_iter().map(Into::into).collect();
-    for kv::admin::class::VolumeClassRecord(id, kind) in all(view, &kv::admin::class::volumes())? {
-        if let Ok(at) = volumes.binary_search_by_key(&id, |volume| volume.id) {
-            volumes[at].standing.kind = kind;
-        }
-    }
-    let classes: Vec<kv::admin::class::PolicyClassRecord> =
-        all(view, &kv::admin::class::policies())?;
-    let key = cluster::slots_key();
-    let slots: Option<cluster::SlotTable> = kv::get(view, key.as_bytes())?;
-    let ranges = slots.ok_or_else(|| kv::unreadable(key.as_bytes(), "it is missing".into()))?.0;
+    let nodes: Vec<cluster::NodeRecord> = all_records(view, &cluster::nodes())?;
+    let volumes = volumes_with_classes(view)?;
+    let policies: Vec<cluster::PolicyRecord> = all_records(view, &cluster::policies())?;
+    let members: Vec<cluster::PartitionReplicas> = all_records(view, &cluster::all_members())?;
+    let classes: Vec<PolicyClassRecord> = all_records(view, &class::policies())?;
     Ok(Some(ClusterMap {
         epoch: record.epoch,
         cluster: record.id,
         nodes: nodes.into_iter().map(|n| Node { id: n.id, address: n.address }).collect(),
         volumes,
-        classes: classes.into_iter().map(|class| (class.0, class.1)).collect(),
+        classes: classes
+            .into_iter()
+            .map(|PolicyClassRecord(policy, class)| (policy, class))
+            .collect(),
         policies: policies.into_iter().map(Into::into).collect(),
         default_policy: record.default_policy,
         partitions: members.into_iter().map(|m| Partition { id: m.id, members: m.nodes }).collect(),
-        slots: PartitionTable::from_ranges(ranges)
-            .map_err(|e| kv::unreadable(key.as_bytes(), e.message))?,
+        slots: partition_table(view)?,
     }))
+}
+
+fn volumes_with_classes(view: &dyn Read) -> Result<Vec<Volume>, Fatal> {
+    let records: Vec<volume::VolumeRecord> = all_records(view, &volume::all())?;
+    let mut volumes: Vec<Volume> = records.into_iter().map(Into::into).collect();
+    for VolumeClassRecord(id, kind) in all_records(view, &class::volumes())? {
+        // The class of a removed volume is kept, so the volume may be missing.
+        if let Ok(index) = volumes.binary_search_by_key(&id, |volume| volume.id) {
+            volumes[index].standing.kind = kind;
+        }
+    }
+    Ok(volumes)
+}
+
+fn partition_table(view: &dyn Read) -> Result<PartitionTable, Fatal> {
+    let key = cluster::slots_key();
+    let cluster::SlotTable(ranges) = kv::required(view, &key)?;
+    PartitionTable::from_ranges(ranges)
+        .map_err(|error| kv::unreadable(key.as_bytes(), error.message))
 }
 
 /// The epoch of the cluster map, which rises with each change of the map.
@@ -53,15 +69,21 @@ pub fn map_epoch(view: &dyn Read) -> Result<Option<u64>, Failure> {
 
 /// The redundancy goals and the former default policies.
 pub fn goals(view: &dyn Read) -> Result<Goals, Failure> {
-    let goals: Vec<goal::GoalRecord> = all(view, &goal::all())?;
-    let former: Vec<goal::FormerDefault> = all(view, &goal::former_defaults())?;
+    let goals: Vec<goal::GoalRecord> = all_records(view, &goal::all())?;
+    let former: Vec<FormerDefault> = all_records(view, &goal::former_defaults())?;
     let min: Option<goal::MinParity> = kv::get(view, goal::min_parity_key().as_bytes())?;
+    let restored_epoch = match super::recovery(view)? {
+        Some(recovery) => BeginRecovery::first_number(recovery.era),
+        None => 0,
+    };
     Ok(Goals {
         min_parity: min.map_or(0, |min| min.0),
         goals: goals.into_iter().map(|record| record.goal).collect(),
-        former_defaults: former.into_iter().map(|record| (record.0, record.1)).collect(),
-        restored_epoch: super::recovery(view)?
-            .map_or(0, |recovery| BeginRecovery::first_number(recovery.era)),
+        former_defaults: former
+            .into_iter()
+            .map(|FormerDefault(policy, until)| (policy, until))
+            .collect(),
+        restored_epoch,
     })
 }
 
@@ -70,13 +92,19 @@ pub fn former_codes(
     view: &dyn Read,
     policy: &model::PolicyName,
 ) -> Result<Vec<goal::FormerCode>, Failure> {
-    Ok(all(view, &goal::former_codes(policy))?)
+    Ok(all_records(view, &goal::former_codes(policy))?)
 }
 
 /// The random number of each volume's last start. Servers of older releases register without one.
 pub fn volume_starts(view: &dyn Read) -> Result<Vec<(VolumeId, u64)>, Failure> {
-    let volumes: Vec<volume::VolumeRecord> = all(view, &volume::all())?;
-    Ok(volumes.iter().filter_map(|record| Some((record.id, record.history.last_start?))).collect())
+    let volumes: Vec<volume::VolumeRecord> = all_records(view, &volume::all())?;
+    let mut starts = Vec::new();
+    for volume in volumes {
+        if let Some(start) = volume.history.last_start {
+            starts.push((volume.id, start));
+        }
+    }
+    Ok(starts)
 }
 
 /// The number of the volume with an identity, if one is registered.
@@ -84,12 +112,4 @@ pub fn volume_by_identity(view: &dyn Read, identity: &str) -> Result<Option<Volu
     let number: Option<volume::VolumeNumber> =
         kv::get(view, volume::identity_key(identity).as_bytes())?;
     Ok(number.map(|n| n.0))
-}
-
-pub(super) fn all<R: Record>(view: &dyn Read, prefix: &RecordKey) -> Result<Vec<R>, Fatal> {
-    let decode = |pair: Result<kvstore::Pair, kvstore::Error>| {
-        let (key, value) = pair?;
-        kv::decode(&key, &value)
-    };
-    kv::scan(view, prefix).map(decode).collect()
 }

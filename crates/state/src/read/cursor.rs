@@ -1,11 +1,31 @@
-//! A cursor that moves forward or backward through a range of keys.
+//! Ways to read a range of keys: all at once, or with a cursor that can skip.
 
+use crate::{
+    Fatal,
+    kv::{self, Record, key::RecordKey},
+};
 use kvstore::{Error, Pair, Pairs, Read};
 use std::ops::Bound;
 
 /// The number of pairs to step over before a seek becomes cheaper.
 const STEPS_BEFORE_SEEK: usize = 16;
 
+/// All records whose keys begin with a prefix, in the order of their keys.
+pub(super) fn all_records<R: Record>(view: &dyn Read, prefix: &RecordKey) -> Result<Vec<R>, Fatal> {
+    let mut records = Vec::new();
+    for pair in kv::scan(view, prefix) {
+        let (key, value) = pair?;
+        records.push(kv::decode(&key, &value)?);
+    }
+    Ok(records)
+}
+
+/// The lowest key that sorts after `key`. Unlike [`RecordKey::successor`], skips no key that begins with `key`.
+pub(super) fn key_after(key: RecordKey) -> RecordKey {
+    key.u8(0)
+}
+
+/// Moves forward or backward through the keys from `from` up to, but not including, `end`.
 pub(super) struct KeyCursor<'a> {
     view: &'a dyn Read,
     pairs: Pairs<'a>,
@@ -38,24 +58,32 @@ impl<'a> KeyCursor<'a> {
     /// Moves to the next pair.
     pub(super) fn advance(&mut self) -> Result<(), Error> {
         self.steps += 1;
-        self.here = self.pairs.next().transpose()?;
+        self.here = match self.pairs.next() {
+            Some(pair) => Some(pair?),
+            None => None,
+        };
         Ok(())
     }
 
     /// Moves to the first pair at or after `key`, or, when descending, to the last pair before it. Never moves back.
     pub(super) fn seek(&mut self, key: &[u8]) -> Result<(), Error> {
         for _ in 0..STEPS_BEFORE_SEEK {
-            let arrived = |here: &Pair| (here.0.as_slice() < key) == self.descending;
-            if self.here.as_ref().is_none_or(arrived) {
+            if self.has_reached(key) {
                 return Ok(());
             }
             self.advance()?;
         }
-        let (from, end) = match self.descending {
-            false => (key, &self.end[..]),
-            true => (&self.from[..], key),
+        self.pairs = if self.descending {
+            self.view.range(Bound::Included(&self.from), Bound::Excluded(key), true)
+        } else {
+            self.view.range(Bound::Included(key), Bound::Excluded(&self.end), false)
         };
-        self.pairs = self.view.range(Bound::Included(from), Bound::Excluded(end), self.descending);
         self.advance()
+    }
+
+    /// Whether a seek to `target` is done, which it also is at the end of the range.
+    fn has_reached(&self, target: &[u8]) -> bool {
+        let Some((key, _)) = &self.here else { return true };
+        if self.descending { key.as_slice() < target } else { key.as_slice() >= target }
     }
 }

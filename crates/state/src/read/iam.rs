@@ -6,7 +6,7 @@ mod names;
 pub use grantees::collect_object_grantees;
 pub use names::{holder_names, identity_names};
 
-use super::{are_grants_suspended, cluster::all, find_user, list_users, recovery};
+use super::{are_grants_suspended, cursor::all_records, find_user, list_users, recovery};
 use crate::{
     Failure, Fatal,
     kv::{
@@ -29,7 +29,8 @@ const PAGE_RECORDS: usize = super::MAX_PAGE_BYTES / crate::MAX_ENTRY_BYTES;
 /// An identity. A user without a record has an empty one, with revision 0.
 pub fn find_identity(view: &dyn Read, name: &IdentityName) -> Result<Option<Identity>, Failure> {
     let Some(user) = name.user_name() else { return Ok(iam::read(view, name)?) };
-    Ok(find_user(view, &user)?.map(|(user, _)| identity_of(view, &user)).transpose()?)
+    let Some((user, _)) = find_user(view, &user)? else { return Ok(None) };
+    Ok(Some(identity_of(view, &user)?))
 }
 
 fn identity_of(view: &dyn Read, user: &User) -> Result<Identity, Fatal> {
@@ -43,22 +44,35 @@ pub fn list_identities(
     view: &dyn Read,
     after: &IdentityName,
 ) -> Result<(Vec<Identity>, bool), Failure> {
-    if after.kind != IdentityKind::User {
-        let (prefix, from) = (iam::same_kind(after), iam::key(after).successor());
-        return page(view, prefix, from, PAGE_RECORDS, |IdentityRecord(identity, _)| identity);
+    if after.kind == IdentityKind::User {
+        return list_user_identities(view, after);
     }
+    let prefix = iam::same_kind(after);
+    let from = iam::key(after).successor();
+    page(view, prefix, from, PAGE_RECORDS, |IdentityRecord(identity, _)| identity)
+}
+
+/// Goes through the records of users, because a user need not have the record of an identity.
+fn list_user_identities(
+    view: &dyn Read,
+    after: &IdentityName,
+) -> Result<(Vec<Identity>, bool), Failure> {
     let account = after.account.as_ref();
     let (users, more) = list_users(view, account, after.user_name().as_ref(), PAGE_RECORDS as u32)?;
-    // Without an account, the listing of users continues into the accounts.
-    let own = users.iter().take_while(|user| user.name.account() == account);
-    let identities: Vec<_> = own.map(|user| identity_of(view, user)).collect::<Result<_, _>>()?;
-    let more = more && identities.len() == users.len();
+    let mut identities = Vec::new();
+    for user in &users {
+        // Without an account, the listing of users continues into the accounts.
+        if user.name.account() != account {
+            return Ok((identities, false));
+        }
+        identities.push(identity_of(view, user)?);
+    }
     Ok((identities, more))
 }
 
 /// The members of a group, or the identities that a policy is attached to.
 pub fn holders(view: &dyn Read, target: &IdentityName) -> Result<Vec<IdentityName>, Failure> {
-    Ok(all(view, &iam::links(target))?)
+    Ok(all_records(view, &iam::links(target))?)
 }
 
 /// A user or IAM role with all policies that apply to it.
@@ -66,24 +80,56 @@ pub fn resolve_principal(
     view: &dyn Read,
     name: &IdentityName,
 ) -> Result<Option<Principal>, Failure> {
-    let (base_role, credential_generation, mut identity) = match name.user_name() {
-        Some(user) => {
-            let Some((user, _)) = find_user(view, &user)? else { return Ok(None) };
-            (user.role, user.revision, identity_of(view, &user)?)
-        }
-        None if name.kind == IdentityKind::Role => {
-            let Some(role) = iam::read(view, name)? else { return Ok(None) };
-            (role.base_role.unwrap_or(Role::Member), 0, role)
-        }
-        None => return Ok(None),
+    let Some(StoredPrincipal { mut identity, base_role, credential_generation }) =
+        find_principal(view, name)?
+    else {
+        return Ok(None);
     };
     let effect = suspension::effect(view, name.account.as_ref(), name.user_name().as_ref())?;
     identity.suspension = effect.suspension;
     // A suspension ends the sessions, as a revocation does.
     identity.session_generation =
         identity.session_generation.wrapping_add(effect.session_generations);
+    let policies = effective_policies(view, name, &identity)?;
+    let cluster_generation = recovery(view)?.map_or(0, |recovery| recovery.era);
+    Ok(Some(Principal { identity, base_role, credential_generation, cluster_generation, policies }))
+}
+
+/// The fields of a [`Principal`] that users and IAM roles store in different ways.
+struct StoredPrincipal {
+    identity: Identity,
+    base_role: Role,
+    credential_generation: u64,
+}
+
+fn find_principal(
+    view: &dyn Read,
+    name: &IdentityName,
+) -> Result<Option<StoredPrincipal>, Failure> {
+    if let Some(user_name) = name.user_name() {
+        let Some((user, _)) = find_user(view, &user_name)? else { return Ok(None) };
+        return Ok(Some(StoredPrincipal {
+            identity: identity_of(view, &user)?,
+            base_role: user.role,
+            credential_generation: user.revision,
+        }));
+    }
+    if name.kind != IdentityKind::Role {
+        return Ok(None);
+    }
+    let Some(identity) = iam::read(view, name)? else { return Ok(None) };
+    let base_role = identity.base_role.unwrap_or(Role::Member);
+    Ok(Some(StoredPrincipal { identity, base_role, credential_generation: 0 }))
+}
+
+/// The policies of an identity and of its groups, and a denial while its account's grants are suspended.
+fn effective_policies(
+    view: &dyn Read,
+    name: &IdentityName,
+    identity: &Identity,
+) -> Result<Vec<EffectivePolicy>, Failure> {
     let mut policies = Vec::new();
-    add_policies(view, &identity, &mut policies)?;
+    add_policies(view, identity, &mut policies)?;
     for group in &identity.groups {
         let group = referenced(view, &name.sibling(IdentityKind::Group, group))?;
         add_policies(view, &group, &mut policies)?;
@@ -93,8 +139,7 @@ pub fn resolve_principal(
     {
         policies.push(deny_other_accounts(account));
     }
-    let cluster_generation = recovery(view)?.map_or(0, |recovery| recovery.era);
-    Ok(Some(Principal { identity, base_role, credential_generation, cluster_generation, policies }))
+    Ok(policies)
 }
 
 /// Keeps an account from the buckets and IAM roles of all others, and from the remotes and webhooks that its name may
@@ -107,8 +152,9 @@ fn deny_other_accounts(own: &AccountName) -> EffectivePolicy {
             "Condition": {{"{operator}": {{"aws:ResourceAccount": "{number}"}}}}}}"#
         )
     };
-    // Calls such as a login are about no account, and stay allowed. A role without an account does not.
+    // `ForAnyValue` does not match a call that is about no account, so calls such as a login stay allowed.
     let data = deny(r#""s3:*", "cairn:*""#, "ForAnyValue:StringNotEquals");
+    // The plain operator does match then, so a role without an account is denied too.
     let roles = deny(r#""sts:AssumeRole""#, "StringNotEquals");
     let targets = r#"{"Effect": "Deny", "Resource": "*",
         "Action": ["s3:PutReplicationConfiguration", "s3:PutBucketNotification"]}"#;
@@ -117,15 +163,20 @@ fn deny_other_accounts(own: &AccountName) -> EffectivePolicy {
     EffectivePolicy { name: "NameOfDeletedAccount".to_owned(), group: None, document }
 }
 
+/// Adds the inline policies of an identity, and then the attached ones.
 fn add_policies(
     view: &dyn Read,
     holder: &Identity,
     policies: &mut Vec<EffectivePolicy>,
 ) -> Result<(), Fatal> {
-    let group = (holder.name.kind == IdentityKind::Group).then_some(&holder.name.name);
+    let group =
+        if holder.name.kind == IdentityKind::Group { Some(&holder.name.name) } else { None };
     let mut add = |name: &str, document: &str| {
-        let (name, document) = (name.to_owned(), document.to_owned());
-        policies.push(EffectivePolicy { name, group: group.cloned(), document });
+        policies.push(EffectivePolicy {
+            name: name.to_owned(),
+            group: group.cloned(),
+            document: document.to_owned(),
+        });
     };
     for (name, document) in &holder.inline_policies {
         add(name, document);
@@ -157,13 +208,14 @@ pub fn account_of(view: &dyn Read, number: AccountNumber) -> Result<Option<Accou
     Ok(kv::get::<NumberedAccount>(view, key.as_bytes())?.map(|account| account.name))
 }
 
-/// Up to `limit` (and at most 10,000) of those accounts from the number `first` on, and whether there are more.
+/// Up to `limit` (and at most 10,000) accounts that have a number, from `first` on, and whether there are more.
 pub fn numbered_accounts(
     view: &dyn Read,
     first: u64,
     limit: u32,
 ) -> Result<(Vec<AccountName>, bool), Failure> {
-    let (from, limit) = (iam::numbers().u64(first), limit.min(super::MAX_PAGE_ENTRIES) as usize);
+    let from = iam::numbers().u64(first);
+    let limit = limit.min(super::MAX_PAGE_ENTRIES) as usize;
     page(view, iam::numbers(), from.into_bytes(), limit, |account: NumberedAccount| account.name)
 }
 
@@ -201,6 +253,7 @@ fn page<R: Record, T>(
     convert: fn(R) -> T,
 ) -> Result<(Vec<T>, bool), Failure> {
     let end = prefix.clone().successor();
+    // A cursor outside the prefix must not lead to other records.
     let from = from.clamp(prefix.into_bytes(), end.clone());
     let mut items = Vec::new();
     for pair in view.range(Bound::Included(&from), Bound::Excluded(&end), false) {

@@ -1,6 +1,6 @@
 //! The metadata nodes, and tokens.
 
-use super::cluster::all;
+use super::cursor::all_records;
 use crate::{
     Failure,
     kv::{
@@ -17,16 +17,22 @@ use model::{Error, Hash, Member, Members, TokenKind};
 
 /// The desired set of metadata nodes, as the directory records it.
 pub fn members(view: &dyn Read) -> Result<Members, Failure> {
-    let nodes: Vec<NodeRecord> = all(view, &cluster::nodes())?;
-    let VotersRecord { voters, leaving, size } = kv::get(view, members::voters_key().as_bytes())?
-        .unwrap_or_else(|| VotersRecord {
-            voters: nodes.iter().map(|node| node.id).collect(),
-            leaving: Default::default(),
-            size: nodes.len() as u32,
-        });
-    let member =
-        |NodeRecord { id, address }| Member { id, address, leaving: leaving.contains(&id) };
-    Ok(Members { nodes: nodes.into_iter().map(member).collect(), voters, size })
+    let nodes: Vec<NodeRecord> = all_records(view, &cluster::nodes())?;
+    let stored: Option<VotersRecord> = kv::get(view, members::voters_key().as_bytes())?;
+    let VotersRecord { voters, leaving, size } = stored.unwrap_or_else(|| all_as_voters(&nodes));
+    let mut members = Vec::new();
+    for NodeRecord { id, address } in nodes {
+        members.push(Member { id, address, leaving: leaving.contains(&id) });
+    }
+    Ok(Members { nodes: members, voters, size })
+}
+
+fn all_as_voters(nodes: &[NodeRecord]) -> VotersRecord {
+    VotersRecord {
+        voters: nodes.iter().map(|node| node.id).collect(),
+        leaving: Default::default(),
+        size: nodes.len() as u32,
+    }
 }
 
 /// The purpose of a token that is valid at log time `now`.

@@ -1,6 +1,6 @@
 //! Users, and the suspensions of users and accounts.
 
-use super::MAX_PAGE_ENTRIES;
+use super::{MAX_PAGE_ENTRIES, cursor::key_after};
 use crate::{
     Failure, Fatal,
     kv::{
@@ -39,7 +39,8 @@ pub fn list_users(
         None => within.clone().into_bytes(),
     };
     let end = within.clone().successor();
-    let from = from.max(within.into_bytes()).min(end.clone());
+    // A cursor never leads to the users of another account.
+    let from = from.clamp(within.into_bytes(), end.clone());
     let mut users = Vec::new();
     for pair in view.range(Bound::Included(&from), Bound::Excluded(&end), false) {
         let (key, value) = pair?;
@@ -80,9 +81,12 @@ pub fn suspended_accounts(
     after: Option<&AccountName>,
 ) -> Result<(Vec<AccountName>, bool), Failure> {
     let all = suspension::accounts();
-    let from = after.map(|account| suspension::account_key(account).u8(0));
+    let from = match after {
+        Some(account) => key_after(suspension::account_key(account)),
+        None => all.clone(),
+    };
     let mut accounts = Vec::new();
-    for pair in kv::between(view, from.as_ref().unwrap_or(&all), &all) {
+    for pair in kv::between(view, &from, &all) {
         let (key, value) = pair?;
         if accounts.len() >= MAX_PAGE_ENTRIES as usize {
             return Ok((accounts, true));

@@ -1,7 +1,7 @@
 //! A scan for the accounts that own a version or an upload, or that its ACL names.
 
 use crate::{
-    Failure,
+    Failure, Fatal,
     kv::{
         self, RecordKind,
         key::RecordKey,
@@ -10,7 +10,7 @@ use crate::{
     },
 };
 use kvstore::Read;
-use model::{AccountName, Grantee};
+use model::{AccountName, Grant, Grantee};
 use std::{collections::BTreeSet, ops::Bound};
 
 /// The kinds of records that have an owner or an ACL, in the order of their keys.
@@ -28,27 +28,15 @@ pub fn collect_object_grantees(
 ) -> Result<Option<Vec<u8>>, Failure> {
     let mut visited = 0;
     for kind in KINDS {
-        let (first, end) = (RecordKey::new(kind).into_bytes(), RecordKey::new(kind).successor());
+        let first = RecordKey::new(kind).into_bytes();
+        let end = RecordKey::new(kind).successor();
         if after >= end.as_slice() {
             continue;
         }
         let from = after.max(first.as_slice());
         for pair in view.range(Bound::Excluded(from), Bound::Excluded(&end), false) {
             let (key, value) = pair?;
-            let (owner, grants) = match kind {
-                RecordKind::Head => (kv::decode::<VersionRecord>(&key, &value)?.owner, None),
-                RecordKind::Upload => {
-                    let protection = kv::decode::<UploadRecord>(&key, &value)?.protection;
-                    (protection.owner, protection.grants)
-                }
-                _ => (None, metadata::decode_grants(&key, &value)?),
-            };
-            accounts.extend(owner);
-            for grant in grants.unwrap_or_default() {
-                if let Grantee::Account(account) = grant.grantee {
-                    accounts.insert(account);
-                }
-            }
+            add_accounts_of_record(kind, &key, &value, accounts)?;
             visited += 1;
             if visited == PAGE_RECORDS {
                 return Ok(Some(key));
@@ -56,4 +44,34 @@ pub fn collect_object_grantees(
         }
     }
     Ok(None)
+}
+
+fn add_accounts_of_record(
+    kind: RecordKind,
+    key: &[u8],
+    value: &[u8],
+    accounts: &mut BTreeSet<AccountName>,
+) -> Result<(), Fatal> {
+    match kind {
+        RecordKind::Head => {
+            let version: VersionRecord = kv::decode(key, value)?;
+            accounts.extend(version.owner);
+        }
+        RecordKind::Upload => {
+            let upload: UploadRecord = kv::decode(key, value)?;
+            accounts.extend(upload.protection.owner);
+            add_grantees(upload.protection.grants, accounts);
+        }
+        // The ACL of a version is stored with its properties.
+        _ => add_grantees(metadata::decode_grants(key, value)?, accounts),
+    }
+    Ok(())
+}
+
+fn add_grantees(acl: Option<Vec<Grant>>, accounts: &mut BTreeSet<AccountName>) {
+    for grant in acl.unwrap_or_default() {
+        if let Grantee::Account(account) = grant.grantee {
+            accounts.insert(account);
+        }
+    }
 }

@@ -31,23 +31,20 @@ pub fn identity_names(
         let message = "listing names by page needs feature level 13: run `cairn cluster upgrade`";
         return Err(Error::invalid(message).into());
     }
-    let (prefix, from) = match first.kind {
-        IdentityKind::User => {
-            let account = first.account.as_ref();
-            (user::index_prefix(account), user::index_key(account, &first.name))
-        }
-        _ => (iam::same_kind(first), iam::key(first)),
-    };
-    let is_filtered = !["", "/"].contains(&path_prefix);
+    // A user need not have the record of an identity, so users have an index of their own.
+    let is_user = first.kind == IdentityKind::User;
+    let account = first.account.as_ref();
+    let prefix = if is_user { user::index_prefix(account) } else { iam::same_kind(first) };
+    let from = if is_user { user::index_key(account, &first.name) } else { iam::key(first) };
+    let is_filtered = !path_prefix.is_empty() && path_prefix != "/";
     let mut names = Vec::new();
     for (examined, pair) in kv::between(view, &from, &prefix).enumerate() {
-        let name = first.sibling(first.kind, &iam::name_after(&prefix, &pair?.0)?);
+        let (key, _) = pair?;
+        let name = first.sibling(first.kind, &iam::name_after(&prefix, &key)?);
         if is_filtered && examined == MAX_FILTERED {
             return Ok((names, Some(name)));
         }
-        if is_filtered
-            && !find_identity(view, &name)?.is_some_and(|found| found.path.starts_with(path_prefix))
-        {
+        if is_filtered && !has_path_prefix(view, &name, path_prefix)? {
             continue;
         }
         if is_full(&names, limit) {
@@ -56,6 +53,11 @@ pub fn identity_names(
         names.push(name);
     }
     Ok((names, None))
+}
+
+fn has_path_prefix(view: &dyn Read, name: &IdentityName, prefix: &str) -> Result<bool, Failure> {
+    let identity = find_identity(view, name)?;
+    Ok(identity.is_some_and(|identity| identity.path.starts_with(prefix)))
 }
 
 /// The members of a group or the holders of a policy, by kind and name, from `first` on.
