@@ -16,7 +16,7 @@ use crate::{
     reason::Reason,
 };
 use kvstore::Read;
-use model::{Account, AccountName, ContainerEntry, ListQuery, Listing, Quota, Usage, Version};
+use model::{Account, AccountName, ContainerEntry, ListQuery, Listing, Quota, Usage};
 use std::ops::Bound;
 
 /// An account with its properties.
@@ -36,10 +36,8 @@ pub fn show_account(view: &dyn Read, name: &AccountName) -> Result<Account, Fail
 
 /// The quota of an account in this partition, if it has one.
 pub fn account_quota(view: &dyn Read, name: &AccountName) -> Result<Option<Quota>, Failure> {
-    Ok(Quota::of(
-        &properties::read(view, &properties::account_key(name))?,
-        Quota::ACCOUNT_PROPERTIES,
-    ))
+    let properties = properties::read(view, &properties::account_key(name))?;
+    Ok(Quota::of(&properties, Quota::ACCOUNT_PROPERTIES))
 }
 
 /// The usage of the containers that an account has in this partition, unfinished snapshots included. Zero below feature
@@ -86,16 +84,18 @@ pub fn list_containers(
     query: &ListQuery,
 ) -> Result<Listing<ContainerEntry>, Failure> {
     existing(view, account)?;
-    list::page(view, query, ContainerListSource(listing::all(account)))
+    list::page(view, query, ContainerListSource { base: listing::all(account) })
 }
 
-struct ContainerListSource(RecordKey);
+struct ContainerListSource {
+    base: RecordKey,
+}
 
 impl ListSource for ContainerListSource {
     type Entry = ContainerEntry;
 
     fn base(&self) -> &RecordKey {
-        &self.0
+        &self.base
     }
 
     fn name(&self, key: &[u8]) -> Result<String, Fatal> {
@@ -106,7 +106,7 @@ impl ListSource for ContainerListSource {
         &mut self,
         key: &[u8],
         value: &[u8],
-        _: bool,
+        _prefix_only: bool,
     ) -> Result<ListDecision<ContainerEntry>, Fatal> {
         let listing::ListedContainer { counters, created } = kv::decode(key, value)?;
         let name = listing::name(key)?.parse().map_err(|_| kv::malformed_key(key))?;
@@ -122,7 +122,7 @@ impl ListSource for ContainerListSource {
         Ok(ListDecision {
             bytes: key.len(),
             entry: Some(entry),
-            version: None::<Version>,
+            version: None,
             rest: RemainingRecords::Skip,
         })
     }

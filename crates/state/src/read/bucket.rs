@@ -19,8 +19,10 @@ pub fn claim(view: &dyn Read, name: &ContainerName) -> Result<Option<Claim>, Fai
 /// The account of this partition's oldest container with a name, and a time that orders such containers. Needs feature
 /// level 13.
 pub fn oldest_container(view: &dyn Read, name: &ContainerName) -> Result<Option<Claim>, Failure> {
-    let first = kv::scan(view, &bucket_name::containers_named(name)).next().transpose()?;
-    Ok(first.map(|(key, value)| kv::decode(&key, &value)).transpose()?)
+    let mut oldest_first = kv::scan(view, &bucket_name::containers_named(name));
+    let Some(pair) = oldest_first.next() else { return Ok(None) };
+    let (key, value) = pair?;
+    Ok(Some(kv::decode(&key, &value)?))
 }
 
 /// The revision number and the bytes of a bucket configuration. A missing container is *not found*.
@@ -32,5 +34,8 @@ pub fn bucket_configuration(
     let revision = container::existing(view, id)?.configurations.get(&kind).copied();
     let record: Option<ConfigurationRecord> =
         kv::get(view, kv::containers::configuration::key(id, kind).as_bytes())?;
-    Ok(revision.zip(record.map(|configuration| configuration.0)))
+    match (revision, record) {
+        (Some(revision), Some(ConfigurationRecord(bytes))) => Ok(Some((revision, bytes))),
+        _ => Ok(None),
+    }
 }

@@ -1,9 +1,13 @@
 //! Paged listings with prefix, delimiter and markers, shared by containers, objects and uploads.
 
-use super::{MAX_PAGE_BYTES, MAX_PAGE_ENTRIES, cursor::KeyCursor};
+use super::{
+    MAX_PAGE_BYTES, MAX_PAGE_ENTRIES,
+    cursor::{KeyCursor, key_after},
+};
 use crate::{Failure, Fatal, kv::key::RecordKey};
 use kvstore::{Pair, Read};
 use model::{Error, ListQuery, ListedName, Listing, Version};
+use std::ops::Range;
 
 /// Maximum number of pairs that a page reads. It then ends early, and is empty if all of them were deleted names.
 const MAX_PAGE_STEPS: usize = 100_000;
@@ -20,22 +24,27 @@ pub(super) trait ListSource {
 
     /// The key of the previous page's last record, if that page ended within the marker's name.
     fn marker_key(&self, name: RecordKey, query: &ListQuery) -> Option<RecordKey> {
-        query.marker_version.filter(|_| query.versions).map(|version| name.u64(!version.0))
+        if !query.versions {
+            return None;
+        }
+        let version = query.marker_version?;
+        // Keys hold the version with its bits inverted, so that the newest sorts first.
+        Some(name.u64(!version.0))
     }
 
     /// In a reverse listing, the newest record of a name comes last. Reads it ahead, and returns it if it must be
     /// visited instead of the record at `key`.
-    fn newest(&mut self, _key: &[u8]) -> Result<Option<Pair>, Fatal> {
+    fn read_ahead(&mut self, _key: &[u8]) -> Result<Option<Pair>, Fatal> {
         Ok(None)
     }
 
-    /// Decides how to list a record. Records arrive in order, but some may have been skipped. For a `folded` record,
-    /// only its common prefix is listed.
+    /// Decides how to list a record. Records arrive in order, but some may have been skipped. With `prefix_only`, the
+    /// page shows a common prefix in place of the entry, so the entry needs no details.
     fn decide(
         &mut self,
         key: &[u8],
         value: &[u8],
-        folded: bool,
+        prefix_only: bool,
     ) -> Result<ListDecision<Self::Entry>, Fatal>;
 }
 
@@ -60,99 +69,153 @@ pub(super) enum RemainingRecords {
 pub(super) fn page<R: ListSource>(
     view: &dyn Read,
     query: &ListQuery,
-    mut source: R,
+    source: R,
 ) -> Result<Listing<R::Entry>, Failure> {
     if query.limit == 0 {
         return Err(Error::invalid("the limit of a listing must be at least 1").into());
     }
-    let (from, end) = bounds(&source, query);
-    let mut listing = Listing { items: Vec::new(), next: None };
-    if from >= end {
+    let listing = Listing { items: Vec::new(), next: None };
+    let keys = remaining_keys(&source, query);
+    if keys.is_empty() {
         return Ok(listing);
     }
-    let mut cursor = KeyCursor::new(view, from, end, query.reverse)?;
-    let mut last = None;
-    let mut bytes = 0;
-    while let Some(current) = cursor.current() {
-        let newest = if query.reverse { source.newest(&current.0)? } else { None };
-        let (key, value) = newest.as_ref().unwrap_or(current);
-        let name = source.name(key)?;
-        let folded = fold(query, &name);
-        let past = |prefix: RecordKey| match query.reverse {
-            false => prefix.successor(),
-            true => prefix.into_bytes(),
-        };
-        let next_key = past(match folded {
-            Some(folded) => source.base().clone().name_prefix(folded),
-            None => source.base().clone().name(&name),
-        });
-        // The prefix ended the previous page or, in reverse, is where the listing must end.
-        if folded.is_some_and(|prefix| prefix == query.marker || prefix == query.end_marker) {
-            cursor.seek(&next_key)?;
-            continue;
-        }
-        let decision = source.decide(key, value, folded.is_some())?;
-        let Some(entry) = decision.entry else {
-            let visits_rest = matches!(decision.rest, RemainingRecords::Visit);
-            if cursor.steps > MAX_PAGE_STEPS {
-                listing.next = Some((name, decision.version.filter(|_| visits_rest)));
-                break;
-            }
-            // Other names under the same prefix may be listed, so the prefix is not skipped.
-            match visits_rest {
-                true => cursor.advance()?,
-                false => cursor.seek(&past(source.base().clone().name(&name)))?,
-            }
-            continue;
-        };
-        let full = listing.items.len() >= query.limit.min(MAX_PAGE_ENTRIES) as usize
-            || (last.is_some() && bytes + decision.bytes > MAX_PAGE_BYTES);
-        if full {
-            listing.next = last;
-            break;
-        }
-        bytes += decision.bytes;
-        if let Some(folded) = folded {
-            last = Some((folded.to_owned(), None));
-            listing.items.push(ListedName::Prefix(folded.to_owned()));
-        } else {
-            last = Some((name.clone(), decision.version));
-            listing.items.push(ListedName::Entry(entry));
-        }
-        match (folded, decision.rest) {
-            (None, RemainingRecords::Visit) => cursor.advance()?,
-            _ => cursor.seek(&next_key)?,
+    let mut cursor = KeyCursor::new(view, keys.start, keys.end, query.reverse)?;
+    let mut builder = PageBuilder { query, source, listing, last_item: None, bytes: 0 };
+    while let Some(pair) = cursor.current() {
+        let newest = if query.reverse { builder.source.read_ahead(&pair.0)? } else { None };
+        let (key, value) = newest.as_ref().unwrap_or(pair);
+        match builder.visit(key, value, cursor.steps)? {
+            NextStep::Advance => cursor.advance()?,
+            NextStep::Seek(target) => cursor.seek(&target)?,
+            NextStep::EndPage => break,
         }
     }
-    Ok(listing)
+    Ok(builder.listing)
 }
 
-/// The key range that remains to be listed: its first key, and the first key after it.
-fn bounds(source: &impl ListSource, query: &ListQuery) -> (Vec<u8>, Vec<u8>) {
+/// How a listing continues after a record.
+enum NextStep {
+    Advance,
+    Seek(Vec<u8>),
+    EndPage,
+}
+
+struct PageBuilder<'a, R: ListSource> {
+    query: &'a ListQuery,
+    source: R,
+    listing: Listing<R::Entry>,
+    /// The name and version of the last item: the next page's marker if no further item fits.
+    last_item: Option<(String, Option<Version>)>,
+    /// The approximate size of the items.
+    bytes: usize,
+}
+
+impl<R: ListSource> PageBuilder<'_, R> {
+    /// Lists a record, its common prefix, or nothing. `steps` is the number of pairs that the page has read.
+    fn visit(&mut self, key: &[u8], value: &[u8], steps: usize) -> Result<NextStep, Fatal> {
+        let name = self.source.name(key)?;
+        let prefix = common_prefix(self.query, &name);
+        // The prefix ended the previous page or, in reverse, is where the listing must end.
+        if let Some(prefix) = prefix
+            && (prefix == self.query.marker || prefix == self.query.end_marker)
+        {
+            return Ok(self.step_after_prefix(prefix));
+        }
+
+        let decision = self.source.decide(key, value, prefix.is_some())?;
+        let Some(entry) = decision.entry else {
+            if steps > MAX_PAGE_STEPS {
+                self.listing.next = match decision.rest {
+                    RemainingRecords::Visit => Some((name, decision.version)),
+                    RemainingRecords::Skip => Some((name, None)),
+                };
+                return Ok(NextStep::EndPage);
+            }
+            // Other names under the same prefix may be listed, so the prefix is not skipped.
+            return Ok(self.step_after_record(&name, decision.rest));
+        };
+        if !self.has_room_for(decision.bytes) {
+            self.listing.next = self.last_item.take();
+            return Ok(NextStep::EndPage);
+        }
+
+        self.bytes += decision.bytes;
+        if let Some(prefix) = prefix {
+            self.listing.items.push(ListedName::Prefix(prefix.to_owned()));
+            self.last_item = Some((prefix.to_owned(), None));
+            Ok(self.step_after_prefix(prefix))
+        } else {
+            self.listing.items.push(ListedName::Entry(entry));
+            self.last_item = Some((name.clone(), decision.version));
+            Ok(self.step_after_record(&name, decision.rest))
+        }
+    }
+
+    /// The first item always fits, or a listing could never get past a large one.
+    fn has_room_for(&self, item_bytes: usize) -> bool {
+        if self.listing.items.is_empty() {
+            return true;
+        }
+        let max_items = self.query.limit.min(MAX_PAGE_ENTRIES) as usize;
+        self.listing.items.len() < max_items && self.bytes + item_bytes <= MAX_PAGE_BYTES
+    }
+
+    fn step_after_record(&self, name: &str, rest: RemainingRecords) -> NextStep {
+        match rest {
+            RemainingRecords::Visit => NextStep::Advance,
+            RemainingRecords::Skip => self.seek_past(self.source.base().clone().name(name)),
+        }
+    }
+
+    fn step_after_prefix(&self, prefix: &str) -> NextStep {
+        self.seek_past(self.source.base().clone().name_prefix(prefix))
+    }
+
+    /// The step that skips all keys with a prefix, in the direction of the listing.
+    fn seek_past(&self, key_prefix: RecordKey) -> NextStep {
+        if self.query.reverse {
+            NextStep::Seek(key_prefix.into_bytes())
+        } else {
+            NextStep::Seek(key_prefix.successor())
+        }
+    }
+}
+
+/// The keys with the query's prefix that are between its two markers. In reverse, the markers change sides.
+fn remaining_keys(source: &impl ListSource, query: &ListQuery) -> Range<Vec<u8>> {
     let base = source.base();
     let prefix = base.clone().name_prefix(&query.prefix);
-    let (mut from, mut end) = (prefix.clone().into_bytes(), prefix.successor());
+    let mut from = prefix.clone().into_bytes();
+    let mut end = prefix.successor();
     if !query.marker.is_empty() {
-        let marker = base.clone().name(&query.marker);
-        match (query.reverse, source.marker_key(marker.clone(), query)) {
-            // The first key after that record.
-            (false, Some(marker_record)) => from = from.max(marker_record.u8(0).into_bytes()),
-            (false, None) => from = from.max(marker.successor()),
-            (true, Some(marker_record)) => end = end.min(marker_record.into_bytes()),
-            (true, None) => end = end.min(marker.into_bytes()),
+        let marker = keys_of_marker(source, query);
+        if query.reverse {
+            end = end.min(marker.start);
+        } else {
+            from = from.max(marker.end);
         }
     }
     if !query.end_marker.is_empty() {
-        match query.reverse {
-            false => end = end.min(base.clone().name_prefix(&query.end_marker).into_bytes()),
-            true => from = from.max(base.clone().name(&query.end_marker).successor()),
+        if query.reverse {
+            from = from.max(base.clone().name(&query.end_marker).successor());
+        } else {
+            end = end.min(base.clone().name_prefix(&query.end_marker).into_bytes());
         }
     }
-    (from, end)
+    from..end
+}
+
+/// The keys with which the previous page ended: one record, or all records of a name.
+fn keys_of_marker(source: &impl ListSource, query: &ListQuery) -> Range<Vec<u8>> {
+    let name = source.base().clone().name(&query.marker);
+    match source.marker_key(name.clone(), query) {
+        Some(record) => record.clone().into_bytes()..key_after(record).into_bytes(),
+        None => name.clone().into_bytes()..name.successor(),
+    }
 }
 
 /// The common prefix of a name: up to and including the first delimiter after the query's prefix.
-fn fold<'a>(query: &ListQuery, name: &'a str) -> Option<&'a str> {
+fn common_prefix<'a>(query: &ListQuery, name: &'a str) -> Option<&'a str> {
     if query.delimiter.is_empty() {
         return None;
     }

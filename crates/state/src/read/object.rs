@@ -40,9 +40,8 @@ pub fn locate(
         return Err(too_large(name).into());
     }
     let extents = extents_of(view, &record)?;
-    if extents.iter().map(|extent| u64::from(extent.metachunk_count)).sum::<u64>()
-        > MAX_METACHUNKS.into()
-    {
+    let metachunks: u64 = extents.iter().map(|extent| u64::from(extent.metachunk_count)).sum();
+    if metachunks > u64::from(MAX_METACHUNKS) {
         return Err(too_large(name).into());
     }
     with_chunk_maps(view, container, entry, &record, &extents)
@@ -68,7 +67,8 @@ pub fn locate_any(
 ) -> Result<(Object, Option<SmallSource>), Failure> {
     let (entry, record) = with_stored_size(view, container, name, lookup.into())?;
     let Some(place) = record.small_location() else {
-        return Ok((with_chunk_maps(view, container, entry, &record, record.extents())?, None));
+        let object = with_chunk_maps(view, container, entry, &record, record.extents())?;
+        return Ok((object, None));
     };
     let source = small_source(view, place)?.ok_or_else(|| {
         let key = version::key(container, name.as_str(), entry.version);
@@ -99,11 +99,17 @@ pub(crate) fn extents_of<'a>(
     let mut extents = Vec::new();
     for entry in part::from(view, parts.upload, 0) {
         let (number, part) = entry?;
-        extents.extend(part.extent.filter(|_| layout.has(number)));
+        // The parts that the completion left out are removed later.
+        if layout.has(number)
+            && let Some(extent) = part.extent
+        {
+            extents.push(extent);
+        }
     }
     Ok(extents.into())
 }
 
+/// Builds the object with the chunk maps of `extents` as its body.
 fn with_chunk_maps(
     view: &dyn Read,
     container: &ContainerId,
@@ -121,6 +127,7 @@ fn with_chunk_maps(
     with_metadata(view, container, entry, record, body)
 }
 
+/// Builds the object from its entry, its body and its stored metadata.
 fn with_metadata(
     view: &dyn Read,
     container: &ContainerId,
@@ -131,7 +138,8 @@ fn with_metadata(
     let key = properties::object_key(container, &entry.name, entry.version);
     let (description, metadata::VersionAccess { grants, encryption }) =
         metadata::read_all(view, &key, record)?;
-    let (properties, method) = (description.flat_properties(), record.method());
+    let properties = description.flat_properties();
+    let method = record.method();
     Ok(Object { entry, properties, description, grants, encryption, method, body })
 }
 
@@ -145,11 +153,11 @@ pub fn show_object(
     lookup: impl Into<Lookup>,
 ) -> Result<Object, Failure> {
     let lookup = lookup.into();
-    let wants_method = lookup.rules.is_none();
+    let is_for_gateway = lookup.rules.is_some();
     let (entry, record) = existing(view, container, name, lookup)?;
     let body = if record.is_marker() { Body::Marker } else { Body::Extents(Vec::new()) };
     let mut object = with_metadata(view, container, entry, &record, body)?;
-    if wants_method && let version::VersionBody::Packed { pack, .. } = &record.body {
+    if !is_for_gateway && let version::VersionBody::Packed { pack, .. } = &record.body {
         object.method = pack::read(view, pack)?.map(|pack| pack.extent.method);
     }
     Ok(object)
@@ -194,8 +202,14 @@ pub fn list_extents(
 ) -> Result<VersionOutline, Failure> {
     let (entry, record) = with_stored_size(view, container, name, lookup.into())?;
     check_body(name, &record)?;
-    let extents = extents_of(view, &record)?;
-    let extents = extents.iter().map(|extent| ExtentOutline {
+    let extents = extents_of(view, &record)?.iter().map(outline).collect();
+    let key = properties::object_key(container, name, entry.version);
+    let properties = metadata::read(view, &key, &record)?.flat_properties();
+    Ok(VersionOutline { entry, properties, extents })
+}
+
+fn outline(extent: &version::ExtentRecord) -> ExtentOutline {
+    ExtentOutline {
         blob: extent.blob,
         origin: extent.origin,
         policy: extent.policy.clone(),
@@ -203,14 +217,7 @@ pub fn list_extents(
         chunk_blocks: extent.chunk_blocks,
         metachunk_count: extent.metachunk_count,
         bytes: extent.bytes,
-    });
-    let extents = extents.collect();
-    let key = properties::object_key(container, name, entry.version);
-    Ok(VersionOutline {
-        properties: metadata::read(view, &key, &record)?.flat_properties(),
-        entry,
-        extents,
-    })
+    }
 }
 
 /// Up to `limit` (and at most 4,096) metachunks of an extent of a version, from `first` on. *Not found* if the version
@@ -231,16 +238,29 @@ pub fn metachunks(
         Error::not_found(Subject::Object, message)
     };
     let owner = owner::resolve(view, (container, name, version), blob)?;
-    let extent = owner.extent(view, blob)?.filter(|_| !owner.is_pack()).ok_or_else(missing)?;
+    let extent = owner.extent(view, blob)?.ok_or_else(missing)?;
+    // The blob of a pack resolves whatever the object, and a pack holds the data of other accounts too.
+    if owner.is_pack() {
+        return Err(missing().into());
+    }
+    read_metachunks(view, &extent, first, limit.min(MAX_METACHUNKS_PER_CALL) as usize)
+}
+
+fn read_metachunks(
+    view: &dyn Read,
+    extent: &version::ExtentRecord,
+    first: u32,
+    limit: usize,
+) -> Result<Vec<Metachunk>, Failure> {
     let mut metachunks = Vec::new();
-    let max_metachunks = limit.min(MAX_METACHUNKS_PER_CALL) as usize;
-    for run in chunk_map::runs_from(view, &extent, first) {
-        if metachunks.len() >= max_metachunks {
+    for run in chunk_map::runs_from(view, extent, first) {
+        if metachunks.len() >= limit {
             break;
         }
-        let (start, run) = run?;
-        let skipped = first.saturating_sub(start) as usize;
-        metachunks.extend(run.into_iter().skip(skipped).take(max_metachunks - metachunks.len()));
+        let (run_start, run) = run?;
+        let before_first = first.saturating_sub(run_start) as usize;
+        let room = limit - metachunks.len();
+        metachunks.extend(run.into_iter().skip(before_first).take(room));
     }
     Ok(metachunks)
 }
@@ -259,6 +279,7 @@ pub fn resolve_content(
     Ok((entry.object, entry.version))
 }
 
+/// Rejects a version whose data is inline, packed or discarded.
 fn check_body(name: &ObjectName, record: &version::VersionRecord) -> Result<(), Error> {
     // Without extents, a small object would look empty.
     if record.small_location().is_some() {
@@ -281,6 +302,7 @@ pub fn overhead(view: &dyn Read, container: &ContainerId, object: &Object) -> Re
     Ok(kv::required::<version::VersionRecord>(view, &key)?.overhead)
 }
 
+/// As [`existing`], but the entry has the stored size instead of that of the plaintext.
 fn with_stored_size(
     view: &dyn Read,
     id: &ContainerId,
@@ -291,23 +313,36 @@ fn with_stored_size(
     Ok((ObjectEntry { size: record.size, ..entry }, record))
 }
 
+/// The entry and the record of the revision that a lookup selects, or *not found*.
 pub(super) fn existing(
     view: &dyn Read,
     id: &ContainerId,
     name: &ObjectName,
-    Lookup { which, rules, markers }: Lookup,
+    lookup: Lookup,
 ) -> Result<(ObjectEntry, version::VersionRecord), Failure> {
-    let reader = RevisionReader::new(view, id, container::existing(view, id)?, rules)?;
-    let markers = markers || which != Which::Current;
-    let revision =
-        reader.find(name, which)?.filter(|(_, (_, record))| markers || !record.is_marker());
-    let (top, (version, record)) = revision.ok_or_else(|| Reason::missing_object(name, which))?;
-    Ok((reader.entry(name.clone(), top, version, &record)?, record))
+    let reader = RevisionReader::new(view, id, container::existing(view, id)?, lookup.rules)?;
+    let missing = || Reason::missing_object(name, lookup.which);
+    let found = reader.find(name, lookup.which)?.ok_or_else(missing)?;
+    let accepts_marker = lookup.markers || lookup.which != Which::Current;
+    if found.record.is_marker() && !accepts_marker {
+        return Err(missing().into());
+    }
+    let entry = reader.entry(name.clone(), found.newest, found.version, &found.record)?;
+    Ok((entry, found.record))
 }
 
 /// The version, part or pack that a blob became, if it was committed and still exists.
 pub fn blob_owner(view: &dyn Read, blob: &BlobId) -> Result<Option<owner::BlobOwner>, Failure> {
     Ok(kv::get(view, owner::key(blob).as_bytes())?)
+}
+
+/// The extent of a blob as its version, part or pack records it.
+pub(super) fn extent_record(
+    view: &dyn Read,
+    blob: &BlobId,
+) -> Result<Option<version::ExtentRecord>, Failure> {
+    let Some(owner) = blob_owner(view, blob)? else { return Ok(None) };
+    Ok(owner.extent(view, blob)?)
 }
 
 /// Whether a blob has a tombstone, which prevents its commit.
@@ -318,13 +353,14 @@ pub fn has_tombstone(view: &dyn Read, blob: &BlobId) -> Result<bool, Failure> {
 /// The volume of a chunk, if the chunk map of a version, part or pack references exactly this chunk. Any other chunk
 /// may be garbage once the GC watermark has passed its write id.
 pub fn find_chunk(view: &dyn Read, chunk: &ChunkName) -> Result<Option<VolumeId>, Failure> {
-    let Some(owner) = blob_owner(view, &chunk.blob)? else { return Ok(None) };
-    let Some(extent) = owner.extent(view, &chunk.blob)? else { return Ok(None) };
-    let metachunk = chunk_map::read_metachunk(view, &extent, chunk.metachunk)?;
-    let metachunk = metachunk.filter(|metachunk| metachunk.write_of(chunk.position) == chunk.write);
-    Ok(metachunk.and_then(|metachunk| {
-        metachunk.volumes.get(usize::from(chunk.position)).copied().flatten()
-    }))
+    let Some(extent) = extent_record(view, &chunk.blob)? else { return Ok(None) };
+    let Some(metachunk) = chunk_map::read_metachunk(view, &extent, chunk.metachunk)? else {
+        return Ok(None);
+    };
+    if metachunk.write_of(chunk.position) != chunk.write {
+        return Ok(None);
+    }
+    Ok(metachunk.volumes.get(usize::from(chunk.position)).copied().flatten())
 }
 
 /// When the data of a version was last changed, at the latest. `None` unless the version was changed in place since

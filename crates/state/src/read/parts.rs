@@ -27,12 +27,35 @@ pub enum PartRange {
 }
 
 impl PartRange {
-    fn includes(&self, ordinal: u32, stored: Range<u64>, clear: Range<u64>) -> bool {
+    fn includes(&self, part: &PartPosition) -> bool {
         match self {
-            Self::Bytes(range) => range.start.max(stored.start) < range.end.min(stored.end),
-            Self::ClearBytes(range) => range.start.max(clear.start) < range.end.min(clear.end),
-            Self::Ordinals(range) => range.contains(&ordinal),
+            Self::Bytes(range) => overlap(range, &part.stored),
+            Self::ClearBytes(range) => overlap(range, &part.clear),
+            Self::Ordinals(range) => range.contains(&part.ordinal),
         }
+    }
+}
+
+fn overlap(a: &Range<u64>, b: &Range<u64>) -> bool {
+    a.start.max(b.start) < a.end.min(b.end)
+}
+
+/// Where a part is in its version. The default is before the first part.
+#[derive(Default)]
+struct PartPosition {
+    ordinal: u32,
+    /// The part's range of the stored bytes.
+    stored: Range<u64>,
+    /// The part's range of the plaintext.
+    clear: Range<u64>,
+}
+
+impl PartPosition {
+    /// Moves on to the next part, which has these sizes.
+    fn advance(&mut self, stored_size: u64, clear_size: u64) {
+        self.ordinal += 1;
+        self.stored = self.stored.end..self.stored.end.saturating_add(stored_size);
+        self.clear = self.clear.end..self.clear.end.saturating_add(clear_size);
     }
 }
 
@@ -65,27 +88,37 @@ pub fn locate_parts(
     let missing =
         || Error::not_found(Subject::Object, format!("no version has the parts of {upload}"));
     // Policies grant access by name, so the id alone must not open an upload.
-    let layout = layout::of_object(view, container, name, upload)?;
-    let layout = layout.filter(|layout| !layout.runs.is_empty()).ok_or_else(missing)?;
-    let (mut located, mut end, mut clear_end, mut metachunks) = (Vec::new(), 0u64, 0u64, 0);
-    for (ordinal, (number, size)) in (1..).zip(layout.sizes()) {
-        let (offset, clear_offset) = (end, clear_end);
-        end = offset.saturating_add(size);
-        clear_end = clear_offset.saturating_add(layout.clear_size(size));
-        if !range.includes(ordinal, offset..end, clear_offset..clear_end) {
+    let layout = layout::of_object(view, container, name, upload)?.ok_or_else(missing)?;
+    let was_never_completed = layout.runs.is_empty();
+    if was_never_completed {
+        return Err(missing().into());
+    }
+
+    let mut located = Vec::new();
+    let mut metachunks = 0;
+    let mut position = PartPosition::default();
+    for (number, size) in layout.sizes() {
+        position.advance(size, layout.clear_size(size));
+        if !range.includes(&position) {
             continue;
         }
         let part = part::read(view, PartId { upload: *upload, number })?.ok_or_else(missing)?;
         metachunks += part.rows();
-        if located.len() >= MAX_LOCATED
-            || metachunks > MAX_METACHUNKS_PER_CALL && !located.is_empty()
-        {
+        let exceeds_limits = located.len() >= MAX_LOCATED || metachunks > MAX_METACHUNKS_PER_CALL;
+        if exceeds_limits && !located.is_empty() {
             break;
         }
-        let extent =
-            part.extent.as_ref().map(|extent| chunk_map::read(view, extent)).transpose()?;
-        let (part, overhead_before) = (part.into_model(number), offset - clear_offset);
-        located.push(LocatedPart { ordinal, offset, overhead_before, part, extent });
+        let extent = match &part.extent {
+            Some(extent) => Some(chunk_map::read(view, extent)?),
+            None => None,
+        };
+        located.push(LocatedPart {
+            ordinal: position.ordinal,
+            offset: position.stored.start,
+            overhead_before: position.stored.start - position.clear.start,
+            part: part.into_model(number),
+            extent,
+        });
     }
     Ok(located)
 }

@@ -1,11 +1,14 @@
 //! Revisions as readers see them: with their ids, and whether they are current.
+//!
+//! The *null revision* of an object is the one whose version id is `null`. A version record has links to that revision
+//! and to the current version, unless the record has format 1, which `compat::format1` interprets.
 
 use crate::{
     Failure, Fatal,
     compat::format1,
     kv::{
         containers::container::{self, ContainerRecord, Format1Ids},
-        objects::version::{self, CurrentLink, StoredRevision, VersionRecord},
+        objects::version::{self, CurrentLink, VersionRecord},
     },
 };
 use kvstore::Read;
@@ -22,15 +25,26 @@ pub(super) struct RevisionReader<'a> {
 /// What the newest revision records about its object.
 #[derive(Clone, Copy)]
 pub(super) struct NewestRevision {
-    pub(super) newest: Version,
-    marked: Option<CurrentLink>,
+    version: Version,
+    /// `None` if the newest revision itself is current, without a time limit.
+    current_link: Option<CurrentLink>,
 }
 
 impl NewestRevision {
     /// The current version, or the delete marker in its place.
     pub(super) fn current(self) -> Option<Version> {
-        self.marked.map_or(Some(self.newest), |current| current.version)
+        match self.current_link {
+            Some(link) => link.version,
+            None => Some(self.version),
+        }
     }
+}
+
+/// A revision, with the newest revision of its object.
+pub(super) struct FoundRevision {
+    pub(super) newest: NewestRevision,
+    pub(super) version: Version,
+    pub(super) record: VersionRecord,
 }
 
 impl<'a> RevisionReader<'a> {
@@ -44,15 +58,19 @@ impl<'a> RevisionReader<'a> {
         Ok(Self { view, id, rules, container })
     }
 
+    /// Interprets the record of an object's newest revision.
     pub(super) fn newest_revision(
         &self,
-        newest: Version,
+        version: Version,
         record: &VersionRecord,
     ) -> NewestRevision {
-        NewestRevision {
-            newest,
-            marked: record.current().or_else(|| self.rules.and_then(|_| record.pointer())),
+        let mut current_link = record.current();
+        // S3 and Swift follow a pointer of release 0.1. Other readers see the pointer as an empty version.
+        let follows_pointers = self.rules.is_some();
+        if current_link.is_none() && follows_pointers {
+            current_link = record.pointer();
         }
+        NewestRevision { version, current_link }
     }
 
     /// A revision, if it is visible to the reader's protocol.
@@ -60,77 +78,89 @@ impl<'a> RevisionReader<'a> {
         &self,
         name: &ObjectName,
         which: Which,
-    ) -> Result<Option<(NewestRevision, StoredRevision)>, Fatal> {
-        let Some((newest, record)) = version::latest(self.view, self.id, name)? else {
+    ) -> Result<Option<FoundRevision>, Fatal> {
+        let Some((newest_version, newest_record)) = version::latest(self.view, self.id, name)?
+        else {
             return Ok(None);
         };
-        let top = self.newest_revision(newest, &record);
+        let newest = self.newest_revision(newest_version, &newest_record);
         let requested = match which {
-            Which::Current => top.current(),
-            Which::Null => record.links.map_or(Some(newest), |links| links.null_revision),
+            Which::Current => newest.current(),
             Which::Number(version) => Some(version),
+            Which::Null => match newest_record.links {
+                Some(links) => links.null_revision,
+                // In format 1, only the newest revision can be the null revision.
+                None => Some(newest_version),
+            },
         };
         let Some(version) = requested else { return Ok(None) };
-        let candidate = match version == newest {
-            true => Some(record),
-            false => version::exact(self.view, self.id, name, version)?,
+        let record = if version == newest_version {
+            Some(newest_record)
+        } else {
+            version::exact(self.view, self.id, name, version)?
         };
-        let Some(record) = candidate.filter(|record| record.is_visible(self.rules)) else {
+        let Some(record) = record else { return Ok(None) };
+        if !record.is_visible(self.rules) {
             return Ok(None);
-        };
-        let matches = which != Which::Null || self.is_null(name, top, version, &record)?;
-        Ok(matches.then_some((top, (version, record))))
+        }
+        if which == Which::Null && !self.is_null(name, newest, version, &record)? {
+            return Ok(None);
+        }
+        Ok(Some(FoundRevision { newest, version, record }))
     }
 
+    /// Whether a revision counts as the null revision under the container's present versioning.
     fn is_null(
         &self,
         name: &ObjectName,
-        top: NewestRevision,
+        newest: NewestRevision,
         version: Version,
         record: &VersionRecord,
     ) -> Result<bool, Fatal> {
-        // The next write replaces it in any case, so listings need not read its properties.
-        if record.links.is_none()
-            && version == top.newest
-            && !self.container.versioning.has_ids()
-            && self.container.format1_ids == Some(Format1Ids::Null)
-        {
+        let is_newest_in_format1 = record.links.is_none() && version == newest.version;
+        let is_unversioned = !self.container.versioning.has_ids()
+            && self.container.format1_ids == Some(Format1Ids::Null);
+        // The next write replaces such a version in any case, so listings need not read its properties.
+        if is_newest_in_format1 && is_unversioned {
             return Ok(!record.is_marker());
         }
-        self.is_stored_null(name, top, version, record)
+        self.is_stored_null(name, newest, version, record)
     }
 
     /// Whether a revision is the null revision, whatever the container's versioning.
     pub(super) fn is_stored_null(
         &self,
         name: &ObjectName,
-        top: NewestRevision,
+        newest: NewestRevision,
         version: Version,
         record: &VersionRecord,
     ) -> Result<bool, Fatal> {
-        if record.links.is_some() || version != top.newest {
-            return Ok(record.is_null(version));
+        let is_newest_in_format1 = record.links.is_none() && version == newest.version;
+        if is_newest_in_format1 {
+            format1::is_null(self.view, (self.id, &self.container), name, (version, record))
+        } else {
+            Ok(record.is_null(version))
         }
-        format1::is_null(self.view, (self.id, &self.container), name, (version, record))
     }
 
     /// The entry of a revision, without properties and tags.
     pub(super) fn entry(
         &self,
         name: ObjectName,
-        top: NewestRevision,
+        newest: NewestRevision,
         version: Version,
         record: &VersionRecord,
     ) -> Result<ObjectEntry, Fatal> {
-        let latest = top.current() == Some(version);
-        let marked = top.marked.filter(|_| latest);
+        let is_current = newest.current() == Some(version);
+        let current_link = if is_current { newest.current_link } else { None };
+        let is_null = self.is_null(&name, newest, version, record)?;
         Ok(ObjectEntry {
-            id: self.container.id_of(version, self.is_null(&name, top, version, record)?),
+            id: self.container.id_of(version, is_null),
             name,
             version,
-            latest,
-            current_since: marked.map(|current| current.since),
-            current_until: marked.and_then(|current| current.until),
+            latest: is_current,
+            current_since: current_link.map(|link| link.since),
+            current_until: current_link.and_then(|link| link.until),
             marker: record.is_marker(),
             drained: record.is_drained(),
             content: record.content,
@@ -162,19 +192,22 @@ pub fn replaced_bytes(
     now: u64,
 ) -> Result<u64, Failure> {
     let reader = RevisionReader::new(view, id, container::existing(view, id)?, None)?;
-    let replaced = match reader.container.versioning {
-        Versioning::Suspended | Versioning::Disabled => {
-            let newest = version::latest(view, id, name)?;
-            Vec::from_iter(newest.filter(|(version, record)| record.is_replaceable(*version)))
-        }
+    match reader.container.versioning {
+        Versioning::Suspended | Versioning::Disabled => match version::latest(view, id, name)? {
+            Some((version, record)) if record.is_replaceable(version) => Ok(record.clear_size()),
+            _ => Ok(0),
+        },
         Versioning::Paused => {
-            Vec::from_iter(reader.find(name, Which::Null)?.map(|candidate| candidate.1))
+            let null_revision = reader.find(name, Which::Null)?;
+            Ok(null_revision.map_or(0, |found| found.record.clear_size()))
         }
         Versioning::Newest(kept) => {
+            // The new version is one of those that are kept.
+            let older_kept = kept.saturating_sub(1);
             let is_locked = |record: &VersionRecord| record.is_locked(now);
-            version::surplus(view, id, name, kept.saturating_sub(1), now, is_locked)?
+            let surplus = version::surplus(view, id, name, older_kept, now, is_locked)?;
+            Ok(surplus.iter().map(|(_, record)| record.clear_size()).fold(0, u64::saturating_add))
         }
-        Versioning::Unlimited | Versioning::Keep(_) => Vec::new(),
-    };
-    Ok(replaced.iter().fold(0, |sum, (_, record)| sum.saturating_add(record.clear_size())))
+        Versioning::Unlimited | Versioning::Keep(_) => Ok(0),
+    }
 }

@@ -38,7 +38,8 @@ pub fn list_parts(
     let record = match layout.stage {
         UploadStage::Open => kv::get(view, upload::key(container, name.as_str(), id).as_bytes())?,
         UploadStage::Completed { version, .. } => {
-            Some(of_version(show_object(view, container, name, Some(version))?))
+            let object = show_object(view, container, name, Some(version))?;
+            Some(record_from_version(object))
         }
         UploadStage::Dropped { .. } => None,
     };
@@ -46,7 +47,8 @@ pub fn list_parts(
     let mut page = PartsPage { upload, parts: Vec::new(), truncated: false };
     for entry in part::from(view, *id, after.saturating_add(1)) {
         let (number, part) = entry?;
-        if page.upload.completed && !layout.has(number) {
+        let was_left_out = page.upload.completed && !layout.has(number);
+        if was_left_out {
             continue;
         }
         if page.parts.len() >= limit as usize {
@@ -58,9 +60,9 @@ pub fn list_parts(
     Ok(page)
 }
 
-fn of_version(
-    Object { entry, description, grants, encryption, .. }: Object,
-) -> upload::UploadRecord {
+/// A completed upload has no record any more, so the attributes of its version stand in.
+fn record_from_version(object: Object) -> upload::UploadRecord {
+    let Object { entry, description, grants, encryption, .. } = object;
     upload::UploadRecord {
         created: entry.created,
         initiator: None,
@@ -119,16 +121,14 @@ pub fn list_uploads(
     container::existing(view, container)?;
     let UploadsQuery { prefix, delimiter, marker, marker_upload, limit } = query.clone();
     let query = ListQuery { prefix, delimiter, marker, limit, ..ListQuery::default() };
-    let page = list::page(
-        view,
-        &query,
-        UploadListSource { view, base: upload::all(container), marker_upload },
-    )?;
-    let last = match page.items.last() {
+    let source = UploadListSource { view, base: upload::all(container), marker_upload };
+    let page = list::page(view, &query, source)?;
+    // An object can have several uploads, so the next page's marker needs the id beside the name.
+    let last_upload = match page.items.last() {
         Some(ListedName::Entry(upload)) => Some(upload.id),
         Some(ListedName::Prefix(_)) | None => None,
     };
-    Ok(UploadsPage { items: page.items, next: page.next.map(|(name, _)| (name, last)) })
+    Ok(UploadsPage { items: page.items, next: page.next.map(|(name, _)| (name, last_upload)) })
 }
 
 struct UploadListSource<'a> {
@@ -145,16 +145,24 @@ impl ListSource for UploadListSource<'_> {
     }
 
     fn name(&self, key: &[u8]) -> Result<String, Fatal> {
-        Ok(upload::parse(key)?.0.to_string())
+        let (name, _) = upload::parse(key)?;
+        Ok(name.to_string())
     }
 
     fn marker_key(&self, name: RecordKey, _: &ListQuery) -> Option<RecordKey> {
         self.marker_upload.map(|id| name.bytes(&id.0))
     }
 
-    fn decide(&mut self, key: &[u8], value: &[u8], _: bool) -> Result<ListDecision<Upload>, Fatal> {
+    fn decide(
+        &mut self,
+        key: &[u8],
+        value: &[u8],
+        _prefix_only: bool,
+    ) -> Result<ListDecision<Upload>, Fatal> {
         let (_, id) = upload::parse(key)?;
-        let entry = to_model(id, kv::decode(key, value)?, &layout::referenced(self.view, &id)?);
+        let record = kv::decode(key, value)?;
+        let layout = layout::referenced(self.view, &id)?;
+        let entry = to_model(id, record, &layout);
         // A property needs more bytes in a message than in a record.
         let bytes = key.len() + value.len() + 8 * entry.description.properties.len() + 128;
         Ok(ListDecision { entry: Some(entry), version: None, bytes, rest: RemainingRecords::Visit })
