@@ -4,7 +4,7 @@
 //! watermark. Every command that references chunks rejects such ids, and the watermark never decreases, so a verdict
 //! stays correct however late it is acted on.
 
-use super::{blob_owner, has_tombstone, queued_repair};
+use super::{blob_owner, has_tombstone, object::extent_record, queued_repair};
 use crate::{
     Failure,
     kv::{
@@ -81,32 +81,41 @@ pub fn reconcile_chunks(
 ) -> Result<ReconcileResult, Failure> {
     let watermark = PartitionRecord::read(view)?.gc_watermark;
     let (maps, next) = chunk_maps_of(view, listed, limit)?;
-    let mut result = ReconcileResult { next, ..ReconcileResult::default() };
-    let referenced = maps.values().flat_map(Extent::chunks).map(|(volume, chunk)| (chunk, volume));
-    result
-        .unlisted
-        .extend(referenced.filter(|placed| {
-            listed.volumes.contains(&placed.1) && !listed.chunks.contains(placed)
-        }));
-    let in_range = listed.chunks.iter().skip_while(|(chunk, _)| chunk.blob < listed.from);
-    for &(chunk, volume) in
-        in_range.take_while(|(chunk, _)| next.is_none_or(|end| chunk.blob < end))
-    {
-        let metachunks = maps.get(&chunk.blob).map_or(&[][..], |extent| &extent.metachunks);
-        let metachunk = metachunks.get(chunk.metachunk as usize);
+    let unlisted = unlisted_chunks(&maps, listed);
+    let mut result = ReconcileResult { next, unlisted, ..ReconcileResult::default() };
+    for &(chunk, volume) in &listed.chunks {
+        if chunk.blob < listed.from {
+            continue;
+        }
+        if next.is_some_and(|end| chunk.blob >= end) {
+            break;
+        }
         *result.seen.entry(volume).or_default() += 1;
-        let verdict = match decide(view, watermark, metachunk, (chunk, volume))? {
-            ChunkVerdict::Referenced => continue,
-            ChunkVerdict::Replaced(replacement, holder)
-                if !listed.chunks.contains(&(replacement, holder)) =>
-            {
-                ChunkVerdict::LastCopy
-            }
-            verdict => verdict,
-        };
-        result.strays.push(StrayChunk { chunk, volume, verdict });
+        let extent = maps.get(&chunk.blob);
+        let metachunk = extent.and_then(|extent| extent.metachunks.get(chunk.metachunk as usize));
+        let mut verdict = decide(view, watermark, metachunk, chunk, volume)?;
+        // A replacement is known to exist only if its volume has listed it.
+        if let ChunkVerdict::Replaced(replacement, holder) = verdict
+            && !listed.chunks.contains(&(replacement, holder))
+        {
+            verdict = ChunkVerdict::LastCopy;
+        }
+        if verdict != ChunkVerdict::Referenced {
+            result.strays.push(StrayChunk { chunk, volume, verdict });
+        }
     }
     Ok(result)
+}
+
+/// The referenced chunks that their volume did not list, although it responded.
+fn unlisted_chunks(maps: &ChunkMaps, listed: &ListedChunks) -> Vec<(ChunkName, VolumeId)> {
+    let mut unlisted = Vec::new();
+    for (volume, chunk) in maps.values().flat_map(Extent::chunks) {
+        if listed.volumes.contains(&volume) && !listed.chunks.contains(&(chunk, volume)) {
+            unlisted.push((chunk, volume));
+        }
+    }
+    unlisted
 }
 
 /// The verdict on one chunk. The caller must verify that a replacement exists.
@@ -129,14 +138,16 @@ pub fn is_abandoned(view: &dyn Read, chunk: ChunkName, volume: VolumeId) -> Resu
     if blob_owner(view, &chunk.blob)?.is_none() {
         let tombstone: Option<BlobTombstone> =
             kv::get(view, tombstone::key(&chunk.blob).as_bytes())?;
-        return Ok(tombstone.is_some_and(|tombstone| !tombstone.committed));
+        let was_aborted = tombstone.is_some_and(|tombstone| !tombstone.committed);
+        return Ok(was_aborted);
     }
     let Some(metachunk) = find_metachunk(view, &chunk.blob, chunk.metachunk)? else {
         return Ok(false);
     };
     let is_of_upload = chunk.write == metachunk.write;
     let is_replaced = metachunk.write_of(chunk.position) != metachunk.write;
-    let is_referenced = metachunk.volumes.get(usize::from(chunk.position)) == Some(&Some(volume));
+    let holder = metachunk.volumes.get(usize::from(chunk.position)).copied().flatten();
+    let is_referenced = holder == Some(volume);
     Ok(is_of_upload && !is_replaced && !is_referenced)
 }
 
@@ -146,8 +157,7 @@ pub fn find_metachunk(
     blob: &BlobId,
     number: u32,
 ) -> Result<Option<Metachunk>, Failure> {
-    let Some(owner) = blob_owner(view, blob)? else { return Ok(None) };
-    let Some(extent) = owner.extent(view, blob)? else { return Ok(None) };
+    let Some(extent) = extent_record(view, blob)? else { return Ok(None) };
     Ok(chunk_map::read_metachunk(view, &extent, number)?)
 }
 
@@ -158,37 +168,64 @@ fn judge_with_watermark(
     volume: VolumeId,
 ) -> Result<ChunkVerdict, Failure> {
     let metachunk = find_metachunk(view, &chunk.blob, chunk.metachunk)?;
-    decide(view, watermark, metachunk.as_ref(), (chunk, volume))
+    decide(view, watermark, metachunk.as_ref(), chunk, volume)
 }
 
+/// What a chunk map has at the position of a chunk.
+enum MapEntry {
+    /// There is no such blob, metachunk or position.
+    Missing,
+    /// The position has no durable chunk.
+    Empty,
+    Chunk(ChunkName, VolumeId),
+}
+
+fn map_entry(metachunk: Option<&Metachunk>, chunk: ChunkName) -> MapEntry {
+    let Some(metachunk) = metachunk else { return MapEntry::Missing };
+    let Some(&holder) = metachunk.volumes.get(usize::from(chunk.position)) else {
+        return MapEntry::Missing;
+    };
+    let Some(holder) = holder else { return MapEntry::Empty };
+    MapEntry::Chunk(ChunkName { write: metachunk.write_of(chunk.position), ..chunk }, holder)
+}
+
+/// The verdict on a chunk on a volume, given the chunk's metachunk if that exists.
 fn decide(
     view: &dyn Read,
     watermark: u64,
     metachunk: Option<&Metachunk>,
-    (chunk, volume): (ChunkName, VolumeId),
+    chunk: ChunkName,
+    volume: VolumeId,
 ) -> Result<ChunkVerdict, Failure> {
-    let is_young = chunk.write.millis() >= watermark;
-    let referenced_at = metachunk.and_then(|metachunk| {
-        let holder = *metachunk.volumes.get(usize::from(chunk.position))?;
-        Some(holder.map(|holder| {
-            (ChunkName { write: metachunk.write_of(chunk.position), ..chunk }, holder)
-        }))
-    });
-    Ok(match referenced_at {
-        Some(Some(referenced)) if referenced == (chunk, volume) => ChunkVerdict::Referenced,
-        Some(Some((replacement, holder))) if !is_queued(view, &chunk)? => match is_young {
-            true => ChunkVerdict::Pending,
-            false => ChunkVerdict::Replaced(replacement, holder),
-        },
-        Some(_) => ChunkVerdict::LastCopy,
-        None if is_young || has_tombstone(view, &chunk.blob)? => ChunkVerdict::Pending,
-        None => ChunkVerdict::Orphan,
-    })
+    let may_be_committed = chunk.write.millis() >= watermark;
+    match map_entry(metachunk, chunk) {
+        MapEntry::Missing => {
+            if may_be_committed || has_tombstone(view, &chunk.blob)? {
+                Ok(ChunkVerdict::Pending)
+            } else {
+                Ok(ChunkVerdict::Orphan)
+            }
+        }
+        MapEntry::Empty => Ok(ChunkVerdict::LastCopy),
+        MapEntry::Chunk(referenced, holder) => {
+            if referenced == chunk && holder == volume {
+                Ok(ChunkVerdict::Referenced)
+            } else if is_position_queued_for_repair(view, &chunk)? {
+                // The referenced chunk counts as lost, so it is no replacement for this one.
+                Ok(ChunkVerdict::LastCopy)
+            } else if may_be_committed {
+                Ok(ChunkVerdict::Pending)
+            } else {
+                Ok(ChunkVerdict::Replaced(referenced, holder))
+            }
+        }
+    }
 }
 
-fn is_queued(view: &dyn Read, chunk: &ChunkName) -> Result<bool, Failure> {
-    let entry = queued_repair(view, &chunk.blob, chunk.metachunk)?;
-    Ok(entry.is_some_and(|entry| entry.positions >> chunk.position & 1 == 1))
+fn is_position_queued_for_repair(view: &dyn Read, chunk: &ChunkName) -> Result<bool, Failure> {
+    let Some(entry) = queued_repair(view, &chunk.blob, chunk.metachunk)? else { return Ok(false) };
+    let position_bit = 1u32 << chunk.position;
+    Ok(entry.positions & position_bit != 0)
 }
 
 type ChunkMaps = BTreeMap<BlobId, Extent>;
@@ -199,20 +236,22 @@ fn chunk_maps_of(
     listed: &ListedChunks,
     limit: usize,
 ) -> Result<(ChunkMaps, Option<BlobId>), Failure> {
-    let (mut maps, mut metachunks) = (ChunkMaps::new(), 0);
+    let mut maps = ChunkMaps::new();
+    // Blobs plus metachunks, so that blobs without an extent count against the limit too.
+    let mut visited = 0;
     for pair in kv::between(view, &owner::key(&listed.from), &owner::all()) {
         let (key, value) = pair?;
         let blob = owner::parse(&key)?;
         if listed.to.is_some_and(|to| blob >= to) {
             break;
         }
-        if metachunks >= limit.max(1) {
+        if visited >= limit.max(1) {
             return Ok((maps, Some(blob)));
         }
         let owner: BlobOwner = kv::decode(&key, &value)?;
-        metachunks += 1;
+        visited += 1;
         if let Some(extent) = owner.extent(view, &blob)? {
-            metachunks += extent.metachunk_count as usize;
+            visited += extent.metachunk_count as usize;
             maps.insert(blob, chunk_map::read(view, &extent)?);
         }
     }

@@ -1,17 +1,17 @@
 //! Queries for a restore and for the recovery that follows it.
 
-use super::{ListedChunks, StrayChunk, blob_owner};
+use super::{ListedChunks, StrayChunk, blob_owner, find_metachunk};
 use crate::{
     Adoption, DRIVER_PREFIX, Failure, StateHash,
     kv::{
         self, RecordKind,
         admin::recovery,
-        chunks::{chunk_map, tombstone},
+        chunks::tombstone,
         key::{KeyParser, RecordKey},
     },
 };
 use kvstore::Read;
-use model::{AccountName, BlobId, ChunkName, ContainerName, Metachunk, Recovery, VolumeId};
+use model::{AccountName, BlobId, ChunkName, ContainerName, Metachunk, Recovery};
 use std::cmp::Reverse;
 
 /// The last restore, if there was one.
@@ -19,24 +19,16 @@ pub fn recovery(view: &dyn Read) -> Result<Option<Recovery>, Failure> {
     Ok(kv::get(view, recovery::key().as_bytes())?)
 }
 
-/// The metachunks in which stray chunks can replace chunks that no volume listed.
+/// The metachunks in which stray chunks can replace chunks that no volume listed. `strays` must be sorted by name.
 pub fn adoptions(
     view: &dyn Read,
     listed: &ListedChunks,
     strays: &[StrayChunk],
 ) -> Result<Vec<Adoption>, Failure> {
     let mut adoptions = Vec::new();
-    for strays in strays
-        .chunk_by(|a, b| (a.chunk.blob, a.chunk.metachunk) == (b.chunk.blob, b.chunk.metachunk))
-    {
+    for strays in strays.chunk_by(have_same_metachunk) {
         let ChunkName { blob, metachunk, .. } = strays[0].chunk;
-        let extent =
-            blob_owner(view, &blob)?.map(|owner| owner.extent(view, &blob)).transpose()?.flatten();
-        let old = extent
-            .map(|extent| chunk_map::read_metachunk(view, &extent, metachunk))
-            .transpose()?
-            .flatten();
-        let Some(old) = old else { continue };
+        let Some(old) = find_metachunk(view, &blob, metachunk)? else { continue };
         let new = with_strays(&old, listed, strays);
         if new != old {
             adoptions.push(Adoption { blob, metachunk, old, new });
@@ -45,41 +37,58 @@ pub fn adoptions(
     Ok(adoptions)
 }
 
-/// A listed chunk keeps its position. A stray whose volume already has a chunk of the metachunk remains only a source
-/// for the repair.
+fn have_same_metachunk(a: &StrayChunk, b: &StrayChunk) -> bool {
+    a.chunk.blob == b.chunk.blob && a.chunk.metachunk == b.chunk.metachunk
+}
+
+/// The metachunk with strays in place of the chunks that no volume listed. Newer strays take precedence.
 fn with_strays(old: &Metachunk, listed: &ListedChunks, strays: &[StrayChunk]) -> Metachunk {
-    let (mut metachunk, mut strays) = (old.clone(), strays.to_vec());
-    strays.sort_by_key(|stray| Reverse(stray.chunk.write));
-    for StrayChunk { chunk, volume, .. } in strays {
-        let is_listed = |metachunk: &Metachunk, position: u8, holder: VolumeId| {
-            listed.chunks.contains(&(
-                ChunkName { position, write: metachunk.write_of(position), ..chunk },
-                holder,
-            ))
-        };
-        let Some(&current_volume) = metachunk.volumes.get(usize::from(chunk.position)) else {
-            continue;
-        };
-        let occupied = metachunk.volumes.iter().position(|holder| *holder == Some(volume));
-        if current_volume.is_some_and(|holder| is_listed(&metachunk, chunk.position, holder))
-            || occupied.is_some_and(|at| is_listed(&metachunk, at as u8, volume))
-        {
+    let mut newest_first = strays.to_vec();
+    newest_first.sort_by_key(|stray| Reverse(stray.chunk.write));
+    let mut metachunk = old.clone();
+    for StrayChunk { chunk, volume, .. } in newest_first {
+        let is_valid_position = usize::from(chunk.position) < metachunk.volumes.len();
+        if !is_valid_position || has_listed_chunk(&metachunk, chunk.position, chunk, listed) {
             continue;
         }
-        occupied.into_iter().for_each(|at| metachunk.volumes[at] = None);
+        // A volume may hold only one position of a metachunk.
+        let held_position = metachunk.volumes.iter().position(|holder| *holder == Some(volume));
+        if let Some(position) = held_position {
+            if has_listed_chunk(&metachunk, position as u8, chunk, listed) {
+                // The stray remains only a source for the repair.
+                continue;
+            }
+            metachunk.volumes[position] = None;
+        }
         metachunk.name(&chunk, volume);
     }
     metachunk
 }
 
-/// Whether a blob may be an object that is missing from the backup: it has no owner, and was not deleted. Metachunks
-/// that were staged at the time of the backup expire after the restore, which gives their blob a tombstone.
+/// Whether a position references a chunk that its volume listed. `sibling` is any chunk of the metachunk.
+fn has_listed_chunk(
+    metachunk: &Metachunk,
+    position: u8,
+    sibling: ChunkName,
+    listed: &ListedChunks,
+) -> bool {
+    let Some(volume) = metachunk.volumes[usize::from(position)] else { return false };
+    let chunk = ChunkName { position, write: metachunk.write_of(position), ..sibling };
+    listed.chunks.contains(&(chunk, volume))
+}
+
+/// Whether a blob may be an object that is missing from the backup: it has no owner, and was not deleted.
 pub fn is_unclaimed(view: &dyn Read, blob: &BlobId, recovery: &Recovery) -> Result<bool, Failure> {
     let tombstone: Option<tombstone::BlobTombstone> =
         kv::get(view, tombstone::key(blob).as_bytes())?;
-    Ok(blob_owner(view, blob)?.is_none()
-        && tombstone
-            .is_none_or(|tombstone| !tombstone.committed && tombstone.written_at >= recovery.began))
+    if blob_owner(view, blob)?.is_some() {
+        return Ok(false);
+    }
+    let Some(tombstone) = tombstone else { return Ok(true) };
+    // Metachunks that were staged at the time of the backup expire after the restore. That gives their blob a
+    // tombstone, although the blob may have been committed after the backup.
+    let is_from_after_restore = tombstone.written_at >= recovery.began;
+    Ok(is_from_after_restore && !tombstone.committed)
 }
 
 /// Every container that an account of this partition lists.
@@ -88,13 +97,15 @@ pub fn listed_containers(
 ) -> impl Iterator<Item = Result<(AccountName, ContainerName), Failure>> {
     kv::scan(view, &RecordKey::new(RecordKind::Listed)).map(|pair| {
         let (key, _) = pair?;
-        let mut parts = KeyParser::of(&key);
-        let names = parts
-            .name()
-            .and_then(|name| name.parse().ok())
-            .zip(parts.name().and_then(|name| name.parse().ok()));
-        Ok(names.ok_or_else(|| kv::malformed_key(&key))?)
+        Ok(parse_listed_key(&key).ok_or_else(|| kv::malformed_key(&key))?)
     })
+}
+
+fn parse_listed_key(key: &[u8]) -> Option<(AccountName, ContainerName)> {
+    let mut parts = KeyParser::of(key);
+    let account = parts.name()?.parse().ok()?;
+    let container = parts.name()?.parse().ok()?;
+    Some((account, container))
 }
 
 /// Counts and hashes the records of a partition as they are streamed.
@@ -109,7 +120,7 @@ pub struct RecordInventory {
 }
 
 impl RecordInventory {
-    /// Adds a record.
+    /// Counts and hashes a record. The state hash covers neither the driver's records nor its own.
     pub fn add(&mut self, key: &[u8], value: &[u8]) {
         match key.first().copied() {
             Some(DRIVER_PREFIX) => return,

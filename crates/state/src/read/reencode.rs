@@ -1,14 +1,17 @@
 //! Queries for re-encoding: queued transitions, the extents to rewrite, and the blobs that a recovery can adopt.
 
-use super::{SmallObjectInfo, blob_owner, extents_of, inline::SmallObjectReader};
+mod adoption;
+
+pub use adoption::{Adoptable, adoptable};
+
+use super::{
+    SmallObjectInfo, blob_owner, extents_of, inline::SmallObjectReader, object::extent_record,
+};
 use crate::{
-    Failure, Fatal, MAX_METACHUNKS, PartId, ReplaceExtent, SmallVersion, VersionKey,
+    Failure, Fatal, PartId, ReplaceExtent, SmallVersion, VersionKey,
     kv::{
         self,
-        chunks::{
-            chunk_map,
-            owner::{self, BlobOwner},
-        },
+        chunks::{chunk_map, owner::BlobOwner},
         containers::container::{self, ContainerRecord},
         multipart::{
             layout::{self, UploadStage},
@@ -24,14 +27,9 @@ use crate::{
 };
 use kvstore::Read;
 use model::{
-    AccountName, BLOCK_BYTES, BlobId, ContainerId, ContainerName, ContentId, Extent, Hash, Lock,
-    MAX_CHUNK_BLOCKS, MAX_WIDTH, PolicyName, Remains,
+    AccountName, BlobId, ContainerName, ContentId, Extent, Hash, Lock, PolicyName, Version,
 };
-use std::{collections::BTreeSet, ops::Bound};
-
-/// No extent is longer. This is less than 1/100,000 of all addresses.
-const MAX_EXTENT_BYTES: u64 =
-    MAX_METACHUNKS as u64 * MAX_WIDTH as u64 * MAX_CHUNK_BLOCKS as u64 * BLOCK_BYTES;
+use std::ops::Bound;
 
 /// A request to move a version to another policy.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -54,15 +52,17 @@ pub fn transitions(
     if PartitionRecord::read(view)?.transitions == 0 {
         return Ok(Vec::new());
     }
-    let (from, end) = (after.map_or_else(queue::all, queue::key), queue::all().successor());
+    let from = after.map_or_else(queue::all, queue::key);
+    let end = queue::all().successor();
     let pairs = view.range(Bound::Excluded(from.as_bytes()), Bound::Excluded(&end), false);
-    let page = pairs.take(limit).map(|pair| {
+    let mut page = Vec::new();
+    for pair in pairs.take(limit) {
         let (key, value) = pair?;
         let (container, object, version) = version::parse(&key)?;
         let TransitionRecord { policy, queued, .. } = kv::decode(&key, &value)?;
-        Ok(Transition { at: VersionKey { container, object, version }, policy, queued })
-    });
-    page.collect()
+        page.push(Transition { at: VersionKey { container, object, version }, policy, queued });
+    }
+    Ok(page)
 }
 
 /// The request of a version.
@@ -115,21 +115,29 @@ pub(crate) struct OwnedExtent {
 }
 
 impl OwnedExtent {
+    /// `None` for a pack, and for a blob that has no extent.
     pub(crate) fn read(view: &dyn Read, blob: &BlobId) -> Result<Option<Self>, Failure> {
-        let owner = blob_owner(view, blob)?.filter(|owner| !owner.is_pack());
-        let Some(owner) = owner else { return Ok(None) };
-        let Some(extent) = owner.extent(view, blob)? else { return Ok(None) };
-        let BlobOwner { container, object, mut version, part } = owner.clone();
-        if let Some(id) = part {
-            let layout = layout::referenced(view, &id.upload)?;
-            version = match layout.stage {
-                UploadStage::Completed { version, .. } if layout.has(id.number) => version,
-                _ => return Ok(Some(Self { owner, extent, version: None })),
-            };
+        let Some(owner) = blob_owner(view, blob)? else { return Ok(None) };
+        if owner.is_pack() {
+            return Ok(None);
         }
-        let record = kv::required(view, &version::key(&container, object.as_str(), version))?;
-        let version = Some((VersionKey { container, object, version }, record));
-        Ok(Some(Self { owner, extent, version }))
+        let Some(extent) = owner.extent(view, blob)? else { return Ok(None) };
+        let Some(version) = version_of(view, &owner)? else {
+            return Ok(Some(Self { owner, extent, version: None }));
+        };
+        let at = VersionKey { container: owner.container, object: owner.object.clone(), version };
+        let record = kv::required(view, &version::key(&at.container, at.object.as_str(), version))?;
+        Ok(Some(Self { owner, extent, version: Some((at, record)) }))
+    }
+}
+
+/// The version that owns a blob, itself or through a part. Only the layout of the upload knows a part's version.
+fn version_of(view: &dyn Read, owner: &BlobOwner) -> Result<Option<Version>, Fatal> {
+    let Some(part) = owner.part else { return Ok(Some(owner.version)) };
+    let layout = layout::referenced(view, &part.upload)?;
+    match layout.stage {
+        UploadStage::Completed { version, .. } if layout.has(part.number) => Ok(Some(version)),
+        _ => Ok(None),
     }
 }
 
@@ -183,99 +191,38 @@ fn replacement(old: &Extent, keep: u32, extent: Extent) -> ReplaceExtent {
 
 /// The extent of a blob; `None` unless it belongs to a version, itself or as a part.
 pub fn extent_source(view: &dyn Read, blob: &BlobId) -> Result<Option<ExtentSource>, Failure> {
-    let owned = OwnedExtent::read(view, blob)?;
-    let Some(OwnedExtent { owner, extent, version: Some((at, record)) }) = owned else {
+    let Some(OwnedExtent { owner, extent, version }) = OwnedExtent::read(view, blob)? else {
         return Ok(None);
     };
+    let Some((at, record)) = version else { return Ok(None) };
     let ContainerRecord { account, name, .. } = kv::required(view, &container::key(&at.container))?;
-    let key = kv::properties::object_key(&at.container, &at.object, at.version);
-    let (hash, counted) = match owner.part {
-        Some(id) => (part::read(view, id)?.map(|part| part.hash), std::slice::from_ref(&extent)),
-        None => (record.hash.filter(|_| extent.bytes == record.size), record.extents()),
+    let is_whole_version = extent.bytes == record.size;
+    let hash = match owner.part {
+        Some(id) => part::read(view, id)?.map(|part| part.hash),
+        None if is_whole_version => record.hash,
+        None => None,
     };
+    let counted_extents =
+        if owner.part.is_some() { std::slice::from_ref(&extent) } else { record.extents() };
+    let key = kv::properties::object_key(&at.container, &at.object, at.version);
+    let (_, access) = metadata::read_all(view, &key, &record)?;
     Ok(Some(ExtentSource {
         account,
         container: name,
         content: record.content,
         part: owner.part,
-        encrypted: metadata::read_all(view, &key, &record)?.1.encryption.is_some(),
+        encrypted: access.encryption.is_some(),
         extent: chunk_map::read(view, &extent)?,
         hash,
         request: queue::requested(view, &at)?,
-        version_extents: counted.len(),
-        version_metachunks: counted.iter().map(|extent| extent.metachunk_count).sum(),
+        version_extents: counted_extents.len(),
+        version_metachunks: counted_extents.iter().map(|extent| extent.metachunk_count).sum(),
         at,
     }))
 }
 
 /// The extent of a blob, if a version, part or pack has one.
 pub fn blob_extent(view: &dyn Read, blob: &BlobId) -> Result<Option<Extent>, Failure> {
-    let Some(owner) = blob_owner(view, blob)? else { return Ok(None) };
-    Ok(owner.extent(view, blob)?.map(|extent| chunk_map::read(view, &extent)).transpose()?)
-}
-
-/// An unclaimed blob that holds re-encoded bytes of a restored extent.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Adoptable {
-    /// The extent that has the blob's first address.
-    pub current: Extent,
-    /// The offset of that address in the extent.
-    pub offset: u64,
-    /// The adoption, without a grace period. `None` unless the blob is readable, begins with a metachunk of the
-    /// extent and ends where the extent ends. So the segments of an extent are adopted last first.
-    pub command: Option<ReplaceExtent>,
-}
-
-/// Finds the extent or part that an unclaimed blob was re-encoded from.
-pub fn adoptable(view: &dyn Read, remains: &Remains) -> Result<Option<Adoptable>, Failure> {
-    let Some(current) = extent_with_address(view, remains)? else { return Ok(None) };
-    let (current, mut new) = (chunk_map::read(view, &current)?, remains.extent.clone());
-    // An abandoned rebuild may have left a second chunk of a metachunk on one volume.
-    for metachunk in &mut new.metachunks {
-        let mut used = BTreeSet::new();
-        for volume in &mut metachunk.volumes {
-            *volume = volume.filter(|volume| used.insert(*volume));
-        }
-    }
-    let (offset, mut end) = (current.blob.offset_of(new.blob.address(0)), 0);
-    let keep = current.metachunks.iter().position(|metachunk| {
-        end += metachunk.length;
-        end - metachunk.length == offset
-    });
-    let is_complete = new.length() == current.length() - offset
-        && new.metachunks.iter().all(|metachunk| metachunk.durable() >= new.method.data());
-    let command = (keep.filter(|_| is_complete))
-        .map(|keep| ReplaceExtent { adopt: true, ..replacement(&current, keep as u32, new) });
-    Ok(Some(Adoptable { current, offset, command }))
-}
-
-/// Owners sort by slot and address, so only those shortly before the blob's address are read.
-fn extent_with_address(
-    view: &dyn Read,
-    Remains { label, extent: found }: &Remains,
-) -> Result<Option<ExtentRecord>, Fatal> {
-    if found.blob.is_pack() || found.origin != found.blob {
-        return Ok(None);
-    }
-    let container = ContainerId::of(&label.account, &label.container);
-    let key = |address| owner::all().bytes(&found.blob.0[..2]).u64(address);
-    let address = found.blob.address(0);
-    let ranges = match address.overflowing_sub(MAX_EXTENT_BYTES) {
-        (lowest, false) => vec![(lowest, address)],
-        (lowest, true) => vec![(0, address), (lowest, u64::MAX)],
-    };
-    for (first, last) in ranges {
-        let (from, end) = (key(first).into_bytes(), key(last).successor());
-        for pair in view.range(Bound::Included(&from), Bound::Excluded(&end), true) {
-            let (key, value) = pair?;
-            let (blob, owner) = (owner::parse(&key)?, kv::decode::<BlobOwner>(&key, &value)?);
-            if (owner.container, &owner.object) == (container, &label.object)
-                && let Some(extent) = owner.extent(view, &blob)?
-                && blob.offset_of(address) < extent.bytes
-            {
-                return Ok(Some(extent).filter(|_| blob != found.blob));
-            }
-        }
-    }
-    Ok(None)
+    let Some(extent) = extent_record(view, blob)? else { return Ok(None) };
+    Ok(Some(chunk_map::read(view, &extent)?))
 }
