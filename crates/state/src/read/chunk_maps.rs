@@ -73,7 +73,8 @@ pub fn chunk_maps_between(
 ) -> Result<ChunkMapPage, Failure> {
     let mut builder = PageBuilder::new(view);
     for kind in KINDS {
-        let (first, end) = (RecordKey::new(kind).into_bytes(), RecordKey::new(kind).successor());
+        let first = RecordKey::new(kind).into_bytes();
+        let end = RecordKey::new(kind).successor();
         if after.0 >= end {
             continue;
         }
@@ -101,25 +102,52 @@ pub fn has_chunk_maps(key: &[u8]) -> bool {
 pub fn chunk_maps_of_records(view: &dyn Read, records: &[Pair]) -> Result<ChunkMapPage, Failure> {
     let mut builder = PageBuilder::new(view);
     for (key, value) in records {
-        let Some(kind) = kind_of(key) else { continue };
-        if kind != RecordKind::Layout {
-            builder.add_record(kind, key, value)?;
-            continue;
-        }
-        let UploadStage::Completed { .. } = kv::decode::<UploadLayout>(key, value)?.stage else {
-            continue;
-        };
-        let upload = UploadId(KeyParser::of(key).fixed().ok_or_else(|| kv::malformed_key(key))?);
-        for entry in part::from(view, upload, 0) {
-            let (number, record) = entry?;
-            builder.add_part(PartId { upload, number }, record)?;
+        match kind_of(key) {
+            Some(RecordKind::Layout) => builder.add_parts_if_completed(key, value)?,
+            Some(kind) => builder.add_record(kind, key, value)?,
+            None => {}
         }
     }
     Ok(builder.page)
 }
 
+/// The kind of a record, if that is one of [`KINDS`] or the layout of an upload.
 fn kind_of(key: &[u8]) -> Option<RecordKind> {
-    KINDS.into_iter().chain([RecordKind::Layout]).find(|kind| key.first() == Some(&(*kind as u8)))
+    let first_byte = *key.first()?;
+    if first_byte == RecordKind::Layout as u8 {
+        return Some(RecordKind::Layout);
+    }
+    KINDS.into_iter().find(|kind| *kind as u8 == first_byte)
+}
+
+/// What all parts of an upload have in common.
+struct UploadInfo {
+    id: UploadId,
+    layout: UploadLayout,
+    /// The lock of the version that the upload became; empty if there is no such version.
+    lock: Lock,
+}
+
+impl UploadInfo {
+    fn read(view: &dyn Read, id: UploadId) -> Result<Self, Fatal> {
+        let layout = layout::referenced(view, &id)?;
+        let mut lock = Lock::default();
+        if let UploadStage::Completed { version, .. } = layout.stage
+            && let Some(record) = version::exact(view, &layout.container, &layout.object, version)?
+        {
+            lock = record.lock;
+        }
+        Ok(Self { id, layout, lock })
+    }
+
+    fn version_has_part(&self, number: u32) -> bool {
+        matches!(self.layout.stage, UploadStage::Completed { .. }) && self.layout.has(number)
+    }
+
+    fn first_nonempty_part(&self) -> Option<u32> {
+        let (number, _) = self.layout.sizes().find(|(_, size)| *size > 0)?;
+        Some(number)
+    }
 }
 
 struct PageBuilder<'a> {
@@ -127,88 +155,83 @@ struct PageBuilder<'a> {
     page: ChunkMapPage,
     /// Records plus metachunks.
     seen: usize,
-    /// The upload of the last part, and the lock of its version.
-    upload: Option<(UploadId, UploadLayout, Lock)>,
+    /// The upload of the last part. Its parts are adjacent, so the upload is read once for all of them.
+    last_upload: Option<UploadInfo>,
 }
 
 impl<'a> PageBuilder<'a> {
     fn new(view: &'a dyn Read) -> Self {
-        Self { view, page: ChunkMapPage::default(), seen: 0, upload: None }
+        Self { view, page: ChunkMapPage::default(), seen: 0, last_upload: None }
     }
 
+    /// Adds a record of one of [`KINDS`].
     fn add_record(&mut self, kind: RecordKind, key: &[u8], value: &[u8]) -> Result<(), Fatal> {
         self.seen += 1;
         match kind {
-            RecordKind::Part => self.add_part(part::parse(key)?, kv::decode(key, value)?)?,
-            RecordKind::Pack => {
-                let extent = kv::decode::<PackRecord>(key, value)?.extent;
-                let PackUse { objects, bytes, .. } =
-                    kv::required(self.view, &pack::use_key(&extent.blob))?;
-                self.push(
-                    &extent,
-                    ExtentUse { kind: DataKind::Packed, objects: objects.into(), bytes },
-                )?;
-            }
-            _ => {
-                let record: VersionRecord = kv::decode(key, value)?;
-                if let VersionBody::Waiting { .. } = record.body {
-                    self.page.inline.push((record.policy.clone(), record.size, record.lock));
-                }
-                if let VersionBody::Packed { pack, .. } = record.body {
-                    self.add_lock(pack, record.lock, true, record.size);
-                }
-                for (index, extent) in record.extents().iter().enumerate() {
-                    let kind = self.plain_or_linked(extent)?;
-                    self.add_lock(extent.blob, record.lock, index == 0, extent.bytes);
-                    self.push(
-                        extent,
-                        ExtentUse { kind, objects: (index == 0).into(), bytes: extent.bytes },
-                    )?;
-                }
-            }
+            RecordKind::Part => self.add_part(part::parse(key)?, kv::decode(key, value)?),
+            RecordKind::Pack => self.add_pack(kv::decode(key, value)?),
+            _ => self.add_version(kv::decode(key, value)?),
+        }
+    }
+
+    fn add_version(&mut self, record: VersionRecord) -> Result<(), Fatal> {
+        if let VersionBody::Waiting { .. } = record.body {
+            self.page.inline.push((record.policy.clone(), record.size, record.lock));
+        }
+        if let VersionBody::Packed { pack, .. } = record.body {
+            self.add_lock(pack, record.lock, LockedData { objects: 1, bytes: record.size });
+        }
+        for (index, extent) in record.extents().iter().enumerate() {
+            let kind = self.plain_or_linked(extent)?;
+            // A version is counted once, in its first extent.
+            let objects = if index == 0 { 1 } else { 0 };
+            self.add_lock(extent.blob, record.lock, LockedData { objects, bytes: extent.bytes });
+            self.push(extent, ExtentUse { kind, objects, bytes: extent.bytes })?;
+        }
+        Ok(())
+    }
+
+    fn add_pack(&mut self, record: PackRecord) -> Result<(), Fatal> {
+        let extent = record.extent;
+        let PackUse { objects, bytes, .. } = kv::required(self.view, &pack::use_key(&extent.blob))?;
+        self.push(&extent, ExtentUse { kind: DataKind::Packed, objects: objects.into(), bytes })
+    }
+
+    /// Takes the key and the value of an upload's layout.
+    fn add_parts_if_completed(&mut self, key: &[u8], value: &[u8]) -> Result<(), Fatal> {
+        let layout: UploadLayout = kv::decode(key, value)?;
+        if !matches!(layout.stage, UploadStage::Completed { .. }) {
+            return Ok(());
+        }
+        let upload = UploadId(KeyParser::of(key).fixed().ok_or_else(|| kv::malformed_key(key))?);
+        let view = self.view;
+        for entry in part::from(view, upload, 0) {
+            let (number, record) = entry?;
+            self.add_part(PartId { upload, number }, record)?;
         }
         Ok(())
     }
 
     fn add_part(&mut self, id: PartId, record: PartRecord) -> Result<(), Fatal> {
         let Some(extent) = record.extent else { return Ok(()) };
-        let (layout, lock) = match self.upload.take() {
-            Some((upload, layout, lock)) if upload == id.upload => (layout, lock),
-            _ => self.layout_and_lock(&id.upload)?,
+        let upload = match self.last_upload.take() {
+            Some(last) if last.id == id.upload => last,
+            _ => UploadInfo::read(self.view, id.upload)?,
         };
-        let kind = match layout.stage {
-            UploadStage::Completed { .. } if layout.has(id.number) => {
-                self.plain_or_linked(&extent)?
-            }
-            _ => DataKind::Upload,
-        };
-        let is_first = layout
-            .sizes()
-            .find(|(_, size)| *size > 0)
-            .is_some_and(|(number, _)| number == id.number);
-        self.upload = Some((id.upload, layout, lock));
-        if kind != DataKind::Upload {
-            self.add_lock(extent.blob, lock, is_first, extent.bytes);
+        // A version is counted once, in its first part with data.
+        let objects = if upload.first_nonempty_part() == Some(id.number) { 1 } else { 0 };
+        let mut kind = DataKind::Upload;
+        if upload.version_has_part(id.number) {
+            kind = self.plain_or_linked(&extent)?;
+            self.add_lock(extent.blob, upload.lock, LockedData { objects, bytes: extent.bytes });
         }
-        self.push(&extent, ExtentUse { kind, objects: is_first.into(), bytes: extent.bytes })
+        self.last_upload = Some(upload);
+        self.push(&extent, ExtentUse { kind, objects, bytes: extent.bytes })
     }
 
-    fn layout_and_lock(&self, upload: &UploadId) -> Result<(UploadLayout, Lock), Fatal> {
-        let layout = layout::referenced(self.view, upload)?;
-        let UploadStage::Completed { version, .. } = layout.stage else {
-            return Ok((layout, Lock::default()));
-        };
-        let record = version::exact(self.view, &layout.container, &layout.object, version)?;
-        Ok((layout, record.map(|record| record.lock).unwrap_or_default()))
-    }
-
-    fn add_lock(&mut self, blob: BlobId, lock: Lock, begins_version: bool, bytes: u64) {
+    fn add_lock(&mut self, blob: BlobId, lock: Lock, data: LockedData) {
         if !lock.is_empty() {
-            self.page.locks.push((
-                blob,
-                lock,
-                LockedData { objects: begins_version.into(), bytes },
-            ));
+            self.page.locks.push((blob, lock, data));
         }
     }
 
@@ -216,10 +239,14 @@ impl<'a> PageBuilder<'a> {
     /// partition, and is assumed to exist.
     fn plain_or_linked(&self, extent: &ExtentRecord) -> Result<DataKind, Fatal> {
         let ExtentRecord { blob, origin, .. } = extent;
-        let is_shared = blob != origin
-            && (blob.slot() != origin.slot()
-                || self.view.get(owner::key(origin).as_bytes())?.is_some());
-        Ok(if is_shared { DataKind::Linked } else { DataKind::Plain })
+        if blob == origin {
+            return Ok(DataKind::Plain);
+        }
+        if blob.slot() != origin.slot() {
+            return Ok(DataKind::Linked);
+        }
+        let source_exists = self.view.get(owner::key(origin).as_bytes())?.is_some();
+        Ok(if source_exists { DataKind::Linked } else { DataKind::Plain })
     }
 
     fn push(&mut self, extent: &ExtentRecord, usage: ExtentUse) -> Result<(), Fatal> {

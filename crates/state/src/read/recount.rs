@@ -1,10 +1,10 @@
 //! Recounts the versions of a container, to verify its counters.
 
 use crate::{
-    CorrectCounters, Failure,
+    CorrectCounters, Failure, Fatal,
     kv::{
         containers::container,
-        decode, malformed_key,
+        decode,
         objects::version::{self, VersionRecord},
     },
 };
@@ -35,36 +35,56 @@ impl ContainerRecount {
     /// The key-value store cannot be read.
     pub fn step(&mut self, view: &dyn Read, id: &ContainerId) -> Result<bool, Failure> {
         let all = version::all(id);
-        let from = match self.last_key.is_empty() {
-            true => Bound::Included(all.as_bytes().to_vec()),
-            false => Bound::Excluded(self.last_key.clone()),
+        let end = all.clone().successor();
+        let from = if self.last_key.is_empty() {
+            Bound::Included(all.as_bytes())
+        } else {
+            Bound::Excluded(self.last_key.as_slice())
         };
-        let from = from.as_ref().map(Vec::as_slice);
-        let end = all.successor();
+        let pairs = view.range(from, Bound::Excluded(&end), false);
         let mut visited = 0;
-        for pair in view.range(from, Bound::Excluded(&end), false).take(STEP) {
+        for pair in pairs.take(STEP) {
             let (key, value) = pair?;
-            let version_record: VersionRecord = decode(&key, &value)?;
-            // The newest version of a name comes first.
-            let name = version::split(&key)?.0;
-            let is_latest = self.last_key.is_empty() || version::split(&self.last_key)?.0 != name;
-            if !version_record.is_marker() {
+            let record: VersionRecord = decode(&key, &value)?;
+            let is_newest = self.begins_object(&key)?;
+            if !record.is_marker() {
                 self.objects += 1;
-                self.bytes = self.bytes.saturating_add(version_record.clear_size());
+                self.bytes = self.bytes.saturating_add(record.clear_size());
             }
-            if is_latest {
-                let name = version::name(&key)?.parse().map_err(|_| malformed_key(&key))?;
-                let newest = (version::split(&key)?.1, version_record);
-                let current = version::marked_current(view, id, &name, newest)?;
-                if let Some((_, current)) = current.filter(|(_, record)| !record.is_marker()) {
-                    self.live_objects += 1;
-                    self.live_bytes = self.live_bytes.saturating_add(current.clear_size());
-                }
+            if is_newest {
+                self.count_current_version(view, &key, record)?;
             }
-            self.last_key = key.to_vec();
+            self.last_key = key;
             visited += 1;
         }
         Ok(visited < STEP)
+    }
+
+    /// Whether a key is the first of its object, and so that of the newest revision.
+    fn begins_object(&self, key: &[u8]) -> Result<bool, Fatal> {
+        let (object, _) = version::split(key)?;
+        if self.last_key.is_empty() {
+            return Ok(true);
+        }
+        let (last_object, _) = version::split(&self.last_key)?;
+        Ok(object != last_object)
+    }
+
+    /// Counts an object as live if it has a current version. Takes the key and the record of its newest revision.
+    fn count_current_version(
+        &mut self,
+        view: &dyn Read,
+        key: &[u8],
+        newest: VersionRecord,
+    ) -> Result<(), Fatal> {
+        let (id, name, version) = version::parse(key)?;
+        if let Some((_, current)) = version::marked_current(view, &id, &name, (version, newest))?
+            && !current.is_marker()
+        {
+            self.live_objects += 1;
+            self.live_bytes = self.live_bytes.saturating_add(current.clear_size());
+        }
+        Ok(())
     }
 
     /// The correction for the counters, after the last step; `None` if they are correct or the container does not
@@ -88,6 +108,6 @@ impl ContainerRecount {
             live_objects: delta(self.live_objects, stored.live_objects),
             live_bytes: delta(self.live_bytes, stored.live_bytes),
         };
-        Ok(Some(correction).filter(|correction| !correction.is_empty()))
+        if correction.is_empty() { Ok(None) } else { Ok(Some(correction)) }
     }
 }

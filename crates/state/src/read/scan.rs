@@ -1,5 +1,6 @@
 //! Scans of all chunk maps for the chunks of some volumes.
 
+use super::cursor::all_records;
 use crate::{
     DamagedChunk, Failure, Fatal, METACHUNKS_PER_PAGE, PackCursor, PartCursor, ScanCursor,
     kv::{
@@ -17,10 +18,10 @@ use crate::{
 };
 use kvstore::Read;
 use model::{ContainerId, Metachunk, ObjectName, Version, VolumeId};
-use std::{collections::BTreeMap, ops::Bound};
+use std::collections::BTreeMap;
 
-/// Maximum number of versions that one page visits.
-const MAX_VERSIONS: u64 = 2000;
+/// Maximum number of versions, parts or packs that one page visits.
+const MAX_RECORDS: u64 = 2000;
 
 /// The approximate maximum number of metachunks that one page visits.
 const MAX_VISITED_METACHUNKS: u64 = 16_384;
@@ -45,25 +46,28 @@ pub fn scan_volumes(
     limit: usize,
 ) -> Result<ScanPage, Failure> {
     let all = RecordKey::new(kv::RecordKind::Head);
-    let start = from.map_or_else(
-        || all.clone().into_bytes(),
-        |from| version::key(&from.container, from.object.as_str(), from.version).into_bytes(),
-    );
-    let end = all.successor();
+    let first_key = match from {
+        Some(from) => version::key(&from.container, from.object.as_str(), from.version),
+        None => all.clone(),
+    };
     let mut progress = PageProgress::new(volumes, limit);
     let mut versions = 0;
     let mut next = None;
-    for pair in view.range(Bound::Included(&start), Bound::Excluded(&end), false) {
+    for pair in kv::between(view, &first_key, &all) {
         let (key, value) = pair?;
-        let version = ScanTarget::decode(&key, &value)?;
-        let first =
-            from.filter(|from| version.is_at(from)).map_or((0, 0), |f| (f.extent, f.metachunk));
-        if progress.is_full() || versions >= MAX_VERSIONS {
-            next = Some(version.cursor(first));
+        let target = ScanTarget::of_version(&key, &value)?;
+        let start = match from {
+            Some(from) if target.is_at(from) => {
+                MapPosition { extent: from.extent, metachunk: from.metachunk }
+            }
+            _ => MapPosition { extent: 0, metachunk: 0 },
+        };
+        if progress.is_full() || versions >= MAX_RECORDS {
+            next = Some(target.cursor(start));
             break;
         }
-        if let Some(rest) = version.scan(view, first, &mut progress)? {
-            next = Some(version.cursor(rest));
+        if let Some(resume_at) = target.scan(view, start, &mut progress)? {
+            next = Some(target.cursor(resume_at));
             break;
         }
         versions += 1;
@@ -78,10 +82,16 @@ pub fn scan_parts(
     from: PartCursor,
     limit: usize,
 ) -> Result<(Vec<DamagedChunk>, Option<PartCursor>), Failure> {
-    let first = (part::key(from.part), from.metachunk);
-    let cursor = |key: &[u8], metachunk| Ok(PartCursor { part: part::parse(key)?, metachunk });
-    let progress = PageProgress::new(volumes, limit);
-    scan_blobs(view, progress, (part::all(), first), |part: PartRecord| part.extent, cursor)
+    let mut progress = PageProgress::new(volumes, limit);
+    let first_key = part::key(from.part);
+    let extent_of = |part: PartRecord| part.extent;
+    let resume_at =
+        scan_blobs(view, &part::all(), &first_key, from.metachunk, extent_of, &mut progress)?;
+    let next = match resume_at {
+        Some((key, metachunk)) => Some(PartCursor { part: part::parse(&key)?, metachunk }),
+        None => None,
+    };
+    Ok((progress.found, next))
 }
 
 /// As [`scan_parts`], among the packs.
@@ -91,33 +101,42 @@ pub fn scan_packs(
     from: PackCursor,
     limit: usize,
 ) -> Result<(Vec<DamagedChunk>, Option<PackCursor>), Failure> {
-    let first = (pack::key(&from.pack), from.metachunk);
-    let cursor = |key: &[u8], metachunk| Ok(PackCursor { pack: pack::parse(key)?, metachunk });
-    let progress = PageProgress::new(volumes, limit);
-    scan_blobs(view, progress, (pack::all(), first), |pack: PackRecord| Some(pack.extent), cursor)
+    let mut progress = PageProgress::new(volumes, limit);
+    let first_key = pack::key(&from.pack);
+    let extent_of = |pack: PackRecord| Some(pack.extent);
+    let resume_at =
+        scan_blobs(view, &pack::all(), &first_key, from.metachunk, extent_of, &mut progress)?;
+    let next = match resume_at {
+        Some((key, metachunk)) => Some(PackCursor { pack: pack::parse(&key)?, metachunk }),
+        None => None,
+    };
+    Ok((progress.found, next))
 }
 
-/// Scans records of one extent each under the prefix `all`, from a key and a metachunk on.
-fn scan_blobs<R: Record, C>(
+/// Scans the records under a prefix, which have one extent each. If the page fills up, returns the key and the
+/// metachunk at which to resume.
+fn scan_blobs<R: Record>(
     view: &dyn Read,
-    mut progress: PageProgress,
-    (all, (from, from_row)): (RecordKey, (RecordKey, u32)),
+    prefix: &RecordKey,
+    first_key: &RecordKey,
+    first_metachunk: u32,
     extent_of: impl Fn(R) -> Option<version::ExtentRecord>,
-    cursor: impl Fn(&[u8], u32) -> Result<C, Fatal>,
-) -> Result<(Vec<DamagedChunk>, Option<C>), Failure> {
-    for (visited, pair) in (0..).zip(kv::between(view, &from, &all)) {
+    progress: &mut PageProgress,
+) -> Result<Option<(Vec<u8>, u32)>, Fatal> {
+    for (visited, pair) in (0..).zip(kv::between(view, first_key, prefix)) {
         let (key, value) = pair?;
-        let first = if key == from.as_bytes() { from_row } else { 0 };
-        if visited >= MAX_VERSIONS {
-            return Ok((progress.found, Some(cursor(&key, first)?)));
+        let metachunk = if key == first_key.as_bytes() { first_metachunk } else { 0 };
+        if visited >= MAX_RECORDS {
+            return Ok(Some((key, metachunk)));
         }
         let Some(extent) = extent_of(kv::decode(&key, &value)?) else { continue };
-        let blob = ScanTarget::of_extent(view, extent)?;
-        if let Some((_, metachunk)) = blob.scan(view, (0, first), &mut progress)? {
-            return Ok((progress.found, Some(cursor(&key, metachunk)?)));
+        let target = ScanTarget::of_extent(view, extent)?;
+        let start = MapPosition { extent: 0, metachunk };
+        if let Some(resume_at) = target.scan(view, start, progress)? {
+            return Ok(Some((key, resume_at.metachunk)));
         }
     }
-    Ok((progress.found, None))
+    Ok(None)
 }
 
 /// What a page has visited and found so far.
@@ -142,6 +161,13 @@ impl PageProgress {
     }
 }
 
+/// A position in a chunk map: the number of an extent, and that of a metachunk within the extent.
+#[derive(Clone, Copy)]
+struct MapPosition {
+    extent: u32,
+    metachunk: u32,
+}
+
 /// A version, a part or a pack that is being scanned.
 struct ScanTarget {
     container: ContainerId,
@@ -151,17 +177,14 @@ struct ScanTarget {
 }
 
 impl ScanTarget {
-    fn decode(key: &[u8], value: &[u8]) -> Result<Self, Fatal> {
+    fn of_version(key: &[u8], value: &[u8]) -> Result<Self, Fatal> {
         let (container, object, version) = version::parse(key)?;
-        Ok(Self {
-            container,
-            object,
-            version,
-            extents: match kv::decode::<VersionRecord>(key, value)?.body {
-                VersionBody::Extents(extents) => extents,
-                _ => Vec::new(),
-            },
-        })
+        let record: VersionRecord = kv::decode(key, value)?;
+        let extents = match record.body {
+            VersionBody::Extents(extents) => extents,
+            _ => Vec::new(),
+        };
+        Ok(Self { container, object, version, extents })
     }
 
     fn of_extent(view: &dyn Read, extent: version::ExtentRecord) -> Result<Self, Fatal> {
@@ -171,37 +194,54 @@ impl ScanTarget {
     }
 
     fn is_at(&self, at: &ScanCursor) -> bool {
-        (self.container, &self.object, self.version) == (at.container, &at.object, at.version)
+        self.container == at.container && self.object == at.object && self.version == at.version
     }
 
-    fn cursor(self, (extent, metachunk): (u32, u32)) -> ScanCursor {
+    fn cursor(self, at: MapPosition) -> ScanCursor {
         let Self { container, object, version, .. } = self;
-        ScanCursor { container, object, version, extent, metachunk }
+        ScanCursor { container, object, version, extent: at.extent, metachunk: at.metachunk }
     }
 
-    /// Scans the metachunks from the given one on, a run at a time. Returns where to resume if a limit was reached.
+    /// Scans the metachunks from `start` on. If the page fills up, returns where to resume.
     fn scan(
         &self,
         view: &dyn Read,
-        (extent, first_metachunk): (u32, u32),
+        start: MapPosition,
         progress: &mut PageProgress,
-    ) -> Result<Option<(u32, u32)>, Fatal> {
-        for (number, record) in (0..).zip(&self.extents).skip(extent as usize) {
-            let mut at = if number == extent { first_metachunk } else { 0 };
-            while at < record.metachunk_count {
-                if progress.is_full() {
-                    return Ok(Some((number, at)));
-                }
-                let Some(run) = chunk_map::runs_from(view, record, at).next() else { break };
-                let (first, run) = run?;
-                for (metachunk, locations) in (first..).zip(&run).skip((at - first) as usize) {
-                    if progress.has_reached_limit {
-                        return Ok(Some((number, metachunk)));
-                    }
-                    self.visit(record, metachunk, locations, progress);
-                }
-                at = first + (run.len() as u32).max(METACHUNKS_PER_PAGE as u32);
+    ) -> Result<Option<MapPosition>, Fatal> {
+        for (number, extent) in (0..).zip(&self.extents).skip(start.extent as usize) {
+            let first = if number == start.extent { start.metachunk } else { 0 };
+            if let Some(metachunk) = self.scan_extent(view, extent, first, progress)? {
+                return Ok(Some(MapPosition { extent: number, metachunk }));
             }
+        }
+        Ok(None)
+    }
+
+    /// As [`Self::scan`], within one extent. Its metachunks are stored in runs, and no run is read for a full page.
+    fn scan_extent(
+        &self,
+        view: &dyn Read,
+        extent: &version::ExtentRecord,
+        first: u32,
+        progress: &mut PageProgress,
+    ) -> Result<Option<u32>, Fatal> {
+        let mut next = first;
+        while next < extent.metachunk_count {
+            if progress.is_full() {
+                return Ok(Some(next));
+            }
+            let Some(run) = chunk_map::runs_from(view, extent, next).next() else { break };
+            let (run_start, run) = run?;
+            let already_scanned = (next - run_start) as usize;
+            for (metachunk, locations) in (run_start..).zip(&run).skip(already_scanned) {
+                if progress.has_reached_limit {
+                    return Ok(Some(metachunk));
+                }
+                self.visit(extent, metachunk, locations, progress);
+            }
+            // A short run counts as a full one, so that the loop never reads a run twice.
+            next = run_start + run.len().max(METACHUNKS_PER_PAGE) as u32;
         }
         Ok(None)
     }
@@ -219,7 +259,9 @@ impl ScanTarget {
             let Some(volume) = *place else { continue };
             let Some(count) = progress.counts.get_mut(&volume) else { continue };
             *count += 1;
-            progress.has_reached_limit |= *count >= progress.limit;
+            if *count >= progress.limit {
+                progress.has_reached_limit = true;
+            }
             progress.found.push(DamagedChunk {
                 container: self.container,
                 object: self.object.clone(),
@@ -246,9 +288,5 @@ pub fn volume_scan(view: &dyn Read, volume: VolumeId) -> Result<Option<VolumeSca
 
 /// All scans, in the order of their volumes.
 pub fn volume_scans(view: &dyn Read) -> Result<Vec<VolumeScan>, Failure> {
-    let decode = |pair: Result<kvstore::Pair, kvstore::Error>| {
-        let (key, value) = pair?;
-        Ok(kv::decode(&key, &value)?)
-    };
-    kv::scan(view, &scan::all()).map(decode).collect()
+    Ok(all_records(view, &scan::all())?)
 }

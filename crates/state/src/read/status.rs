@@ -91,6 +91,7 @@ pub fn state_hash(view: &dyn Read) -> Result<StateHash, Failure> {
 pub fn compute_state_hash(view: &dyn Read) -> Result<StateHash, Failure> {
     let digest = partition::digest_key();
     let mut hash = StateHash::default();
+    // The hash covers neither the driver's records, which sort first, nor its own record.
     for pair in view.range(Bound::Included(&[DRIVER_PREFIX + 1]), Bound::Unbounded, false) {
         let (key, value) = pair?;
         if key != digest.as_bytes() {
