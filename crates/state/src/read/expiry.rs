@@ -15,6 +15,8 @@ use std::{collections::BTreeMap, ops::Bound};
 /// Maximum number of index entries that one page visits.
 const MAX_STEPS: usize = 4096;
 
+const MICROS_PER_SECOND: u64 = 1_000_000;
+
 /// A position in the expiry index.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ExpiryCursor(Vec<u8>);
@@ -22,7 +24,7 @@ pub struct ExpiryCursor(Vec<u8>);
 impl ExpiryCursor {
     /// The position before the versions that expire in the second of `micros`.
     pub fn before(micros: u64) -> Self {
-        Self(expiry::all().u64(micros / 1_000_000).into_bytes())
+        Self(expiry::all().u64(micros / MICROS_PER_SECOND).into_bytes())
     }
 }
 
@@ -38,7 +40,8 @@ pub struct ExpiryPage {
 }
 
 /// Up to `limit` versions after `after` that have expired by `clock`, earliest first. Skips versions in containers that
-/// are replicas, fenced, or frozen at `log_time`, and those that an unconfirmed jump of the clock has made due. Both times are in microseconds since 1970.
+/// are replicas, fenced, or frozen at `log_time`, and those that an unconfirmed jump of the clock has made due. Both
+/// times are in microseconds since 1970.
 pub fn expired(
     view: &dyn Read,
     after: Option<&ExpiryCursor>,
@@ -51,9 +54,10 @@ pub fn expired(
         Some(cursor) => Bound::Excluded(&cursor.0[..]),
         None => Bound::Included(all.as_bytes()),
     };
-    let end = expiry::all().u64((clock / 1_000_000).saturating_add(1));
+    let next_second = (clock / MICROS_PER_SECOND).saturating_add(1);
+    let end = expiry::all().u64(next_second);
     let mut page = ExpiryPage { versions: Vec::new(), upto: None, more: false };
-    let mut open = BTreeMap::new();
+    let mut containers = WritableContainers { view, log_time, known: BTreeMap::new() };
     let clock_steps = super::clock_steps(view)?;
     let has_delays = clock_steps.longest_delay() > 0;
     let pairs = view.range(from, Bound::Excluded(end.as_bytes()), false);
@@ -64,22 +68,15 @@ pub fn expired(
         }
         let (key, _) = pair?;
         let (seconds, id, object, version) = expiry::parse(&key)?;
-        let open = match open.get(&id) {
-            Some(open) => *open,
-            None => {
-                let found = container::read(view, &id)?;
-                let is_open = found.is_some_and(|found| {
-                    !found.frozen.at(log_time) && !found.role.replica && !found.role.fenced
-                });
-                *open.entry(id).or_insert(is_open)
-            }
-        };
-        let is_due = !has_delays
-            || version::exact(view, &id, &object, version)?.is_none_or(|record| {
-                let expiry = seconds.saturating_mul(1_000_000);
-                expiry.saturating_add(clock_steps.delay(record.created)) <= clock
-            });
-        if open && is_due {
+        let is_writable = containers.is_writable(id)?;
+        let mut is_due = true;
+        // The time that the clock has skipped since a version was created does not count.
+        if has_delays && let Some(record) = version::exact(view, &id, &object, version)? {
+            let expires = seconds.saturating_mul(MICROS_PER_SECOND);
+            let delay = clock_steps.delay(record.created);
+            is_due = expires.saturating_add(delay) <= clock;
+        }
+        if is_writable && is_due {
             page.versions.push((id, object, version));
         }
         page.upto = Some(ExpiryCursor(key));
@@ -87,10 +84,35 @@ pub fn expired(
     Ok(page)
 }
 
+/// Tells which containers take writes at a log time, and reads each container only once.
+struct WritableContainers<'a> {
+    view: &'a dyn Read,
+    log_time: u64,
+    known: BTreeMap<ContainerId, bool>,
+}
+
+impl WritableContainers<'_> {
+    fn is_writable(&mut self, id: ContainerId) -> Result<bool, Failure> {
+        if let Some(&is_writable) = self.known.get(&id) {
+            return Ok(is_writable);
+        }
+        let is_writable = container::read(self.view, &id)?.is_some_and(|container| {
+            !container.frozen.at(self.log_time) && !container.role.replica && !container.role.fenced
+        });
+        self.known.insert(id, is_writable);
+        Ok(is_writable)
+    }
+}
+
 /// The whole expiry index, each entry with its time in seconds since 1970. Unbounded: for comparing
 /// the index with the version records.
 pub fn expiry_entries(
     view: &dyn Read,
 ) -> Result<Vec<(u64, ContainerId, ObjectName, Version)>, Failure> {
-    kv::scan(view, &expiry::all()).map(|pair| Ok(expiry::parse(&pair?.0)?)).collect()
+    let mut entries = Vec::new();
+    for pair in kv::scan(view, &expiry::all()) {
+        let (key, _) = pair?;
+        entries.push(expiry::parse(&key)?);
+    }
+    Ok(entries)
 }

@@ -1,5 +1,6 @@
 //! Jobs and their pending events.
 
+use super::cursor::key_after;
 use crate::{
     Failure, MAX_EVENT_BATCH,
     kv::{
@@ -13,13 +14,14 @@ use crate::{
 };
 use kvstore::Read;
 use model::{ContainerId, Event, Job, JobKind};
-use std::ops::Bound;
 
 /// The jobs of a container.
 pub fn jobs_of(view: &dyn Read, id: &ContainerId) -> Result<Vec<Job>, Failure> {
     let mut jobs = Vec::new();
     for kind in [JobKind::Lifecycle, JobKind::Notifications] {
-        jobs.extend(job::read(view, id, kind)?.map(|record| record.job));
+        if let Some(record) = job::read(view, id, kind)? {
+            jobs.push(record.job);
+        }
     }
     Ok(jobs)
 }
@@ -30,14 +32,17 @@ pub fn jobs(
     after: Option<(ContainerId, JobKind)>,
     limit: usize,
 ) -> Result<Vec<Job>, Failure> {
-    let from = after.map_or_else(job::all, |(id, kind)| job::key(&id, kind).u8(0));
-    let pairs = kv::between(view, &from, &job::all()).take(limit);
-    pairs
-        .map(|pair| {
-            let (key, value) = pair?;
-            Ok(kv::decode::<JobRecord>(&key, &value)?.job)
-        })
-        .collect()
+    let from = match after {
+        Some((id, kind)) => key_after(job::key(&id, kind)),
+        None => job::all(),
+    };
+    let mut jobs = Vec::new();
+    for pair in kv::between(view, &from, &job::all()).take(limit) {
+        let (key, value) = pair?;
+        let record: JobRecord = kv::decode(&key, &value)?;
+        jobs.push(record.job);
+    }
+    Ok(jobs)
 }
 
 /// The first jobs that are due between `from` and `now`, in microseconds of log time. Also returns the `from` to use
@@ -51,27 +56,29 @@ pub fn due_jobs(
     if limit == 0 || now < from {
         return Ok((Vec::new(), from));
     }
-    let (from, end) = (job::due_at(from), job::due_at(now).successor());
-    let pairs = view.range(Bound::Included(from.as_bytes()), Bound::Excluded(&end), false);
     let mut jobs: Vec<Job> = Vec::new();
-    for pair in pairs.take(limit) {
-        let stored: Option<JobRecord> = kv::get(view, job::indexed(&pair?.0)?.as_bytes())?;
-        jobs.extend(stored.map(|record| record.job));
+    for pair in kv::between(view, &job::due_at(from), &job::due_at(now)).take(limit) {
+        let (index_key, _) = pair?;
+        let key = job::indexed(&index_key)?;
+        if let Some(record) = kv::get::<JobRecord>(view, key.as_bytes())? {
+            jobs.push(record.job);
+        }
     }
-    let first = jobs.first().and_then(|job| job.due).unwrap_or(now);
-    Ok((jobs, first.min(PartitionRecord::read(view)?.log_time)))
+    let first_due = jobs.first().and_then(|job| job.due).unwrap_or(now);
+    // The next command can make a job due as early as the log time, which may be before `now`.
+    let next_from = first_due.min(PartitionRecord::read(view)?.log_time);
+    Ok((jobs, next_from))
 }
 
 /// The oldest events of a container: at most `limit`, and at most [`MAX_EVENT_BATCH`].
 pub fn events(view: &dyn Read, id: &ContainerId, limit: usize) -> Result<Vec<Event>, Failure> {
     let Some(job) = job::read(view, id, JobKind::Notifications)? else { return Ok(Vec::new()) };
-    let pairs = event::pending(view, id, &job).take(limit.min(MAX_EVENT_BATCH));
-    pairs
-        .map(|pair| {
-            let (key, value) = pair?;
-            let event::EventRecord { kind, time, object, version, size, etag, cause, .. } =
-                kv::decode(&key, &value)?;
-            Ok(Event { id: event::id(&key)?, kind, time, object, version, size, etag, cause })
-        })
-        .collect()
+    let mut events = Vec::new();
+    for pair in event::pending(view, id, &job).take(limit.min(MAX_EVENT_BATCH)) {
+        let (key, value) = pair?;
+        let event::EventRecord { kind, time, object, version, size, etag, cause, .. } =
+            kv::decode(&key, &value)?;
+        events.push(Event { id: event::id(&key)?, kind, time, object, version, size, etag, cause });
+    }
+    Ok(events)
 }

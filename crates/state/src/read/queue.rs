@@ -30,7 +30,8 @@ pub struct OutboxBatch {
 /// Up to `limit` states after index `after`. Future states get higher indexes, so a worker can resume where it stopped.
 /// It should, because the key-value store can be slow to step over the tombstones of delivered entries.
 pub fn outbox(view: &dyn Read, after: u64, limit: usize) -> Result<OutboxBatch, Failure> {
-    let (from, end) = (kv_outbox::key(after), kv_outbox::all().successor());
+    let from = kv_outbox::key(after);
+    let end = kv_outbox::all().successor();
     let pairs = view.range(Bound::Excluded(from.as_bytes()), Bound::Excluded(&end), false);
     let mut batch = OutboxBatch { states: Vec::new(), upto: after, more: false };
     for pair in pairs {
@@ -83,16 +84,19 @@ pub fn due_deletions(
     now: u64,
     limit: usize,
 ) -> Result<Vec<DueDeletion>, Failure> {
-    let (from, end) = (deletion::all().u64(from), deletion::all().u64(now.saturating_add(1)));
+    let from = deletion::all().u64(from);
+    let end = deletion::all().u64(now.saturating_add(1));
+    let pairs =
+        view.range(Bound::Included(from.as_bytes()), Bound::Excluded(end.as_bytes()), false);
     let mut due = Vec::new();
-    let mut chunks = 0;
-    let range = (Bound::Included(from.as_bytes()), Bound::Excluded(end.as_bytes()));
-    for pair in view.range(range.0, range.1, false).take(limit) {
+    let mut chunk_count = 0;
+    for pair in pairs.take(limit) {
         let (key, value) = pair?;
         let record: deletion::DeletionRecord = kv::decode(&key, &value)?;
-        due.push(DueDeletion { key: deletion::parse(&key)?, chunks: record.chunks().collect() });
-        chunks += due.last().map_or(0, |d| d.chunks.len());
-        if chunks >= MAX_DUE_CHUNKS {
+        let chunks: Vec<_> = record.chunks().collect();
+        chunk_count += chunks.len();
+        due.push(DueDeletion { key: deletion::parse(&key)?, chunks });
+        if chunk_count >= MAX_DUE_CHUNKS {
             break;
         }
     }
@@ -101,7 +105,9 @@ pub fn due_deletions(
 
 /// The earliest log time, from `from` on, at which orphan parts may be removed.
 pub fn earliest_orphan_due(view: &dyn Read, from: u64) -> Result<Option<u64>, Failure> {
-    Ok(kv::multipart::orphan_parts::from(view, from).next().transpose()?.map(|(due, _)| due))
+    let Some(earliest) = orphan_parts(view, from).next() else { return Ok(None) };
+    let (due, _) = earliest?;
+    Ok(Some(due))
 }
 
 /// The uploads that have parts to remove at log time `from` or later, each with its time, in order.
@@ -109,7 +115,7 @@ pub fn orphan_parts(
     view: &dyn Read,
     from: u64,
 ) -> impl Iterator<Item = Result<(u64, UploadId), Failure>> {
-    kv::multipart::orphan_parts::from(view, from).map(|entry| Ok(entry?))
+    kv::multipart::orphan_parts::from(view, from).map(|entry| entry.map_err(Failure::from))
 }
 
 /// An entry of the repair queue.
@@ -130,11 +136,10 @@ pub fn repairs(
     let from = after.map_or(repair::all(), repair::key);
     let end = repair::all().successor();
     let pairs = view.range(Bound::Excluded(from.as_bytes()), Bound::Excluded(&end), false);
-    pairs
-        .take(limit)
-        .map(|pair| {
-            let (key, value) = pair?;
-            Ok(QueuedRepair { key: repair::parse(&key)?, repair: kv::decode(&key, &value)? })
-        })
-        .collect()
+    let mut page = Vec::new();
+    for pair in pairs.take(limit) {
+        let (key, value) = pair?;
+        page.push(QueuedRepair { key: repair::parse(&key)?, repair: kv::decode(&key, &value)? });
+    }
+    Ok(page)
 }

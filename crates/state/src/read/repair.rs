@@ -53,9 +53,9 @@ pub fn entry_for(
     blob: BlobId,
     metachunk: u32,
 ) -> Result<Option<RepairRecord>, Failure> {
-    Ok(super::blob_owner(view, &blob)?.map(|BlobOwner { container, object, version, .. }| {
-        RepairRecord { container, object, version, blob, metachunk, positions: 0, queued: 0 }
-    }))
+    let Some(owner) = super::blob_owner(view, &blob)? else { return Ok(None) };
+    let BlobOwner { container, object, version, .. } = owner;
+    Ok(Some(RepairRecord { container, object, version, blob, metachunk, positions: 0, queued: 0 }))
 }
 
 /// The version for an entry of the repair queue; `None` for a pack, and for a part that belongs to no version.
@@ -68,10 +68,10 @@ pub fn repaired_version(
     }
     let Some(part) = owner_of(view, repair)?.part else { return Ok(Some(repair.version)) };
     let layout = layout::referenced(view, &part.upload)?;
-    Ok(match layout.stage {
-        UploadStage::Completed { version, .. } => layout.has(part.number).then_some(version),
-        UploadStage::Open | UploadStage::Dropped { .. } => None,
-    })
+    match layout.stage {
+        UploadStage::Completed { version, .. } if layout.has(part.number) => Ok(Some(version)),
+        _ => Ok(None),
+    }
 }
 
 fn owner_of(view: &dyn Read, repair: &RepairRecord) -> Result<BlobOwner, Fatal> {
@@ -84,11 +84,9 @@ pub fn queued_repair(
     blob: &BlobId,
     metachunk: u32,
 ) -> Result<Option<RepairRecord>, Failure> {
-    let pointer = repair::pointer_key(blob, metachunk);
-    let Some(pointer) = kv::get::<repair::RepairPointer>(view, pointer.as_bytes())? else {
-        return Ok(None);
-    };
-    Ok(kv::get(view, repair::key(pointer.0).as_bytes())?)
+    let pointer = kv::get(view, repair::pointer_key(blob, metachunk).as_bytes())?;
+    let Some(repair::RepairPointer(at)) = pointer else { return Ok(None) };
+    Ok(kv::get(view, repair::key(at).as_bytes())?)
 }
 
 /// The metachunks of a blob that are in the repair queue, each with its lost positions as bits.
@@ -108,10 +106,14 @@ pub fn least_tolerance(view: &dyn Read) -> Result<Option<i32>, Failure> {
     if PartitionRecord::read(view)?.repairs == 0 {
         return Ok(None);
     }
-    if kv::scan(view, &repair::all().u8(u8::MAX)).next().transpose()?.is_some() {
+    // The queue is sorted by tolerance, but the entries that are beyond repair come last.
+    let beyond_repair = repair::all().u8(u8::MAX);
+    if let Some(pair) = kv::scan(view, &beyond_repair).next() {
+        pair?;
         return Ok(Some(-1));
     }
-    Ok(super::repairs(view, None, 1)?.first().map(|first| first.key.tolerance.into()))
+    let most_endangered = super::repairs(view, None, 1)?;
+    Ok(most_endangered.first().map(|entry| i32::from(entry.key.tolerance)))
 }
 
 /// Counts, by volume, the chunks of the metachunks in the first `limit` entries of the repair queue. For a lost volume,
@@ -129,14 +131,13 @@ pub fn queued_chunks(view: &dyn Read, limit: usize) -> Result<BTreeMap<VolumeId,
 
 /// Up to `limit` chunks that are being rebuilt, with their volumes.
 pub fn rebuilds(view: &dyn Read, limit: usize) -> Result<Vec<(ChunkName, VolumeId)>, Failure> {
-    kv::scan(view, &rebuild::all())
-        .take(limit)
-        .map(|pair| {
-            let (key, value) = pair?;
-            let record: rebuild::RebuildRecord = kv::decode(&key, &value)?;
-            Ok((rebuild::parse(&key)?, record.volume))
-        })
-        .collect()
+    let mut chunks = Vec::new();
+    for pair in kv::scan(view, &rebuild::all()).take(limit) {
+        let (key, value) = pair?;
+        let record: rebuild::RebuildRecord = kv::decode(&key, &value)?;
+        chunks.push((rebuild::parse(&key)?, record.volume));
+    }
+    Ok(chunks)
 }
 
 /// The volumes whose chunks count as lost, in order.
