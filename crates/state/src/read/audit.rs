@@ -24,33 +24,36 @@ use std::collections::BTreeMap;
 
 /// All versions with inline or packed data, including those in hidden containers.
 pub fn small_objects(view: &dyn Read) -> Result<Vec<SmallObjectInfo>, Failure> {
-    let (mut contents, mut reader) = (Vec::new(), SmallObjectReader::new(view));
+    let mut objects = Vec::new();
+    let mut reader = SmallObjectReader::new(view);
     for pair in kv::scan(view, &RecordKey::new(RecordKind::Head)) {
         let (key, value) = pair?;
         let record: VersionRecord = kv::decode(&key, &value)?;
-        let Some(place) = record.small_location() else { continue };
+        let Some(location) = record.small_location() else { continue };
         let (container, object, version) = version::parse(&key)?;
-        contents.push(
-            reader
-                .describe(SmallVersion { container, object, version, location: place }, record)?,
-        );
+        let at = SmallVersion { container, object, version, location };
+        objects.push(reader.describe(at, record)?);
     }
-    Ok(contents)
+    Ok(objects)
 }
 
 /// Returns one message for each record or counter about small objects that does not match the version records.
 pub fn audit_small(view: &dyn Read) -> Result<Vec<String>, Failure> {
     let stored = PartitionRecord::read(view)?.small;
-    let SmallCounters { moved_bytes, lowest_unpacked: lowest_waiting, .. } = stored;
-    let counted =
-        SmallCounters { moved_bytes, lowest_unpacked: lowest_waiting, ..SmallCounters::default() };
-    let mut audit = SmallObjectAudit { view, counted, fragmented: 0, pages: 0, faults: Vec::new() };
-    let mut packs = BTreeMap::<_, Vec<_>>::new();
+    // The version records do not determine these two counters, so the count starts with their stored values.
+    let counted = SmallCounters {
+        moved_bytes: stored.moved_bytes,
+        lowest_unpacked: stored.lowest_unpacked,
+        ..SmallCounters::default()
+    };
+    let mut audit =
+        SmallObjectAudit { view, counted, fragmented_packs: 0, index_pages: 0, faults: Vec::new() };
+    let mut packs: BTreeMap<BlobId, Vec<PackedObject>> = BTreeMap::new();
     for content in small_objects(view)? {
         match content.at.location {
             SmallPlace::Waiting { number } => audit.check_inline(number, &content)?,
             SmallPlace::Packed { pack, offset } => {
-                packs.entry(pack).or_default().push((offset, content))
+                packs.entry(pack).or_default().push(PackedObject { offset, info: content });
             }
         }
     }
@@ -60,11 +63,29 @@ pub fn audit_small(view: &dyn Read) -> Result<Vec<String>, Failure> {
     audit.check_totals(stored)
 }
 
+struct PackedObject {
+    offset: u64,
+    info: SmallObjectInfo,
+}
+
+/// Whether each object ends before the next one begins, and the last one within the pack.
+fn fit_without_overlap(by_offset: &[PackedObject], pack_length: u64) -> bool {
+    let mut end = 0;
+    for object in by_offset {
+        if object.offset < end {
+            return false;
+        }
+        end = object.offset + object.info.size;
+    }
+    end <= pack_length
+}
+
+/// The totals of the objects and packs that were checked so far, and the faults among them.
 struct SmallObjectAudit<'a> {
     view: &'a dyn Read,
     counted: SmallCounters,
-    fragmented: u64,
-    pages: u64,
+    fragmented_packs: u64,
+    index_pages: u64,
     faults: Vec<String>,
 }
 
@@ -76,8 +97,9 @@ impl SmallObjectAudit<'_> {
         self.counted.lowest_unpacked = self.counted.lowest_unpacked.min(number);
         let at = &content.at;
         let matches = inline::read(self.view, number)?.is_some_and(|record| {
-            (record.container, &record.object, record.version)
-                == (at.container, &at.object, at.version)
+            record.container == at.container
+                && record.object == at.object
+                && record.version == at.version
                 && record.size as u64 == content.size
                 && blake3::hash(&record.bytes) == content.hash.0
         });
@@ -87,41 +109,42 @@ impl SmallObjectAudit<'_> {
         Ok(())
     }
 
-    fn check_pack(
-        &mut self,
-        id: &BlobId,
-        mut contents: Vec<(u64, SmallObjectInfo)>,
-    ) -> Result<(), Failure> {
-        let Some(StoredPack { extent, usage: used, .. }) = find_pack(self.view, id)? else {
+    fn check_pack(&mut self, id: &BlobId, mut contents: Vec<PackedObject>) -> Result<(), Failure> {
+        let Some(StoredPack { extent, usage, .. }) = find_pack(self.view, id)? else {
             self.faults.push(format!(
                 "pack {id} is missing, but the number of versions that reference it is {}",
                 contents.len()
             ));
             return Ok(());
         };
-        contents.sort_by_key(|(offset, _)| *offset);
-        let bytes: u64 = contents.iter().map(|(_, content)| content.size).sum();
+        contents.sort_by_key(|object| object.offset);
+        let bytes: u64 = contents.iter().map(|object| object.info.size).sum();
         self.counted.packs += 1;
         self.counted.pack_bytes += extent.length();
         self.counted.packed += contents.len() as u64;
         self.counted.packed_bytes += bytes;
-        self.fragmented += u64::from(used.is_fragmented());
-        self.pages += self.count(&pack_index::all(id))?;
-        let ends = contents.iter().map(|(offset, content)| offset + content.size);
-        let starts = contents.iter().skip(1).map(|(offset, _)| *offset).chain([extent.length()]);
+        if usage.is_fragmented() {
+            self.fragmented_packs += 1;
+        }
+        self.index_pages += self.count(&pack_index::all(id))?;
+
         let listed = pack_objects(self.view, id, usize::MAX)?;
         let is_indexed = self.view.get(pack::fragmented_key(id).as_bytes())?.is_some();
         let checks = [
-            ("use", (used.objects as usize, used.bytes) == (contents.len(), bytes)),
-            ("utilization timestamp", used == used.with_timestamps(0)),
-            ("layout", ends.zip(starts).all(|(end, next)| end <= next)),
-            ("policy", contents.iter().all(|(_, content)| content.policy == extent.policy)),
-            ("roster", listed.iter().eq(contents.iter().map(|(_, content)| content))),
-            ("entry in the compaction index", is_indexed == used.is_fragmented()),
+            ("use", usage.objects as usize == contents.len() && usage.bytes == bytes),
+            // An update leaves correct timestamps as they are, whatever the time.
+            ("utilization timestamp", usage == usage.with_timestamps(0)),
+            ("layout", fit_without_overlap(&contents, extent.length())),
+            ("policy", contents.iter().all(|object| object.info.policy == extent.policy)),
+            ("roster", listed.iter().eq(contents.iter().map(|object| &object.info))),
+            ("entry in the compaction index", is_indexed == usage.is_fragmented()),
             ("owner", blob_owner(self.view, id)?.is_some_and(|owner| owner.is_pack())),
         ];
-        let failed = checks.iter().filter(|(_, holds)| !holds);
-        self.faults.extend(failed.map(|(part, _)| format!("the {part} of pack {id} is wrong")));
+        for (subject, is_correct) in checks {
+            if !is_correct {
+                self.faults.push(format!("the {subject} of pack {id} is wrong"));
+            }
+        }
         Ok(())
     }
 
@@ -136,8 +159,8 @@ impl SmallObjectAudit<'_> {
             (RecordKind::Waiting, counted.unpacked),
             (RecordKind::Pack, counted.packs),
             (RecordKind::PackUse, counted.packs),
-            (RecordKind::Roster, self.pages),
-            (RecordKind::Worn, self.fragmented),
+            (RecordKind::Roster, self.index_pages),
+            (RecordKind::Worn, self.fragmented_packs),
             (RecordKind::Transition, PartitionRecord::read(self.view)?.transitions),
         ] {
             let found = self.count(&RecordKey::new(kind))?;
@@ -151,6 +174,11 @@ impl SmallObjectAudit<'_> {
     }
 
     fn count(&self, prefix: &RecordKey) -> Result<u64, kvstore::Error> {
-        kv::scan(self.view, prefix).map(|pair| pair.map(|_| 1u64)).sum()
+        let mut records = 0;
+        for pair in kv::scan(self.view, prefix) {
+            pair?;
+            records += 1;
+        }
+        Ok(records)
     }
 }

@@ -89,14 +89,17 @@ impl SmallSource {
 
 /// The source at a location; `None` if the inline data or the pack is gone.
 pub fn small_source(view: &dyn Read, place: SmallPlace) -> Result<Option<SmallSource>, Failure> {
-    Ok(match place {
-        SmallPlace::Waiting { number } => inline::read(view, number)?
-            .map(|InlineRecord { since, bytes, .. }| SmallSource::Waiting { number, since, bytes }),
-        SmallPlace::Packed { pack, offset } => {
-            let extent = pack::read(view, &pack)?.map(|pack| chunk_map::read(view, &pack.extent));
-            extent.transpose()?.map(|extent| SmallSource::Packed { extent, offset })
+    match place {
+        SmallPlace::Waiting { number } => {
+            let Some(record) = inline::read(view, number)? else { return Ok(None) };
+            Ok(Some(SmallSource::Waiting { number, since: record.since, bytes: record.bytes }))
         }
-    })
+        SmallPlace::Packed { pack, offset } => {
+            let Some(record) = pack::read(view, &pack)? else { return Ok(None) };
+            let extent = chunk_map::read(view, &record.extent)?;
+            Ok(Some(SmallSource::Packed { extent, offset }))
+        }
+    }
 }
 
 /// The version that [`show_object`](super::show_object) finds, if it is a small object.
@@ -125,10 +128,14 @@ pub fn inline_objects(
     limit: usize,
     max_bytes: u64,
 ) -> Result<Vec<UnpackedObject>, Failure> {
-    let (mut page, mut bytes, mut reader) = (Vec::new(), 0, SmallObjectReader::new(view));
-    let records = inline::after(view, &PartitionRecord::read(view)?.small, after);
+    let mut page = Vec::new();
+    let mut bytes = 0;
+    let mut reader = SmallObjectReader::new(view);
+    let counters = PartitionRecord::read(view)?.small;
+    let records = inline::after(view, &counters, after);
     for entry in records.take(limit.min(MAX_PAGE_ENTRIES as usize)) {
-        let next = reader.describe_unpacked(entry?)?;
+        let (number, record) = entry?;
+        let next = reader.describe_unpacked(number, record)?;
         bytes += next.object.size;
         page.push(next);
         if bytes >= max_bytes {
@@ -140,16 +147,16 @@ pub fn inline_objects(
 
 /// The object with a sequence number, if it is still unpacked.
 pub fn inline_object(view: &dyn Read, number: u64) -> Result<Option<UnpackedObject>, Failure> {
-    let record = inline::read(view, number)?;
-    Ok(record
-        .map(|record| SmallObjectReader::new(view).describe_unpacked((number, record)))
-        .transpose()?)
+    let Some(record) = inline::read(view, number)? else { return Ok(None) };
+    Ok(Some(SmallObjectReader::new(view).describe_unpacked(number, record)?))
 }
 
 /// The log time at which the oldest unpacked object was written, in microseconds.
 pub fn oldest_unpacked(view: &dyn Read) -> Result<Option<u64>, Failure> {
-    let first = inline::after(view, &PartitionRecord::read(view)?.small, 0).next().transpose()?;
-    Ok(first.map(|(_, record)| record.since))
+    let counters = PartitionRecord::read(view)?.small;
+    let Some(oldest) = inline::after(view, &counters, 0).next() else { return Ok(None) };
+    let (_, record) = oldest?;
+    Ok(Some(record.since))
 }
 
 /// Describes small objects, reading each of their containers only once.
@@ -195,7 +202,8 @@ impl<'a> SmallObjectReader<'a> {
 
     fn describe_unpacked(
         &mut self,
-        (number, record): (u64, InlineRecord),
+        number: u64,
+        record: InlineRecord,
     ) -> Result<UnpackedObject, Fatal> {
         let InlineRecord { container, object, version, since, bytes, .. } = record;
         let at =

@@ -35,11 +35,11 @@ pub struct StoredPack {
 /// A pack, unless it was never stored or is gone.
 pub fn find_pack(view: &dyn Read, id: &BlobId) -> Result<Option<StoredPack>, Failure> {
     let Some(record) = pack::read(view, id)? else { return Ok(None) };
-    let used = kv::required(view, &pack::use_key(id))?;
+    let usage = kv::required(view, &pack::use_key(id))?;
     Ok(Some(StoredPack {
         extent: chunk_map::read(view, &record.extent)?,
         created: record.created,
-        usage: used,
+        usage,
     }))
 }
 
@@ -61,18 +61,23 @@ pub fn fragmented_packs(
     page(view, RecordKind::Worn, after, limit)
 }
 
+/// Up to `limit` packs that have a record of this kind, whose key is the pack's id.
 fn page(
     view: &dyn Read,
     kind: RecordKind,
     after: Option<BlobId>,
     limit: usize,
 ) -> Result<Vec<StoredPack>, Failure> {
-    let from = RecordKey::new(kind).bytes(after.as_ref().map_or(&[], |id| &id.0));
+    let from = match after {
+        Some(id) => RecordKey::new(kind).bytes(&id.0),
+        None => RecordKey::new(kind),
+    };
     let end = RecordKey::new(kind).successor();
     let pairs = view.range(Bound::Excluded(from.as_bytes()), Bound::Excluded(&end), false);
     let mut page = Vec::new();
     for pair in pairs.take(limit.min(MAX_PAGE_ENTRIES as usize)) {
-        let id = pack::parse(&pair?.0)?;
+        let (key, _) = pair?;
+        let id = pack::parse(&key)?;
         page.push(find_pack(view, &id)?.ok_or_else(|| kv::missing(&pack::key(&id)))?);
     }
     Ok(page)
@@ -85,12 +90,14 @@ pub fn pack_objects(
     id: &BlobId,
     limit: usize,
 ) -> Result<Vec<SmallObjectInfo>, Failure> {
-    let (mut contents, mut reader) = (Vec::new(), SmallObjectReader::new(view));
+    let mut contents = Vec::new();
+    let mut reader = SmallObjectReader::new(view);
     for page in pack_index::pages(view, id) {
         for at in page? {
             if contents.len() >= limit {
                 return Ok(contents);
             }
+            // The index also has the versions that were deleted or moved since.
             if let Some(record) = version::read_if_unmoved(view, &at)? {
                 contents.push(reader.describe(at, record)?);
             }
