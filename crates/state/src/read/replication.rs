@@ -3,15 +3,16 @@
 mod audit;
 mod details;
 pub(super) mod sites;
+mod status;
 
 pub use audit::audit_replication;
 pub use details::version_details;
 
+use super::cursor::key_after;
 use crate::{
     Failure,
     kv::{
         self, RecordKind,
-        clock::TOLERANCE,
         containers::{container, event},
         key::RecordKey,
         objects::version,
@@ -27,8 +28,9 @@ use crate::{
 use kvstore::{Pairs, Read};
 use model::{
     Change, ChangesQuery, ContainerId, ContainerRole, EventId, JobId, ObjectName, ReplicaStatus,
-    ReplicationRule, ReplicationState, ReplicationStatus, Version, VersionPosition,
+    ReplicationState, ReplicationStatus, Version, VersionPosition,
 };
+use status::source_status;
 
 /// Maximum number of queued names that one read returns.
 const MAX_CHANGES: usize = 1000;
@@ -58,22 +60,28 @@ pub fn replications(
     due_only: bool,
     limit: usize,
 ) -> Result<Vec<ReplicationStatus>, Failure> {
-    let (mut all, now) = (Vec::new(), now.max(PartitionRecord::read(view)?.log_time));
+    let mut all = Vec::new();
+    let now = now.max(PartitionRecord::read(view)?.log_time);
     let generation = generation(view)?;
     for pair in records_after(view, RecordKind::Replication, after) {
         if all.len() >= limit {
             break;
         }
         let (key, value) = pair?;
-        let (id, mut record) =
-            (version::container(&key)?, kv::decode::<SourceRecord>(&key, &value)?);
-        if due_only
-            && (record.pause(generation).is_some() || record.due(&Queue::read(view, &id)?) > now)
-        {
-            continue;
+        let id = version::container(&key)?;
+        let mut record: SourceRecord = kv::decode(&key, &value)?;
+        if due_only {
+            let is_running = record.pause(generation).is_none();
+            let is_due = is_running && record.due(&Queue::read(view, &id)?) <= now;
+            if !is_due {
+                continue;
+            }
         }
-        for comparison in record.comparison.iter_mut().chain(&mut record.compared) {
-            comparison.names.clear();
+        if let Some(running) = &mut record.comparison {
+            running.names.clear();
+        }
+        if let Some(ended) = &mut record.compared {
+            ended.names.clear();
         }
         all.push(source_status(view, &id, record, now)?);
     }
@@ -82,65 +90,11 @@ pub fn replications(
 
 fn records_after(view: &dyn Read, kind: RecordKind, after: Option<ContainerId>) -> Pairs<'_> {
     let all = RecordKey::new(kind);
-    kv::between(view, &after.map_or(all.clone(), |id| all.clone().bytes(&id.0).u8(0)), &all)
-}
-
-fn source_status(
-    view: &dyn Read,
-    id: &ContainerId,
-    record: SourceRecord,
-    now: u64,
-) -> Result<ReplicationStatus, Failure> {
-    let (container, queue) = (container::existing(view, id)?, Queue::read(view, id)?);
-    let identity = identity(view, (id, &container), 0)?;
-    let PartitionRecord { log_time, clock, .. } = PartitionRecord::read(view)?;
-    let time = now.max(log_time);
-    let date = clock.date_at(time).unwrap_or(time);
-    // The latest date that had certainly passed at a log time.
-    let passed_at = |at: u64| {
-        let date = clock.date_at(at)?;
-        Some(if date == at { date } else { date.saturating_sub(TOLERANCE) })
+    let from = match after {
+        Some(id) => key_after(all.clone().bytes(&id.0)),
+        None => all.clone(),
     };
-    let rule = ReplicationRule::new(record.remote.clone(), record.bucket.clone(), String::new());
-    let mut status = ReplicationStatus::new(container.account, container.name, rule);
-    status.paused = record.pause(identity.generation);
-    if status.paused.is_none() {
-        (status.holder, status.due) = (record.holder, Some(record.due(&queue)));
-        status.complete_up_to = complete_up_to(&record, &queue, log_time).and_then(passed_at);
-    }
-    let behind_since =
-        record.initial().map(|_| record.reset).into_iter().chain(queue.oldest()).min();
-    // The lag is measured by the clock, because log time may have jumped or run at half speed.
-    status.behind_since = behind_since.map(|since| match clock.date_at(since) {
-        Some(then) => time.saturating_sub(date.saturating_sub(then)),
-        None => since,
-    });
-    status.date = date;
-    status.fenced = container.role.fenced;
-    status.warnings = kv::sites::bucket(view, id)?.warnings;
-    status.data_check = record.data_check.as_ref().map(|(check, _)| *check);
-    status.connected_date = record.connected.and_then(passed_at);
-    status.compared_date = record.compared.as_ref().and_then(|last| clock.date_at(last.ended?));
-    (status.queued, status.failed) = (queue.pending.length, queue.failed.length);
-    (status.time, status.identity) = (time, identity);
-    (status.versioning, status.lock) = (container.versioning, container.lock);
-    (status.revision, status.started) = (record.revision, record.started);
-    (status.mode, status.peer) = record.target.unzip();
-    (status.connected, status.confirmed) = (record.connected, record.confirmed);
-    (status.discard, status.error) = (record.discard, record.error);
-    (status.comparison, status.compared) = (record.comparison, record.compared);
-    Ok(status)
-}
-
-/// Uses log time and not the clock, because a write that is not applied yet may be older than the clock.
-fn complete_up_to(record: &SourceRecord, queue: &Queue, log_time: u64) -> Option<u64> {
-    if record.initial().is_some() || queue.oldest().is_some_and(|since| since <= record.unproven) {
-        return None;
-    }
-    let is_in_contact = record.connected.is_some() && record.error.is_none();
-    let known = if is_in_contact { log_time } else { record.confirmed };
-    // Log time can stand still, so the next write may have the very same time.
-    queue.oldest().map_or(known, |since| since.min(known)).checked_sub(1)
+    kv::between(view, &from, &all)
 }
 
 /// A page of a source's pending or failed names, the oldest first.
@@ -150,14 +104,18 @@ pub fn changes(
     query: &ChangesQuery,
 ) -> Result<Vec<Change>, Failure> {
     if query.holder.is_some() {
+        // Fails if the job is paused, or the holder has lost it.
         source::running(view, id, query.holder)?;
     }
-    let (queue, read) = (Queue::read(view, id)?, PartitionRecord::read(view)?.log_time);
-    let (mut changes, limit) = (Vec::new(), MAX_CHANGES.min(query.limit as usize));
+    let queue = Queue::read(view, id)?;
+    let read_at = PartitionRecord::read(view)?.log_time;
+    let limit = MAX_CHANGES.min(query.limit as usize);
+    let mut changes = Vec::new();
     for (since, name) in queue.entries(view, (id, query.failed), query.after.as_ref(), limit)? {
         let pointer: ChangePointer = kv::required(view, &queue::pointer_key(id, &name))?;
-        let mut change = Change::new(name, since, pointer.stamp, read);
-        (change.sent, change.failure) = (pointer.sent, pointer.failure);
+        let mut change = Change::new(name, since, pointer.stamp, read_at);
+        change.sent = pointer.sent;
+        change.failure = pointer.failure;
         change.changed = pointer.changed;
         changes.push(change);
     }
@@ -172,22 +130,30 @@ pub fn replication_state(
 ) -> Result<Option<ReplicationState>, Failure> {
     let role = container_role(view, id)?;
     if role.rule.is_none() {
-        return Ok(role.replica.then_some(ReplicationState::Replica));
+        return Ok(if role.replica { Some(ReplicationState::Replica) } else { None });
     }
     let record: SourceRecord = kv::required(view, &source::key(id))?;
-    let end = Some(VersionPosition::end_of(name.clone()));
-    let is_known = record.pause(generation(view)?).is_none()
-        && record.initial().is_none_or(|initial| initial.cursor >= end);
-    Ok(Some(match queue::pointer(view, id, name)? {
-        Some(pointer) if pointer.failure.is_some() => ReplicationState::Failed,
-        None if is_known => ReplicationState::Completed,
-        _ => ReplicationState::Pending,
-    }))
+    let is_running = record.pause(generation(view)?).is_none();
+    let state = match queue::pointer(view, id, name)? {
+        Some(queued) if queued.failure.is_some() => ReplicationState::Failed,
+        Some(_) => ReplicationState::Pending,
+        None if is_running && was_compared(&record, name) => ReplicationState::Completed,
+        None => ReplicationState::Pending,
+    };
+    Ok(Some(state))
+}
+
+/// Whether the initial comparison has passed a name. Until then, the target may lack a name that is not queued.
+fn was_compared(record: &SourceRecord, name: &ObjectName) -> bool {
+    let Some(comparison) = record.initial() else { return true };
+    let Some(cursor) = &comparison.cursor else { return false };
+    *cursor >= VersionPosition::end_of(name.clone())
 }
 
 /// The state of a container, if it is a replica.
 pub fn replica(view: &dyn Read, id: &ContainerId) -> Result<Option<ReplicaStatus>, Failure> {
-    replica_records::read(view, id)?.map(|record| replica_status(view, id, record)).transpose()
+    let Some(record) = replica_records::read(view, id)? else { return Ok(None) };
+    Ok(Some(replica_status(view, id, record)?))
 }
 
 /// Up to `limit` replicas in the order of their ids.
@@ -199,7 +165,9 @@ pub fn replicas(
     let mut all = Vec::new();
     for pair in records_after(view, RecordKind::Replica, after).take(limit) {
         let (key, value) = pair?;
-        all.push(replica_status(view, &version::container(&key)?, kv::decode(&key, &value)?)?);
+        let id = version::container(&key)?;
+        let record = kv::decode(&key, &value)?;
+        all.push(replica_status(view, &id, record)?);
     }
     Ok(all)
 }
@@ -211,7 +179,8 @@ pub fn replica_session(
     session: JobId,
 ) -> Result<ReplicaStatus, Failure> {
     let container = container::existing(view, id)?;
-    replica_status(view, id, replica_records::existing(view, (id, &container), Some(session))?)
+    let record = replica_records::existing(view, (id, &container), Some(session))?;
+    replica_status(view, id, record)
 }
 
 fn replica_status(
@@ -222,7 +191,8 @@ fn replica_status(
     let container = container::existing(view, id)?;
     let identity = identity(view, (id, &container), record.accepted)?;
     let mut status = ReplicaStatus::new(container.account, container.name, record.user, identity);
-    (status.source, status.contact) = (record.source, record.contact);
+    status.source = record.source;
+    status.contact = record.contact;
     status.complete_up_to = record.complete_up_to;
     status.checkpoints = record.checkpoints;
     Ok(status)

@@ -15,64 +15,118 @@ use crate::{
     },
 };
 use kvstore::Read;
-use model::{ContainerId, PauseReason};
+use model::{ContainerId, ContainerName, ContainerRole, PauseReason};
 use std::collections::BTreeSet;
 
 /// The disagreements between queue entries, pointers, counts, containers' roles and aliases. Unbounded: for tests.
 pub fn audit_replication(view: &dyn Read) -> Result<Vec<String>, Failure> {
-    let (mut faults, mut expected) = (Vec::new(), Vec::new());
+    let mut audit = ReplicationAudit { view, expected_keys: BTreeSet::new(), faults: Vec::new() };
     for pair in kv::scan(view, &RecordKey::new(RecordKind::Container)) {
         let (key, value) = pair?;
         let ContainerRecord { account, name, role, .. } = kv::decode(&key, &value)?;
-        let id = &ContainerId::of(&account, &name);
-        let record = source::read(view, id)?;
-        if record.is_some() {
-            expected.extend([source::key(id), source::document_key(id)]);
-            if recount(view, id, &mut expected)? != Queue::read(view, id)? {
-                faults.push(format!("the counts of the queue of {name} differ from its names"));
-            }
-        }
-        let rule = record.filter(|record| record.paused != Some(PauseReason::Stopping));
-        if role.rule != rule.map(|rule| rule.revision) || role.replica && role.rule.is_some() {
-            faults.push(format!("container {name} has the wrong role {role:?}"));
-        }
-        expected.extend(role.replica.then(|| replica::key(id)));
-        for pair in kv::scan(view, &version::all(id)) {
-            let (key, value) = pair?;
-            let Some(text) = kv::decode::<VersionRecord>(&key, &value)?.foreign.id else {
-                continue;
-            };
-            let (_, object, version) = version::parse(&key)?;
-            if !role.aliases || alias::read(view, id, &object, &text)? != Some(version) {
-                faults.push(format!("alias {text} does not lead to version {version} of {object}"));
-            }
-            expected.push(alias::key(id, &object, &text));
-        }
+        let id = ContainerId::of(&account, &name);
+        audit.check_queue_and_role(&id, &name, role)?;
+        audit.check_aliases(&id, role)?;
     }
-    let mut expected: BTreeSet<_> = expected.into_iter().map(RecordKey::into_bytes).collect();
-    let describe =
-        |key: &[u8]| format!("the {} record {}", RecordKind::name(key[0]), key.escape_ascii());
-    let [first, last] = [RecordKind::Replication, RecordKind::VersionAlias].map(RecordKey::new);
-    for pair in kv::between(view, &first, &last) {
-        let (key, _) = pair?;
-        if !expected.remove(&key) {
-            faults.push(format!("{} is left over", describe(&key)));
-        }
-    }
-    faults.extend(expected.iter().map(|key| format!("{} is missing", describe(key))));
-    Ok(faults)
+    audit.check_keys()?;
+    Ok(audit.faults)
 }
 
-/// Computes a queue's summary from its pointers, and adds the keys that the queue must have.
-fn recount(view: &dyn Read, id: &ContainerId, keys: &mut Vec<RecordKey>) -> Result<Queue, Failure> {
-    let mut counted = Queue::default();
-    for pair in kv::scan(view, &queue::pointers(id)) {
-        let (key, value) = pair?;
-        let ChangePointer { since, failure, .. } = kv::decode(&key, &value)?;
-        let ((_, name), failed) = (queue::parse_pointer(&key)?, failure.is_some());
-        counted.list(failed).add(since);
-        keys.extend([queue::pointer_key(id, &name), queue::entry_key(id, failed, since, &name)]);
+struct ReplicationAudit<'a> {
+    view: &'a dyn Read,
+    /// The keys of the records that the checked containers must have.
+    expected_keys: BTreeSet<Vec<u8>>,
+    faults: Vec<String>,
+}
+
+impl ReplicationAudit<'_> {
+    fn expect_key(&mut self, key: RecordKey) {
+        self.expected_keys.insert(key.into_bytes());
     }
-    keys.extend(counted.oldest().map(|_| Queue::key(id)));
-    Ok(counted)
+
+    fn check_queue_and_role(
+        &mut self,
+        id: &ContainerId,
+        name: &ContainerName,
+        role: ContainerRole,
+    ) -> Result<(), Failure> {
+        let mut expected_rule = None;
+        if let Some(record) = source::read(self.view, id)? {
+            self.expect_key(source::key(id));
+            self.expect_key(source::document_key(id));
+            if self.recount_queue(id)? != Queue::read(self.view, id)? {
+                self.faults
+                    .push(format!("the counts of the queue of {name} differ from its names"));
+            }
+            // A container loses its role in the first step of removing the rule.
+            if record.paused != Some(PauseReason::Stopping) {
+                expected_rule = Some(record.revision);
+            }
+        }
+        let is_source_and_replica = role.rule.is_some() && role.replica;
+        if role.rule != expected_rule || is_source_and_replica {
+            self.faults.push(format!("container {name} has the wrong role {role:?}"));
+        }
+        if role.replica {
+            self.expect_key(replica::key(id));
+        }
+        Ok(())
+    }
+
+    /// Computes a queue's summary from its pointers, and notes the keys that the queue must have.
+    fn recount_queue(&mut self, id: &ContainerId) -> Result<Queue, Failure> {
+        let mut counted = Queue::default();
+        for pair in kv::scan(self.view, &queue::pointers(id)) {
+            let (key, value) = pair?;
+            let ChangePointer { since, failure, .. } = kv::decode(&key, &value)?;
+            let (_, name) = queue::parse_pointer(&key)?;
+            let failed = failure.is_some();
+            counted.list(failed).add(since);
+            self.expect_key(queue::pointer_key(id, &name));
+            self.expect_key(queue::entry_key(id, failed, since, &name));
+        }
+        // An empty queue has no record.
+        if counted.oldest().is_some() {
+            self.expect_key(Queue::key(id));
+        }
+        Ok(counted)
+    }
+
+    fn check_aliases(&mut self, id: &ContainerId, role: ContainerRole) -> Result<(), Failure> {
+        for pair in kv::scan(self.view, &version::all(id)) {
+            let (key, value) = pair?;
+            let record: VersionRecord = kv::decode(&key, &value)?;
+            let Some(text) = record.foreign.id else { continue };
+            let (_, object, version) = version::parse(&key)?;
+            let leads_to_version =
+                role.aliases && alias::read(self.view, id, &object, &text)? == Some(version);
+            if !leads_to_version {
+                self.faults
+                    .push(format!("alias {text} does not lead to version {version} of {object}"));
+            }
+            self.expect_key(alias::key(id, &object, &text));
+        }
+        Ok(())
+    }
+
+    /// Compares the expected keys with the stored ones, whose kinds have consecutive numbers.
+    fn check_keys(&mut self) -> Result<(), Failure> {
+        let first_kind = RecordKey::new(RecordKind::Replication);
+        let last_kind = RecordKey::new(RecordKind::VersionAlias);
+        for pair in kv::between(self.view, &first_kind, &last_kind) {
+            let (key, _) = pair?;
+            let is_expected = self.expected_keys.remove(&key);
+            if !is_expected {
+                self.faults.push(format!("{} is left over", describe(&key)));
+            }
+        }
+        for key in &self.expected_keys {
+            self.faults.push(format!("{} is missing", describe(key)));
+        }
+        Ok(())
+    }
+}
+
+fn describe(key: &[u8]) -> String {
+    format!("the {} record {}", RecordKind::name(key[0]), key.escape_ascii())
 }

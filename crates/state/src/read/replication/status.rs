@@ -1,0 +1,121 @@
+//! The status of a source: its job, its queue, and how far its target is behind.
+//!
+//! Records hold log times. Users see dates, which differ from log times after a clock was set back.
+
+use crate::{
+    Failure,
+    kv::{
+        self,
+        clock::{ClockHistory, TOLERANCE},
+        containers::container,
+        partition::PartitionRecord,
+        replication::{identity, queue::Queue, source::SourceRecord},
+    },
+};
+use kvstore::Read;
+use model::{ContainerId, ReplicationRule, ReplicationStatus};
+
+/// The status at the log time `now`, without the rule's document.
+pub(super) fn source_status(
+    view: &dyn Read,
+    id: &ContainerId,
+    record: SourceRecord,
+    now: u64,
+) -> Result<ReplicationStatus, Failure> {
+    let container = container::existing(view, id)?;
+    let queue = Queue::read(view, id)?;
+    let identity = identity(view, (id, &container), 0)?;
+    let PartitionRecord { log_time, clock, .. } = PartitionRecord::read(view)?;
+
+    let rule = ReplicationRule::new(record.remote.clone(), record.bucket.clone(), String::new());
+    let mut status = ReplicationStatus::new(container.account, container.name, rule);
+    status.paused = record.pause(identity.generation);
+    status.identity = identity;
+    status.fenced = container.role.fenced;
+    status.versioning = container.versioning;
+    status.lock = container.lock;
+    status.warnings = kv::sites::bucket(view, id)?.warnings;
+    status.queued = queue.pending.length;
+    status.failed = queue.failed.length;
+    if status.paused.is_none() {
+        status.holder = record.holder;
+        status.due = Some(record.due(&queue));
+        if let Some(time) = complete_up_to(&record, &queue, log_time) {
+            status.complete_up_to = date_passed_at(&clock, time);
+        }
+    }
+
+    status.time = now.max(log_time);
+    status.date = clock.date_at(status.time).unwrap_or(status.time);
+    status.behind_since = behind_since(&record, &queue);
+    // The lag is measured by the clock, because log time may have jumped or run at half speed.
+    if let Some(since) = status.behind_since
+        && let Some(since_date) = clock.date_at(since)
+    {
+        let lag = status.date.saturating_sub(since_date);
+        status.behind_since = Some(status.time.saturating_sub(lag));
+    }
+    if let Some(connected) = record.connected {
+        status.connected_date = date_passed_at(&clock, connected);
+    }
+    if let Some(comparison) = &record.compared
+        && let Some(ended) = comparison.ended
+    {
+        status.compared_date = clock.date_at(ended);
+    }
+    copy_stored_fields(record, &mut status);
+    Ok(status)
+}
+
+fn copy_stored_fields(record: SourceRecord, status: &mut ReplicationStatus) {
+    status.revision = record.revision;
+    status.started = record.started;
+    if let Some((mode, peer)) = record.target {
+        status.mode = Some(mode);
+        status.peer = Some(peer);
+    }
+    status.connected = record.connected;
+    status.confirmed = record.confirmed;
+    status.discard = record.discard;
+    status.error = record.error;
+    status.comparison = record.comparison;
+    status.compared = record.compared;
+    status.data_check = record.data_check.map(|(check, _)| check);
+}
+
+/// The latest date that had certainly passed at a log time.
+fn date_passed_at(clock: &ClockHistory, log_time: u64) -> Option<u64> {
+    let date = clock.date_at(log_time)?;
+    let is_estimate = date != log_time;
+    Some(if is_estimate { date.saturating_sub(TOLERANCE) } else { date })
+}
+
+/// The log time since which the target lacks something.
+fn behind_since(record: &SourceRecord, queue: &Queue) -> Option<u64> {
+    let is_target_known = record.initial().is_none();
+    if is_target_known {
+        return queue.oldest();
+    }
+    // Until the initial comparison ends, the target is behind even if nothing is queued.
+    match queue.oldest() {
+        Some(oldest) => Some(oldest.min(record.reset)),
+        None => Some(record.reset),
+    }
+}
+
+/// The log time up to which the target has every change. Uses log time and not the clock, because a write that is not
+/// applied yet may be older than the clock.
+fn complete_up_to(record: &SourceRecord, queue: &Queue, log_time: u64) -> Option<u64> {
+    let is_target_known = record.initial().is_none();
+    let may_lack_older_changes = queue.oldest().is_some_and(|since| since <= record.unproven);
+    if !is_target_known || may_lack_older_changes {
+        return None;
+    }
+    let is_in_contact = record.connected.is_some() && record.error.is_none();
+    let mut complete_before = if is_in_contact { log_time } else { record.confirmed };
+    if let Some(oldest) = queue.oldest() {
+        complete_before = complete_before.min(oldest);
+    }
+    // Log time can stand still, so the next write may have the very same time.
+    complete_before.checked_sub(1)
+}
