@@ -5,24 +5,21 @@
 is printed after a small file and after the large one. TMPDIR needs 4.5 times the file's size.
 `container`: loads the first page of a container with many objects, alternating with a container of 1000.
 
-Needs Chromium and a release build. Run it with CAIRN_BROWSER_PYTHON, which `source tests/console/prepare` sets.
+Needs Chromium and a release build. Run it with $CAIRN_CLIENTS/bin/python, after `source tests/clients/prepare`.
 """
 
 import argparse
 import hashlib
 import os
 import statistics
-import sys
 import time
 from pathlib import Path
 
+from playwright.sync_api import expect as expect_page
 from subject import SWIFT, Subject, positive, run, started
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "tests/console"))
-
-from browser import Proxy, Tab, chromium
-from playwright.sync_api import expect as expect_page
-from processes import expect
+from support.browser import Proxy, Tab, chromium
+from support.waiting import expect
 
 MIB = 1 << 20
 

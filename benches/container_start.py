@@ -8,17 +8,15 @@ import argparse
 import contextlib
 import secrets
 import statistics
-import sys
 import time
 from pathlib import Path
 
 from subject import positive, run
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "tests/containers"))
-
-from image import build, compressed_bytes, podman
-from processes import eventually, free_addresses
-from wire import Request
+from support.daemon import free_addresses
+from support.image import build, compressed_bytes, podman
+from support.signer import Request
+from support.waiting import wait_until
 
 SECRET = secrets.token_hex(20)
 
@@ -39,7 +37,7 @@ def start(volume: str) -> tuple[float, float]:
                   "--env=CAIRN_S3_ACCESS_KEY=bench", f"--env=CAIRN_S3_SECRET_KEY={SECRET}",
                   "--env=CAIRN_S3_BUCKETS=bench", "cairn")
     started = time.monotonic()
-    eventually("an object is stored", is_stored, pause=0.01)
+    wait_until("an object is stored", is_stored, pause=0.01)
     stored = time.monotonic()
     podman("stop", name)
     return started - began, stored - began

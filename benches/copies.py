@@ -18,7 +18,6 @@ import resource
 import secrets
 import statistics
 import subprocess
-import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
@@ -27,12 +26,11 @@ from pathlib import Path
 from typing import Any
 
 import traffic
+from contenders import Contender, start_minio
 from subject import SWIFT, UNSIGNED, USER, Subject, positive, run, started
 
-sys.path.append(str(Path(__file__).parent / "minio"))
-
-from contenders import Contender, start_minio
-from processes import ENVIRONMENT, expect
+from support.daemon import ENVIRONMENT
+from support.waiting import expect
 
 SMALL = 4096
 

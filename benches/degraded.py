@@ -11,8 +11,7 @@ import statistics
 
 from subject import UNSIGNED, Subject, positive, run, started
 
-# isort: split
-from processes import eventually, expect
+from support.waiting import expect, wait_until
 
 # The number of objects, by size in KiB. Each object loses other positions, so a few objects would not be typical.
 OBJECTS = {64: 500, 256: 200, 1024: 100, 16384: 20}
@@ -29,7 +28,7 @@ def fail_volumes(subject: Subject) -> None:
     expect(volumes_up(subject) == VOLUMES, f"the server does not have {VOLUMES} working volumes")
     for identity in sorted(subject.data.glob("volumes/*/volume.json"))[:FAILED]:
         identity.unlink()
-    eventually(f"{FAILED} volumes are down", lambda: volumes_up(subject) == VOLUMES - FAILED, pause=0.5)
+    wait_until(f"{FAILED} volumes are down", lambda: volumes_up(subject) == VOLUMES - FAILED, pause=0.5)
 
 
 def measure(subjects: list[Subject], paths: list[str], size: int, turns: int) -> list[list[float]]:

@@ -18,8 +18,7 @@ from pathlib import Path
 import traffic
 from subject import UNSIGNED, Subject, allocated, positive, run, started
 
-# isort: split
-import processes
+from support import waiting
 
 OBJECT_BYTES = 1024
 CLIENTS = 64
@@ -92,7 +91,7 @@ def main() -> None:
     parser.add_argument("--random-names", action="store_true", help="instead of ascending ones")
     options = parser.parse_args()
     # A start without the state store loads the whole snapshot.
-    processes.PATIENCE = 1800
+    waiting.TIMEOUT_SECONDS = 1800
     with started(options.binary, CLIENTS) as subject:
         bucket, total = subject.new_bucket(UNSIGNED), options.objects * options.rows
 

@@ -17,8 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from subject import UNSIGNED, Subject, positive, run, started
 
-# isort: split
-from processes import ANY_PORT, Daemon
+from support.daemon import ANY_PORT, Daemon
 
 HOSTS = 10
 VOLUMES_PER_HOST = 12

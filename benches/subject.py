@@ -9,11 +9,13 @@ from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from unittest import mock
 
-sys.path.extend(str(Path(__file__).resolve().parents[1] / "tests" / name) for name in ("released", "clients/s3"))
-
 import traffic
-from processes import ENVIRONMENT, Failed, Http, Server, eventually, expect
-from wire import Request
+
+from support.daemon import ENVIRONMENT
+from support.http import Http
+from support.server import Server
+from support.signer import Request
+from support.waiting import Failed, expect, wait_until
 
 USER, KEY, ROOT = "bench:admin", "the key of the bench", "/v1/AUTH_bench"
 SWIFT, UNSIGNED = "Swift", "S3"
@@ -74,7 +76,7 @@ class Subject:
         return count
 
     def wait_for_packs(self) -> None:
-        eventually("all small objects are packed", lambda: not self.waiting(), pause=0.5)
+        wait_until("all small objects are packed", lambda: not self.waiting(), pause=0.5)
 
     def waiting(self) -> int:
         return int((self.server.cli("cluster", "status").get("waiting") or {}).get("contents", 0))

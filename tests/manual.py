@@ -24,6 +24,8 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
+from support.daemon import Daemon
+
 TREE = Path(__file__).resolve().parents[1]
 MANUAL = TREE / "deploy/docs"
 # What `documents` in deploy/package installs. The manual may link to nothing else.
@@ -89,16 +91,10 @@ def server(binary: Path, environment: dict[str, str], *options: str, s3_port: in
     """Runs a server in the home directory, and yields its addresses."""
     home = environment["HOME"]
     listeners = [f"--{name}listen=127.0.0.1:0" for name in ("", "swift-", "cdn-", "console-")]
-    command = [str(binary), "server", "--json", f"--s3-listen=127.0.0.1:{s3_port}", *listeners, *options]
-    with (open(f"{home}/.log", "a") as log,
-          subprocess.Popen(command, cwd=home, env=environment, stdout=subprocess.PIPE, stderr=log) as process):
-        try:
-            assert process.stdout
-            if not (line := process.stdout.readline()):
-                sys.exit(f"the server did not start:\n{Path(log.name).read_text()}")
-            yield json.loads(line)
-        finally:
-            process.terminate()
+    arguments = ["server", f"--s3-listen=127.0.0.1:{s3_port}", *listeners, *options]
+    with Daemon(str(binary), f"{home}/.server-{s3_port}", *arguments, environment=environment,
+                directory=home) as daemon:
+        yield daemon.ready()
 
 
 def start_sites(page: Path, binary: Path, environment: dict[str, str], stack: ExitStack) -> dict[str, dict[str, str]]:

@@ -16,7 +16,8 @@ from typing import NamedTuple
 
 import boto3  # type: ignore[import-not-found, import-untyped, unused-ignore]
 from contenders import BUCKET, MINIO_HOST, Contender, start_cairn, start_minio
-from processes import expect
+
+from support.waiting import expect
 
 MIB = 1 << 20
 

@@ -17,9 +17,10 @@ from pathlib import Path
 import traffic
 from applications import rest_table, workloads_table
 from contenders import BUCKET, Contender, set_up_network, start_cairn, start_minio
-from processes import eventually, expect
 from results import Case, Measurement, Results, chart, table
 from subject import positive, run
+
+from support.waiting import expect, wait_until
 
 # The objects of a turn with eight clients, by size in KiB. One client stores half as many.
 OBJECTS = {4: 2000, 64: 800, 256: 400, 1024: 200, 16384: 24, 65536: 8}
@@ -78,7 +79,7 @@ def compare(machines: int, scratch: str, options: argparse.Namespace) -> Results
 
         take_turns(["PUT", "GET"], options.kib)
         if 4 in options.kib:
-            eventually("all small objects are packed", lambda: all(store.is_settled() for store in stores), 1)
+            wait_until("all small objects are packed", lambda: all(store.is_settled() for store in stores), 1)
             take_turns(["packed GET"], [4])
     return results
 

@@ -8,8 +8,9 @@ from pathlib import Path
 
 import traffic
 from contenders import BUCKET, Contender, start_cairn
-from processes import eventually
 from subject import run
+
+from support.waiting import wait_until
 
 # The number of objects, by size in KiB.
 OBJECTS = {4: 3000, 64: 400, 256: 400, 1024: 100, 16384: 8}
@@ -22,7 +23,7 @@ def exercise(store: Contender) -> None:
         for clients, part in (1, paths[: count // 4]), (8, paths):
             traffic.send(store.urls, (store.call("PUT", path, os.urandom(kib << 10)) for path in part), clients)
             traffic.send(store.urls, (store.call("GET", path) for path in part), clients)
-        eventually("all small objects are packed", store.is_settled, 1)
+        wait_until("all small objects are packed", store.is_settled, 1)
         traffic.send(store.urls, [store.call("GET", f"{BUCKET}?list-type=2")] * 20, 1)
         for method in "GET", "HEAD", "DELETE":
             traffic.send(store.urls, (store.call(method, path) for path in paths), 8)

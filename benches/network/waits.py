@@ -20,8 +20,10 @@ from pathlib import Path
 
 from faults import FAULTS, FOLLOWER, LEADER, Fault
 from namespaces import Network, address, on_host
-from processes import eventually
 from servers import ACCESS_KEY, MIB, SECRET_KEY, Cluster, Servers, send_within
+
+from support import minio
+from support.waiting import wait_until
 
 FAULT_SECONDS = 15
 AFTER_SECONDS = 6
@@ -39,22 +41,12 @@ class Minio(Servers):
         self.processes = {host: self.start(host) for host in network.hosts}
         stack.callback(self.kill)
         self.wait_until_healthy()
-        eventually("MinIO creates a bucket", lambda: self.put(1, "", b"").status == 200, 0.5)
+        wait_until("MinIO creates a bucket", lambda: self.put(1, "", b"").status == 200, 0.5)
 
     def start(self, host: int) -> subprocess.Popen[bytes]:
-        environment = {
-            "PATH": os.environ["PATH"],
-            "HOME": str(self.scratch),
-            "MINIO_ROOT_USER": ACCESS_KEY,
-            "MINIO_ROOT_PASSWORD": SECRET_KEY,
-            "MINIO_STORAGE_CLASS_STANDARD": "EC:2",
-            "MINIO_UPDATE": "off",
-            "MINIO_BROWSER": "off",
-            "MINIO_ROOTDRIVE_THRESHOLD_SIZE": "1MiB",
-        }
+        environment = minio.environment(self.scratch, ACCESS_KEY, SECRET_KEY) | minio.ERASURE_CODING
         drives = [f"http://{address(n)}:9000{self.scratch}/{n}{disk}" for n in self.network.hosts for disk in "ab"]
-        command = [*on_host(host), os.environ["CAIRN_MINIO"], "server", *drives]
-        return subprocess.Popen(command, env=environment, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        return minio.start(drives, environment, wrapper=on_host(host))
 
     def kill(self) -> None:
         for process in self.processes.values():
@@ -77,7 +69,7 @@ class Minio(Servers):
             response = send_within(request, 5)
             return response is not None and response.status == 200
 
-        eventually("MinIO is healthy", lambda: all(map(sees_all_drives, self.network.hosts)), 0.5)
+        wait_until("MinIO is healthy", lambda: all(map(sees_all_drives, self.network.hosts)), 0.5)
 
 
 @dataclass
@@ -156,7 +148,7 @@ def busy(store: Servers) -> Iterator[str]:
     if not isinstance(store, Cluster):
         return
     # After a fault, hosts get their partitions back, and each handover begins a term too.
-    eventually("the leaders are spread", lambda: max(store.partitions_led().values()) <= 7, 1)
+    wait_until("the leaders are spread", lambda: max(store.partitions_led().values()) <= 7, 1)
     end, before = time.monotonic() + 30, store.terms()
 
     def write(client: int) -> int:

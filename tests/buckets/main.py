@@ -8,8 +8,12 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from processes import ENVIRONMENT, Failed, Http, Server, eventually, expect
 from providers import B2, Minio, Moto, SlowLine, s3_client
+
+from support.daemon import ENVIRONMENT
+from support.http import Http
+from support.server import Server
+from support.waiting import Failed, expect, wait_until
 
 CHUNKS = "cairn/chunks/"
 
@@ -51,10 +55,10 @@ class Scenario:
         return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=env)
 
     def wait_for_problem(self, words):
-        eventually(words, lambda: words in str(self.cli("cluster", "status")["problems"]), pause=0.5)
+        wait_until(words, lambda: words in str(self.cli("cluster", "status")["problems"]), pause=0.5)
 
     def wait_until_empty(self):
-        eventually("the bucket has no chunk", lambda: not self.provider.files(CHUNKS), pause=2)
+        wait_until("the bucket has no chunk", lambda: not self.provider.files(CHUNKS), pause=2)
 
     def ordinary_policies_avoid_the_bucket(self):
         for number in range(20):
@@ -143,7 +147,7 @@ class Scenario:
     def a_crash_leaves_no_partial_chunk(self):
         upload = self.begin_upload("killed")
         upload.stdin.write(os.urandom(28_000_000))
-        eventually("a chunk is in the bucket", lambda: self.provider.files(CHUNKS))
+        wait_until("a chunk is in the bucket", lambda: self.provider.files(CHUNKS))
         self.store.daemon.kill()
         upload.kill()
         upload.communicate()

@@ -3,7 +3,6 @@
 import base64
 import contextlib
 import json
-import os
 import socket
 import subprocess
 import sys
@@ -13,7 +12,11 @@ from pathlib import Path
 
 import boto3
 import botocore.config
-from processes import Http, eventually, free_addresses
+
+from support import minio
+from support.daemon import free_addresses
+from support.http import Http
+from support.waiting import wait_until
 
 
 def s3_client(url, key_id, key):
@@ -26,9 +29,8 @@ def s3_client(url, key_id, key):
 class S3:
     scheme, key_id, key = "s3", "id-of-the-provider", "secret-of-the-provider"
 
-    def start(self, stack, address, command, env=None):
-        quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
-        stack.callback(stack.enter_context(subprocess.Popen(command, env=env, **quiet)).kill)
+    def attach(self, stack, address, process):
+        stack.callback(stack.enter_context(process).kill)
         self.url = f"http://{address}"
         self.client = s3_client(self.url, self.key_id, self.key)
 
@@ -51,8 +53,9 @@ class S3:
 class Moto(S3):
     def __init__(self, stack, versions):
         host, port = (address := free_addresses(1)[0]).split(":")
-        self.start(stack, address, [sys.executable, "-m", "moto.server", "-H", host, "-p", port])
-        eventually("moto serves", lambda: self.responds("PUT", "/cloud"))
+        command = [sys.executable, "-m", "moto.server", "-H", host, "-p", port]
+        self.attach(stack, address, subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
+        wait_until("moto serves", lambda: self.responds("PUT", "/cloud"))
         if versions:
             self.client.put_bucket_versioning(Bucket="cloud", VersioningConfiguration={"Status": "Enabled"})
 
@@ -62,10 +65,9 @@ class Minio(S3):
 
     def __init__(self, stack, scratch, versions):
         address, data = free_addresses(1)[0], scratch / "minio"
-        env = {"PATH": os.environ["PATH"], "HOME": str(scratch), "MINIO_UPDATE": "off", "MINIO_BROWSER": "off"}
-        env |= {"MINIO_ROOT_USER": self.key_id, "MINIO_ROOT_PASSWORD": self.key}
-        self.start(stack, address, [os.environ["CAIRN_MINIO"], "server", "--address", address, data], env)
-        eventually("MinIO serves", lambda: self.responds("GET", "/minio/health/cluster"))
+        environment = minio.environment(scratch, self.key_id, self.key)
+        self.attach(stack, address, minio.start(["--address", address, data], environment))
+        wait_until("MinIO serves", lambda: self.responds("GET", "/minio/health/cluster"))
         self.client.create_bucket(Bucket="cloud", ObjectLockEnabledForBucket=versions)
 
     def retain(self, days):

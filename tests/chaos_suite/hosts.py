@@ -6,7 +6,9 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from processes import Daemon, Http, Store, free_addresses
+from support.daemon import Daemon, free_addresses
+from support.http import Http
+from support.server import Store
 
 # Set by tests/chaos if it could create the namespaces.
 ISOLATED = "CAIRN_CHAOS_ISOLATED" in os.environ

@@ -14,9 +14,11 @@ from collections import Counter
 from pathlib import Path
 
 from hosts import HOSTS, ISOLATED, Cluster, Disk, run
-from processes import Daemon, Failed, eventually, expect
 from rolling import TREE, build
 from writers import ACCOUNT, Writer, expect_account
+
+from support.daemon import Daemon
+from support.waiting import Failed, expect, wait_until
 
 
 class Faults:
@@ -38,7 +40,7 @@ class Faults:
         return host, self.random.choice(self.cluster.disks[host])
 
     def heal(self) -> None:
-        eventually("a scrub starts", lambda: not self.cluster.store.run("worker", "run", "scrub").returncode)
+        wait_until("a scrub starts", lambda: not self.cluster.store.run("worker", "run", "scrub").returncode)
         self.cluster.store.cli("cluster", "health", "--require-tolerance", "2", "--wait", "200s")
 
     def kill(self) -> None:
@@ -98,7 +100,7 @@ class Faults:
 def verify_chunks(cluster: Cluster, objects: list[tuple[str, str]]) -> str:
     """Checks that every referenced chunk is on its disk, the census counts exactly these, and orphans are deleted."""
     store = cluster.store
-    eventually("all small objects are packed", lambda: not store.cli("cluster", "health")["waiting"], pause=1)
+    wait_until("all small objects are packed", lambda: not store.cli("cluster", "health")["waiting"], pause=1)
     store.cli("worker", "set", "packs", "--pause", "1h")
     for worker in ("scrub", "comparison"):
         store.cli("worker", "run", worker, "--wait", "200s")
@@ -114,7 +116,7 @@ def verify_chunks(cluster: Cluster, objects: list[tuple[str, str]]) -> str:
     counted = Counter({volume: store.cli("volume", "show", str(volume))["load"]["chunks"] for volume in disks})
     expect(counted == Counter(volume for volume, _ in named), f"the census counts {counted} of {len(named)} chunks")
     try:
-        eventually("all orphans are deleted", lambda: files() == named, pause=2)
+        wait_until("all orphans are deleted", lambda: files() == named, pause=2)
     except Failed as failure:
         left, gone = sorted(files() - named), sorted(named - files())
         (cluster.scratch / "workers.json").write_text(json.dumps(store.cli("worker", "list")))

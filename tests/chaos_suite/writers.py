@@ -7,7 +7,8 @@ import threading
 import time
 from collections import Counter
 
-from processes import Headers, Http, eventually, expect
+from support.http import Headers, Http
+from support.waiting import expect, wait_until
 
 ACCOUNT = "chaos"
 ROOT = f"/v1/AUTH_{ACCOUNT}"
@@ -95,4 +96,4 @@ def expect_account(swift: Http, token: Headers, sizes: list[int]) -> None:
             sum(sizes),
         )
 
-    eventually("the account's counters are right", agrees, pause=0.5)
+    wait_until("the account's counters are right", agrees, pause=0.5)

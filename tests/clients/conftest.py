@@ -5,7 +5,9 @@ import os
 
 import pytest
 import swiftclient
-from basics import content, eventually, md5, unique  # noqa: F401
+
+from support.data import content, md5, unique  # noqa: F401
+from support.waiting import eventually  # noqa: F401
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 

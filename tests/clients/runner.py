@@ -20,7 +20,9 @@ import sys
 import tempfile
 import time
 
-from daemon import Daemon, binary, in_memory, log_errors
+from support.build import binary
+from support.daemon import log_errors
+from support.temporary import TemporaryServer, in_memory
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 
@@ -88,7 +90,7 @@ def main():
 
 def swift(cairn, arguments, rest):
     """Runs the Swift parts against one server, and returns their exit codes."""
-    with Daemon(cairn, SERVER + arguments.server, None if arguments.full else in_memory()) as server:
+    with TemporaryServer(cairn, SERVER + arguments.server, None if arguments.full else in_memory()) as server:
         make_users(server)
         url = server.ready["swift"]
         codes = run_parts(parts(arguments.part, rest, url),

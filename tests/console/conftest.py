@@ -4,8 +4,9 @@ import os
 import secrets
 
 import pytest
-from browser import Tab, chromium
-from processes import Server
+
+from support.browser import Tab, chromium
+from support.server import Server
 
 BINARY = os.path.abspath(os.environ["CAIRN_BIN"])
 

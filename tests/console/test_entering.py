@@ -10,10 +10,12 @@ import threading
 import time
 import urllib.request
 
-from browser import OTHER_MACHINE
 from conftest import BINARY, Console
 from playwright.sync_api import expect
-from processes import ANY_PORT, ENVIRONMENT, PATIENCE, eventually
+
+from support.browser import OTHER_MACHINE
+from support.daemon import ANY_PORT, ENVIRONMENT
+from support.waiting import TIMEOUT_SECONDS, wait_until
 
 
 @contextlib.contextmanager
@@ -28,7 +30,7 @@ def printed_link(data):
                 yield next(found[1] for line in terminal if (found := re.match(r" +console +(\S+#\S+)", line)))
         finally:
             server.terminate()
-            server.wait(PATIENCE)
+            server.wait(TIMEOUT_SECONDS)
 
 
 def test_a_new_user_uploads_a_folder_looks_shares_and_deletes(new_tab, tmp_path):
@@ -80,7 +82,7 @@ def test_a_new_user_uploads_a_folder_looks_shares_and_deletes(new_tab, tmp_path)
 
 def test_a_late_link_and_one_with_another_name_let_nobody_in(new_tab, server):
     late, end = server.link("--lifetime", "1s"), time.time() + 2
-    eventually("the link has expired", lambda: time.time() > end)
+    wait_until("the link has expired", lambda: time.time() > end)
     for link in (late, server.link().replace("#operator.", "#somebody."), server.link()[:-3]):
         tab = new_tab(server.url)
         tab.enter(link)

@@ -5,8 +5,9 @@ import tarfile
 import urllib.request
 from urllib.parse import quote
 
-from browser import Proxy
 from playwright.sync_api import expect
+
+from support.browser import Proxy
 
 PART = 64 << 20
 

@@ -8,10 +8,14 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from browser import Tab
 from conftest import BINARY, Console
 from playwright.sync_api import expect
-from processes import ANY_PORT, Daemon, Http, Store, eventually, free_addresses
+
+from support.browser import Tab
+from support.daemon import ANY_PORT, Daemon, free_addresses
+from support.http import Http
+from support.server import Store
+from support.waiting import wait_until
 
 
 def test_a_dead_volume_is_shown_rebuilt_and_replaced_by_keyboard(new_tab, tmp_path):
@@ -211,6 +215,6 @@ def test_without_a_majority_health_names_the_silent_nodes(new_tab, tmp_path):
         stranger.check("outage")
 
         metas[1].start(BINARY)
-        eventually("the node is back", metas[1].announced)
+        wait_until("the node is back", metas[1].announced)
         tab.says("2 of 3 nodes respond")
         tab.forgive("503")

@@ -4,7 +4,8 @@ from pathlib import Path
 
 import pytest
 from container import IMAGE, Container
-from image import build, podman, remove_containers
+
+from support.image import build, podman, remove_containers
 
 
 @pytest.fixture(scope="session", autouse=True)

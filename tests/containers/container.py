@@ -7,8 +7,9 @@ from typing import Any
 
 import boto3  # type: ignore[import-untyped]
 from botocore.config import Config  # type: ignore[import-untyped]
-from image import ROOT, podman, run
-from processes import eventually, expect
+
+from support.image import ROOT, podman, run
+from support.waiting import expect, wait_until
 
 IMAGE = "cairn"
 ACCESS_KEY, SECRET_KEY, BUCKET = "app", secrets.token_hex(20), "uploads"
@@ -65,7 +66,7 @@ def start(*options: str, command: str = "") -> Container:
     """Starts a container, and waits until it passes the image's health check."""
     ports = ["--publish=127.0.0.1::9000", "--publish=127.0.0.1::9001"]
     container = Container(podman("run", "--detach", *ports, *options, IMAGE, *command.split()))
-    eventually("the container is healthy", container.is_healthy)
+    wait_until("the container is healthy", container.is_healthy)
     return container
 
 

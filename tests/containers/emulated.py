@@ -11,8 +11,9 @@ import sys
 import tempfile
 from pathlib import Path
 
-from processes import Server, expect
-from wire import Request, Response
+from support.server import Server
+from support.signer import Request, Response
+from support.waiting import expect
 
 
 def round_trip(binary: str, data: Path) -> None:

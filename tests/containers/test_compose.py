@@ -13,8 +13,10 @@ from pathlib import Path
 
 import pytest
 from container import BUCKET, SECRET_KEY, VARIABLES, Bucket, Container, example, samples
-from image import ROOT, environment, podman, run
-from processes import Http, eventually
+
+from support.http import Http
+from support.image import ROOT, environment, podman, run
+from support.waiting import wait_until
 
 HEALTH_PATHS = ["/health/ready", "/minio/health/ready", "/minio/health/cluster", "/minio/health/cluster/read"]
 
@@ -67,7 +69,7 @@ def running(*command: str, descriptors: tuple[int, ...] = ()) -> Iterator[None]:
 def compose(tmp_path: Path) -> Iterator[Compose]:
     engine = tmp_path / "socket"
     with running("podman", "system", "service", "--time=0", f"unix://{engine}"):
-        eventually("Podman listens", engine.exists)
+        wait_until("Podman listens", engine.exists)
         yield Compose(f"unix://{engine}", tmp_path / "compose.yaml")
 
 
@@ -118,13 +120,13 @@ def test_three_servers_behind_a_load_balancer(compose: Compose, tmp_path: Path) 
         compose("stop cairn1")
         bucket.put(after := samples("after"))
         bucket.verify(before | after)
-        eventually("the checks pass", lambda: all(last.ask("GET", path).status == 200 for path in HEALTH_PATHS))
+        wait_until("the checks pass", lambda: all(last.ask("GET", path).status == 200 for path in HEALTH_PATHS))
 
         compose("kill cairn2")
-        eventually("the checks fail", lambda: all(last.ask("GET", path).status == 503 for path in HEALTH_PATHS))
-        eventually("the container is unhealthy", lambda: not service("cairn3").is_healthy())
+        wait_until("the checks fail", lambda: all(last.ask("GET", path).status == 503 for path in HEALTH_PATHS))
+        wait_until("the container is unhealthy", lambda: not service("cairn3").is_healthy())
         last.ok("GET", "/health/live")
-        eventually("no server gets requests", lambda: Http(url).ask("GET", "/health/live").status == 503)
+        wait_until("no server gets requests", lambda: Http(url).ask("GET", "/health/live").status == 503)
     compose("down")
     compose.up()
     Bucket(service("cairn1").url()).verify(before | after)

@@ -7,8 +7,10 @@ from pathlib import Path
 
 import pytest
 from container import ACCESS_KEY, BUCKET, DECLARED, IMAGE, SECRET_KEY, Bucket, samples, start
-from image import ROOT, compressed_bytes, podman, run
-from processes import Http, eventually
+
+from support.http import Http
+from support.image import ROOT, compressed_bytes, podman, run
+from support.waiting import wait_until
 
 RESTRICTED = ["--read-only", "--read-only-tmpfs=false", "--cap-drop=all", "--security-opt=no-new-privileges",
               "--passwd=false"]
@@ -111,7 +113,7 @@ def test_a_provider_is_found_in_dns_and_checked_against_the_authorities(tmp_path
     start(*options, "--name=provider", command="server --tls-cert /files/pem --tls-key /files/key")
     server = start(*options, "--env=CAIRN_CONFIG=/files/cairn.toml")
     # Without authorities, the server would not even connect.
-    eventually("the certificate is rejected", lambda: "not trusted (UnknownIssuer)" in server.log())
+    wait_until("the certificate is rejected", lambda: "not trusted (UnknownIssuer)" in server.log())
 
 
 def test_a_busy_server_stays_within_256_mib() -> None:

@@ -12,7 +12,8 @@ import zipfile
 import harness
 import pytest
 from botocore.exceptions import ClientError
-from minio_server import PASSWORD, Minio
+
+from support.minio_server import PASSWORD, Minio
 
 COPY = pathlib.Path(__file__).parents[2] / "crates/s3/src/access/decide/minio-policies.json"
 BUCKET = "arn:aws:s3:::docs"

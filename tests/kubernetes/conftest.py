@@ -3,10 +3,11 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-import image
 import pytest
 from control_plane import IMAGE, ControlPlane, run
 from kubelet import Kubelet
+
+from support import image
 
 
 @pytest.fixture(scope="session", autouse=True)

@@ -6,12 +6,13 @@ import os
 import re
 import secrets
 import subprocess
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
 import urllib3
+
+from support import waiting
 
 CHART = Path(__file__).resolve().parents[2] / "deploy/helm"
 LOGS = Path(os.environ["CAIRN_TEST_LOGS"])
@@ -33,10 +34,7 @@ def run(*command: str | Path, stdin: str = "") -> str:
 
 
 def wait_until(goal: str, condition: Callable[[], object], seconds: float = 400) -> None:
-    deadline = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < deadline, f"timed out waiting until {goal}; see {LOGS}"
-        time.sleep(0.5)
+    waiting.wait_until(f"{goal}; see {LOGS}", condition, pause=0.5, seconds=seconds)
 
 
 def path_of(kind: str, namespace: str = "") -> str:

@@ -15,10 +15,11 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-import image
 import urllib3
 from control_plane import LOGS, ControlPlane, path_of, run
 from pod_network import NAME_SERVER, SUBNET, PodNetwork, pod_namespace
+
+from support import image
 
 NODES = 6
 TICK = 0.5

@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-import image
 import pytest
 import urllib3
 import yaml  # type: ignore
@@ -15,6 +14,8 @@ from control_plane import LOGS, Refused, Release, wait_until
 from kubelet import Kubelet
 from pod_network import CACHE_SECONDS
 from s3_load import ACCESS_KEY, BUCKET, SECRET_KEY, Load, s3_client
+
+from support import image
 
 DECLARED = yaml.safe_load(Path(__file__).with_name("declared.yaml").read_text())
 LOKI_SECRET = "$(POD_NAME)\"'\\secret"

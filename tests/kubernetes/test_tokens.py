@@ -8,7 +8,8 @@ import boto3  # type: ignore
 import pytest
 from botocore.exceptions import ClientError  # type: ignore
 from control_plane import SERVER, ControlPlane, path_of
-from processes import Server
+
+from support.server import Server
 
 ROLE = "arn:aws:iam::acme:role/loki"
 

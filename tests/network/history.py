@@ -7,9 +7,10 @@ import subprocess
 import time
 from dataclasses import dataclass, replace
 
-from processes import Headers
 from servers import Servers, send_within
-from wire import Response
+
+from support.http import Headers
+from support.signer import Response
 
 OBJECTS = 4
 

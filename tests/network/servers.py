@@ -12,8 +12,11 @@ from pathlib import Path
 from typing import Any
 
 from namespaces import Network, address, on_host
-from processes import Daemon, Headers, eventually
-from wire import Request, Response
+
+from support.daemon import Daemon
+from support.http import Headers
+from support.signer import Request, Response
+from support.waiting import wait_until
 
 ACCESS_KEY = "networktest"
 SECRET_KEY = "network-test-secret"
@@ -86,7 +89,7 @@ class Cluster(Servers):
             server.ready()
         self.wait_until_healthy()
         most = math.ceil(len(self.terms()) / len(network.hosts)) + 1
-        eventually("the leaders are spread", lambda: max(self.partitions_led().values()) <= most or None)
+        wait_until("the leaders are spread", lambda: max(self.partitions_led().values()) <= most or None)
         assert self.put(1, "", b"").status == 200
         # Each of the 16 partitions has the ids with one first digit.
         self.bucket_partition = 1 + int(json.loads(self.cairn(f"bucket show {BUCKET} --json").stdout)["id"][0], 16)
@@ -122,7 +125,7 @@ class Cluster(Servers):
         return subprocess.run([self.binary, *line.split()], env=environment, capture_output=True, text=True)
 
     def status(self) -> Any:
-        return eventually("a status", lambda: json.loads(self.cairn("cluster status --json").stdout or "null"))
+        return wait_until("a status", lambda: json.loads(self.cairn("cluster status --json").stdout or "null"))
 
     def terms(self) -> list[int]:
         return [partition["term"] for partition in self.status()["partitions"]]

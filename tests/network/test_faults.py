@@ -8,8 +8,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from namespaces import Network
-from processes import eventually
 from servers import MIB, Cluster
+
+from support.waiting import wait_until
 
 
 @pytest.fixture
@@ -19,7 +20,7 @@ def cluster(tmp_path):
 
 
 def wait_for(event, holds):
-    eventually(event, lambda: holds() or None, pause=0.3)
+    wait_until(event, lambda: holds() or None, pause=0.3)
 
 
 def wait_for_problem(cluster, text):

@@ -3,12 +3,14 @@
 import os
 import subprocess
 import sys
-import time
 import uuid
 
 import cairn
 import pytest
-from daemon import TIMEOUT_SECONDS, Daemon, binary
+
+from support.build import binary
+from support.temporary import TemporaryServer
+from support.waiting import TIMEOUT_SECONDS
 
 collect_ignore = [] if os.environ.get("CAIRN_OPENIO") else ["test_openio.py"]
 
@@ -20,7 +22,7 @@ def server_binary():
 
 @pytest.fixture(scope="session")
 def server(server_binary):
-    with Daemon(server_binary) as daemon:
+    with TemporaryServer(server_binary) as daemon:
         daemon.cairn("policy", "set", "TESTS", "ec/algo=rs_vand,k=4,m=2", "--chunk-blocks", 4, "--default")
         yield daemon
     assert not daemon.faults()
@@ -55,16 +57,3 @@ def python(credentials, tmp_path):
         return done.stdout
 
     return run
-
-
-@pytest.fixture
-def eventually():
-    """Waits until a condition holds."""
-
-    def wait(condition):
-        deadline = time.monotonic() + TIMEOUT_SECONDS
-        while not condition():
-            assert time.monotonic() < deadline, "the condition never held"
-            time.sleep(0.02)
-
-    return wait

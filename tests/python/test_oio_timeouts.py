@@ -11,9 +11,10 @@ from pathlib import Path
 
 import cairn
 import pytest
-from daemon import Daemon
 from oio import ObjectStorageApi
 from oio.common import exceptions as exc
+
+from support.temporary import TemporaryServer
 
 AT, PIECE = ("acme", "box"), os.urandom(1 << 20)
 
@@ -24,7 +25,7 @@ SOON_SECONDS = 10
 @pytest.fixture(scope="module")
 def server(server_binary):
     """A dedicated server, because these tests suspend it."""
-    with Daemon(server_binary) as daemon:
+    with TemporaryServer(server_binary) as daemon:
         yield daemon
 
 

@@ -7,7 +7,8 @@ import sys
 from pathlib import Path
 
 import pytest
-from daemon import Daemon
+
+from support.temporary import TemporaryServer
 
 HERE = Path(__file__).parent
 TESTS = 66
@@ -15,7 +16,7 @@ TESTS = 66
 
 @pytest.mark.timeout(1200)
 def test_all_pass_but_the_known_ones(server_binary):
-    with Daemon(server_binary) as daemon:
+    with TemporaryServer(server_binary) as daemon:
         daemon.cairn("policy", "set", "TESTS", "ec/algo=rs_vand,k=4,m=2", "--chunk-blocks", 4, "--default")
         environment = os.environ | {"CAIRN_CREDENTIALS": daemon.ready["credentials"], "PYTHON": sys.executable}
         output = subprocess.run([HERE / "openio_tests.sh", os.environ["CAIRN_OPENIO"]], env=environment,

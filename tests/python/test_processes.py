@@ -12,6 +12,8 @@ from pathlib import Path
 import cairn
 import pytest
 
+from support.waiting import wait_until
+
 CHUNK = re.compile(r"[0-9a-f]{32}.*")
 
 
@@ -66,15 +68,15 @@ def test_ctrl_c_interrupts_a_blocked_call(silent, call):
         call(client.container("box", account="any"))
 
 
-def test_ctrl_c_in_an_upload_leaves_no_object_and_no_chunk(server, box, eventually):
+def test_ctrl_c_in_an_upload_leaves_no_object_and_no_chunk(server, box):
     def files():
         return {path for path in Path(server.data).rglob("*") if CHUNK.fullmatch(path.name)}
 
     before, piece = files(), os.urandom(1 << 20)
-    with ctrl_c_after(lambda: eventually(lambda: len(files() - before) > 12)):
+    with ctrl_c_after(lambda: wait_until("chunks are written", lambda: len(files() - before) > 12, pause=0.02)):
         box.put("a", repeat(piece))
     assert "a" not in box
-    eventually(lambda: not files() - before)
+    wait_until("the chunks are deleted", lambda: not files() - before, pause=0.02)
 
 
 @pytest.mark.timeout(20)

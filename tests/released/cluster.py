@@ -4,7 +4,11 @@ import contextlib
 
 import hashes
 from load import ACCOUNT, NativeWriter, SwiftWriter, Writer, under_load
-from processes import Daemon, Headers, Http, Store, eventually, expect, free_addresses
+
+from support.daemon import Daemon, free_addresses
+from support.http import Headers, Http
+from support.server import Store
+from support.waiting import expect, wait_until
 
 USER, KEY = f"{ACCOUNT}:admin", "the key of the load"
 ROOT = f"/v1/AUTH_{ACCOUNT}"
@@ -90,7 +94,7 @@ class Cluster:
 
     def expect_waiting_gateway(self) -> None:
         gateway = self.gateways[1]
-        eventually("the new gateway names the command", lambda: "cairn cluster upgrade" in gateway.log())
+        wait_until("the new gateway names the command", lambda: "cairn cluster upgrade" in gateway.log())
         expect(not gateway.announced(), "the new gateway says that it serves")
         for reply in (self.new_health.ask("GET", "/health/ready"), self.new.swift.ask("GET", ROOT, self.token)):
             expect(reply.status == 503, f"the waiting gateway answers {reply}")
@@ -98,7 +102,7 @@ class Cluster:
     def expect_old_chunk_servers_to_keep_packs(self) -> None:
         names = ["small", "o", "-a", ACCOUNT]
         expect(self.new.cli("object", "put", *names, "-", data=b"packed")["waiting"], "a small content got chunks")
-        eventually("it is packed", lambda: self.new.cli("object", "locate", *names)["chunks"], pause=0.5)
+        wait_until("it is packed", lambda: self.new.cli("object", "locate", *names)["chunks"], pause=0.5)
         for store in (self.new, self.old):
             expect(store.swift.ok("GET", f"{ROOT}/small/o", self.token)[1] == b"packed", "a gateway misreads a pack")
 
@@ -106,7 +110,7 @@ class Cluster:
         """Chunk servers of the old release move the first chunks, and are replaced in the middle."""
         self.new.cli("worker", "set", "moves", "--rate", "20KB")
         self.new.cli("volume", "drain", "1")
-        eventually("chunks move", lambda: any(it["per_second"] for it in self.moves()), pause=0.5)
+        wait_until("chunks move", lambda: any(it["per_second"] for it in self.moves()), pause=0.5)
 
     def moves(self) -> list[dict[str, int]]:
         return [worker for worker in self.new.cli("worker", "list") if worker["worker"] == "moves"]

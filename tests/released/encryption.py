@@ -7,8 +7,9 @@ import boto3  # type: ignore
 import s3_store
 from cluster import ROOT, USER, Cluster
 from load import ACCOUNT
-from processes import eventually, expect
 from store import content
+
+from support.waiting import expect, wait_until
 
 DATA = content("encrypted", 200_000)
 
@@ -43,7 +44,7 @@ def formats(old: str, new: str, scratch: str) -> None:
         def old_gateway_fails(name: str) -> bool:
             return cluster.old.swift.ask("GET", f"{ROOT}/box/{name}", cluster.token).status == 500
 
-        eventually("the old gateway rejects the new cipher", lambda: all(map(old_gateway_fails, write(s3, "raised"))))
+        wait_until("the old gateway rejects the new cipher", lambda: all(map(old_gateway_fails, write(s3, "raised"))))
         part = {"PartNumber": 1, "ETag": s3.upload_part(**upload, PartNumber=1, Body=DATA)["ETag"]}
         s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [part]})
         written |= {"source": DATA, "open": DATA}

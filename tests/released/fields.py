@@ -17,7 +17,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from processes import Failed, Http, Server, eventually, expect
+from support.http import Http
+from support.server import Server
+from support.waiting import Failed, expect, wait_until
 
 COMMANDS = """
 account create acme
@@ -163,7 +165,7 @@ def new_server(binary: str) -> Iterator[Server]:
 def record(binary: str, file: Path) -> None:
     with new_server(binary) as server:
         found = printed(server, file)
-        eventually("the last gauges are set", lambda: any("cairn_worker" in it for it in metrics(server)), pause=0.5)
+        wait_until("the last gauges are set", lambda: any("cairn_worker" in it for it in metrics(server)), pause=0.5)
         found |= metrics(server)
     typed = {line.rpartition(": ")[0] for line in found}
     lines = sorted(line for line in found - typed if not line.endswith("*") and " | : " not in line)
@@ -180,7 +182,7 @@ def check(binary: str, file: Path) -> None:
         expect(not gone, "\n".join(["these fields are gone, or have another type:", *gone]))
         # Workers set their gauges in their own time.
         with contextlib.suppress(Failed):
-            eventually("all metrics are exported", lambda: promised_metrics <= metrics(server), pause=0.5)
+            wait_until("all metrics are exported", lambda: promised_metrics <= metrics(server), pause=0.5)
         gone = sorted(promised_metrics - metrics(server))
         expect(not gone, "\n".join(["these metrics are gone:", *gone]))
     print(f"all {len(promised)} fields and metrics are there")

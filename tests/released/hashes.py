@@ -8,7 +8,8 @@ partition's state store has no tables on disk.
 import io
 from pathlib import Path
 
-from processes import Failed, Store, eventually, expect
+from support.server import Store
+from support.waiting import Failed, expect, wait_until
 
 # The key of the hash over all other records (`crates/state/FORMAT.md`).
 DIGEST = b"\x02"
@@ -72,5 +73,5 @@ def compare(store: Store, nodes: list[str]) -> None:
     for partition in store.cli("cluster", "status")["partitions"]:
         number, applied = partition["id"], partition["applied"]
         event = f"all replicas of partition {number} have a snapshot at one index"
-        hashes = eventually(event, lambda: at_one_index(nodes, number, applied))
+        hashes = wait_until(event, lambda: at_one_index(nodes, number, applied))
         expect(len(set(hashes)) == 1, f"the replicas of partition {number} differ: {hashes}")

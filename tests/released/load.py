@@ -10,8 +10,11 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 
-from processes import Headers, Http, Reply, Store, eventually, expect
 from store import FAR
+
+from support.http import Headers, Http, Reply
+from support.server import Store
+from support.waiting import expect, wait_until
 
 ACCOUNT = "load"
 
@@ -182,7 +185,7 @@ def under_load(writers: list[Writer]) -> Iterator[None]:
 
     def advance(changes: int) -> None:
         for writer, task, goal in zip(writers, tasks, [w.acknowledged + changes for w in writers], strict=True):
-            eventually(f"{writer.container} takes changes", lambda: task.done() or writer.acknowledged >= goal)
+            wait_until(f"{writer.container} takes changes", lambda: task.done() or writer.acknowledged >= goal)
 
     with ThreadPoolExecutor(len(writers)) as pool:
         tasks = [pool.submit(work, writer) for writer in writers]

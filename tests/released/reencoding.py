@@ -18,10 +18,14 @@ import s3_store
 import store
 from cluster import KEY, USER, Cluster
 from load import ACCOUNT, NativeWriter, SwiftWriter, under_load
-from processes import ANY_PORT, PATIENCE, Daemon, Failed, Http, Server, Store, eventually, expect, free_addresses
 from store import Answers
 
-WAIT = ("--wait", f"{2 * PATIENCE - 10}s")
+from support.daemon import ANY_PORT, Daemon, free_addresses
+from support.http import Http
+from support.server import Server, Store
+from support.waiting import TIMEOUT_SECONDS, Failed, expect, wait_until
+
+WAIT = ("--wait", f"{2 * TIMEOUT_SECONDS - 10}s")
 
 # Replaced chunks and packs are deleted at once.
 SHORT_GRACES = ("--delete-grace=1s", "--pack-grace=0", "--pack-after=1s")
@@ -103,7 +107,7 @@ def growth(binary: str, scratch: str) -> None:
         def volumes(liveness: str) -> int:
             return sum(volume["liveness"] == liveness for volume in survivor.cli("volume", "list"))
 
-        eventually("seven volumes are down", lambda: volumes("down") == 7, pause=0.5)
+        wait_until("seven volumes are down", lambda: volumes("down") == 7, pause=0.5)
         expect(survivor.run("redundancy", "show").returncode == 1, "the goal still counts as met")
         with under_load(writers):
             compare(before, store.look(survivor) | s3_store.look(survivor), "without a host and a disk")
@@ -118,7 +122,7 @@ def growth(binary: str, scratch: str) -> None:
         for machine in others:
             machine.daemon.start(binary)
         survivor.wait()
-        eventually("seven volumes are up", lambda: volumes("up") == 7, pause=0.5)
+        wait_until("seven volumes are up", lambda: volumes("up") == 7, pause=0.5)
         survivor.cli("volume", "rebuild", *map(str, range(1, 7)), "--no-wait")
         survivor.cli("recovery", "show", *WAIT)
         compare(before, store.look(survivor) | s3_store.look(survivor), "restored")
@@ -145,7 +149,7 @@ def convert(server: Server, disks: int, accounts: tuple[str, ...], include: tupl
 
     expect(remaining(), "the store has no chunks")
     reach_goal(server, 0, disks, include)
-    eventually("the old chunks are deleted", lambda: not remaining(), pause=0.5)
+    wait_until("the old chunks are deleted", lambda: not remaining(), pause=0.5)
 
 
 def restore(old: str, new: str, scratch: str) -> None:

@@ -6,7 +6,9 @@ from pathlib import Path
 import boto3  # type: ignore
 from cluster import ROOT, USER, Cluster
 from load import ACCOUNT, NativeWriter, SwiftWriter, under_load
-from processes import eventually, expect, free_addresses
+
+from support.daemon import free_addresses
+from support.waiting import expect, wait_until
 
 AT = ("-a", ACCOUNT)
 
@@ -80,7 +82,7 @@ def expect_lifecycle_only_at_the_source(cluster: Cluster, key: dict[str, str]) -
     rule = {"Status": "Enabled", "Filter": {}, "Expiration": {"Date": "2020-01-01T00:00:00Z"}}
     for bucket in ("native-copy", "native"):
         s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": [rule]})
-    eventually("the objects expire", lambda: not s3.list_objects_v2(Bucket="native")["KeyCount"], pause=0.5)
+    wait_until("the objects expire", lambda: not s3.list_objects_v2(Bucket="native")["KeyCount"], pause=0.5)
     expect(s3.list_objects_v2(Bucket="native-copy")["Contents"] == before, "a lifecycle rule changed a replica")
     queued = cluster.new.cli("replication", "status", "native", *AT)["queued"]
     expect(queued == len(before) + 1, f"{queued} names are queued after {len(before) + 1} expired")

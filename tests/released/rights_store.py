@@ -16,9 +16,11 @@ from collections.abc import Callable
 from typing import Any
 
 import s3_store
-from processes import Failed, Server, eventually
 from s3_store import SMALLEST_PART, ask, client, key_pair, policy, upload_parts
 from store import Answers, content
+
+from support.server import Server
+from support.waiting import Failed, wait_until
 
 USERS = {"acme:admin": "admin", "acme:reader": "member", "acme:denied": "admin", "acme:mirror": "admin"}
 
@@ -73,7 +75,7 @@ def fill_and_reencode(server: Server) -> None:
     s3.delete_object(Bucket="mixed", Key="clear/0")
     server.cli("kms", "rotate", "acme:payroll")
     locate = ("object", "locate", "mixed", "kms/300", "--account", "acme")
-    eventually("a small object is packed", lambda: server.cli(*locate)["chunks"], pause=0.5)
+    wait_until("a small object is packed", lambda: server.cli(*locate)["chunks"], pause=0.5)
     server.cli("redundancy", "set", "--disk-failures", "3", "--force", "--yes")
     server.cli("redundancy", "show", "--wait", "5m")
     server.cli("replication", "accept", "replica", "--account", "acme", "--user", "mirror")

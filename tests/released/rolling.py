@@ -17,7 +17,8 @@ import second
 import single
 import small
 import third
-from processes import Failed
+
+from support.waiting import Failed
 
 TREE = Path(__file__).resolve().parents[2]
 RELEASES: dict[str, dict[str, Callable[[str, str, str], None]]] = {

@@ -24,8 +24,10 @@ from typing import Any
 import boto3  # type: ignore
 from botocore.config import Config  # type: ignore
 from botocore.exceptions import ClientError  # type: ignore
-from processes import Failed, Server, eventually, expect
 from store import Answers, content, missing, pack, unpack
+
+from support.server import Server
+from support.waiting import Failed, expect, wait_until
 
 os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 
@@ -172,7 +174,7 @@ def make(binary: str, archive: str, encrypted_parts: Sequence[int] = (20_000,)) 
         with Server(binary, data, "--pack-after=1s", "--partitions=2") as server:
             fill(server, encrypted_parts)
             locate = ("object", "locate", "plain", "small/1", "--account", "acme")
-            eventually("a small object is packed", lambda: server.cli(*locate)["chunks"], pause=0.5)
+            wait_until("a small object is packed", lambda: server.cli(*locate)["chunks"], pause=0.5)
         with Server(binary, data) as server:
             s3 = client(server, "acme:admin")
             for bucket in ("plain", "encrypted"):

@@ -6,9 +6,11 @@ from pathlib import Path
 import s3_store
 from cluster import Cluster
 from load import under_load
-from processes import Server, eventually, expect
 from single import expect_refusal, go_back
 from store import compare, unpack
+
+from support.server import Server
+from support.waiting import expect, wait_until
 
 ARCHIVE = str(Path(__file__).with_name("ba7f173.tar.xz"))
 LEVEL = 11
@@ -19,7 +21,7 @@ def upgrade(old: str, new: str, scratch: str, old_level: int = LEVEL) -> None:
     with contextlib.ExitStack() as stack:
         # Hashes are read from snapshots. After small contents the state is compacted, and snapshots become rare.
         cluster = Cluster(old, new, scratch, stack, "--small-bytes=0")
-        eventually("the old release has raised its cluster", lambda: level(cluster) == old_level, pause=0.5)
+        wait_until("the old release has raised its cluster", lambda: level(cluster) == old_level, pause=0.5)
         writers = cluster.writers([cluster.old.swift, cluster.new.swift])
         for count, meta in enumerate(cluster.metas, 1):
             if count > 1:

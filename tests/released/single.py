@@ -10,8 +10,12 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
-from processes import ANY_PORT, Daemon, Failed, Http, Server, Store, eventually, expect, start_server
 from store import FAR, Answers, compare, look, unpack
+
+from support.daemon import ANY_PORT, Daemon
+from support.http import Http
+from support.server import Server, Store, start_server
+from support.waiting import Failed, expect, wait_until
 
 ARCHIVE = str(Path(__file__).with_name("9e4b56e.tar.xz"))
 
@@ -79,7 +83,7 @@ def kills(old: str, new: str, scratch: str) -> None:
     for number, (moment, has_come) in enumerate(moments.items()):
         answers, data = unpack(ARCHIVE, f"{scratch}/{number}"), f"{scratch}/{number}/store"
         with start_server(new, data, "--log", "warn,cairn=info,cairn_client=debug") as server:
-            eventually(moment, lambda: has_come(Path(data), server), pause=0.0001)
+            wait_until(moment, lambda: has_come(Path(data), server), pause=0.0001)
             server.kill()
         left = [copy.name for copy in Path(data).glob("meta-before-*")]
         raised = server.log().count("a partition was raised")
@@ -131,7 +135,7 @@ def files(data: str) -> set[tuple[Path, bytes]]:
 def expect_refusal(old: str, data: str) -> None:
     before = files(data)
     with start_server(old, data) as server:
-        eventually("the old release ends on the raised store", lambda: server.process.poll() is not None)
+        wait_until("the old release ends on the raised store", lambda: server.process.poll() is not None)
     said = server.log().strip()
     expect(server.process.returncode == 1 and "this version of cairn knows" in said, f"no clear refusal: {said}")
     changed = sorted({str(path) for path, _ in before ^ files(data)})

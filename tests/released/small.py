@@ -1,8 +1,12 @@
 """Programs of the first release on small contents, which that release does not know."""
 
-from processes import ANY_PORT, Daemon, Http, Server, Store, eventually, expect
 from single import ARCHIVE
 from store import compare, content, unpack
+
+from support.daemon import ANY_PORT, Daemon
+from support.http import Http
+from support.server import Server, Store
+from support.waiting import expect, wait_until
 
 USES = ("read", "range", "append", "truncate", "link", "locate", "swift", "copy", "replace", "delete", "look")
 
@@ -59,7 +63,7 @@ def old_clients(old: str, new: str, scratch: str) -> None:
             for name in USES:
                 store.cli("object", "put", container, name, "-", "-a", "alpha", data=body(name))
             if container == "packed":
-                eventually("all are packed", lambda: not store.cli("cluster", "status")["waiting"]["contents"])
+                wait_until("all are packed", lambda: not store.cli("cluster", "status")["waiting"]["contents"])
             listen = ["--listen", ANY_PORT, "--admin-listen", ANY_PORT, "--cdn-listen", "none"]
             place = ["--meta", store.daemon.ready()["address"], "--secret", f"{data}/secret"]
             with Daemon(old, f"{scratch}/gateway", "gateway", *listen, *place) as gateway:

@@ -27,7 +27,9 @@ import urllib.parse
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from processes import Failed, Headers, Server, Store, expect
+from support.http import Headers
+from support.server import Server, Store
+from support.waiting import Failed, expect
 
 # The answers of a store, by question.
 Answers = dict[str, Any]

@@ -6,8 +6,10 @@ from pathlib import Path
 import rights_store
 import second
 from cluster import ROOT, Cluster
-from processes import Server, eventually, expect
 from s3_store import ask, client, key_pair, policy
+
+from support.server import Server
+from support.waiting import expect, wait_until
 
 ARCHIVE = str(Path(__file__).with_name("f114170.tar.xz"))
 LEVEL = 12
@@ -111,7 +113,7 @@ def old_gateway_archives(old: str, new: str, scratch: str) -> None:
     """the old gateway fills Swift archives until the level is raised, and then discards no version"""
     with contextlib.ExitStack() as stack:
         cluster = Cluster(old, new, scratch, stack)
-        eventually("the old release has raised its cluster", lambda: second.level(cluster) == LEVEL, pause=0.5)
+        wait_until("the old release has raised its cluster", lambda: second.level(cluster) == LEVEL, pause=0.5)
         for daemon in (*cluster.metas, cluster.gateways[1]):
             cluster.replace(daemon)
         swift, token = cluster.old.swift, cluster.token

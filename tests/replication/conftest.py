@@ -3,7 +3,8 @@
 import harness
 import pytest
 from loopback import pytest_configure  # noqa: F401
-from minio_server import Minio
+
+from support.minio_server import Minio
 
 
 @pytest.fixture

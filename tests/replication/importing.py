@@ -9,7 +9,7 @@ import subprocess
 import threading
 import types
 
-from minio_server import PASSWORD
+from support.minio_server import PASSWORD
 
 
 class Import:

@@ -1,9 +1,7 @@
 """Real Garage, SeaweedFS and Ceph on 127.0.0.1, each with one node and the same access key."""
 
-import contextlib
 import json
 import pathlib
-import socket
 import subprocess
 import uuid
 
@@ -12,13 +10,10 @@ from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 from harness import eventually
 
+from support.daemon import free_ports
+
 # Garage demands these forms.
 KEY, SECRET = "GK" + "0" * 24, "5" * 64
-
-
-def free_ports(count):
-    with contextlib.ExitStack() as stack:
-        return [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(count)]
 
 
 class Server:

@@ -7,7 +7,8 @@ import time
 
 from harness import eventually
 from sites import BUCKET, two_sites
-from wire import Request
+
+from support.signer import Request
 
 NAMES = int(os.environ.get("CAIRN_BACKLOG", "200000"))
 FOLDERS = 20

@@ -8,8 +8,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness import MIB, Store, eventually, raises_s3_error, unique
-from minio_server import PASSWORD, Minio
 from swiftclient import ClientException
+
+from support.minio_server import PASSWORD, Minio
 
 ENABLED = {"Status": "Enabled"}
 

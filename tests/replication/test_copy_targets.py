@@ -9,7 +9,8 @@ import threading
 
 import pytest
 from harness import MIB, Store, eventually, unique
-from minio_server import PASSWORD, Minio
+
+from support.minio_server import PASSWORD, Minio
 
 
 class Proxy(http.server.BaseHTTPRequestHandler):

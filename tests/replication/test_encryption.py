@@ -4,7 +4,9 @@ import json
 import pathlib
 
 import pytest
-from harness import MIB, Store, content, eventually, raises_s3_error
+from harness import MIB, Store, content, raises_s3_error
+
+from support.waiting import eventually_true
 
 BUCKET = "vault"
 CUSTOMER = {"SSECustomerAlgorithm": "AES256", "SSECustomerKey": "k" * 32}
@@ -18,13 +20,6 @@ POLICY = {"Version": "2012-10-17", "Statement": [
 
 def replication(store, action, *options):
     return store.json("replication", action, BUCKET, "-a", "main", *options)
-
-
-def wait_until(condition):
-    def check():
-        assert condition()
-
-    eventually(check, seconds=120)
 
 
 @pytest.fixture
@@ -89,16 +84,16 @@ def test_a_disabled_key_stops_only_its_objects(sites, site, key):
     sites[site].cairn("kms", "disable", key)
     # The gateway caches keys, by name for writes and by number for reads.
     if site == 0:
-        wait_until(lambda: a.user().send("GET", f"/{BUCKET}/kms").status == 403)
+        eventually_true(lambda: a.user().send("GET", f"/{BUCKET}/kms").status == 403, 120)
     else:
         other, sse = b.user().bucket(), "x-amz-server-side-encryption"
         headers = {sse: "aws:kms", f"{sse}-aws-kms-key-id": "at-replica"}
-        wait_until(lambda: b.user().send("PUT", f"/{other}/probe", b"", headers).status == 403)
+        eventually_true(lambda: b.user().send("PUT", f"/{other}/probe", b"", headers).status == 403, 120)
     replication(a, "start", "--to", "b")
-    wait_until(lambda: replication(a, "status").items() >= {("failed", 1), ("queued", 0)})
+    eventually_true(lambda: replication(a, "status").items() >= {("failed", 1), ("queued", 0)}, 120)
     assert b.user().keys(BUCKET) == ["s3"]
     assert f"{key} is disabled" in replication(a, "status", "--names")["failure"]
 
     sites[site].cairn("kms", "enable", key)
-    wait_until(lambda: b.user().keys(BUCKET) == ["kms", "s3"])
+    eventually_true(lambda: b.user().keys(BUCKET) == ["kms", "s3"], 120)
     assert b.user().read(BUCKET, "kms") == b"data"

@@ -9,9 +9,10 @@ import subprocess
 import time
 
 import pytest
-from daemon import binary
 from harness import MIB, eventually
 from sites import BUCKET, two_sites
+
+from support.build import binary
 
 
 @pytest.fixture

@@ -16,7 +16,8 @@ import harness
 from compare import assert_equal
 from harness import MIB, content, raises_s3_error
 from importing import Import, Proxy, differences, put_parts
-from minio_server import PASSWORD, Minio
+
+from support.minio_server import PASSWORD, Minio
 
 LATER = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=2)
 TAGS = {"TagSet": [{"Key": "changed", "Value": "a b+c"}]}

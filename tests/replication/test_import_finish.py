@@ -8,7 +8,8 @@ import harness
 import pytest
 from harness import MIB, content, unique
 from importing import Import, differences, put_parts
-from minio_server import Minio
+
+from support.minio_server import Minio
 
 
 @pytest.fixture(scope="module")

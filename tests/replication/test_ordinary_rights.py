@@ -3,8 +3,9 @@
 import harness
 import pytest
 from importing import Import
-from minio_server import PASSWORD, Minio
 from test_rights import BUCKET_POLICIES, POLICIES, anonymous, policy, rule, works
+
+from support.minio_server import PASSWORD, Minio
 
 KEYS = {"app": POLICIES["app"], "clerk": [rule("Allow", "s3:*", "payroll payroll/*")],
         "intern": [rule("Allow", "s3:*", "*"), rule("Deny", "s3:*", "payroll payroll/*")],

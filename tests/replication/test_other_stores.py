@@ -7,8 +7,9 @@ import pytest
 import swiftclient
 from harness import MIB, Store, content
 from importing import Import, put_parts
-from minio_server import PASSWORD, Minio
 from other_stores import Ceph, Garage, SeaweedFS
+
+from support.minio_server import PASSWORD, Minio
 
 ENABLED = {"Status": "Enabled"}
 

@@ -14,7 +14,8 @@ import pytest
 from botocore.exceptions import ClientError
 from harness import raises_s3_error
 from importing import Import
-from minio_server import PASSWORD, Minio
+
+from support.minio_server import PASSWORD, Minio
 
 
 def rule(effect, actions, resources, condition=None, **more):

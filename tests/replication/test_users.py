@@ -10,7 +10,8 @@ import harness
 import pyarrow
 from botocore.exceptions import ClientError
 from importing import Import
-from minio_server import PASSWORD
+
+from support.minio_server import PASSWORD
 
 DOCS = "arn:aws:s3:::docs"
 POLICIES = {

@@ -7,8 +7,10 @@ import threading
 import time
 
 import pytest
-from harness import MIB, Store, eventually
+from harness import MIB, Store
 from sites import BUCKET, two_sites
+
+from support.waiting import eventually_true
 
 
 class Webhook(http.server.BaseHTTPRequestHandler):
@@ -54,13 +56,6 @@ def paused_workers(store):
     return [warning["worker"] for warning in warnings if warning["kind"] == "worker_paused"]
 
 
-def wait_until(condition, seconds=60):
-    def check():
-        assert condition()
-
-    eventually(check, seconds)
-
-
 def check_controls(store, worker, rate, total, done):
     """`worker` is paused, with `total` units of work waiting, of which `done()` returns the finished ones."""
     store.cairn("worker", "set", worker, "--rate", rate)
@@ -70,18 +65,18 @@ def check_controls(store, worker, rate, total, done):
 
     began = time.monotonic()
     store.cairn("worker", "set", worker, "--resume")
-    wait_until(lambda: done() >= 3 * rate)
+    eventually_true(lambda: done() >= 3 * rate, 60)
     assert done() <= rate * (time.monotonic() - began + 1) < total
-    wait_until(lambda: 0 < listed(store, worker)["per_second"] <= 2 * rate and listed(store, worker)["busy"])
+    eventually_true(lambda: 0 < listed(store, worker)["per_second"] <= 2 * rate and listed(store, worker)["busy"], 60)
 
     store.cairn("worker", "set", worker, "--pause", "1h")
-    wait_until(lambda: not listed(store, worker)["busy"], 10)
+    eventually_true(lambda: not listed(store, worker)["busy"], 10)
     stopped_at = done()
     time.sleep(3)
     assert done() == stopped_at < total
 
     store.cairn("worker", "set", worker, "--resume", "--rate", "default")
-    wait_until(lambda: done() >= total, 40)
+    eventually_true(lambda: done() >= total, 40)
     assert paused_workers(store) == []
 
 
@@ -129,7 +124,7 @@ def test_paused_lifecycle_jobs_delay_no_event(store, webhook):
     main.s3.put_bucket_notification_configuration(
         Bucket=bucket, NotificationConfiguration={"QueueConfigurations": [rule]})
     main.s3.put_object(Bucket=bucket, Key="behind-the-rules")
-    wait_until(lambda: b"behind-the-rules" in webhook.bodies[-1], 20)
+    eventually_true(lambda: b"behind-the-rules" in webhook.bodies[-1], 20)
     store.cairn("worker", "set", "lifecycle", "--resume")
 
 
@@ -144,7 +139,7 @@ def test_replication_is_paused_and_throttled_within_one_object():
         assert not b.versions()
 
         a.cairn("worker", "set", "replication", "--resume")
-        wait_until(lambda: listed(a, "replication")["per_second"] > 10_000)
+        eventually_true(lambda: listed(a, "replication")["per_second"] > 10_000, 60)
         began = time.monotonic()
         a.catch_up()
         assert time.monotonic() - began > 3
@@ -153,7 +148,7 @@ def test_replication_is_paused_and_throttled_within_one_object():
         time.sleep(2)
         assert listed(a, "replication")["busy"]
         a.cairn("worker", "set", "replication", "--pause", "1h")
-        wait_until(lambda: not listed(a, "replication")["busy"], 10)
+        eventually_true(lambda: not listed(a, "replication")["busy"], 10)
         assert len(b.versions()) == 1
         a.cairn("worker", "set", "replication", "--resume", "--rate", "0")
         a.catch_up()

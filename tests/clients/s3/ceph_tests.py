@@ -26,9 +26,10 @@ import time
 from pathlib import Path
 
 import known
-from daemon import log_errors
 from harness import Store
-from wire import REGION
+
+from support.daemon import log_errors
+from support.signer import REGION
 
 ORIGIN, COMMIT = "https://github.com/ceph/s3-tests", "8f0ae7b404a3a2fcf7038bf1e6bf29544fe9b6a3"
 

@@ -7,9 +7,10 @@ Users, `s3` and `bucket` belong to `store`, which is the shared server without T
 import contextlib
 
 import pytest
-from daemon import log_errors
 from harness import Store
 from loopback import pytest_configure  # noqa: F401
+
+from support.daemon import log_errors
 
 over_tls = pytest.mark.parametrize("store", ["https"], indirect=True)
 over_both = pytest.mark.parametrize("store", ["http", "https"], indirect=True)

@@ -10,11 +10,14 @@ import boto3
 import botocore
 import pytest
 import swiftclient
-from basics import content, eventually, md5, unique  # noqa: F401
 from botocore.config import Config
 from botocore.exceptions import ClientError
-from daemon import Daemon, binary, in_memory
-from wire import REGION, Request
+
+from support.build import binary
+from support.data import content, md5, unique  # noqa: F401
+from support.signer import REGION, Request
+from support.temporary import TemporaryServer, in_memory
+from support.waiting import eventually  # noqa: F401
 
 # The domains of virtual-hosted buckets and websites.
 DOMAIN, WEBSITE_DOMAIN = "s3.test", "website.test"
@@ -22,7 +25,7 @@ DOMAIN, WEBSITE_DOMAIN = "s3.test", "website.test"
 MIB = 1024 * 1024
 
 
-class Store(Daemon):
+class Store(TemporaryServer):
     """A `cairn server` with S3 and websites. `settings` is the text of its configuration file."""
 
     def __init__(self, *options, tls=False, settings=""):

@@ -6,7 +6,8 @@ import sys
 
 import loopback
 from harness import MIB, content
-from wire import REGION
+
+from support.signer import REGION
 
 # `prepare` installs there.
 INSTALLED = os.environ["CAIRN_S3_CLIENTS"]

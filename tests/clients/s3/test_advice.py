@@ -7,16 +7,18 @@ import re
 import socket
 import subprocess
 
-from basics import eventually
 from botocore.exceptions import ClientError
-from daemon import Daemon, binary, in_memory
 from harness import Store
+
+from support.build import binary
+from support.temporary import TemporaryServer, in_memory
+from support.waiting import eventually
 
 
 @contextlib.contextmanager
 def chunk_server(store, *locations):
     """A further chunk server of the store, with a volume at each location."""
-    server = Daemon(binary(), [f"--volume={location}={location}" for location in locations], in_memory())
+    server = TemporaryServer(binary(), [f"--volume={location}={location}" for location in locations], in_memory())
     for location in locations:
         os.mkdir(os.path.join(server.directory, location))
     server.command = ["chunk", "--data", server.data, "--meta", store.ready["address"],

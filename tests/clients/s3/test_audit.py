@@ -6,8 +6,10 @@ import subprocess
 
 import pytest
 import requests
-from daemon import FREE_PORTS, binary
 from harness import Store, User, eventually, raises_s3_error
+
+from support.build import binary
+from support.temporary import FREE_PORTS
 
 
 def test_lines_name_who_deleted_what_and_reach_the_bucket_after_a_crash():

@@ -10,7 +10,8 @@ import pytest
 import xxhash
 from conftest import over_both
 from harness import MIB, content, md5
-from wire import Response, sha256
+
+from support.signer import Response, sha256
 
 SIGNED = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
 SIGNED_TRAILER, UNSIGNED_TRAILER = f"{SIGNED}-TRAILER", "STREAMING-UNSIGNED-PAYLOAD-TRAILER"

@@ -7,7 +7,8 @@ import time
 import pytest
 from harness import content, unique
 from test_indirect_paths import document, statement, swift
-from wire import Response
+
+from support.signer import Response
 
 SETTINGS = '[gateway]\ntrusted_proxies = ["127.0.0.0/8"]\nanonymous_limits = { requests = 1 }\n'
 

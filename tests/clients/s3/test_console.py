@@ -8,8 +8,10 @@ import tarfile
 import boto3
 import pytest
 import requests
-from basics import unique
-from daemon import Daemon, binary, in_memory
+
+from support.build import binary
+from support.data import unique
+from support.temporary import TemporaryServer, in_memory
 
 PART = 64 << 20
 SAME_ORIGIN = {"Sec-Fetch-Site": "same-origin"}
@@ -17,7 +19,7 @@ SAME_ORIGIN = {"Sec-Fetch-Site": "same-origin"}
 
 @pytest.fixture(scope="module")
 def server():
-    with Daemon(binary(), parent=in_memory()) as daemon:
+    with TemporaryServer(binary(), parent=in_memory()) as daemon:
         for user, role in (("a:admin", "admin"), ("a:writer", "writer"), ("a:reader", "reader"), ("b:admin", "admin")):
             daemon.cairn("user", "create", user, "--role", role, "--key", "a key")
         yield daemon

@@ -1,7 +1,8 @@
 """Health checks at the S3 port."""
 
-from daemon import Daemon
 from harness import eventually
+
+from support.temporary import TemporaryServer
 
 PATHS = ["/health/live", "/minio/health/live", "/health/ready", "/minio/health/ready", "/",
          "/minio/health/cluster/read", "/minio/health/cluster"]
@@ -9,7 +10,7 @@ PATHS = ["/health/live", "/minio/health/live", "/health/ready", "/minio/health/r
 
 def test_each_health_check_fails_when_its_condition_does(start):
     store = start()
-    gateway = Daemon(store.binary, ["--admin-listen", "127.0.0.1:0"])
+    gateway = TemporaryServer(store.binary, ["--admin-listen", "127.0.0.1:0"])
     gateway.command = ["gateway", "--meta", store.ready["address"], "--secret", f"{store.data}/secret"]
 
     def pass_only(count):

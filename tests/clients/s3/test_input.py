@@ -7,8 +7,11 @@ import shutil
 import subprocess
 
 import pytest
-from daemon import FREE_PORTS, binary
-from harness import MIB, Store, content, eventually
+from harness import MIB, Store, content
+
+from support.build import binary
+from support.temporary import FREE_PORTS
+from support.waiting import eventually_true
 
 
 def refused_start(directory, **variables):
@@ -18,13 +21,6 @@ def refused_start(directory, **variables):
                           timeout=60, check=False)
     assert done.returncode, done.stderr
     return done.stderr
-
-
-def wait_until(condition, seconds=30):
-    def check():
-        assert condition()
-
-    eventually(check, seconds)
 
 
 def warnings(store):
@@ -98,7 +94,7 @@ def test_a_store_lives_among_the_files_of_a_nas():
         s3.put_object(Bucket="photos", Key="large", Body=content(1, MIB))
         for number in range(4):
             s3.put_object(Bucket="photos", Key=f"small{number}", Body=content(number, 100_000))
-        wait_until(lambda: list(data.glob("meta/**/*.snapshot")))
+        eventually_true(lambda: list(data.glob("meta/**/*.snapshot")))
         # The indexes are rebuilt after a crash.
         store.process.kill()
         store.stop()
@@ -107,7 +103,7 @@ def test_a_store_lives_among_the_files_of_a_nas():
         store.options[store.options.index("data/b")] = "data/b{1...4}"
         litter(data)
         littered = count_litter(data)
-        pathlib.Path(store.directory, "log").write_text("")
+        store.log_file.write_text("")
 
         store.start()
         assert store.user().client().get_object(Bucket="photos", Key="large")["Body"].read() == content(1, MIB)
@@ -191,13 +187,13 @@ def test_a_class_that_is_away_delays_no_other_rule():
         pathlib.Path(store.directory, "cairn.toml").write_text(f"[server]\nvolumes = [{warm}]")
         store.start()
         s3 = user.client()
-        wait_until(lambda: store.json("cluster", "status")["volumes"]["down"])
+        eventually_true(lambda: store.json("cluster", "status")["volumes"]["down"])
         move = {"Filter": {"Prefix": "data/"}, "Transitions": [{"Days": 0, "StorageClass": "GLACIER_IR"}]}
         # A pass reaches the uploads only after the versions.
         abort = {"Filter": {"Prefix": "tmp/"}, "AbortIncompleteMultipartUpload": {"DaysAfterInitiation": 1}}
         rules = [{"Status": "Enabled", **rule} for rule in (move, abort)]
         s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": rules})
-        wait_until(lambda: upload["UploadId"] not in str(s3.list_multipart_uploads(Bucket=bucket)), 20)
+        eventually_true(lambda: upload["UploadId"] not in str(s3.list_multipart_uploads(Bucket=bucket)), 20)
 
 
 def test_a_pattern_of_volumes_is_expanded():
@@ -232,7 +228,7 @@ def test_strays_in_every_volume_cost_one_warning_each(stray):
             for path in {volume / stray.format(number) for number in range(20)}:
                 path.parent.mkdir(exist_ok=True)
                 path.write_text("foreign")
-        pathlib.Path(store.directory, "log").write_text("")
+        store.log_file.write_text("")
         store.start()
         store.cairn("cluster", "status", "--wait", "60s")
         assert len(warnings(store)) < 10

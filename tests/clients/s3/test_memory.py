@@ -9,9 +9,11 @@ import resource
 import subprocess
 
 import pytest
-from daemon import Daemon, log_errors
 from harness import MIB, content, eventually, md5
-from wire import Request, Response, sha256
+
+from support.daemon import log_errors
+from support.signer import Request, Response, sha256
+from support.temporary import TemporaryServer
 
 LIMIT_MIB = 256
 
@@ -19,7 +21,7 @@ LIMIT_MIB = 256
 CHUNKS = 6
 
 
-class Gateway(Daemon):
+class Gateway(TemporaryServer):
     """A `cairn gateway` of a store."""
 
     def __init__(self, store):

@@ -5,7 +5,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from harness import eventually, md5, raises_s3_error
 from objects import Key, crc32, set_versioning
-from wire import Response
+
+from support.signer import Response
 
 METADATA = {"ContentType": "text/x", "CacheControl": "no-cache", "ContentDisposition": "inline",
             "ContentLanguage": "de", "ContentEncoding": "br", "Metadata": {"color": "red", "empty": ""}}

@@ -12,7 +12,9 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 import swiftclient
-from harness import MIB, content, eventually, raises_s3_error, unique
+from harness import MIB, content, raises_s3_error, unique
+
+from support.waiting import eventually_true
 
 CHUNKED, SMALL = content(1, 300_000), content(2, 1000)
 # Longer than a worker needs to notice its pause.
@@ -23,13 +25,6 @@ NO_DELETION = ["s3:DeleteObjectVersion", "s3:PutBucketVersioning", "s3:PutLifecy
 @pytest.fixture(scope="module")
 def store(start):
     return start(settings=SETTINGS)
-
-
-def wait_until(condition):
-    def check():
-        assert condition()
-
-    eventually(check)
 
 
 def run_as(user, *arguments, input=b""):
@@ -81,7 +76,7 @@ def put_shapes(store, s3, bucket):
             else:
                 s3.put_object(Bucket=bucket, Key=key, Body=body)
         if shape == "packed":
-            wait_until(lambda: chunks(store, bucket, "free-packed") > 0)
+            eventually_true(lambda: chunks(store, bucket, "free-packed") > 0)
     # Not earlier: while the packer is paused, small objects get chunks of their own.
     store.cairn("worker", "set", "packs", "--pause", "1h")
     return data
@@ -89,7 +84,7 @@ def put_shapes(store, s3, bucket):
 
 def assert_only_the_free_are_single(store, main, bucket, data, width):
     for key, body in data.items():
-        wait_until(lambda key=key: chunks(store, bucket, key) == (width if key.startswith("locked") else 1))
+        eventually_true(lambda key=key: chunks(store, bucket, key) == (width if key.startswith("locked") else 1))
         assert main.read(bucket, key) == body
 
 
@@ -160,12 +155,12 @@ def test_a_lock_drops_a_queued_request_for_less_redundancy(store, main, s3):
         if key.startswith("locked"):
             hold(s3, bucket, key)
     store.cairn("worker", "set", "reencode", "--resume")
-    wait_until(lambda: policy_of(store, bucket, "free-inline") == "SINGLE")
+    eventually_true(lambda: policy_of(store, bucket, "free-inline") == "SINGLE")
     store.cairn("worker", "set", "packs", "--resume")
 
     for key in filter(lambda key: key.startswith("locked"), data):
         # This fails once the old request is gone.
-        wait_until(lambda key=key: run_as(main, "object", "change-policy", bucket, key, "SINGLE").returncode == 4)
+        eventually_true(lambda key=key: run_as(main, "object", "change-policy", bucket, key, "SINGLE").returncode == 4)
         assert policy_of(store, bucket, key) == "EC42"
     assert_only_the_free_are_single(store, main, bucket, data, 6)
     store.cairn("object", "change-policy", bucket, "locked-chunked", "THREECOPIES", "--wait", "60s", "-a", "main")
@@ -302,7 +297,7 @@ def test_the_minimum_parity_binds_every_way_to_choose_a_policy(start, tmp_path):
     for key, body in (("chunked", CHUNKED), ("small", SMALL), ("witness", CHUNKED)):
         s3.put_object(Bucket=bucket, Key=key, Body=body)
     assert b"cluster set --min-parity 2" in store.cairn("cluster", "health")
-    wait_until(lambda: chunks(store, bucket, "small") > 0)
+    eventually_true(lambda: chunks(store, bucket, "small") > 0)
     for key, policy in (("chunked", "SINGLE"), ("small", "SINGLE"), ("witness", "THREECOPIES")):
         store.cairn("object", "change-policy", bucket, key, policy, "-a", "main")
 
@@ -345,7 +340,7 @@ def test_the_minimum_parity_binds_every_way_to_choose_a_policy(start, tmp_path):
     assert {policy_of(store, weak, key) for key in main.keys(weak) if key != "old"} == {"EC42"}
 
     store.cairn("worker", "set", "reencode", "--resume")
-    wait_until(lambda: policy_of(store, bucket, "witness") == "THREECOPIES")
+    eventually_true(lambda: policy_of(store, bucket, "witness") == "THREECOPIES")
     store.cairn("cluster", "set", "--min-parity", "0")
     s3.put_object(Bucket=weak, Key="again", Body=CHUNKED)
     assert [policy_of(store, bucket, key) for key in ("chunked", "small")] == ["EC42", "EC42"]

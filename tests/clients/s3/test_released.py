@@ -5,7 +5,8 @@ import subprocess
 import sys
 
 import pytest
-from daemon import binary
+
+from support.build import binary
 
 RELEASED = pathlib.Path(__file__).parents[2] / "released"
 

@@ -14,8 +14,9 @@ from pathlib import Path
 
 import pytest
 import requests
-from daemon import TREE
 from harness import unique
+
+from support.build import TREE
 
 APIS = ["s3", "swift", "console", "native"]
 RANKS = {"service": 0, "member": 0, "reader": 1, "writer": 2, "admin": 3, "reseller": 4, "operator": 5, "nobody": 6}

@@ -8,7 +8,8 @@ from botocore.auth import S3SigV4Auth, S3SigV4QueryAuth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 from harness import User, raises_s3_error
-from wire import REGION
+
+from support.signer import REGION
 
 ODD_KEY = "a*b%41+c=d &é~(x)//../y"
 

@@ -7,10 +7,11 @@ from pathlib import Path
 
 import pytest
 import requests
-from daemon import Daemon
 from harness import Store, eventually, raises_s3_error, unique
 from issuer import CLIENT_SECRET, Issuer, Signer, client
 from test_console import SAME_ORIGIN
+
+from support.temporary import TemporaryServer
 
 HOME = "arn:aws:iam::main:role/home"
 
@@ -271,7 +272,7 @@ def test_another_gateway_finishes_the_choice_of_a_role_only_for_the_same_login(s
     for one in (state, own_state):
         assert stranger.post("sso", {"state": one, "role": ops}).status_code == 403
     assert not browser.is_logged_in()
-    gateway = Daemon(store.binary, ["--admin-listen", "127.0.0.1:0", "--console-listen", "127.0.0.1:0"])
+    gateway = TemporaryServer(store.binary, ["--admin-listen", "127.0.0.1:0", "--console-listen", "127.0.0.1:0"])
     gateway.command = ["gateway", "--meta", store.ready["address"], "--secret", f"{store.data}/secret"]
     with gateway:
         browser.url = gateway.ready["console"]

@@ -6,7 +6,8 @@ import hashlib
 import pytest
 from harness import md5, raises_s3_error
 from objects import LARGE, Key, crc32, etag, set_versioning
-from wire import Response
+
+from support.signer import Response
 
 
 @pytest.fixture

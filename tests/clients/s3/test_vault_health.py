@@ -9,10 +9,11 @@ from pathlib import Path
 
 import pytest
 import requests
-from daemon import Daemon
 from harness import Store, eventually, raises_s3_error, unique
 from objects import Key, by_kms, encrypt_by_default
 from test_console import ConsoleSession
+
+from support.temporary import TemporaryServer
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -116,7 +117,7 @@ def test_a_passing_failure_fails_no_upload(store, servers, main, bucket):
 def test_health_warns_for_a_separate_gateway_that_serves_no_request(store, servers, tmp_path):
     vault = servers[3]
     (tmp_path / "cairn.toml").write_text(settings("far", vault, tmp_path))
-    gateway = Daemon(store.binary, ["--admin-listen", "127.0.0.1:0", "--config", f"{tmp_path}/cairn.toml"])
+    gateway = TemporaryServer(store.binary, ["--admin-listen", "127.0.0.1:0", "--config", f"{tmp_path}/cairn.toml"])
     gateway.command = ["gateway", "--meta", store.ready["address"], "--secret", f"{store.data}/secret"]
 
     def warns(*expected):

@@ -12,8 +12,13 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import traffic
-from processes import Daemon, Http, Store, cpu_seconds, eventually, expect, free_addresses, start_server
-from wire import Request
+
+from support import minio
+from support.daemon import Daemon, cpu_seconds, free_addresses, free_ports
+from support.http import Http
+from support.server import Store, start_server
+from support.signer import Request
+from support.waiting import expect, wait_until
 
 DISKS = 6
 BUCKET = "/bench"
@@ -45,7 +50,7 @@ class Contender:
         return sum(map(cpu_seconds, self.pids))
 
     def create_bucket(self) -> None:
-        eventually(f"{self.name} creates a bucket", lambda: self.request("PUT", BUCKET).send().status == 200, 0.5)
+        wait_until(f"{self.name} creates a bucket", lambda: self.request("PUT", BUCKET).send().status == 200, 0.5)
 
 
 def set_up_network() -> None:
@@ -86,25 +91,15 @@ def start_minio(
     stack: contextlib.ExitStack, root: Path, machines: int, host: str = MINIO_HOST, certificates: Path | None = None
 ) -> Contender:
     user, password = "bench", secrets.token_hex(16)
-    environment = {
-        "PATH": os.environ["PATH"],
-        "HOME": str(root),
-        "MINIO_ROOT_USER": user,
-        "MINIO_ROOT_PASSWORD": password,
-        "MINIO_STORAGE_CLASS_STANDARD": "EC:2",
-        "MINIO_UPDATE": "off",
-        "MINIO_BROWSER": "off",
-        # Otherwise a cluster rejects directories on the root file system.
-        "MINIO_ROOTDRIVE_THRESHOLD_SIZE": "1MiB",
-    }
-    ports = [int(address.rpartition(":")[2]) for address in free_addresses(machines)]
+    environment = minio.environment(root, user, password) | minio.ERASURE_CODING
+    ports = free_ports(machines)
     urls = [f"{'https' if certificates else 'http'}://{host}:{port}" for port in ports]
     drives = [f"{urls[disk % machines] if machines > 1 else ''}{root}/disk{disk}" for disk in range(DISKS)]
     log, processes = stack.enter_context((root / "log").open("wb")), []
     for port in ports:
-        command = [os.environ["CAIRN_MINIO"], "server", "--address", f"{host}:{port}"]
-        command += ["--certs-dir", str(certificates), *drives] if certificates else drives
-        processes.append(stack.enter_context(subprocess.Popen(command, env=environment, stdout=log, stderr=log)))
+        arguments = ["--address", f"{host}:{port}"]
+        arguments += ["--certs-dir", str(certificates), *drives] if certificates else drives
+        processes.append(stack.enter_context(minio.start(arguments, environment, output=log)))
         stack.callback(processes[-1].kill)
 
     def is_ready(port: int) -> bool:
@@ -122,5 +117,5 @@ def start_minio(
                 return connection.getresponse().status == 200
         return Http(f"http://{host}:{port}").ask("GET", path).status == 200
 
-    eventually("MinIO serves", lambda: all(map(is_ready, ports)), 0.5)
+    wait_until("MinIO serves", lambda: all(map(is_ready, ports)), 0.5)
     return Contender("MinIO", urls, [process.pid for process in processes], user, password)
