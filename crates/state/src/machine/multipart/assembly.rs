@@ -16,7 +16,7 @@ use crate::{
     machine::{ApplyContext, objects::revisions::ObjectAddress, validate},
     reason::Reason,
 };
-use model::{Hash, MAX_PARTS, Method, PolicyName, UploadId, Version};
+use model::{BlobId, Hash, MAX_PARTS, Method, PolicyName, UploadId, Version};
 use std::collections::BTreeSet;
 
 /// The layout of an open upload of an object, or *not found*.
@@ -25,17 +25,22 @@ pub(crate) fn open(
     object: ObjectAddress,
     id: &UploadId,
 ) -> Result<UploadLayout, ApplyError> {
-    let layout = layout::of_object(&cx.txn, object.container, object.name, id)?;
-    let layout = layout.filter(|layout| layout.stage == UploadStage::Open);
-    Ok(layout.ok_or_else(|| upload::missing(object.name, id))?)
+    match layout::of_object(&cx.txn, object.container, object.name, id)? {
+        Some(layout) if layout.stage == UploadStage::Open => Ok(layout),
+        _ => Err(upload::missing(object.name, id).into()),
+    }
 }
 
 /// A selection of parts that matches the stored parts of an open upload.
 pub(crate) struct PartAssembly {
     upload: UploadId,
+    /// Identifies the selection, so that a repeated completion is recognised.
     digest: Hash,
+    /// The upload with all its stored parts.
     open: UploadLayout,
+    /// The upload with only the selected parts.
     selected: UploadLayout,
+    /// The code of the first nonempty selected part.
     method: Option<Method>,
     /// The policies of the selected parts.
     pub(crate) policies: BTreeSet<PolicyName>,
@@ -52,16 +57,23 @@ impl PartAssembly {
         let open = open(cx, object, &upload)?;
         check_order(&selection.runs)?;
         let mut selected = UploadLayout { parts: 0, bytes: 0, ..open.clone() };
-        let (mut blobs, mut method, mut policies) = (Vec::new(), None, BTreeSet::new());
+        let mut blobs = Vec::new();
+        let mut method = None;
+        let mut policies = BTreeSet::new();
         for &(first, last) in &selection.runs {
-            for entry in part::from(&cx.txn, upload, first).take((last - first + 1) as usize) {
+            let count = (last - first + 1) as usize;
+            for entry in part::from(&cx.txn, upload, first).take(count) {
                 let (number, part) = entry?;
                 selected.push(number, part.size());
                 blobs.push((number, part.blob));
-                policies.extend(part.extent.as_ref().map(|extent| extent.policy.clone()));
-                method = method.or(part.extent.map(|extent| extent.method));
+                let Some(extent) = part.extent else { continue };
+                if method.is_none() {
+                    method = Some(extent.method);
+                }
+                policies.insert(extent.policy);
             }
         }
+        // A part that is missing, or was uploaded again, gives another selection.
         if SelectedParts::of(blobs) != *selection {
             return Err(Reason::PartsChanged { upload }.into());
         }
@@ -72,13 +84,19 @@ impl PartAssembly {
         self.selected.bytes
     }
 
+    /// The blob of the version, which is the upload's id.
+    pub(crate) fn blob(&self) -> BlobId {
+        BlobId(self.upload.0)
+    }
+
     /// The bytes that encryption added to the selected parts.
     pub(crate) fn overhead(&self) -> Result<u64, Reason> {
         let layout = &self.selected;
         layout.sizes().map(|(_, size)| validate::overhead(layout.authenticated, size)).sum()
     }
 
-    /// Sets the format of a snapshot's parts, whose upload was created without the key.
+    /// Sets whether the parts have authenticated encryption. The upload of an import was created without the key, and
+    /// so does not know.
     pub(crate) fn with_format(mut self, authenticated: bool) -> Self {
         self.selected.authenticated = authenticated;
         self
@@ -104,10 +122,17 @@ impl PartAssembly {
     }
 }
 
+/// Checks that there are runs of part numbers, and that the numbers rise from at least 1 to at most `MAX_PARTS`.
 fn check_order(runs: &[(u32, u32)]) -> Result<(), Reason> {
-    let next = |end, &(first, last): &(u32, u32)| (end < first && first <= last).then_some(last);
-    match runs.iter().try_fold(0, next) {
-        Some(1..=MAX_PARTS) => Ok(()),
-        _ => Err(Reason::InvalidPartOrder),
+    if runs.is_empty() {
+        return Err(Reason::InvalidPartOrder);
     }
+    let mut previous = 0;
+    for &(first, last) in runs {
+        if first <= previous || last < first || last > MAX_PARTS {
+            return Err(Reason::InvalidPartOrder);
+        }
+        previous = last;
+    }
+    Ok(())
 }

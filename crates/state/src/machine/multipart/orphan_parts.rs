@@ -53,8 +53,12 @@ pub(crate) fn abort_some(
     cx: &mut ApplyContext,
     (id, container): (&ContainerId, &mut ContainerRecord),
 ) -> Result<(usize, Option<ObjectName>), ApplyError> {
-    let open = kv::scan(&cx.txn, &upload::all(id)).take(MAX_UPLOADS_PER_COMMAND + 1);
-    let mut open: Vec<_> = open.map(|pair| upload::parse(&pair?.0)).collect::<Result<_, _>>()?;
+    // One more upload than the limit is read, to learn whether any remain.
+    let mut open = Vec::new();
+    for pair in kv::scan(&cx.txn, &upload::all(id)).take(MAX_UPLOADS_PER_COMMAND + 1) {
+        let (key, _) = pair?;
+        open.push(upload::parse(&key)?);
+    }
     let next = if open.len() > MAX_UPLOADS_PER_COMMAND { open.pop() } else { None };
     for (_, upload) in &open {
         abort(cx, container, upload)?;
@@ -65,12 +69,13 @@ pub(crate) fn abort_some(
 /// Queues all parts of an upload for removal after `grace`.
 pub(crate) fn drop_parts(cx: &mut ApplyContext, id: &UploadId, grace: u64) -> Result<(), Fatal> {
     let due = cx.now().saturating_add(grace);
-    let dropped =
-        UploadLayout { stage: UploadStage::Dropped { due }, ..layout::referenced(&cx.txn, id)? };
+    let mut dropped = layout::referenced(&cx.txn, id)?;
+    dropped.stage = UploadStage::Dropped { due };
     kv::put(&mut cx.txn, layout::key(id), &dropped)?;
     kv::put(&mut cx.txn, orphan_parts::key(due, id), &IndexEntry)
 }
 
+/// Removes the queued parts that are due, within the work limit of one command.
 pub(crate) fn remove_due(
     cx: &mut ApplyContext,
     command: &RemoveParts,
@@ -78,8 +83,12 @@ pub(crate) fn remove_due(
     let queued = orphan_parts::from(&cx.txn, command.from).take(MAX_UPLOADS_PER_COMMAND);
     let queued: Vec<_> = queued.collect::<Result<_, _>>()?;
     let mut budget = remove::MAX_REMOVED_METACHUNKS;
-    for (due, upload) in queued.into_iter().take_while(|(due, _)| *due <= command.upto) {
-        if budget == 0 || !clear(cx, upload, due, &mut budget)? {
+    for (due, upload) in queued {
+        if due > command.upto || budget == 0 {
+            break;
+        }
+        let complete = remove_queued(cx, upload, due, &mut budget)?;
+        if !complete {
             break;
         }
         cx.txn.delete(orphan_parts::key(due, &upload).into_bytes());
@@ -87,9 +96,11 @@ pub(crate) fn remove_due(
     Ok(CommandResponse::Done)
 }
 
-/// Removes the parts of a queue entry; returns false if some remain. The entry for the parts that a completion did not
-/// select never removes the selected ones, even if the version is gone, because they may still have readers.
-fn clear(
+/// Removes the parts of a queue entry, and subtracts the work from `budget`. Returns false if some parts remain.
+///
+/// An upload can have two entries: one for the parts that its completion did not select, and one for all parts once it
+/// is dropped. The first spares the selected parts even if the version is gone, because they may still have readers.
+fn remove_queued(
     cx: &mut ApplyContext,
     upload: UploadId,
     due: u64,
@@ -97,10 +108,13 @@ fn clear(
 ) -> Result<bool, ApplyError> {
     let Some(layout) = layout::read(&cx.txn, &upload)? else { return Ok(true) };
     let removes_all = layout.stage == UploadStage::Dropped { due };
-    let (mut to_remove, mut complete) = (Vec::new(), true);
+    let mut to_remove = Vec::new();
+    let mut complete = true;
     for entry in part::from(&cx.txn, upload, 0) {
         let (number, part) = entry?;
-        if !removes_all && layout.has(number) {
+        let is_spared = !removes_all && layout.has(number);
+        if is_spared {
+            // Reading a part is work too.
             *budget = budget.saturating_sub(1);
         } else if *budget == 0 {
             complete = false;
@@ -126,9 +140,8 @@ pub(crate) fn remove_part(
     part: &PartRecord,
 ) -> Result<(), ApplyError> {
     cx.txn.delete(part::key(id).into_bytes());
-    if let Some(extent) = &part.extent {
-        remove::extent(cx, extent, 0)?;
-    }
-    // After a re-encoding, only the blob of the extent has an owner.
-    remove::disown(cx, part.extent.as_ref().map_or(&part.blob, |extent| &extent.blob))
+    let Some(extent) = &part.extent else { return remove::disown(cx, &part.blob) };
+    remove::extent(cx, extent, 0)?;
+    // After a re-encoding the extent has another blob than the part, and only that one has an owner.
+    remove::disown(cx, &extent.blob)
 }

@@ -38,6 +38,7 @@ use model::{BlobId, ContainerId, Description, JobId, MAX_PARTS, UploadId, level}
 /// The length of the longest ETag that S3 gives a multipart object.
 const ETAG_BYTES: usize = 32 + "-10000".len();
 
+/// Opens an upload, which keeps the metadata of the future version.
 pub(crate) fn create(
     cx: &mut ApplyContext,
     command: &CreateUpload,
@@ -45,32 +46,50 @@ pub(crate) fn create(
     let CreateUpload {
         container, object, initiator, policy, description, protection, lock, ..
     } = command.clone();
-    lock::for_new_version(cx, &upload_container(cx, &container, command.job)?, lock)?;
+    let container_record = upload_container(cx, &container, command.job)?;
+    // The lock is only checked here. The version gets it at the completion.
+    lock::for_new_version(cx, &container_record, lock)?;
     validate::protection(&protection)?;
     check_metadata(description.clone())?;
-    let id = mint(cx, command)?;
-    let (created, authenticated) = (cx.date(), cx.is_authenticated(&protection));
+    let id = new_upload_id(cx, command)?;
+
+    let created = cx.date();
+    let authenticated = cx.is_authenticated(&protection);
     let record =
         UploadRecord { created, initiator, policy, description, protection, lock, reserved: None };
     kv::put(&mut cx.txn, upload::key(&container, object.as_str(), &id), &record)?;
     // The id becomes the blob of the version, so no other commit may use it.
     let owner = BlobOwner { container, object: object.clone(), version: NO_VERSION, part: None };
     kv::put(&mut cx.txn, owner::key(&BlobId(id.0)), &owner)?;
-    let (stage, runs) = (UploadStage::Open, Vec::new());
-    let layout = UploadLayout { container, object, stage, parts: 0, bytes: 0, runs, authenticated };
+    let layout = UploadLayout {
+        container,
+        object,
+        stage: UploadStage::Open,
+        parts: 0,
+        bytes: 0,
+        runs: Vec::new(),
+        authenticated,
+    };
     kv::put(&mut cx.txn, layout::key(&id), &layout)?;
     Ok(CommandResponse::UploadCreated { upload: id })
 }
 
 /// Checks the metadata as it will be at the completion, so that no part is uploaded in vain.
 fn check_metadata(mut description: Description) -> Result<(), Reason> {
-    description.checksum.take_if(|checksum| checksum.value.is_empty());
-    description.notes.etag.get_or_insert_with(|| "0".repeat(ETAG_BYTES));
+    // Until the completion, a checksum may name only its algorithm.
+    if description.checksum.as_ref().is_some_and(|checksum| checksum.value.is_empty()) {
+        description.checksum = None;
+    }
+    // The ETag will count against the length of the media type.
+    if description.notes.etag.is_none() {
+        description.notes.etag = Some("0".repeat(ETAG_BYTES));
+    }
     validate::description(&description)
 }
 
 /// Builds an id from the slot, log time and random bytes, so that the uploads of an object are listed by time.
-fn mint(cx: &ApplyContext, command: &CreateUpload) -> Result<UploadId, ApplyError> {
+fn new_upload_id(cx: &ApplyContext, command: &CreateUpload) -> Result<UploadId, ApplyError> {
+    // The low seven bytes of log time are enough for two thousand years.
     let mut rest = [0; 14];
     rest[..7].copy_from_slice(&cx.now().to_be_bytes()[1..]);
     rest[7..].copy_from_slice(&command.random);
@@ -79,25 +98,33 @@ fn mint(cx: &ApplyContext, command: &CreateUpload) -> Result<UploadId, ApplyErro
     Ok(UploadId(blob.0))
 }
 
-/// The container of an upload: a writable one, the replica of this session, or the hidden target of this job.
+/// The container of an upload. A client has no `job`, and needs a writable container. Otherwise `job` is the session
+/// that writes a replica, or the job that fills the hidden target of a snapshot.
 fn upload_container(
     cx: &ApplyContext,
     id: &ContainerId,
     job: Option<JobId>,
 ) -> Result<ContainerRecord, ApplyError> {
-    let Some(session) = job else { return container::writable(cx, id) };
-    // A promoted replica takes this path too, so that its session learns of the promotion.
-    if cx.partition.feature_level >= level::REPLICATION
-        && containers::read(&cx.txn, id)?
-            .is_some_and(|found| found.role.replica || found.snapshot.is_none())
-    {
-        return container::in_session(cx, id, session);
+    let Some(job) = job else { return container::writable(cx, id) };
+    if is_written_by_session(cx, id)? {
+        return container::in_session(cx, id, job);
     }
-    let mut target = snapshot::target(cx, id, job)?;
+    let mut target = snapshot::target(cx, id, Some(job))?;
     format1::upgrade_container(&cx.txn, id, &mut target)?;
     Ok(target)
 }
 
+/// Whether a job that writes to this container is a replication session, and not a snapshot.
+fn is_written_by_session(cx: &ApplyContext, id: &ContainerId) -> Result<bool, ApplyError> {
+    if cx.partition.feature_level < level::REPLICATION {
+        return Ok(false);
+    }
+    let Some(container) = containers::read(&cx.txn, id)? else { return Ok(false) };
+    // An ordinary container may be a promoted replica, whose session must learn of the promotion.
+    Ok(container.role.replica || container.snapshot.is_none())
+}
+
+/// Stores a part of an open upload, in place of any earlier part with that number.
 pub(crate) fn store_part(
     cx: &mut ApplyContext,
     command: &StorePart,
@@ -108,30 +135,16 @@ pub(crate) fn store_part(
     blob::check_committable(cx, &blob)?;
     let mut container = upload_container(cx, object.container, command.job)?;
     let mut layout = assembly::open(cx, object, &upload)?;
-    check_part(command)?;
-    validate::overhead(layout.authenticated, size)?;
-    // A client that does not know the format sends plaintext, and no salt.
-    if layout.authenticated && size > 0 && salt.is_none() {
-        return Err(Reason::InvalidCiphertext { size }.into());
-    }
+    check_part(command, &layout)?;
     let added = extents::check_data(cx, object.container, &blob, command.extent.as_slice(), size)?;
-    let (id, before) = (PartId { upload, number }, commit::quota_bytes(&container));
-    if let Some(replaced) = part::read(&cx.txn, id)? {
-        layout.bytes = layout.bytes.saturating_sub(replaced.size());
-        container.uploading = container.uploading.saturating_sub(replaced.size());
-        orphan_parts::remove_part(cx, id, &replaced)?;
-    } else {
-        layout.parts += 1;
-    }
-    // A snapshot copies all of its source, even if the source is over its quota.
-    if !container.is_hidden() {
-        commit::check_quota(&container, size, before)?;
-    }
-    layout.bytes = layout.bytes.saturating_add(size);
-    container.uploading = container.uploading.saturating_add(size);
+    let id = PartId { upload, number };
+    make_room_for_part(cx, &mut container, &mut layout, id, size)?;
+
     let target = object.at(NO_VERSION);
+    // A part has one extent, or none if it is empty.
     let extent = extents::write(cx, target, &[], &added)?.pop();
-    let (time, checksum) = (cx.date(), command.checksum.clone());
+    let time = cx.date();
+    let checksum = command.checksum.clone();
     let record = PartRecord { blob, time, hash, md5, checksum, salt, extent, reserved: None };
     kv::put(&mut cx.txn, part::key(id), &record)?;
     kv::put(&mut cx.txn, owner::key(&blob), &BlobOwner { part: Some(id), ..target.owner() })?;
@@ -145,13 +158,48 @@ pub(crate) fn store_part(
     })
 }
 
-fn check_part(StorePart { number, checksum, .. }: &StorePart) -> Result<(), Reason> {
-    if !(1..=MAX_PARTS).contains(number) {
-        return Err(Reason::InvalidPartNumber { number: *number });
+/// Checks the number and the checksum of a part, and that it is encrypted as its upload requires.
+fn check_part(command: &StorePart, layout: &UploadLayout) -> Result<(), Reason> {
+    let StorePart { number, size, .. } = *command;
+    if !(1..=MAX_PARTS).contains(&number) {
+        return Err(Reason::InvalidPartNumber { number });
     }
-    validate::checksum(checksum.as_ref())
+    validate::checksum(command.checksum.as_ref())?;
+    validate::overhead(layout.authenticated, size)?;
+    // A client that does not know the format sends plaintext, and no salt.
+    if layout.authenticated && size > 0 && command.salt.is_none() {
+        return Err(Reason::InvalidCiphertext { size });
+    }
+    Ok(())
 }
 
+/// Removes the part that a new one of `size` bytes replaces, and counts the new one if the quota allows. The caller
+/// writes the container and the layout.
+fn make_room_for_part(
+    cx: &mut ApplyContext,
+    container: &mut ContainerRecord,
+    layout: &mut UploadLayout,
+    id: PartId,
+    size: u64,
+) -> Result<(), ApplyError> {
+    let used_before = commit::quota_bytes(container);
+    if let Some(replaced) = part::read(&cx.txn, id)? {
+        layout.bytes = layout.bytes.saturating_sub(replaced.size());
+        container.uploading = container.uploading.saturating_sub(replaced.size());
+        orphan_parts::remove_part(cx, id, &replaced)?;
+    } else {
+        layout.parts += 1;
+    }
+    // A snapshot copies all of its source, even if the source is over its quota.
+    if !container.is_hidden() {
+        commit::check_quota(container, size, used_before)?;
+    }
+    layout.bytes = layout.bytes.saturating_add(size);
+    container.uploading = container.uploading.saturating_add(size);
+    Ok(())
+}
+
+/// Creates a version from the selected parts. A repeated completion returns the same version.
 pub(crate) fn complete(
     cx: &mut ApplyContext,
     command: &CompleteUpload,
@@ -165,9 +213,9 @@ pub(crate) fn complete(
         let assembly = PartAssembly::check(cx, object, command.upload, &command.parts)?;
         let store = as_store(cx, command, revisions.container, assembly.bytes())?;
         validate::description(&store.description)?;
-        let live = commit::admit(cx, &store, revisions)?.is_some();
-        let content = (BlobId(command.upload.0), VersionData::Parts(Box::new(assembly)));
-        commit::create(cx, &store, revisions, live, content).map(CommandResponse::Stored)
+        let is_overwrite = commit::admit(cx, &store, revisions)?.is_some();
+        let data = VersionData::Parts(Box::new(assembly));
+        commit::create(cx, &store, revisions, is_overwrite, data).map(CommandResponse::Stored)
     })
 }
 
@@ -201,7 +249,10 @@ fn as_store(
     description.notes.etag = Some(command.etag.clone());
     description.checksum.clone_from(&command.checksum);
     // A retention that ended during the upload must not make the completion fail.
-    lock.retention.take_if(|retention| retention.until <= cx.expiry_clock() / 1_000_000);
+    let now_seconds = cx.expiry_clock() / 1_000_000;
+    if lock.retention.is_some_and(|retention| retention.until <= now_seconds) {
+        lock.retention = None;
+    }
     let incarnation = container.incarnation;
     Ok(StoreObject {
         container: command.container,
@@ -229,6 +280,7 @@ pub(crate) fn abort(
 ) -> Result<CommandResponse, ApplyError> {
     let object = ObjectAddress { container: &command.container, name: &command.object };
     let mut container = container::writable(cx, object.container)?;
+    // Rejects an upload that is not open, or belongs to another object.
     assembly::open(cx, object, &command.upload)?;
     orphan_parts::abort(cx, &mut container, &command.upload)?;
     kv::put(&mut cx.txn, containers::key(object.container), &container)?;

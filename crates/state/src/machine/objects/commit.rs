@@ -5,7 +5,7 @@ use super::{
     revisions::{self, NextCurrent, ObjectAddress, ObjectRevisions},
 };
 use crate::{
-    CommandResponse, Commit, CommitMode, StoreObject, StoredVersion, VersionPayload,
+    CommandResponse, Commit, CommitExtent, CommitMode, StoreObject, StoredVersion, VersionPayload,
     error::ApplyError,
     kv::{
         self,
@@ -19,7 +19,7 @@ use crate::{
         ApplyContext,
         chunks::{
             blob,
-            extents::{self, CheckedExtents},
+            extents::{self, CheckedExtents, VersionRef},
             remove, transitions,
         },
         multipart::assembly::PartAssembly,
@@ -29,15 +29,55 @@ use crate::{
     pointed_version,
     reason::Reason,
 };
-use model::{BlobId, ContainerId, ContentId, EventKind, ObjectName, SmallBytes, Versioning, Which};
+use model::{
+    BlobId, ContainerId, ContentId, Description, EventKind, ObjectName, SmallBytes, Version,
+    Versioning, Which,
+};
 
 /// The data of a new version.
 pub(crate) enum VersionData<'a> {
-    Extents(&'a CheckedExtents<'a>),
+    Extents { blob: BlobId, extents: &'a CheckedExtents<'a> },
     Parts(Box<PartAssembly>),
     Bytes(&'a SmallBytes),
 }
 
+impl VersionData<'_> {
+    fn blob(&self) -> BlobId {
+        match self {
+            Self::Extents { blob, .. } => *blob,
+            Self::Parts(parts) => parts.blob(),
+            Self::Bytes(_) => BlobId::NONE,
+        }
+    }
+
+    fn event_kind(&self) -> EventKind {
+        match self {
+            Self::Parts(_) => EventKind::Completed,
+            Self::Extents { .. } | Self::Bytes(_) => EventKind::Stored,
+        }
+    }
+
+    /// The bytes that encryption added.
+    fn overhead(&self, cx: &ApplyContext, command: &StoreObject) -> Result<u64, Reason> {
+        if let Self::Parts(parts) = self {
+            return parts.overhead();
+        }
+        let authenticated = cx.is_authenticated(&command.extras.protection);
+        validate::overhead(authenticated, command.size)
+    }
+}
+
+/// What happens to a version at the `delete_at` of a write, in seconds since 1970.
+#[derive(Clone, Copy)]
+enum Expiry {
+    /// The write names no time.
+    Unspecified,
+    /// The version is kept, but the object has no current version any more.
+    StopsBeingCurrent(u64),
+    Deleted(u64),
+}
+
+/// Creates a version from uploaded chunks or inline data.
 pub(crate) fn store(
     cx: &mut ApplyContext,
     command: &StoreObject,
@@ -53,6 +93,7 @@ pub(crate) fn reject_append(mode: CommitMode) -> Result<(), Reason> {
     Ok(())
 }
 
+/// Applies the write command of release 0.1, which is also the only one that can append.
 pub(crate) fn commit(
     cx: &mut ApplyContext,
     command: &Commit,
@@ -76,27 +117,36 @@ fn write(cx: &mut ApplyContext, command: &StoreObject) -> Result<StoredVersion, 
     revisions::edit(cx, object, command.rules, |cx, revisions| {
         revisions.container.check_incarnation(*incarnation)?;
         validate::description(&command.description)?;
-        let (blob, extents) = match &command.content {
-            VersionPayload::Chunks { blob, extents, .. } => (blob, extents),
-            VersionPayload::Bytes { bytes, .. } => {
-                return write_small(cx, command, revisions, bytes);
+        match &command.content {
+            VersionPayload::Chunks { blob, extents, .. } => {
+                write_extents(cx, command, revisions, *blob, extents)
             }
-        };
-        let added = extents::check_data(cx, object.container, blob, extents, command.size)?;
-        let stored = match (command.mode, admit(cx, command, revisions)?) {
-            (CommitMode::Append, Some(live)) => {
-                append(cx, command, revisions, live, (*blob, &added))?
-            }
-            (_, live) => create(
-                cx,
-                command,
-                revisions,
-                live.is_some(),
-                (*blob, VersionData::Extents(&added)),
-            )?,
-        };
-        Ok(StoredVersion { tolerance: added.tolerance(), dropped: added.dropped(), ..stored })
+            VersionPayload::Bytes { bytes, .. } => write_small(cx, command, revisions, bytes),
+        }
     })
+}
+
+/// Creates a version from uploaded chunks, or appends them. An append to a missing object creates the object.
+fn write_extents(
+    cx: &mut ApplyContext,
+    command: &StoreObject,
+    revisions: &mut ObjectRevisions,
+    blob: BlobId,
+    extents: &[CommitExtent],
+) -> Result<StoredVersion, ApplyError> {
+    let added = extents::check_data(cx, &command.container, &blob, extents, command.size)?;
+    let live = admit(cx, command, revisions)?;
+    let is_overwrite = live.is_some();
+    let stored = match live {
+        Some(live) if command.mode == CommitMode::Append => {
+            append(cx, command, revisions, live, blob, &added)?
+        }
+        _ => {
+            let data = VersionData::Extents { blob, extents: &added };
+            create(cx, command, revisions, is_overwrite, data)?
+        }
+    };
+    Ok(StoredVersion { tolerance: added.tolerance(), dropped: added.dropped(), ..stored })
 }
 
 /// Creates a version from inline data. Such a version has no blob.
@@ -106,12 +156,14 @@ fn write_small(
     revisions: &mut ObjectRevisions,
     bytes: &SmallBytes,
 ) -> Result<StoredVersion, ApplyError> {
-    if command.size != bytes.len() as u64 || command.hash.is_none() || command.content_id.is_none()
-    {
+    let is_complete = command.size == bytes.len() as u64
+        && command.hash.is_some()
+        && command.content_id.is_some();
+    if !is_complete {
         return Err(Reason::IncompleteInlineData.into());
     }
-    let live = admit(cx, command, revisions)?.is_some();
-    create(cx, command, revisions, live, (BlobId::NONE, VersionData::Bytes(bytes)))
+    let is_overwrite = admit(cx, command, revisions)?.is_some();
+    create(cx, command, revisions, is_overwrite, VersionData::Bytes(bytes))
 }
 
 /// Checks the mode and the conditions of a write. Returns the version that was readable before the write.
@@ -129,58 +181,37 @@ pub(crate) fn admit(
     Ok(revisions.live(cx)?)
 }
 
+/// Creates the newest version of an object, for a write that [`admit`] has accepted.
 pub(crate) fn create(
     cx: &mut ApplyContext,
     command: &StoreObject,
     revisions: &mut ObjectRevisions,
-    live: bool,
-    (blob, source): (BlobId, VersionData),
+    is_overwrite: bool,
+    data: VersionData,
 ) -> Result<StoredVersion, ApplyError> {
-    let (id, name) = (&command.container, &command.object);
-    let versioning = revisions.container.versioning;
-    if versioning == Versioning::Disabled && live {
-        let container = &revisions.container.name;
-        return Err(Reason::OverwriteForbidden {
-            object: name.clone(),
-            container: container.clone(),
-        }
-        .into());
+    if is_overwrite && revisions.container.versioning == Versioning::Disabled {
+        let object = command.object.clone();
+        let container = revisions.container.name.clone();
+        return Err(Reason::OverwriteForbidden { object, container }.into());
     }
+    let blob = data.blob();
     let content = command.content_id.unwrap_or(blob.into());
-    check_content_id(cx, id, &content)?;
-    let before = quota_bytes(revisions.container);
+    check_content_id(cx, &command.container, &content)?;
+
+    // The replaced revisions go first, so that their bytes no longer count against the quota.
+    let used_before = quota_bytes(revisions.container);
     let version = revisions.next_version(cx);
     remove_replaced(cx, command, revisions)?;
-    let kind =
-        if let VersionData::Parts(_) = source { EventKind::Completed } else { EventKind::Stored };
-    let overhead = match &source {
-        VersionData::Parts(parts) => parts.overhead()?,
-        _ => validate::overhead(cx.is_authenticated(&command.extras.protection), command.size)?,
-    };
-    let body = match source {
-        VersionData::Extents(added) => {
-            check_quota(revisions.container, command.size - overhead, before)?;
-            transitions::unify(
-                cx,
-                revisions.object.at(version),
-                &command.policy,
-                added.policies(),
-            )?;
-            VersionBody::Extents(extents::write(cx, revisions.object.at(version), &[], added)?)
-        }
-        VersionData::Bytes(bytes) => {
-            check_quota(revisions.container, command.size - overhead, before)?;
-            inline::write(cx, revisions.object.at(version), bytes)?
-        }
-        // The parts already count against the quota.
-        VersionData::Parts(parts) => {
-            transitions::unify(cx, revisions.object.at(version), &command.policy, &parts.policies)?;
-            parts.write(cx, revisions.container, version)?
-        }
-    };
-    let numbered = versioning.keeps_versions();
-    let until = command.delete_at.filter(|_| revisions.is_kept_after_expiry(numbered));
+    let overhead = data.overhead(cx, command)?;
+    // Parts have counted against the quota since they were uploaded.
+    if !matches!(data, VersionData::Parts(_)) {
+        check_quota(revisions.container, command.size - overhead, used_before)?;
+    }
+
+    let event_kind = data.event_kind();
+    let body = write_data(cx, command, revisions, version, data)?;
     let (lock, later_retention) = lock::for_new_version(cx, revisions.container, command.lock)?;
+    let blank = VersionRecord::marker(command.policy.clone(), cx.date(), cx.date());
     let record = VersionRecord {
         blob,
         content,
@@ -188,23 +219,68 @@ pub(crate) fn create(
         overhead,
         hash: command.hash,
         md5: command.md5,
-        delete_at: command.delete_at.filter(|_| until.is_none()),
         body,
         notes: command.description.notes.clone(),
         lock,
         later_retention,
-        ..VersionRecord::marker(command.policy.clone(), cx.date(), cx.date())
+        ..blank
     };
-    let id = revisions.container.id_of(version, !numbered);
+    let stored = add_version(cx, command, revisions, version, record)?;
+    event::record_write(cx, revisions, event_kind, version, command.extras.cause.as_ref())?;
+    Ok(stored)
+}
+
+/// Writes the records for the data of a new version, and returns the body for its version record.
+fn write_data(
+    cx: &mut ApplyContext,
+    command: &StoreObject,
+    revisions: &mut ObjectRevisions,
+    version: Version,
+    data: VersionData,
+) -> Result<VersionBody, ApplyError> {
+    let target = revisions.object.at(version);
+    match data {
+        VersionData::Extents { extents: added, .. } => {
+            transitions::unify(cx, target, &command.policy, added.policies())?;
+            Ok(VersionBody::Extents(extents::write(cx, target, &[], added)?))
+        }
+        VersionData::Parts(parts) => {
+            transitions::unify(cx, target, &command.policy, &parts.policies)?;
+            Ok(parts.write(cx, revisions.container, version)?)
+        }
+        VersionData::Bytes(bytes) => inline::write(cx, target, bytes),
+    }
+}
+
+/// Adds a version record as the newest revision, with the command's metadata, protection and expiry time.
+fn add_version(
+    cx: &mut ApplyContext,
+    command: &StoreObject,
+    revisions: &mut ObjectRevisions,
+    version: Version,
+    mut record: VersionRecord,
+) -> Result<StoredVersion, ApplyError> {
+    let numbered = revisions.container.versioning.keeps_versions();
+    let expiry = match command.delete_at {
+        None => Expiry::Unspecified,
+        Some(at) if revisions.is_kept_after_expiry(numbered) => Expiry::StopsBeingCurrent(at),
+        Some(at) => Expiry::Deleted(at),
+    };
+    if let Expiry::Deleted(at) = expiry {
+        record.delete_at = Some(at);
+    }
+    // Until the record is added, it does not say whether it is the null revision.
+    let is_null = !numbered;
+    let id = revisions.container.id_of(version, is_null);
     let stored = StoredVersion { id, ..revisions.stored(version, &record) };
+
     revisions.add(cx, numbered, version, record, command.description.clone())?;
     if !command.extras.protection.is_empty() {
         revisions.protect(cx, version, command.extras.protection.clone())?;
     }
-    if until.is_some() {
-        revisions.set_current_until(cx, version, until)?;
+    if let Expiry::StopsBeingCurrent(at) = expiry {
+        revisions.set_current_until(cx, version, Some(at))?;
     }
-    event::record_write(cx, revisions, kind, version, command.extras.cause.as_ref())?;
     Ok(stored)
 }
 
@@ -214,17 +290,24 @@ fn remove_replaced(
     command: &StoreObject,
     revisions: &mut ObjectRevisions,
 ) -> Result<(), ApplyError> {
+    if command.mode == CommitMode::Keep {
+        return Ok(());
+    }
     let grace = command.delete_grace;
     let replaced = match revisions.container.versioning {
-        _ if command.mode == CommitMode::Keep => None,
-        Versioning::Suspended | Versioning::Paused => revisions.replaced(cx)?,
-        Versioning::Disabled if cx.has_links() => revisions.replaced(cx)?,
         Versioning::Newest(kept) => {
+            // The new version will be one of those that are kept.
             return remove_surplus(cx, revisions, kept.saturating_sub(1), grace);
         }
+        Versioning::Suspended | Versioning::Paused => revisions.replaced(cx)?,
+        // Overwrites are forbidden, so this finds only what no read returns, such as an expired version.
+        Versioning::Disabled if cx.has_links() => revisions.replaced(cx)?,
         Versioning::Disabled | Versioning::Unlimited | Versioning::Keep(_) => None,
     };
-    replaced.map_or(Ok(()), |replaced| revisions.remove(cx, replaced, NextCurrent::Newest, grace))
+    if let Some(replaced) = replaced {
+        revisions.remove(cx, replaced, NextCurrent::Newest, grace)?;
+    }
+    Ok(())
 }
 
 /// Removes the revisions older than the newest `kept` versions, oldest first, within the work limit of one command. The
@@ -243,8 +326,10 @@ fn remove_surplus(
         if cost > remove::MAX_REMOVED_METACHUNKS {
             break;
         }
+        // An earlier removal may have changed this record, so it is read again.
         let Some(revision) = revisions.find(cx, *version)? else { continue };
-        cost += remove::removal_cost(&revision.1);
+        let (_, record) = &revision;
+        cost += remove::removal_cost(record);
         event::record_removal(cx, revisions, &revision, event::AUTOMATIC)?;
         revisions.remove(cx, revision, NextCurrent::None, grace)?;
     }
@@ -257,58 +342,96 @@ fn append(
     command: &StoreObject,
     revisions: &mut ObjectRevisions,
     live: StoredRevision,
-    (blob, added): (BlobId, &CheckedExtents),
+    blob: BlobId,
+    added: &CheckedExtents,
 ) -> Result<StoredVersion, ApplyError> {
-    let name = &command.object;
     revisions.check_resizable(cx, &live)?;
     let mut description = revisions.description(cx, &live)?;
     let (version, mut record) = live;
-    lock::permit(cx, (name, version), &record, false)?;
-    let VersionBody::Extents(extents) = &mut record.body else {
-        return Err(without_extents(name, &record).into());
-    };
-    if command.content_id.is_some_and(|content| content != record.content) {
-        let existing = record.content;
-        return Err(
-            Reason::AppendChangesContentId { object: name.clone(), content: existing }.into()
-        );
-    }
+    lock::permit(cx, (&command.object, version), &record, false)?;
+    check_appendable(command, &record)?;
     check_quota(revisions.container, command.size, quota_bytes(revisions.container))?;
-    let written = extents::write(cx, revisions.object.at(version), extents, added)?;
-    if written.is_empty() {
-        // No extent records that the blob was committed, so a tombstone must.
-        blob::write_tombstone(cx, &blob, true)?;
-    } else if record.size == 0 {
-        (record.hash, record.md5) = (command.hash, command.md5);
-    } else {
-        (record.hash, record.md5) = (None, None);
+
+    append_data(cx, command, revisions.object.at(version), &mut record, blob, added)?;
+    append_metadata(command, &mut description)?;
+    let expiry = match command.delete_at {
+        None => Expiry::Unspecified,
+        Some(at) if revisions.current_until().is_some() => Expiry::StopsBeingCurrent(at),
+        Some(at) => Expiry::Deleted(at),
+    };
+    if let Expiry::Deleted(at) = expiry {
+        record.delete_at = Some(at);
     }
-    extents.extend(written);
-    transitions::unify(cx, revisions.object.at(version), &record.policy, added.policies())?;
-    record.size = record.size.saturating_add(command.size);
-    revisions::data_changed(cx, &mut record);
-    let until = revisions.current_until().and(command.delete_at);
-    record.delete_at = command.delete_at.filter(|_| until.is_none()).or(record.delete_at);
-    description.checksum.take_if(|_| command.size > 0);
-    description.properties.extend(command.description.properties.clone());
-    description.headers.extend(command.description.headers.clone());
-    validate::description(&description)?;
+
     let stored = revisions.stored(version, &record);
     revisions.change(cx, (version, record), Some(description))?;
-    if until.is_some() {
-        revisions.set_current_until(cx, version, until)?;
+    if let Expiry::StopsBeingCurrent(at) = expiry {
+        revisions.set_current_until(cx, version, Some(at))?;
     }
     event::record_write(cx, revisions, EventKind::Stored, version, command.extras.cause.as_ref())?;
     Ok(stored)
 }
 
+/// Rejects an append unless the version consists of extents, and keeps its content id.
+fn check_appendable(command: &StoreObject, record: &VersionRecord) -> Result<(), Reason> {
+    if !matches!(record.body, VersionBody::Extents(_)) {
+        return Err(without_extents(&command.object, record));
+    }
+    if command.content_id.is_some_and(|content| content != record.content) {
+        let object = command.object.clone();
+        return Err(Reason::AppendChangesContentId { object, content: record.content });
+    }
+    Ok(())
+}
+
+/// Writes the appended extents, and adds them to the version record, which the caller writes.
+fn append_data(
+    cx: &mut ApplyContext,
+    command: &StoreObject,
+    target: VersionRef,
+    record: &mut VersionRecord,
+    blob: BlobId,
+    added: &CheckedExtents,
+) -> Result<(), ApplyError> {
+    let written = extents::write(cx, target, record.extents(), added)?;
+    if written.is_empty() {
+        // No extent records that the blob was committed, so a tombstone must.
+        blob::write_tombstone(cx, &blob, true)?;
+    } else if record.size == 0 {
+        record.hash = command.hash;
+        record.md5 = command.md5;
+    } else {
+        // The hashes of two pieces do not give the hash of the whole.
+        record.hash = None;
+        record.md5 = None;
+    }
+    if let VersionBody::Extents(extents) = &mut record.body {
+        extents.extend(written);
+    }
+    transitions::unify(cx, target, &record.policy, added.policies())?;
+    record.size = record.size.saturating_add(command.size);
+    revisions::data_changed(cx, record);
+    Ok(())
+}
+
+/// Adds the properties and headers of an append to a version's metadata. New data invalidates the checksum.
+fn append_metadata(command: &StoreObject, description: &mut Description) -> Result<(), Reason> {
+    if command.size > 0 {
+        description.checksum = None;
+    }
+    description.properties.extend(command.description.properties.clone());
+    description.headers.extend(command.description.headers.clone());
+    validate::description(description)
+}
+
 /// The reason why a small object, or a version whose data was discarded, cannot be appended to or truncated. The writer
 /// saw extents or no version, so a small object must have been written since.
 pub(crate) fn without_extents(name: &ObjectName, record: &VersionRecord) -> Reason {
-    if record.small_location().is_none() {
-        return Reason::ObjectDrained { object: name.clone() };
+    let object = name.clone();
+    match record.small_location() {
+        Some(_) => Reason::ReplacedBySmallObject { object },
+        None => Reason::ObjectDrained { object },
     }
-    Reason::ReplacedBySmallObject { object: name.clone() }
 }
 
 /// Rejects a content id that another version in the container has.
@@ -328,19 +451,19 @@ pub(crate) fn quota_bytes(container: &ContainerRecord) -> u64 {
     container.usage().bytes
 }
 
-/// Rejects a write of `more` bytes that exceeds the quota. A container that is already over its quota still accepts an
-/// overwrite that leaves it with at most the `before` bytes that it had.
+/// Rejects a write of `size` bytes that exceeds the quota. A container that is already over its quota still accepts an
+/// overwrite that leaves it with at most `used_before`, its bytes before the command.
 pub(crate) fn check_quota(
     container: &ContainerRecord,
-    more: u64,
-    before: u64,
+    size: u64,
+    used_before: u64,
 ) -> Result<(), Reason> {
-    let bytes = quota_bytes(container).saturating_add(more);
-    match container.quota {
-        Some(quota) if bytes > quota && bytes > before => {
-            let (used, container) = (quota_bytes(container), container.name.clone());
-            Err(Reason::ByteLimitExceeded { container, quota, used, size: more })
-        }
-        _ => Ok(()),
+    let Some(quota) = container.quota else { return Ok(()) };
+    let used = quota_bytes(container);
+    let used_after = used.saturating_add(size);
+    if used_after > quota && used_after > used_before {
+        let container = container.name.clone();
+        return Err(Reason::ByteLimitExceeded { container, quota, used, size });
     }
+    Ok(())
 }
