@@ -2,12 +2,84 @@
 
 use super::revisions::ObjectRevisions;
 use crate::{
+    Fatal,
     error::ApplyError,
     kv::objects::version::{StoredRevision, VersionRecord},
     machine::ApplyContext,
     reason::Reason,
 };
-use model::{Condition, MAX_CONDITIONS, ObjectName, Precondition, Rules, Which, level};
+use model::{Condition, MAX_CONDITIONS, ObjectName, Precondition, Rules, Version, Which, level};
+
+/// Whether a delete marker meets [`Condition::Present`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Markers {
+    Present,
+    Absent,
+}
+
+/// The facts about the addressed revision that conditions ask for.
+struct AddressedRevision {
+    /// `None` if the revision is missing or has expired.
+    revision: Option<StoredRevision>,
+    is_present: bool,
+    /// Whether the revision exists, and is neither the current nor the newest one.
+    is_covered: bool,
+    /// When the version stops being current or else expires, in seconds since 1970.
+    ends_at: Option<u64>,
+}
+
+impl AddressedRevision {
+    const MISSING: Self =
+        Self { revision: None, is_present: false, is_covered: false, ends_at: None };
+
+    fn read(
+        cx: &ApplyContext,
+        revisions: &ObjectRevisions,
+        which: Which,
+        markers: Markers,
+    ) -> Result<Self, Fatal> {
+        let revision = revisions.visible(cx, which)?;
+        let current = revisions.current(cx)?;
+        let Some((number, record)) = revision else { return Ok(Self::MISSING) };
+        // A version that only an unconfirmed jump of the clock has expired must not be replaced as absent.
+        if record.is_expired(cx.undoubted_clock(&record)) {
+            return Ok(Self::MISSING);
+        }
+        let is_current = current.is_some_and(|(current, _)| current == number);
+        let is_newest = revisions.newest().is_some_and(|(newest, _)| *newest == number);
+        let is_covered = !is_current && !is_newest;
+        let is_present = !record.is_marker() || markers == Markers::Present;
+        let ends_at = if record.is_marker() {
+            None
+        } else if is_current {
+            revisions.current_until().or(record.delete_at)
+        } else {
+            record.delete_at
+        };
+        Ok(Self { revision: Some((number, record)), is_present, is_covered, ends_at })
+    }
+
+    fn number(&self) -> Option<Version> {
+        self.revision.as_ref().map(|(number, _)| *number)
+    }
+
+    /// The record, unless the revision is a delete marker.
+    fn version(&self) -> Option<&VersionRecord> {
+        match &self.revision {
+            Some((_, record)) if !record.is_marker() => Some(record),
+            _ => None,
+        }
+    }
+
+    /// The rejection for a condition that does not hold.
+    fn rejection(&self, name: &ObjectName, which: Which) -> Reason {
+        if self.is_present {
+            unmet(name, self.revision.as_ref())
+        } else {
+            Reason::missing_object(name, which)
+        }
+    }
+}
 
 /// Rejects a command unless all its conditions hold for a revision.
 pub(crate) fn check(
@@ -16,7 +88,7 @@ pub(crate) fn check(
     which: Which,
     conditions: &[Condition],
 ) -> Result<(), ApplyError> {
-    check_all(cx, revisions, which, conditions, false)
+    check_all(cx, revisions, which, conditions, Markers::Absent)
 }
 
 /// As [`check`], for a removal. By the rules of S3, a delete marker counts as a version without data.
@@ -26,7 +98,11 @@ pub(crate) fn check_removal(
     which: Which,
     conditions: &[Condition],
 ) -> Result<(), ApplyError> {
-    check_all(cx, revisions, which, conditions, revisions.rules == Rules::S3)
+    let markers = match revisions.rules {
+        Rules::S3 => Markers::Present,
+        Rules::Swift => Markers::Absent,
+    };
+    check_all(cx, revisions, which, conditions, markers)
 }
 
 fn check_all(
@@ -34,7 +110,7 @@ fn check_all(
     revisions: &ObjectRevisions,
     which: Which,
     conditions: &[Condition],
-    markers: bool,
+    markers: Markers,
 ) -> Result<(), ApplyError> {
     if conditions.is_empty() {
         return Ok(());
@@ -42,44 +118,36 @@ fn check_all(
     if conditions.len() > MAX_CONDITIONS {
         return Err(Reason::TooManyConditions.into());
     }
-    // A version that only an unconfirmed jump of the clock has expired must not be replaced as absent.
-    let is_expired = |record: &VersionRecord| record.is_expired(cx.undoubted_clock(record));
-    let revision = revisions.visible(cx, which)?.filter(|(_, record)| !is_expired(record));
-    let number = revision.as_ref().map(|(version, _)| *version);
-    let version = revision.as_ref().map(|(_, record)| record).filter(|record| !record.is_marker());
-    let is_present = version.is_some() || markers && revision.is_some();
-    let is_current = revisions.current(cx)?.map(|(current, _)| current) == number;
-    let is_newest = revisions.newest().map(|(newest, _)| *newest) == number;
+    let addressed = AddressedRevision::read(cx, revisions, which, markers)?;
+    let version = addressed.version();
     let has_etag = |etag: &str| version.is_some_and(|record| matches_etag(cx, record, etag));
-    let expires_at = |record: &VersionRecord| {
-        revisions.current_until().filter(|_| is_current).or(record.delete_at)
-    };
     for condition in conditions {
         let holds = match condition {
             Condition::Absent => version.is_none(),
-            Condition::Present => is_present,
-            Condition::Version(expected) => number == Some(*expected),
+            Condition::Present => addressed.is_present,
+            Condition::Version(expected) => addressed.number() == Some(*expected),
             Condition::Etag(expected) => has_etag(expected),
             Condition::NotEtag(excluded) => !has_etag(excluded),
-            Condition::Modified(at) => {
-                version.is_some_and(|record| record.modified / 1_000_000 == *at)
+            Condition::Modified(seconds) => {
+                version.is_some_and(|record| record.modified / 1_000_000 == *seconds)
             }
             Condition::Size(bytes) => version.is_some_and(|record| record.clear_size() == *bytes),
-            Condition::EndsAt(at) => version.and_then(expires_at) == Some(*at),
-            Condition::Covered => revision.is_some() && !is_current && !is_newest,
-            Condition::Latest(latest) => check_latest(cx, revisions, latest).map(|()| true)?,
-        };
-        match (holds, is_present) {
-            (true, _) => {}
-            (false, true) => return Err(unmet(revisions.object.name, revision.as_ref()).into()),
-            (false, false) => {
-                return Err(Reason::missing_object(revisions.object.name, which).into());
+            Condition::EndsAt(at) => addressed.ends_at == Some(*at),
+            Condition::Covered => addressed.is_covered,
+            // This condition is on the current version, and has its own rejection.
+            Condition::Latest(precondition) => {
+                check_latest(cx, revisions, precondition)?;
+                continue;
             }
+        };
+        if !holds {
+            return Err(addressed.rejection(revisions.object.name, which).into());
         }
     }
     Ok(())
 }
 
+/// Whether `expected` is the version's ETag, or the substitute that S3 shows for a version without an MD5.
 fn matches_etag(cx: &ApplyContext, record: &VersionRecord, expected: &str) -> bool {
     let is_expected = |etag: String| etag.eq_ignore_ascii_case(expected);
     let stored_etag = record.notes.etag.clone().or_else(|| record.content_etag());
@@ -105,13 +173,14 @@ pub(crate) fn check_latest(
     let latest = revisions.current(cx)?;
     let met = match condition {
         Precondition::None => true,
-        Precondition::Absent => {
-            let clock = latest.as_ref().map_or(0, |(_, record)| cx.undoubted_clock(record));
-            is_absent(latest.as_ref(), clock)
-        }
+        Precondition::Absent => match &latest {
+            Some((_, record)) => is_absent(latest.as_ref(), cx.undoubted_clock(record)),
+            None => true,
+        },
         Precondition::Version(expected) => {
-            [latest.as_ref().map(|(version, _)| *version), revisions.pointer]
-                .contains(&Some(*expected))
+            let is_current = latest.as_ref().is_some_and(|(version, _)| version == expected);
+            // The caller may have seen a release 0.1 pointer as the latest version.
+            is_current || revisions.pointer == Some(*expected)
         }
         Precondition::Etag(expected) => {
             let etag = latest.as_ref().and_then(|(_, record)| record.content_etag());
@@ -121,14 +190,17 @@ pub(crate) fn check_latest(
     if met { Ok(()) } else { Err(unmet(revisions.object.name, latest.as_ref()).into()) }
 }
 
+/// The rejection that tells the caller what was found in place of the expected revision.
 fn unmet(name: &ObjectName, revision: Option<&StoredRevision>) -> Reason {
     let object = name.clone();
     let Some((version, record)) = revision else {
         return Reason::ConditionOnMissingObject { object };
     };
     let version = *version;
+    if record.is_marker() {
+        return Reason::ConditionOnDeletedObject { object, version };
+    }
     match record.content_etag() {
-        _ if record.is_marker() => Reason::ConditionOnDeletedObject { object, version },
         Some(etag) => Reason::ConditionOnEtag { object, version, etag },
         None => Reason::ConditionOnVersion { object, version },
     }

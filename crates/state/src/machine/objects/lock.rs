@@ -48,21 +48,24 @@ pub(crate) fn permit_retention(
     if bypass && mode == LockMode::Governance {
         return Ok(());
     }
-    let seconds = until.saturating_sub(cx.expiry_clock() / 1_000_000);
+    let object = name.clone();
+    let seconds_left = |clock: u64| until.saturating_sub(clock / 1_000_000);
+    let clock = cx.expiry_clock();
     let undoubted_clock = cx.undoubted_clock(record);
-    if seconds == 0 && undoubted_clock < cx.expiry_clock() {
-        let seconds = until.saturating_sub(undoubted_clock / 1_000_000);
-        return Err(Reason::RetentionEndedInJump { object: name.clone(), version, seconds });
+    let ended_in_unconfirmed_jump = seconds_left(clock) == 0 && undoubted_clock < clock;
+    if ended_in_unconfirmed_jump {
+        let seconds = seconds_left(undoubted_clock);
+        return Err(Reason::RetentionEndedInJump { object, version, seconds });
     }
-    Err(Reason::UnderRetention { object: name.clone(), version, mode, seconds })
+    Err(Reason::UnderRetention { object, version, mode, seconds: seconds_left(clock) })
 }
 
 /// How to know whether a conversion lowers redundancy.
 #[derive(Clone, Copy)]
 pub(crate) enum Rating<'a> {
-    /// It does if the new code has less parity.
+    /// Redundancy falls if the new code has less parity.
     ByParity,
-    /// It does for these blobs: [`RatedConversion::weakened`](crate::RatedConversion::weakened).
+    /// Redundancy falls for these blobs: [`RatedConversion::weakened`](crate::RatedConversion::weakened).
     Weakens(&'a BTreeSet<BlobId>),
 }
 
@@ -77,7 +80,11 @@ impl Rating<'_> {
 
     /// Whether inline data gets less redundancy than its policy promised.
     pub(crate) fn weakens_inline(self) -> bool {
-        matches!(self, Self::Weakens(blobs) if blobs.contains(&BlobId::NONE))
+        match self {
+            Self::ByParity => false,
+            // Inline data has no blob, and is listed as `NONE`.
+            Self::Weakens(blobs) => blobs.contains(&BlobId::NONE),
+        }
     }
 }
 
@@ -107,31 +114,41 @@ pub(crate) fn for_new_version(
     if !requested.is_empty() {
         check_requested(cx, container, requested.retention)?;
     }
-    let default = container.lock.and_then(|lock| lock.default);
-    let (None, Some(default)) = (requested.retention, default) else {
+    if requested.retention.is_some() {
+        return Ok((requested, None));
+    }
+    let Some(default) = container.lock.and_then(|lock| lock.default) else {
         return Ok((requested, None));
     };
-    let end = |start: u64| start.div_ceil(1_000_000) + default.period.seconds();
+    let end_seconds = |start: u64| start.div_ceil(1_000_000) + default.period.seconds();
     let start = cx.retention_start(container)?;
-    let retention = Some(Retention { mode: default.mode, until: end(start) });
-    let later = LaterRetention { start: cx.now(), until: end(cx.now()) };
-    Ok((Lock { retention, ..requested }, is_future(later.start, start).then_some(later)))
+    let retention = Retention { mode: default.mode, until: end_seconds(start) };
+    let lock = Lock { retention: Some(retention), ..requested };
+
+    // If log time is ahead of the clock, either may be the wrong one. So the period is also counted from log time.
+    let log_time = cx.now();
+    if is_future(log_time, start) {
+        let later = LaterRetention { start: log_time, until: end_seconds(log_time) };
+        return Ok((lock, Some(later)));
+    }
+    Ok((lock, None))
 }
 
 /// The last second of the year 9999. Later times cannot be formatted, and are probably milliseconds by mistake.
 const MAX_RETAIN_UNTIL: u64 = 253_402_300_799;
 
+/// Rejects a lock in a container without object lock, and a retention that has ended or ends too late.
 fn check_requested(
     cx: &ApplyContext,
     container: &ContainerRecord,
     requested: Option<Retention>,
 ) -> Result<(), Reason> {
     if container.lock.is_none() {
-        let name = &container.name;
-        return Err(Reason::ObjectLockOff { container: name.clone() });
+        return Err(Reason::ObjectLockOff { container: container.name.clone() });
     }
-    let allowed = cx.expiry_clock() / 1_000_000 + 1..=MAX_RETAIN_UNTIL;
-    if requested.is_some_and(|retention| !allowed.contains(&retention.until)) {
+    let Some(retention) = requested else { return Ok(()) };
+    let now_seconds = cx.expiry_clock() / 1_000_000;
+    if retention.until <= now_seconds || retention.until > MAX_RETAIN_UNTIL {
         return Err(Reason::InvalidRetentionEnd);
     }
     Ok(())
@@ -150,12 +167,16 @@ pub(crate) fn check_copied(container: &ContainerRecord, lock: Lock) -> Result<()
 
 /// Whether a new retention has the mode of the old one, and lasts at least as long.
 pub(crate) fn extends(old: Option<Retention>, new: Option<Retention>) -> bool {
-    old.zip(new).is_some_and(|(old, new)| new.mode == old.mode && new.until >= old.until)
+    match (old, new) {
+        (Some(old), Some(new)) => new.mode == old.mode && new.until >= old.until,
+        _ => false,
+    }
 }
 
+/// Rejects a default retention with an invalid period.
 pub(crate) fn check_default(lock: ContainerLock) -> Result<(), Reason> {
-    let checked = lock.default.map_or(Ok(()), |default| default.period.check());
-    checked.map_err(|_| Reason::InvalidDefaultRetention)
+    let Some(default) = lock.default else { return Ok(()) };
+    default.period.check().map_err(|_| Reason::InvalidDefaultRetention)
 }
 
 /// Rejects object lock in a container that keeps no versions.
@@ -166,32 +187,46 @@ pub(crate) fn check_versioning(container: &ContainerRecord) -> Result<(), Reason
     Err(Reason::LockNeedsVersioning { container: container.name.clone() })
 }
 
+/// Sets the object lock of an existing container, or creates a container with object lock.
 pub(crate) fn lock_container(
     cx: &mut ApplyContext,
     command: &LockContainer,
 ) -> Result<CommandResponse, ApplyError> {
-    let (LockContainer::Existing(_, lock) | LockContainer::New(_, lock)) = command;
-    check_default(*lock)?;
-    let (id, created) = match command {
-        LockContainer::Existing(id, _) => (*id, false),
-        LockContainer::New(new, _) => match container::create(cx, new)? {
-            CommandResponse::Created { created: true } => {
-                (ContainerId::of(&new.account, &new.container), true)
+    match command {
+        LockContainer::Existing(id, lock) => {
+            check_default(*lock)?;
+            set_container_lock(cx, id, *lock)?;
+            Ok(CommandResponse::Created { created: false })
+        }
+        LockContainer::New(new, lock) => {
+            check_default(*lock)?;
+            let response = container::create(cx, new)?;
+            // A container that already existed stays as it is.
+            if matches!(response, CommandResponse::Created { created: true }) {
+                set_container_lock(cx, &ContainerId::of(&new.account, &new.container), *lock)?;
             }
-            exists => return Ok(exists),
-        },
-    };
-    let mut container = container::configurable(cx, &id)?;
-    if container.lock != Some(*lock) {
-        source::interrupt(&mut cx.txn, &id, cx.partition.log_time)?;
+            Ok(response)
+        }
     }
-    container.lock = Some(*lock);
-    container.modified = cx.latest_date(&container);
-    check_versioning(&container)?;
-    container::save(cx, &id, &container)?;
-    Ok(CommandResponse::Created { created })
 }
 
+fn set_container_lock(
+    cx: &mut ApplyContext,
+    id: &ContainerId,
+    lock: ContainerLock,
+) -> Result<(), ApplyError> {
+    let mut container = container::configurable(cx, id)?;
+    if container.lock != Some(lock) {
+        // Replication must send the new setting before any later object.
+        source::interrupt(&mut cx.txn, id, cx.partition.log_time)?;
+    }
+    container.lock = Some(lock);
+    container.modified = cx.latest_date(&container);
+    check_versioning(&container)?;
+    container::save(cx, id, &container)
+}
+
+/// Changes the retention or the legal hold of a version.
 pub(crate) fn lock_object(
     cx: &mut ApplyContext,
     command: &LockObject,
@@ -202,13 +237,17 @@ pub(crate) fn lock_object(
         condition::check(cx, revisions, command.which, &command.conditions)?;
         let (version, mut record) = revisions.unexpired(cx, command.which)?;
         if let Some(requested) = command.retention {
-            if !extends(record.lock_at(cx.expiry_clock()).retention, requested) {
+            // A retention may always be extended. Any other change needs the same permission as a removal.
+            let existing = record.lock_at(cx.expiry_clock()).retention;
+            if !extends(existing, requested) {
                 permit_retention(cx, (object.name, version), &record, command.bypass)?;
                 record.later_retention = None;
             }
             record.lock.retention = requested;
         }
-        record.lock.hold = command.hold.unwrap_or(record.lock.hold);
+        if let Some(hold) = command.hold {
+            record.lock.hold = hold;
+        }
         let stored = revisions.stored(version, &record);
         revisions.change(cx, (version, record), None)?;
         Ok(CommandResponse::Stored(stored))

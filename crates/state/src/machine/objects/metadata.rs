@@ -11,8 +11,39 @@ use crate::{
     machine::{ApplyContext, validate},
     reason::Reason,
 };
-use model::{Description, EventKind, Notes, Protection, Rules, Which, redirects_of};
+use model::{Description, EventKind, Notes, Protection, Rules, Version, Which, redirects_of};
 
+/// What a command's `delete_at` changes. Times are in seconds since 1970, and `None` means never.
+#[derive(Clone, Copy)]
+enum ExpiryChange {
+    Unchanged,
+    /// The time at which the version is deleted.
+    DeleteAt(Option<u64>),
+    /// The time at which the version stops being current. The version itself is kept.
+    CurrentUntil(Option<u64>),
+}
+
+impl ExpiryChange {
+    /// Interprets a command's `delete_at` for the revision that `which` addresses.
+    fn of(
+        delete_at: Option<Option<u64>>,
+        revisions: &ObjectRevisions,
+        which: Which,
+        revision: &StoredRevision,
+    ) -> Self {
+        let Some(time) = delete_at else { return Self::Unchanged };
+        let (version, record) = revision;
+        let numbered = !record.is_null(*version);
+        let replaces_current_until = which == Which::Current && revisions.current_until().is_some();
+        if revisions.is_kept_after_expiry(numbered) || replaces_current_until {
+            Self::CurrentUntil(time)
+        } else {
+            Self::DeleteAt(time)
+        }
+    }
+}
+
+/// Changes the metadata, the expiry time and the ACL of a version.
 pub(crate) fn set_metadata(
     cx: &mut ApplyContext,
     command: &DescribeObject,
@@ -20,19 +51,21 @@ pub(crate) fn set_metadata(
     let object = ObjectAddress { container: &command.container, name: &command.object };
     revisions::edit(cx, object, command.rules, |cx, revisions| {
         condition::check(cx, revisions, command.which, &command.conditions)?;
-        let mut revision = revisions.unexpired(cx, command.which)?;
-        let change = |before| command.changes.clone().apply_to(before);
-        apply(cx, revisions, (command.which, &mut revision), change, command.delete_at)?;
+        let revision = revisions.unexpired(cx, command.which)?;
+        let before = revisions.description(cx, &revision)?;
+        let after = command.changes.clone().apply_to(before.clone());
+        let expiry = ExpiryChange::of(command.delete_at, revisions, command.which, &revision);
+        let changed = apply(cx, revisions, revision, before, after, expiry)?;
+        let (version, record) = &changed;
         if let Some(grants) = command.grants.clone() {
-            let protection = Protection { grants, ..revisions.protection(cx, &revision)? };
-            revisions.protect(cx, revision.0, protection)?;
+            let protection = Protection { grants, ..revisions.protection(cx, &changed)? };
+            revisions.protect(cx, *version, protection)?;
         }
-        Ok(CommandResponse::Stored(revisions.stored(revision.0, &revision.1)))
+        Ok(CommandResponse::Stored(revisions.stored(*version, record)))
     })
 }
 
-/// Changes metadata given in the flat form of release 0.1. A command without changes touches the version, which emits
-/// its creation event again.
+/// Changes metadata given in the flat form of release 0.1. A command without changes touches the version.
 pub(crate) fn update(
     cx: &mut ApplyContext,
     command: &UpdateObject,
@@ -40,87 +73,112 @@ pub(crate) fn update(
     let object = ObjectAddress { container: &command.container, name: &command.object };
     revisions::edit(cx, object, Rules::S3, |cx, revisions| {
         condition::check_latest(cx, revisions, &command.precondition)?;
-        let mut revision = revisions.version(cx, command.version.into())?;
+        let which = Which::from(command.version);
+        let revision = revisions.version(cx, which)?;
         if command.is_empty() {
-            lock::permit(cx, (object.name, revision.0), &revision.1, false)?;
-            revisions::metadata_changed(cx, &mut revision.1);
-            let version = revision.0;
-            let kind =
-                if revision.1.is_multipart() { EventKind::Completed } else { EventKind::Stored };
-            revisions.change(cx, revision, None)?;
-            if cx.has_touch_events() {
-                event::record_write(cx, revisions, kind, version, None)?;
-            }
-            return Ok(CommandResponse::Done);
+            touch(cx, revisions, revision)?;
+        } else {
+            let before = revisions.description(cx, &revision)?;
+            let after = with_flat_changes(before.clone(), command);
+            let expiry = ExpiryChange::of(command.delete_at, revisions, which, &revision);
+            apply(cx, revisions, revision, before, after, expiry)?;
         }
-        let change = |mut new: Description| {
-            new.set_flat_properties(command.properties.apply_to(new.flat_properties()));
-            if let Some((media_type, notes)) = command.mime_type.as_deref().map(Notes::split) {
-                (new.media_type, new.notes) = (media_type.to_owned(), notes);
-            }
-            new
-        };
-        apply(cx, revisions, (command.version.into(), &mut revision), change, command.delete_at)?;
         Ok(CommandResponse::Done)
     })
 }
 
-/// `delete_at` sets when the version stops being current in two cases: Swift's rules keep the version, or the request
-/// addresses the object and the object already has such a time. Otherwise the version itself expires then.
-fn apply(
+/// Marks a version as modified now, and emits its creation event again.
+fn touch(
     cx: &mut ApplyContext,
     revisions: &mut ObjectRevisions,
-    (which, revision): (Which, &mut StoredRevision),
-    change: impl FnOnce(Description) -> Description,
-    delete_at: Option<Option<u64>>,
+    revision: StoredRevision,
 ) -> Result<(), ApplyError> {
-    let version = revision.0;
-    let is_kept = revisions.is_kept_after_expiry(!revision.1.is_null(version))
-        || which == Which::Current && revisions.current_until().is_some();
-    let Some(until) = delete_at.filter(|_| is_kept) else {
-        return write(cx, revisions, revision, change, delete_at);
-    };
-    write(cx, revisions, revision, change, Some(None))?;
-    let is_current = revisions.current(cx)?.is_some_and(|(current, _)| current == version);
-    if is_current && until != revisions.current_until() {
-        revisions.set_current_until(cx, version, until)?;
-    } else if !is_current && until.is_some() {
-        return Err(Reason::VersionNotCurrent { version }.into());
+    let (version, mut record) = revision;
+    lock::permit(cx, (revisions.object.name, version), &record, false)?;
+    revisions::metadata_changed(cx, &mut record);
+    let kind = if record.is_multipart() { EventKind::Completed } else { EventKind::Stored };
+    revisions.change(cx, (version, record), None)?;
+    if cx.has_touch_events() {
+        event::record_write(cx, revisions, kind, version, None)?;
     }
     Ok(())
 }
 
-/// Changing tags does not count as a modification. In a locked version, only the tags and the expiry time can change.
-fn write(
+/// Applies changes in the flat form, where the properties include the headers, and the media type includes the listing
+/// attributes.
+fn with_flat_changes(mut description: Description, command: &UpdateObject) -> Description {
+    let properties = command.properties.apply_to(description.flat_properties());
+    description.set_flat_properties(properties);
+    if let Some(flat_media_type) = &command.mime_type {
+        let (media_type, notes) = Notes::split(flat_media_type);
+        description.media_type = media_type.to_owned();
+        description.notes = notes;
+    }
+    description
+}
+
+/// Changes a version's metadata from `before` to `after`, and its expiry time. Returns the revision with its new times.
+fn apply(
     cx: &mut ApplyContext,
     revisions: &mut ObjectRevisions,
-    revision: &mut StoredRevision,
-    change: impl FnOnce(Description) -> Description,
-    delete_at: Option<Option<u64>>,
-) -> Result<(), ApplyError> {
-    let before = revisions.description(cx, revision)?;
-    let mut after = change(before.clone());
-    if revision.1.is_multipart() {
+    revision: StoredRevision,
+    before: Description,
+    mut after: Description,
+    expiry: ExpiryChange,
+) -> Result<StoredRevision, ApplyError> {
+    let (version, mut record) = revision;
+    if record.is_multipart() {
         // A multipart object has no other ETag, and callers replace the listing attributes together with the media
         // type.
         after.notes.etag.clone_from(&before.notes.etag);
     }
     validate::description(&after)?;
-    let (version, record) = revision;
-    let delete_at = delete_at.unwrap_or(record.delete_at);
-    if after == before && delete_at == record.delete_at {
-        return Ok(());
+    let delete_at = match expiry {
+        ExpiryChange::Unchanged => record.delete_at,
+        ExpiryChange::DeleteAt(time) => time,
+        ExpiryChange::CurrentUntil(_) => None,
+    };
+    let changes_delete_at = delete_at != record.delete_at;
+    let changes_tags = after.tags != before.tags;
+    let changes_redirects = redirects_of(&after.properties) != redirects_of(&before.properties);
+    let only_retagged = Description { tags: after.tags.clone(), ..before };
+    let changes_other_metadata = after != only_retagged;
+
+    if changes_redirects {
+        revisions::served_data_changed(cx, &mut record);
     }
-    if redirects_of(&after.properties) != redirects_of(&before.properties) {
-        revisions::served_data_changed(cx, record);
+    // In a locked version, only the tags and the expiry time can change.
+    if changes_other_metadata {
+        lock::permit(cx, (revisions.object.name, version), &record, false)?;
     }
-    let modifies = after != Description { tags: after.tags.clone(), ..before };
-    if modifies {
-        lock::permit(cx, (revisions.object.name, *version), record, false)?;
-    }
-    if modifies || delete_at != record.delete_at {
+    // Changing tags does not count as a modification.
+    let is_modified = changes_other_metadata || changes_delete_at;
+    if is_modified {
         record.delete_at = delete_at;
-        revisions::metadata_changed(cx, record);
+        revisions::metadata_changed(cx, &mut record);
     }
-    Ok(revisions.change(cx, revision.clone(), Some(after))?)
+    if is_modified || changes_tags {
+        revisions.change(cx, (version, record.clone()), Some(after))?;
+    }
+    if let ExpiryChange::CurrentUntil(until) = expiry {
+        set_current_until(cx, revisions, version, until)?;
+    }
+    Ok((version, record))
+}
+
+/// Sets when a version stops being current. A version that is not current accepts only `None`, which changes nothing.
+fn set_current_until(
+    cx: &mut ApplyContext,
+    revisions: &mut ObjectRevisions,
+    version: Version,
+    until: Option<u64>,
+) -> Result<(), ApplyError> {
+    let is_current = revisions.current(cx)?.is_some_and(|(current, _)| current == version);
+    if !is_current && until.is_some() {
+        return Err(Reason::VersionNotCurrent { version }.into());
+    }
+    if is_current && until != revisions.current_until() {
+        revisions.set_current_until(cx, version, until)?;
+    }
+    Ok(())
 }
