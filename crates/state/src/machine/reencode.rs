@@ -1,4 +1,5 @@
-//! Replaces an extent, or its tail, with a blob that holds the same bytes in another code.
+//! Replaces an extent, or its tail, with a blob that holds the same bytes in another code. The new blob is called a
+//! *segment*. The extent belongs to a version, or to a part of a multipart upload.
 
 use super::{
     ApplyContext,
@@ -11,7 +12,7 @@ use super::{
     objects::lock::{self, Rating},
 };
 use crate::{
-    CommandResponse, METACHUNKS_PER_PAGE, PartId, ReplaceExtent,
+    CommandResponse, CommitExtent, METACHUNKS_PER_PAGE, PartId, ReplaceExtent,
     error::ApplyError,
     kv::{
         self,
@@ -25,144 +26,210 @@ use crate::{
         },
         objects::{
             transition,
-            version::{ExtentRecord, VersionBody, VersionRecord},
+            version::{VersionBody, VersionRecord},
         },
     },
     read::OwnedExtent,
     reason::Reason,
 };
+use model::Extent;
 
+/// Applies either of the two commands that share the encoding of `ReplaceExtent`.
 pub(super) fn replace(
     cx: &mut ApplyContext,
     command: &ReplaceExtent,
     rating: Rating,
 ) -> Result<CommandResponse, ApplyError> {
-    let OwnedExtent { owner, extent: old, version } = unchanged(cx, command)?;
-    check_segment(cx, &owner, &old, command)?;
-    // An adoption records a conversion that happened before a restore. The old chunks are gone.
-    if let Some((at, record)) = &version
-        && !command.adopt
-    {
-        let weakens = rating.weakens(&old.blob, old.method, command.extent.method);
-        let policy = &command.extent.policy;
-        lock::permit_conversion(cx, (&at.object, at.version), record, policy, weakens)?;
-    }
-    let new = [command.extent.clone().into()];
-    let added = if command.adopt {
-        recovery::count_adopted(cx, command.extent.chunks().count() as u64)?;
-        extents::check_adopted(cx, &new[0], &command.extent.metachunks)?
-    } else {
-        let added = extents::check_within(cx, &owner.container, &new, METACHUNKS_PER_PAGE)?;
-        let mut metachunks = command.extent.metachunks.iter();
-        if added.dropped() > 0 || metachunks.any(|row| repair::on_lost_volumes(cx, row) != 0) {
-            return Err(Reason::IncompleteSegment.into());
-        }
-        added
-    };
-    // Without a tombstone the old chunks would count as orphans, and could trip the garbage circuit breaker.
-    blob::renew_tombstone(cx, &old.blob)?;
-    if let Some(id) = owner.part {
-        replace_part(cx, (&owner, id), &old, &added, command)?;
-    }
-    let Some((at, before)) = version else { return Ok(CommandResponse::Done) };
-    let (target, mut record) = (VersionRef::from(&at), before.clone());
-    if let (Some(id), VersionBody::Parts { method, .. }) = (owner.part, &mut record.body) {
-        let first = layout::referenced(&cx.txn, &id.upload)?.sizes().find(|(_, size)| *size > 0);
-        if first.is_some_and(|(number, _)| number == id.number) {
-            *method = Some(command.extent.method);
-        }
-    } else {
-        replace_in_version(cx, target, &mut record, &added, command)?;
-    }
     if command.adopt {
-        transitions::unify(cx, target, &command.extent.policy, [&record.policy])?;
-    } else if command.request.is_none() && record.policy == old.policy {
-        record.policy = command.extent.policy.clone();
-    }
-    if record != before {
-        extents::write_version(cx, target, &record)?;
+        adopt(cx, command)?;
+    } else {
+        reencode(cx, command, rating)?;
     }
     Ok(CommandResponse::Done)
 }
 
-/// The old extent, if it and its request are as the worker read them. A backup may hold an open upload that was
-/// completed and re-encoded later, so an adoption needs no version.
-fn unchanged(cx: &ApplyContext, command: &ReplaceExtent) -> Result<OwnedExtent, ApplyError> {
-    let changed = || Reason::ExtentChanged { blob: command.old };
-    let old = OwnedExtent::read(&cx.txn, &command.old)?.ok_or_else(changed)?;
-    let is_wanted = match &old.version {
-        _ if command.adopt => true,
-        Some((at, _)) => transition::requested(&cx.txn, at)? == command.request,
-        None => false,
-    };
-    let is_same = old.extent.metachunk_count == command.old_metachunks
-        && old.extent.policy == command.old_policy;
-    if is_wanted && is_same { Ok(old) } else { Err(changed().into()) }
+/// Replaces data with a segment that a worker has just written.
+fn reencode(
+    cx: &mut ApplyContext,
+    command: &ReplaceExtent,
+    rating: Rating,
+) -> Result<(), ApplyError> {
+    let old = read_old_extent(cx, command)?;
+    let Some((at, before)) = &old.version else { return Err(extent_changed(command)) };
+    if transition::requested(&cx.txn, at)? != command.request {
+        return Err(extent_changed(command));
+    }
+    check_segment(cx, &old, command)?;
+    let new = &command.extent;
+    let weakens = rating.weakens(&old.extent.blob, old.extent.method, new.method);
+    lock::permit_conversion(cx, (&at.object, at.version), before, &new.policy, weakens)?;
+    let segment = [CommitExtent::from(new.clone())];
+    let added = extents::check_within(cx, &old.owner.container, &segment, METACHUNKS_PER_PAGE)?;
+    // A segment replaces readable data only if it needs no repair.
+    let has_lost_chunks = new.metachunks.iter().any(|row| repair::on_lost_volumes(cx, row) != 0);
+    if added.dropped() > 0 || has_lost_chunks {
+        return Err(Reason::IncompleteSegment.into());
+    }
+
+    // Without a tombstone the old chunks would count as orphans, and could trip the garbage circuit breaker.
+    blob::renew_tombstone(cx, &old.extent.blob)?;
+    if let Some(id) = old.owner.part {
+        replace_in_part(cx, id, &old, &added, command)?;
+    }
+    let target = VersionRef::from(at);
+    let mut record = before.clone();
+    update_version(cx, target, &mut record, &old.owner, &added, command)?;
+    // A step towards a redundancy goal has no request, so no `FinishTransition` will set the version's policy.
+    let serves_goal = command.request.is_none();
+    if serves_goal && record.policy == old.extent.policy {
+        record.policy = new.policy.clone();
+    }
+    if record != *before {
+        extents::write_version(cx, target, &record)?;
+    }
+    Ok(())
 }
 
-/// Checks that the new blob has exactly the addresses of the metachunks that it replaces.
+/// Records a conversion that happened after the restored metadata backup was taken. The old chunks are gone, so neither
+/// a lock nor a missing chunk of the segment prevents this.
+fn adopt(cx: &mut ApplyContext, command: &ReplaceExtent) -> Result<(), ApplyError> {
+    let old = read_old_extent(cx, command)?;
+    check_segment(cx, &old, command)?;
+    let new = &command.extent;
+    recovery::count_adopted(cx, new.chunks().count() as u64)?;
+    let segment = CommitExtent::from(new.clone());
+    let added = extents::check_adopted(cx, &segment, &new.metachunks)?;
+
+    blob::renew_tombstone(cx, &old.extent.blob)?;
+    if let Some(id) = old.owner.part {
+        replace_in_part(cx, id, &old, &added, command)?;
+    }
+    // The backup may hold an open upload that was completed and re-encoded later. Its parts have no version.
+    let Some((at, before)) = &old.version else { return Ok(()) };
+    let target = VersionRef::from(at);
+    let mut record = before.clone();
+    update_version(cx, target, &mut record, &old.owner, &added, command)?;
+    // If the segment has another policy, a transition brings the rest of the version to that policy too.
+    transitions::unify(cx, target, &new.policy, [&record.policy])?;
+    if record != *before {
+        extents::write_version(cx, target, &record)?;
+    }
+    Ok(())
+}
+
+fn read_old_extent(cx: &ApplyContext, command: &ReplaceExtent) -> Result<OwnedExtent, ApplyError> {
+    OwnedExtent::read(&cx.txn, &command.old)?.ok_or_else(|| extent_changed(command))
+}
+
+fn extent_changed(command: &ReplaceExtent) -> ApplyError {
+    Reason::ExtentChanged { blob: command.old }.into()
+}
+
+/// Checks that the old extent is as the proposer read it, and that the segment holds exactly the bytes that it
+/// replaces.
 fn check_segment(
     cx: &ApplyContext,
-    owner: &BlobOwner,
-    old: &ExtentRecord,
-    ReplaceExtent { keep, extent: new, .. }: &ReplaceExtent,
+    old: &OwnedExtent,
+    command: &ReplaceExtent,
 ) -> Result<(), ApplyError> {
+    let is_part = old.owner.part.is_some();
+    let old = &old.extent;
+    let new = &command.extent;
+    if old.metachunk_count != command.old_metachunks || old.policy != command.old_policy {
+        return Err(extent_changed(command));
+    }
     if new.metachunks.len() > METACHUNKS_PER_PAGE {
         return Err(Reason::SegmentTooLong { metachunks: new.metachunks.len() }.into());
     }
-    let offset = chunk_map::bytes(&cx.txn, old, *keep)?;
-    let end = new.metachunks.iter().try_fold(offset, |end, row| end.checked_add(row.length));
-    let is_valid = *keep < old.metachunk_count
-        && (*keep == 0 || owner.part.is_none())
-        && end == Some(old.bytes)
-        && (new.blob.slot(), new.blob.address(0)) == (old.blob.slot(), old.blob.address(offset))
-        && new.origin == new.blob
-        && !new.blob.is_pack();
+    let kept_bytes = chunk_map::bytes(&cx.txn, old, command.keep)?;
+    let replaces_data = command.keep < old.metachunk_count;
+    // A part has only one extent, so it is replaced as a whole.
+    let splits_part = is_part && command.keep > 0;
+    let starts_after_kept =
+        new.blob.slot() == old.blob.slot() && new.blob.address(0) == old.blob.address(kept_bytes);
+    let ends_with_old = end_offset(new, kept_bytes) == Some(old.bytes);
+    let is_link_or_pack = new.origin != new.blob || new.blob.is_pack();
+    let is_valid =
+        replaces_data && starts_after_kept && ends_with_old && !splits_part && !is_link_or_pack;
     if is_valid { Ok(()) } else { Err(Reason::InvalidSegment { blob: old.blob }.into()) }
 }
 
-/// The part keeps its own `blob`, because a repeated completion compares it.
-fn replace_part(
+/// Where a segment ends that begins at the offset `start`; `None` on overflow.
+fn end_offset(segment: &Extent, start: u64) -> Option<u64> {
+    segment.metachunks.iter().try_fold(start, |end, metachunk| end.checked_add(metachunk.length))
+}
+
+/// Makes the segment the extent of a part. The part keeps its own `blob`, because a repeated completion compares it.
+fn replace_in_part(
     cx: &mut ApplyContext,
-    (owner, id): (&BlobOwner, PartId),
-    old: &ExtentRecord,
+    id: PartId,
+    old: &OwnedExtent,
     added: &CheckedExtents,
     command: &ReplaceExtent,
 ) -> Result<(), ApplyError> {
-    remove::extent(cx, old, command.delete_grace)?;
+    remove::extent(cx, &old.extent, command.delete_grace)?;
     // With an owner, the old chunks would be judged against the part's new chunk map.
-    cx.txn.delete(owner::key(&old.blob).into_bytes());
-    let BlobOwner { ref container, ref object, version, .. } = *owner;
-    let extent = extents::write(cx, VersionRef { container, object, version }, &[], added)?.pop();
-    kv::put(&mut cx.txn, owner::key(&command.extent.blob), owner)?;
-    let part = PartRecord { extent, ..kv::required(&cx.txn, &part::key(id))? };
+    cx.txn.delete(owner::key(&old.extent.blob).into_bytes());
+    let BlobOwner { container, object, version, .. } = &old.owner;
+    let target = VersionRef { container, object, version: *version };
+    let mut written = extents::write(cx, target, &[], added)?;
+    // The owner that `extents::write` has stored does not name the part.
+    kv::put(&mut cx.txn, owner::key(&command.extent.blob), &old.owner)?;
+    let mut part: PartRecord = kv::required(&cx.txn, &part::key(id))?;
+    part.extent = written.pop();
     Ok(kv::put(&mut cx.txn, part::key(id), &part)?)
 }
 
-/// The caller writes the version record.
-fn replace_in_version(
+/// Updates a version record for the segment. The caller writes the record.
+fn update_version(
+    cx: &mut ApplyContext,
+    target: VersionRef,
+    record: &mut VersionRecord,
+    owner: &BlobOwner,
+    added: &CheckedExtents,
+    command: &ReplaceExtent,
+) -> Result<(), ApplyError> {
+    if let Some(id) = owner.part
+        && let VersionBody::Parts { method, .. } = &mut record.body
+    {
+        // The record of a multipart version holds no extents, only the code of its first nonempty part.
+        let layout = layout::referenced(&cx.txn, &id.upload)?;
+        let first_nonempty = layout.sizes().find(|(_, size)| *size > 0);
+        if first_nonempty.is_some_and(|(number, _)| number == id.number) {
+            *method = Some(command.extent.method);
+        }
+        return Ok(());
+    }
+    replace_in_extents(cx, target, record, added, command)
+}
+
+/// Shortens or removes the old extent of a version, and inserts the segment in the gap.
+fn replace_in_extents(
     cx: &mut ApplyContext,
     target: VersionRef,
     record: &mut VersionRecord,
     added: &CheckedExtents,
-    &ReplaceExtent { old, keep, delete_grace, .. }: &ReplaceExtent,
+    command: &ReplaceExtent,
 ) -> Result<(), ApplyError> {
-    let index = record.extents().iter().position(|extent| extent.blob == old);
-    let (Some(mut index), VersionBody::Extents(all)) = (index, &mut record.body) else {
-        return Err(Reason::ExtentChanged { blob: old }.into());
+    let VersionBody::Extents(all) = &mut record.body else { return Err(extent_changed(command)) };
+    let Some(old_index) = all.iter().position(|extent| extent.blob == command.old) else {
+        return Err(extent_changed(command));
     };
-    if keep > 0 {
-        all[index].bytes = chunk_map::bytes(&cx.txn, &all[index], keep)?;
-        remove::extent_tail(cx, &mut all[index], keep, delete_grace)?;
-        index += 1;
+    let new_index = if command.keep > 0 {
+        let old = &mut all[old_index];
+        old.bytes = chunk_map::bytes(&cx.txn, old, command.keep)?;
+        remove::extent_tail(cx, old, command.keep, command.delete_grace)?;
+        old_index + 1
     } else {
-        remove::extent(cx, &all.remove(index), delete_grace)?;
+        let old = all.remove(old_index);
+        remove::extent(cx, &old, command.delete_grace)?;
         // The blob that the version was created with keeps its owner until the version is removed.
-        if old != record.blob {
-            cx.txn.delete(owner::key(&old).into_bytes());
+        if old.blob != record.blob {
+            cx.txn.delete(owner::key(&old.blob).into_bytes());
         }
-    }
+        old_index
+    };
     let written = extents::write(cx, target, all, added)?;
-    all.splice(index..index, written);
+    all.splice(new_index..new_index, written);
     Ok(())
 }

@@ -6,7 +6,7 @@ use super::{
     revisions::{self, ObjectAddress},
 };
 use crate::{
-    CommandResponse, FinishTransition, MAX_EXTENTS, QueueTransition,
+    CommandResponse, FinishTransition, MAX_EXTENTS, QueueTransition, VersionKey,
     error::ApplyError,
     kv::{
         self,
@@ -24,13 +24,15 @@ use crate::{
     read,
     reason::Reason,
 };
-use model::{Rules, Which};
+use model::{BlobId, PolicyName, Rules, UploadId, Which};
 use std::collections::BTreeSet;
 
+/// Requests a policy for a version. The response says whether the request is new.
 pub(crate) fn queue(
     cx: &mut ApplyContext,
-    QueueTransition { at, conditions, policy, weakens }: &QueueTransition,
+    command: &QueueTransition,
 ) -> Result<CommandResponse, ApplyError> {
+    let QueueTransition { at, conditions, policy, weakens } = command;
     let object = ObjectAddress { container: &at.container, name: &at.object };
     let (version, record) = revisions::edit(cx, object, Rules::S3, |cx, revisions| {
         condition::check(cx, revisions, Which::Number(at.version), conditions)?;
@@ -39,74 +41,136 @@ pub(crate) fn queue(
     if record.is_drained() {
         return Err(Reason::ObjectDrained { object: at.object.clone() }.into());
     }
-    if transition::requested(&cx.txn, at)?.as_ref() == Some(policy) {
+    let queued = transition::requested(&cx.txn, at)?;
+    if queued.as_ref() == Some(policy) {
         return Ok(CommandResponse::Changed(false));
     }
     if *weakens && cx.is_locked(&record) {
-        let (object, policy) = (at.object.clone(), policy.clone());
+        let object = at.object.clone();
+        let policy = policy.clone();
         return Err(Reason::WeakensLockedVersion { object, version, policy }.into());
     }
     transitions::put(cx, at, policy)?;
     Ok(CommandResponse::Changed(true))
 }
 
+/// Ends a transition if all data of the version has the new policy. The response is true if no request remains.
 pub(crate) fn finish(
     cx: &mut ApplyContext,
     command: &FinishTransition,
     rating: Rating,
 ) -> Result<CommandResponse, ApplyError> {
-    let FinishTransition { at, request, policy, .. } = command;
-    let queued = transition::requested(&cx.txn, at)?;
-    if queued.as_ref() != Some(request) {
-        return Ok(CommandResponse::Changed(queued.is_none()));
+    let at = &command.at;
+    let Some(queued) = transition::requested(&cx.txn, at)? else {
+        return Ok(CommandResponse::Changed(true));
+    };
+    if queued != command.request {
+        return Ok(CommandResponse::Changed(false));
     }
-    let mut is_complete = true;
-    let record = version::exact(&cx.txn, &at.container, &at.object, at.version)?;
-    if let Some(mut record) = record.filter(|record| !record.is_drained()) {
-        let weakens = rating.weakens_inline() && matches!(record.body, VersionBody::Waiting { .. });
-        lock::permit_conversion(cx, (&at.object, at.version), &record, policy, weakens)?;
-        is_complete = rename_data(cx, &mut record, command)?;
-        if is_complete {
-            record.policy = policy.clone();
-        }
-        extents::write_version(cx, at.into(), &record)?;
-    }
+    let is_complete = match version::exact(&cx.txn, &at.container, &at.object, at.version)? {
+        Some(record) if !record.is_drained() => relabel_version(cx, record, command, rating)?,
+        // The data is gone, so nothing is left to convert.
+        _ => true,
+    };
     if is_complete {
         transitions::remove(cx, at)?;
     }
     Ok(CommandResponse::Changed(is_complete))
 }
 
-/// Returns whether all data of the version has the new policy afterwards. The caller writes the version record.
-fn rename_data(
+/// Relabels a version's data, and the version itself once all data has the new policy. Returns whether all data has.
+fn relabel_version(
+    cx: &mut ApplyContext,
+    mut record: VersionRecord,
+    command: &FinishTransition,
+    rating: Rating,
+) -> Result<bool, ApplyError> {
+    let FinishTransition { at, policy, .. } = command;
+    let is_inline = matches!(record.body, VersionBody::Waiting { .. });
+    let weakens = is_inline && rating.weakens_inline();
+    lock::permit_conversion(cx, (&at.object, at.version), &record, policy, weakens)?;
+    relabel_data(cx, &mut record, command)?;
+    let is_complete = all_data_has_policy(cx, &record, policy)?;
+    if is_complete {
+        record.policy = policy.clone();
+    }
+    extents::write_version(cx, at.into(), &record)?;
+    Ok(is_complete)
+}
+
+/// Gives the new policy to data that needs no re-encoding: inline data, and the extents or parts that the command
+/// lists. The caller writes the version record.
+fn relabel_data(
     cx: &mut ApplyContext,
     record: &mut VersionRecord,
-    FinishTransition { at, policy, rename, .. }: &FinishTransition,
-) -> Result<bool, ApplyError> {
-    let rename: BTreeSet<_> = rename.iter().take(MAX_EXTENTS).collect();
+    command: &FinishTransition,
+) -> Result<(), ApplyError> {
+    let policy = &command.policy;
+    let listed: BTreeSet<&BlobId> = command.rename.iter().take(MAX_EXTENTS).collect();
     match record.body {
-        VersionBody::Packed { .. } => return Ok(record.policy == *policy),
-        // The packer groups sequence numbers by policy, so the data needs a new number.
         VersionBody::Waiting { number } if record.policy != *policy => {
-            let missing = || kv::missing(&kv::packs::inline::key(number));
-            let data = kv::packs::inline::read(&cx.txn, number)?.ok_or_else(missing)?;
-            inline::release(cx, record, 0)?;
-            record.body = inline::write(cx, at.into(), &data.bytes)?;
+            renumber_inline_data(cx, &command.at, record, number)?;
         }
         VersionBody::Extents(ref mut extents) => {
-            let listed = extents.iter_mut().filter(|extent| rename.contains(&extent.blob));
-            listed.for_each(|extent| extent.policy = policy.clone());
+            for extent in extents {
+                if listed.contains(&extent.blob) {
+                    extent.policy = policy.clone();
+                }
+            }
         }
         VersionBody::Parts { .. } => {
-            for blob in rename {
-                let id = read::blob_owner(&cx.txn, blob)?.and_then(|owner| owner.part);
-                let Some(id) = id.filter(|id| id.upload.0 == record.blob.0) else { continue };
-                let mut part: PartRecord = kv::required(&cx.txn, &part::key(id))?;
-                part.extent.iter_mut().for_each(|extent| extent.policy = policy.clone());
-                kv::put(&mut cx.txn, part::key(id), &part)?;
+            let upload = UploadId(record.blob.0);
+            for blob in listed {
+                relabel_part(cx, upload, blob, policy)?;
             }
         }
         _ => {}
+    }
+    Ok(())
+}
+
+/// Stores inline data again under a new sequence number, because the packer groups the numbers by policy.
+fn renumber_inline_data(
+    cx: &mut ApplyContext,
+    at: &VersionKey,
+    record: &mut VersionRecord,
+    number: u64,
+) -> Result<(), ApplyError> {
+    let Some(data) = kv::packs::inline::read(&cx.txn, number)? else {
+        return Err(kv::missing(&kv::packs::inline::key(number)).into());
+    };
+    inline::release(cx, record, 0)?;
+    record.body = inline::write(cx, at.into(), &data.bytes)?;
+    Ok(())
+}
+
+/// Sets the policy of the part that owns a blob. Ignores a blob that belongs to no part of this upload.
+fn relabel_part(
+    cx: &mut ApplyContext,
+    upload: UploadId,
+    blob: &BlobId,
+    policy: &PolicyName,
+) -> Result<(), ApplyError> {
+    let Some(owner) = read::blob_owner(&cx.txn, blob)? else { return Ok(()) };
+    let Some(id) = owner.part else { return Ok(()) };
+    if id.upload != upload {
+        return Ok(());
+    }
+    let mut part: PartRecord = kv::required(&cx.txn, &part::key(id))?;
+    if let Some(extent) = &mut part.extent {
+        extent.policy = policy.clone();
+    }
+    Ok(kv::put(&mut cx.txn, part::key(id), &part)?)
+}
+
+fn all_data_has_policy(
+    cx: &ApplyContext,
+    record: &VersionRecord,
+    policy: &PolicyName,
+) -> Result<bool, ApplyError> {
+    // A packed version gets its new policy when the packer moves it to another pack.
+    if matches!(record.body, VersionBody::Packed { .. }) {
+        return Ok(record.policy == *policy);
     }
     Ok(read::extents_of(&cx.txn, record)?.iter().all(|extent| extent.policy == *policy))
 }
