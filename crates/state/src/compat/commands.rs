@@ -12,7 +12,9 @@ use crate::{
             snapshot,
         },
         objects::{
-            condition, event, object,
+            condition,
+            event::{self, Deletion},
+            object::{self, MarkerOptions},
             revisions::{self, NextCurrent, ObjectAddress, ObjectRevisions},
         },
         validate,
@@ -35,8 +37,10 @@ pub(crate) fn delete_object(
         revisions.modifies = true;
         if let Some(version) = command.version {
             if revisions.pointer == Some(version) {
-                let newest = revisions.newest().map(|(newest, _)| *newest);
-                revisions.make_current(cx, newest, None)?;
+                // Opening the revisions has already removed the pointer.
+                if let Some(&(newest, _)) = revisions.newest() {
+                    revisions.make_current(cx, newest, None)?;
+                }
             } else {
                 let found = revisions.find(cx, version)?.ok_or_else(missing)?;
                 event::record_removal(cx, revisions, &found, None)?;
@@ -45,14 +49,11 @@ pub(crate) fn delete_object(
             return Ok(CommandResponse::ObjectDeleted { version, marker: false });
         }
         let expired_at = command.is_expiry.then(|| cx.now() / 1_000_000);
-        let (removed, marker) = object::cover(
-            cx,
-            revisions,
-            Which::Current,
-            (command.marker_policy_if_missing.as_ref(), expired_at),
-            grace,
-        )?;
-        event::record_deletion(cx, revisions, (removed, marker), None)?;
+        let policy_if_missing = command.marker_policy_if_missing.as_ref();
+        let options = MarkerOptions { policy_if_missing, expired_at };
+        let deletion = object::cover(cx, revisions, Which::Current, options, grace)?;
+        event::record_deletion(cx, revisions, deletion, None)?;
+        let Deletion { removed, marker } = deletion;
         let version = marker.or(removed).map(|revision| revision.version).or(revisions.pointer);
         Ok(CommandResponse::ObjectDeleted {
             version: version.ok_or_else(missing)?,
@@ -91,7 +92,7 @@ pub(crate) fn import_version(
         false,
     )?;
     let mut revisions = ObjectRevisions::open(cx, &mut container, object)?;
-    revisions.import_flat(cx, (command.version, record), description)?;
+    revisions.import_flat(cx, command.version, record, description)?;
     kv::put(&mut cx.txn, containers::key(object.container), &container)?;
     Ok(CommandResponse::Done)
 }

@@ -92,9 +92,10 @@ pub(crate) fn write(
     txn: &mut Txn,
     key: RecordKey,
     record: &mut VersionRecord,
-    metadata: (Description, VersionAccess),
+    description: Description,
+    access: VersionAccess,
 ) -> Result<(), Fatal> {
-    match split(record, metadata) {
+    match split(record, description, access) {
         Some(rest) => put(txn, key, &rest)?,
         None => txn.delete(key.into_bytes()),
     }
@@ -108,13 +109,13 @@ pub(crate) fn write_new(
     record: &mut VersionRecord,
     description: Description,
 ) -> Result<(), Fatal> {
-    split(record, (description, VersionAccess::default()))
-        .map_or(Ok(()), |rest| put(txn, key, &rest))
+    split(record, description, VersionAccess::default()).map_or(Ok(()), |rest| put(txn, key, &rest))
 }
 
 fn split(
     record: &mut VersionRecord,
-    (description, access): (Description, VersionAccess),
+    description: Description,
+    access: VersionAccess,
 ) -> Option<MetadataRecord> {
     let flat = record.links.is_none().then(|| description.flat_properties());
     let Description { media_type, notes, checksum, headers, tags, properties } = description;

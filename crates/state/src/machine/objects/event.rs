@@ -6,11 +6,20 @@ use crate::{
     kv::{containers::event::EventRecord, objects::version::StoredRevision},
     machine::{ApplyContext, containers::job},
 };
-use model::{Cause, DocumentKind, EventKind, Revision, Version, VersionId, Via};
+use model::{Cause, DocumentKind, EventKind, Revision, Version, Via};
 
 /// The cause of automatic removals, which no request asked for.
 pub(crate) const AUTOMATIC: Option<&Cause> =
     Some(&Cause { user: None, address: None, via: Via::Lifecycle });
+
+/// What a deletion did to the revisions of an object.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Deletion {
+    /// The revision that was permanently removed.
+    pub(crate) removed: Option<Revision>,
+    /// The delete marker that was added.
+    pub(crate) marker: Option<Revision>,
+}
 
 /// Records that a version was written, resized, or made current again.
 pub(crate) fn record_write(
@@ -23,9 +32,11 @@ pub(crate) fn record_write(
     let Some(mut event) = new_event(cx, revisions, kind, cause) else { return Ok(()) };
     if let Some(revision) = revisions.find(cx, version)? {
         event.version = revisions.revision(&revision).id;
-        event.size = revision.1.clear_size();
-        event.etag = revisions.description(cx, &revision)?.notes.etag.or(revision.1.content_etag());
-        event.alias = revision.1.foreign.id;
+        let description = revisions.description(cx, &revision)?;
+        let (_, record) = revision;
+        event.size = record.clear_size();
+        event.etag = description.notes.etag.or(record.content_etag());
+        event.alias = record.foreign.id;
     }
     job::enqueue(cx, revisions.object.container, &event)
 }
@@ -37,57 +48,53 @@ pub(crate) fn record_removal(
     revision: &StoredRevision,
     cause: Option<&Cause>,
 ) -> Result<(), Fatal> {
-    let ids = (revisions.revision(revision).id, revision.1.foreign.id.clone());
-    enqueue_removal(cx, revisions, EventKind::Removed, ids, cause)
+    let Some(mut event) = new_event(cx, revisions, EventKind::Removed, cause) else {
+        return Ok(());
+    };
+    let (_, record) = revision;
+    event.version = revisions.revision(revision).id;
+    event.alias.clone_from(&record.foreign.id);
+    job::enqueue(cx, revisions.object.container, &event)
 }
 
 /// Records a deletion. A marker that replaces the null revision is one event, as on AWS.
 pub(crate) fn record_deletion(
     cx: &mut ApplyContext,
     revisions: &ObjectRevisions,
-    (removed, marker): (Option<Revision>, Option<Revision>),
+    deletion: Deletion,
     cause: Option<&Cause>,
 ) -> Result<(), Fatal> {
-    match (removed, marker) {
-        (_, Some(marker)) => {
-            enqueue_removal(cx, revisions, EventKind::Marked, (marker.id, None), cause)
-        }
-        (Some(removed), None) => {
-            let ids = (removed.id, revisions.removed_alias.clone());
-            enqueue_removal(cx, revisions, EventKind::Removed, ids, cause)
-        }
-        // By Swift's rules, an object can lose its current version without a removal or a marker.
-        (None, None) => enqueue_removal(cx, revisions, EventKind::Marked, (None, None), cause),
+    // By Swift's rules, an object can lose its current version without a removal or a marker. That is reported as a
+    // marker without an id.
+    let Some(mut event) = new_event(cx, revisions, EventKind::Marked, cause) else { return Ok(()) };
+    if let Some(marker) = deletion.marker {
+        event.version = marker.id;
+    } else if let Some(removed) = deletion.removed {
+        event.kind = EventKind::Removed;
+        event.version = removed.id;
+        event.alias.clone_from(&revisions.removed_alias);
     }
+    job::enqueue(cx, revisions.object.container, &event)
 }
 
-fn enqueue_removal(
-    cx: &mut ApplyContext,
-    revisions: &ObjectRevisions,
-    kind: EventKind,
-    (version, alias): (Option<VersionId>, Option<String>),
-    cause: Option<&Cause>,
-) -> Result<(), Fatal> {
-    let Some(event) = new_event(cx, revisions, kind, cause) else { return Ok(()) };
-    job::enqueue(cx, revisions.object.container, &EventRecord { version, alias, ..event })
-}
-
+/// An event that names no version yet; `None` if the container has no notification configuration.
 fn new_event(
     cx: &ApplyContext,
     revisions: &ObjectRevisions,
     kind: EventKind,
     cause: Option<&Cause>,
 ) -> Option<EventRecord> {
-    revisions.container.configurations.contains_key(&DocumentKind::Notifications).then(|| {
-        EventRecord {
-            kind,
-            time: cx.date(),
-            object: revisions.object.name.clone(),
-            version: None,
-            size: 0,
-            etag: None,
-            cause: cause.cloned().unwrap_or_default(),
-            alias: None,
-        }
+    if !revisions.container.configurations.contains_key(&DocumentKind::Notifications) {
+        return None;
+    }
+    Some(EventRecord {
+        kind,
+        time: cx.date(),
+        object: revisions.object.name.clone(),
+        version: None,
+        size: 0,
+        etag: None,
+        cause: cause.cloned().unwrap_or_default(),
+        alias: None,
     })
 }

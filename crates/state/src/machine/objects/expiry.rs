@@ -1,7 +1,7 @@
 //! Removes expired versions.
 
 use super::{
-    event,
+    event::{self, Deletion},
     revisions::{NextCurrent, ObjectAddress, ObjectRevisions},
 };
 use crate::{
@@ -24,7 +24,9 @@ pub(crate) fn expire(
     }
     let id = &command.container;
     let mut container = container::writable(cx, id)?;
-    let (mut versions, mut looked_at, mut cost) = (0, 0, 0);
+    let mut versions = 0;
+    let mut looked_at = 0;
+    let mut cost = 0;
     for (name, version) in &command.versions {
         if cost > remove::MAX_REMOVED_METACHUNKS {
             break;
@@ -32,22 +34,16 @@ pub(crate) fn expire(
         looked_at += 1;
         let object = ObjectAddress { container: id, name };
         let mut revisions = ObjectRevisions::open(cx, &mut container, object)?;
-        // Opening the revisions may have moved the expiry time of a release 0.1 pointer to the revision below it.
-        let is_lapsed = revisions
-            .newest()
-            .is_some_and(|(_, record)| record.has_current_lapsed(cx.expiry_clock()));
-        if is_lapsed {
-            revisions.make_current(cx, None, None)?;
-            event::record_deletion(cx, &revisions, (None, None), event::AUTOMATIC)?;
-        }
+        let has_lapsed = clear_current_if_lapsed(cx, &mut revisions)?;
         postpone_if_retained(cx, &mut revisions, *version)?;
-        let expired = revisions
-            .find(cx, *version)?
-            .filter(|(_, record)| record.is_expired(cx.expiry_clock()))
-            .filter(|(_, record)| record.is_expired(cx.undoubted_clock(record)));
-        versions += u32::from(is_lapsed || expired.is_some() || revisions.pointer.is_some());
+        let expired = find_expired(cx, &revisions, *version)?;
+        let has_removed_pointer = revisions.pointer.is_some();
+        if has_lapsed || has_removed_pointer || expired.is_some() {
+            versions += 1;
+        }
         if let Some(expired) = expired {
-            cost += remove::removal_cost(&expired.1);
+            let (_, record) = &expired;
+            cost += remove::removal_cost(record);
             remove_one(cx, &mut revisions, expired, command.delete_grace)?;
         }
     }
@@ -58,7 +54,37 @@ pub(crate) fn expire(
     Ok(CommandResponse::Expired { versions, looked_at })
 }
 
-/// Stores a version's later retention once that has begun, which moves its entry in the expiry index.
+/// Leaves the object without a current version if that version's time limit has passed. Returns true in that case.
+///
+/// The limit is read from the newest revision, which need not be the listed one: opening the revisions moves the limit
+/// of a release 0.1 pointer to the revision below the pointer.
+fn clear_current_if_lapsed(
+    cx: &mut ApplyContext,
+    revisions: &mut ObjectRevisions,
+) -> Result<bool, ApplyError> {
+    let Some((_, newest)) = revisions.newest() else { return Ok(false) };
+    let has_lapsed = newest.has_current_lapsed(cx.expiry_clock());
+    if has_lapsed {
+        revisions.clear_current(cx)?;
+        event::record_deletion(cx, revisions, Deletion::default(), event::AUTOMATIC)?;
+    }
+    Ok(has_lapsed)
+}
+
+/// The version, if it has expired both with and without the unconfirmed jumps of the clock.
+fn find_expired(
+    cx: &ApplyContext,
+    revisions: &ObjectRevisions,
+    version: Version,
+) -> Result<Option<StoredRevision>, ApplyError> {
+    let Some((_, record)) = revisions.find(cx, version)? else { return Ok(None) };
+    let is_expired =
+        record.is_expired(cx.expiry_clock()) && record.is_expired(cx.undoubted_clock(&record));
+    if is_expired { Ok(Some((version, record))) } else { Ok(None) }
+}
+
+/// Postpones the expiry of a version whose second, longer retention (`later_retention`) has begun. Storing that
+/// retention in the lock moves the version's entry in the expiry index.
 fn postpone_if_retained(
     cx: &mut ApplyContext,
     revisions: &mut ObjectRevisions,
@@ -82,12 +108,15 @@ fn remove_one(
     grace: u64,
 ) -> Result<(), ApplyError> {
     let (version, record) = &expired;
-    let (expired_at, numbered) = (record.delete_at, !record.is_null(*version));
+    let expired_at = record.delete_at;
+    let numbered = !record.is_null(*version);
     let was_current = revisions.marked_current(cx)?.is_some_and(|(current, _)| current == *version);
     event::record_removal(cx, revisions, &expired, event::AUTOMATIC)?;
     revisions.remove(cx, expired, NextCurrent::Newest, grace)?;
-    let exposed = revisions.newest().filter(|(_, older)| was_current && !older.is_marker());
-    if let Some(policy) = exposed.map(|(_, older)| older.policy.clone()) {
+    let Some((_, newest)) = revisions.newest() else { return Ok(()) };
+    let exposes_version = was_current && !newest.is_marker();
+    if exposes_version {
+        let policy = newest.policy.clone();
         revisions.add_marker(cx, numbered, policy, expired_at)?;
     }
     Ok(())

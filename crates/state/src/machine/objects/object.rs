@@ -1,14 +1,15 @@
 //! Removing the versions of one object, making them current again, and discarding their data.
 
 use super::{
-    condition, event,
-    revisions::{self, NextCurrent, ObjectAddress, ObjectRevisions},
+    condition,
+    event::{self, Deletion},
+    revisions::{self, CutPoint, NextCurrent, ObjectAddress, ObjectRevisions},
 };
 use crate::{
     CommandResponse, Drain, MakeCurrent, RemoveObject, error::ApplyError,
     kv::objects::version::VersionBody, machine::ApplyContext,
 };
-use model::{EventKind, PolicyName, Removal, Revision, Rules, Versioning, Which};
+use model::{EventKind, PolicyName, Removal, Rules, Versioning, Which};
 
 /// Removes a revision, or leaves the object without a current version.
 pub(crate) fn remove(
@@ -16,82 +17,155 @@ pub(crate) fn remove(
     command: &RemoveObject,
 ) -> Result<CommandResponse, ApplyError> {
     let object = ObjectAddress { container: &command.container, name: &command.object };
-    let RemoveObject { which, rules, delete_grace: grace, .. } = *command;
-    revisions::edit(cx, object, rules, |cx, revisions| {
+    revisions::edit(cx, object, command.rules, |cx, revisions| {
         revisions.bypass = command.bypass;
-        // In Swift, `null` means the object itself, deleted without a marker. The exception is a null revision that
-        // another protocol left among the older revisions.
-        let is_object = (which, rules) == (Which::Null, Rules::Swift)
-            && [None, revisions.marked_current(cx)?].contains(&revisions.null(cx)?);
-        let target = if is_object { Which::Current } else { which };
+        let target = removal_target(cx, revisions, command)?;
         condition::check_removal(cx, revisions, target, &command.conditions)?;
-        let mut removal = Removal::default();
-        if target == Which::Current {
-            removal.found = revisions.live(cx)?.is_some();
-            (removal.removed, removal.marker) = cover(
-                cx,
-                revisions,
-                which,
-                (command.marker_policy_if_missing.as_ref(), None),
-                grace,
-            )?;
-        } else if let Some(revision) = revisions.visible(cx, target)? {
-            (removal.found, removal.removed) = (true, Some(revisions.revision(&revision)));
-            let next = match rules {
-                Rules::S3 => NextCurrent::Newest,
-                Rules::Swift => NextCurrent::None,
-            };
-            revisions.remove(cx, revision, next, grace)?;
-        }
-        revisions.modifies = removal != Removal::default();
-        if revisions.modifies {
-            event::record_deletion(
-                cx,
-                revisions,
-                (removal.removed, removal.marker),
-                command.cause.as_ref(),
-            )?;
+        let mut removal = match target {
+            Which::Current => delete_object(cx, revisions, command)?,
+            Which::Null | Which::Number(_) => remove_revision(cx, revisions, command)?,
+        };
+        let has_changed = removal.found || removal.removed.is_some() || removal.marker.is_some();
+        if has_changed {
+            revisions.modifies = true;
+            let deletion = Deletion { removed: removal.removed, marker: removal.marker };
+            event::record_deletion(cx, revisions, deletion, command.cause.as_ref())?;
         }
         removal.current = revisions.live(cx)?.map(|live| revisions.revision(&live));
         Ok(CommandResponse::Removed(removal))
     })
 }
 
-/// Leaves an object without a current version: removes the revision that the next version would replace, and covers the
-/// others with a delete marker. Returns the removed revision and the marker.
-///
-/// The marker gets the policy of the revision below it, else that of the removed one, else the one in `missing`.
-/// `expired_at` is the time at which the object expired; `None` if it was deleted.
+/// The revision that a removal addresses. In Swift, `null` means the object itself, deleted without a marker. The
+/// exception is a null revision that another protocol left among the older revisions.
+fn removal_target(
+    cx: &ApplyContext,
+    revisions: &ObjectRevisions,
+    command: &RemoveObject,
+) -> Result<Which, ApplyError> {
+    let is_swift_null = command.rules == Rules::Swift && command.which == Which::Null;
+    if is_swift_null && revisions.null_is_absent_or_current(cx)? {
+        return Ok(Which::Current);
+    }
+    Ok(command.which)
+}
+
+/// Deletes the object as the container's versioning prescribes.
+fn delete_object(
+    cx: &mut ApplyContext,
+    revisions: &mut ObjectRevisions,
+    command: &RemoveObject,
+) -> Result<Removal, ApplyError> {
+    let found = revisions.live(cx)?.is_some();
+    let options = MarkerOptions {
+        policy_if_missing: command.marker_policy_if_missing.as_ref(),
+        expired_at: None,
+    };
+    let Deletion { removed, marker } =
+        cover(cx, revisions, command.which, options, command.delete_grace)?;
+    Ok(Removal { found, removed, marker, current: None })
+}
+
+/// Permanently removes the revision that the command names, if it exists.
+fn remove_revision(
+    cx: &mut ApplyContext,
+    revisions: &mut ObjectRevisions,
+    command: &RemoveObject,
+) -> Result<Removal, ApplyError> {
+    let Some(revision) = revisions.visible(cx, command.which)? else {
+        return Ok(Removal::default());
+    };
+    let removed = Some(revisions.revision(&revision));
+    let next = match command.rules {
+        Rules::S3 => NextCurrent::Newest,
+        Rules::Swift => NextCurrent::None,
+    };
+    revisions.remove(cx, revision, next, command.delete_grace)?;
+    Ok(Removal { found: true, removed, marker: None, current: None })
+}
+
+/// What a command says about the delete marker that it may add.
+#[derive(Clone, Copy)]
+pub(crate) struct MarkerOptions<'a> {
+    /// If set, even an object without revisions gets a marker, with the container's policy or else this one.
+    pub(crate) policy_if_missing: Option<&'a PolicyName>,
+    /// When the object expired, in seconds since 1970; `None` if it was deleted.
+    pub(crate) expired_at: Option<u64>,
+}
+
+/// Leaves an object without a current version. `which` is `Current`, or `Null` for Swift's deletion without a marker.
 pub(crate) fn cover(
     cx: &mut ApplyContext,
     revisions: &mut ObjectRevisions,
     which: Which,
-    (missing, expired_at): (Option<&PolicyName>, Option<u64>),
+    options: MarkerOptions,
     grace: u64,
-) -> Result<(Option<Revision>, Option<Revision>), ApplyError> {
-    let versioning = revisions.container.versioning;
-    let numbered = versioning.keeps_versions() && which == Which::Current;
-    let replaced = if numbered { None } else { revisions.replaced(cx)? };
-    let removed = replaced.as_ref().map(|replaced| revisions.revision(replaced));
-    let removed_policy = replaced.as_ref().map(|(_, record)| record.policy.clone());
-    if let Some(replaced) = replaced {
+) -> Result<Deletion, ApplyError> {
+    let keeps_all = revisions.container.versioning.keeps_versions() && which == Which::Current;
+    if keeps_all {
+        add_numbered_marker(cx, revisions, options)
+    } else {
+        remove_and_hide_older(cx, revisions, options, grace)
+    }
+}
+
+/// Covers all revisions with a delete marker that has its number as id.
+fn add_numbered_marker(
+    cx: &mut ApplyContext,
+    revisions: &mut ObjectRevisions,
+    options: MarkerOptions,
+) -> Result<Deletion, ApplyError> {
+    let policy = match revisions.newest() {
+        Some((_, covered)) => Some(covered.policy.clone()),
+        None => policy_for_missing_object(revisions, options),
+    };
+    let Some(policy) = policy else { return Ok(Deletion::default()) };
+    let numbered = true;
+    let marker = revisions.add_marker(cx, numbered, policy, options.expired_at)?;
+    Ok(Deletion { removed: None, marker: Some(marker) })
+}
+
+/// Removes the revision that an unnumbered write would replace, and keeps older versions from becoming current. S3 does
+/// that with a delete marker as the null revision, and Swift without a marker.
+fn remove_and_hide_older(
+    cx: &mut ApplyContext,
+    revisions: &mut ObjectRevisions,
+    options: MarkerOptions,
+    grace: u64,
+) -> Result<Deletion, ApplyError> {
+    let mut removed = None;
+    let mut removed_policy = None;
+    if let Some(replaced) = revisions.replaced(cx)? {
+        let (_, record) = &replaced;
+        removed = Some(revisions.revision(&replaced));
+        removed_policy = Some(record.policy.clone());
         revisions.remove(cx, replaced, NextCurrent::Newest, grace)?;
     }
-    if !numbered && revisions.rules == Rules::Swift {
-        revisions.make_current(cx, None, None)?;
-        return Ok((removed, None));
+    if revisions.rules == Rules::Swift {
+        revisions.clear_current(cx)?;
+        return Ok(Deletion { removed, marker: None });
     }
     let policy = match revisions.newest() {
         Some((_, covered)) => Some(covered.policy.clone()),
-        None if numbered || versioning == Versioning::Paused => {
-            let container_policy = revisions.container.policy.as_ref();
-            removed_policy.or(missing.map(|policy| container_policy.unwrap_or(policy).clone()))
+        // With paused versioning, S3 writes a marker even if there is nothing to cover.
+        None if revisions.container.versioning == Versioning::Paused => {
+            removed_policy.or(policy_for_missing_object(revisions, options))
         }
         None => None,
     };
-    let marker =
-        policy.map(|policy| revisions.add_marker(cx, numbered, policy, expired_at)).transpose()?;
-    Ok((removed, marker))
+    let Some(policy) = policy else { return Ok(Deletion { removed, marker: None }) };
+    let numbered = false;
+    let marker = revisions.add_marker(cx, numbered, policy, options.expired_at)?;
+    Ok(Deletion { removed, marker: Some(marker) })
+}
+
+/// The policy of the delete marker for an object without revisions; `None` if the command asks for no such marker.
+fn policy_for_missing_object(
+    revisions: &ObjectRevisions,
+    options: MarkerOptions,
+) -> Option<PolicyName> {
+    let fallback = options.policy_if_missing?;
+    Some(revisions.container.policy.as_ref().unwrap_or(fallback).clone())
 }
 
 /// Makes a version current; it need not be the newest.
@@ -103,7 +177,7 @@ pub(crate) fn make_current(
     revisions::edit(cx, object, Rules::S3, |cx, revisions| {
         condition::check(cx, revisions, Which::Current, &command.conditions)?;
         let (version, record) = revisions.unexpired(cx, Which::Number(command.version))?;
-        revisions.make_current(cx, Some(version), command.until)?;
+        revisions.make_current(cx, version, command.until)?;
         event::record_write(cx, revisions, EventKind::Stored, version, None)?;
         revisions.modifies = true;
         Ok(CommandResponse::Stored(revisions.stored(version, &record)))
@@ -115,12 +189,12 @@ pub(crate) fn drain(cx: &mut ApplyContext, command: &Drain) -> Result<CommandRes
     let object = ObjectAddress { container: &command.container, name: &command.object };
     revisions::edit(cx, object, Rules::S3, |cx, revisions| {
         condition::check_latest(cx, revisions, &command.precondition)?;
-        let mut revision = revisions.version(cx, command.version.into())?;
-        if !revision.1.is_drained() {
-            revisions.cut(cx, &mut revision, (0, 0), command.delete_grace)?;
-            revision.1.body = VersionBody::Drained;
-            revisions::data_changed(cx, &mut revision.1);
-            revisions.change(cx, revision, None)?;
+        let (version, mut record) = revisions.version(cx, command.version.into())?;
+        if !record.is_drained() {
+            revisions.cut(cx, version, &mut record, CutPoint::START, command.delete_grace)?;
+            record.body = VersionBody::Drained;
+            revisions::data_changed(cx, &mut record);
+            revisions.change(cx, (version, record), None)?;
             revisions.modifies = true;
         }
         Ok(CommandResponse::Done)

@@ -5,12 +5,16 @@
 //! From feature level 2 on, the newest revision records which version is current and which revision is the null
 //! revision ([`RevisionLinks`]). Below that feature level, the newest revision is current, and there is no null
 //! revision.
+//!
+//! The null revision has the version id `null`, as in S3. Every other revision is *numbered*: its number is its id.
 
 mod access;
+mod counters;
 mod find;
 mod history;
 mod indexes;
 mod links;
+mod upgrade;
 
 pub(crate) use find::stored;
 
@@ -25,9 +29,7 @@ use crate::{
         objects::{
             content::{self, ContentIndexEntry},
             metadata,
-            version::{
-                self, CurrentLink, RevisionLinks, StoredRevision, VersionBody, VersionRecord,
-            },
+            version::{self, RevisionLinks, StoredRevision, VersionBody, VersionRecord},
         },
         properties,
         replication::alias,
@@ -43,9 +45,13 @@ use crate::{
         packs::inline,
     },
 };
+use counters::LiveVersion;
 use model::{
     BlobId, ContainerId, Description, ObjectName, PolicyName, Revision, Rules, Version, level,
 };
+
+/// The distance between version numbers, in microseconds of log time.
+const VERSION_STEP: u64 = 10;
 
 /// An object of a container.
 #[derive(Clone, Copy)]
@@ -70,6 +76,19 @@ pub(crate) enum NextCurrent {
     None,
 }
 
+/// How much of a version's data a cut keeps.
+#[derive(Clone, Copy)]
+pub(crate) struct CutPoint {
+    pub(crate) extents: usize,
+    /// The kept metachunks of the last kept extent.
+    pub(crate) metachunks: u32,
+}
+
+impl CutPoint {
+    /// Keeps no data.
+    pub(crate) const START: Self = Self { extents: 0, metachunks: 0 };
+}
+
 /// Records an append, a truncation or the discarding of a version's data.
 pub(crate) fn data_changed(cx: &ApplyContext, record: &mut VersionRecord) {
     record.mirror_hash = None;
@@ -86,8 +105,8 @@ pub(crate) fn served_data_changed(cx: &ApplyContext, record: &mut VersionRecord)
 
 /// Records a change that leaves a version's data as it is, so that a rewind can still restore the data.
 pub(crate) fn metadata_changed(cx: &ApplyContext, record: &mut VersionRecord) {
-    if cx.partition.feature_level >= level::DATA_TIMES {
-        record.data_modified.get_or_insert(record.modified);
+    if cx.partition.feature_level >= level::DATA_TIMES && record.data_modified.is_none() {
+        record.data_modified = Some(record.modified);
     }
     record.modified = cx.date();
 }
@@ -102,8 +121,10 @@ pub(crate) fn remove_markers(
     let markers: Vec<_> = all.collect::<Result<_, _>>()?;
     let complete = markers.len() <= limit;
     for (key, value) in markers.into_iter().take(limit) {
-        if let Some(id) = kv::decode::<VersionRecord>(&key, &value)?.foreign.id {
-            cx.txn.delete(alias::key(container, &version::parse(&key)?.1, &id).into_bytes());
+        let marker: VersionRecord = kv::decode(&key, &value)?;
+        if let Some(id) = marker.foreign.id {
+            let (_, name, _) = version::parse(&key)?;
+            cx.txn.delete(alias::key(container, &name, &id).into_bytes());
         }
         cx.txn.delete(key);
     }
@@ -153,12 +174,13 @@ pub(crate) struct ObjectRevisions<'a> {
     /// False only if the newest revision is the only one, so that removing it needs no second scan.
     may_have_older: bool,
     /// The number of the newest revision when the revisions were opened.
-    last: Option<Version>,
-    /// The current version, with its size, as the container counts it.
-    counted: Option<(Version, u64)>,
+    newest_when_opened: Option<Version>,
+    /// The version that the container's live counters include.
+    counted: Option<LiveVersion>,
 }
 
 impl<'a> ObjectRevisions<'a> {
+    /// Reads the newest revision of an object, and upgrades it if release 0.1 wrote it.
     pub(crate) fn open(
         cx: &mut ApplyContext,
         container: &'a mut ContainerRecord,
@@ -166,7 +188,7 @@ impl<'a> ObjectRevisions<'a> {
     ) -> Result<Self, ApplyError> {
         let (newest, may_have_older) =
             version::latest_and_has_older(&cx.txn, object.container, object.name)?;
-        let last = newest.as_ref().map(|(version, _)| *version);
+        let newest_when_opened = newest.as_ref().map(|(version, _)| *version);
         let mut revisions = Self {
             container,
             object,
@@ -178,29 +200,34 @@ impl<'a> ObjectRevisions<'a> {
             is_queued: false,
             newest,
             may_have_older,
-            last,
+            newest_when_opened,
             counted: None,
         };
-        revisions.counted = revisions.live_size(cx)?;
-        revisions.upgrade_format(cx, false)?;
+        revisions.counted = revisions.live_version(cx)?;
+        revisions.upgrade_newest(cx)?;
         Ok(revisions)
     }
 
     /// The number for a new revision: log time in steps of 10 microseconds, and above every earlier number, so that
     /// none is reused.
     pub(crate) fn next_version(&self, cx: &mut ApplyContext) -> Version {
-        let own = self.last.map_or(0, |version| version.0);
-        let horizon = cx.partition.last_version.max(cx.now().saturating_add(MAX_VERSION_LEAD));
-        if cx.has_dates() && own > horizon {
+        let last_of_object = self.newest_when_opened.map_or(0, |version| version.0);
+        let last_of_partition = cx.partition.last_version;
+        let is_far_ahead = last_of_object > last_of_partition
+            && last_of_object > cx.now().saturating_add(MAX_VERSION_LEAD);
+        if cx.has_dates() && is_far_ahead {
             // The object came from a partition whose log time is far ahead. Its numbers keep that lead, and so rise
             // with time even if the newest revision is removed.
-            let created = self.newest.as_ref().map_or(u64::MAX, |(_, newest)| newest.created);
-            let steps = cx.date().saturating_sub(created) / 10 + 1;
-            return Version(own.saturating_add(steps * 10));
+            let elapsed = match &self.newest {
+                Some((_, newest)) => cx.date().saturating_sub(newest.created),
+                None => 0,
+            };
+            let steps = elapsed / VERSION_STEP + 1;
+            return Version(last_of_object.saturating_add(steps * VERSION_STEP));
         }
-        let last = cx.partition.last_version.max(own);
-        let now = cx.now().div_ceil(10).saturating_mul(10);
-        cx.partition.last_version = now.max(last.saturating_add(10));
+        let after_last = last_of_partition.max(last_of_object).saturating_add(VERSION_STEP);
+        let now_rounded_up = cx.now().div_ceil(VERSION_STEP).saturating_mul(VERSION_STEP);
+        cx.partition.last_version = now_rounded_up.max(after_last);
         Version(cx.partition.last_version)
     }
 
@@ -214,13 +241,15 @@ impl<'a> ObjectRevisions<'a> {
         description: Description,
     ) -> Result<(), Fatal> {
         if cx.has_links() {
-            let mut covered = RevisionLinks { current: None, ..self.links() };
+            // An object has at most one null revision, and Swift gives an id to every version that is covered.
+            let mut older_null = self.links().null_revision;
             if !numbered || self.rules == Rules::Swift {
                 self.number_null(cx)?;
-                covered.null_revision = None;
+                older_null = None;
             }
-            self.link(cx, covered)?;
-            let null_revision = if numbered { covered.null_revision } else { Some(version) };
+            // Only the newest revision names the current version, so the one that is covered now loses that link.
+            self.set_links(cx, RevisionLinks { null_revision: older_null, current: None })?;
+            let null_revision = if numbered { older_null } else { Some(version) };
             record.links = Some(RevisionLinks { null_revision, current: None });
         }
         self.insert(cx, version, record, description)
@@ -252,8 +281,10 @@ impl<'a> ObjectRevisions<'a> {
         mut record: VersionRecord,
         description: Description,
     ) -> Result<(), Fatal> {
-        let VersionRef { container, object, .. } = self.object.at(version);
-        self.may_have_older |= self.newest.is_some();
+        let ObjectAddress { container, name: object } = self.object;
+        if self.newest.is_some() {
+            self.may_have_older = true;
+        }
         if !record.is_marker() {
             self.container.objects += 1;
             self.container.bytes = self.container.bytes.saturating_add(record.clear_size());
@@ -261,11 +292,14 @@ impl<'a> ObjectRevisions<'a> {
             metadata::write_new(&mut cx.txn, key, &mut record, description)?;
             let index_entry = ContentIndexEntry { object: object.clone(), version };
             kv::put(&mut cx.txn, content::key(container, &record.content), &index_entry)?;
-            if record.blob != BlobId::NONE || cx.partition.feature_level < level::SMALL_OBJECTS {
+            // Below the feature level of small objects, `NONE` is a blob id like any other.
+            let has_blob =
+                record.blob != BlobId::NONE || cx.partition.feature_level < level::SMALL_OBJECTS;
+            if has_blob {
                 kv::put(&mut cx.txn, owner::key(&record.blob), &self.object.at(version).owner())?;
             }
         }
-        self.schedule(cx, version, None, record.due())?;
+        self.index_expiry(cx, version, None, record.due())?;
         self.index_alias(cx, version, None, record.foreign.id.as_deref())?;
         self.write(cx, version, record)
     }
@@ -274,24 +308,27 @@ impl<'a> ObjectRevisions<'a> {
     pub(crate) fn change(
         &mut self,
         cx: &mut ApplyContext,
-        (version, mut record): StoredRevision,
+        revision: StoredRevision,
         description: Option<Description>,
     ) -> Result<(), Fatal> {
+        let (version, mut record) = revision;
         if cx.has_links() {
+            // A record without links would be encoded in format 1.
             record.links.get_or_insert_default();
         }
         if let Some(description) = description {
             let key = properties::object_key(self.object.container, self.object.name, version);
             let (_, access) = metadata::read_all(&cx.txn, &key, &record)?;
-            metadata::write(&mut cx.txn, key, &mut record, (description, access))?;
+            metadata::write(&mut cx.txn, key, &mut record, description, access)?;
         }
-        let before =
-            self.find(cx, version)?.map(|(_, old)| (old.clear_size(), old.due(), old.foreign.id));
-        let (size, due, alias) = before.unwrap_or_default();
+        let old = self.find(cx, version)?.map(|(_, old)| old);
+        let old_size = old.as_ref().map_or(0, VersionRecord::clear_size);
+        let old_due = old.as_ref().and_then(VersionRecord::due);
+        let old_alias = old.and_then(|old| old.foreign.id);
         self.container.bytes =
-            self.container.bytes.saturating_add(record.clear_size()).saturating_sub(size);
-        self.schedule(cx, version, due, record.due())?;
-        self.index_alias(cx, version, alias.as_deref(), record.foreign.id.as_deref())?;
+            self.container.bytes.saturating_add(record.clear_size()).saturating_sub(old_size);
+        self.index_expiry(cx, version, old_due, record.due())?;
+        self.index_alias(cx, version, old_alias.as_deref(), record.foreign.id.as_deref())?;
         self.write(cx, version, record)
     }
 
@@ -303,41 +340,34 @@ impl<'a> ObjectRevisions<'a> {
         next: NextCurrent,
         grace: u64,
     ) -> Result<(), ApplyError> {
-        let (version, current) = (revision.0, self.links().current);
-        let marked = current.map_or(self.newest_version(), |current| current.version);
-        let current = match next {
-            _ if marked != Some(version) => current,
-            NextCurrent::None => Some(CurrentLink { version: None, until: None, since: cx.date() }),
-            NextCurrent::Newest => None,
-        };
-        let null_revision = self.null(cx)?.map(|(null, _)| null).filter(|null| *null != version);
-        self.record_loss(cx, &revision)?;
-        self.removed_alias.clone_from(&revision.1.foreign.id);
-        self.erase(cx, revision, grace)?;
-        self.upgrade_format(cx, true)?;
-        self.link(cx, RevisionLinks { null_revision, current })?;
-        Ok(self.count(cx)?)
+        let (version, record) = revision;
+        let links = self.links_without(cx, version, next)?;
+        self.record_loss(cx, version, &record)?;
+        self.removed_alias.clone_from(&record.foreign.id);
+        self.erase(cx, version, &record, grace)?;
+        self.upgrade_uncovered(cx)?;
+        self.set_links(cx, links)?;
+        Ok(self.update_live_counters(cx)?)
     }
 
     /// Removes the records of a revision, if its lock permits. The caller updates the links.
     fn erase(
         &mut self,
         cx: &mut ApplyContext,
-        (version, record): StoredRevision,
+        version: Version,
+        record: &VersionRecord,
         grace: u64,
     ) -> Result<(), ApplyError> {
         let ObjectAddress { container, name } = self.object;
-        lock::permit(cx, (name, version), &record, self.bypass)?;
+        lock::permit(cx, (name, version), record, self.bypass)?;
         cx.txn.delete(version::key(container, name.as_str(), version).into_bytes());
         cx.txn.delete(properties::object_key(container, name, version).into_bytes());
-        self.schedule(cx, version, record.due(), None)?;
+        self.index_expiry(cx, version, record.due(), None)?;
         self.index_alias(cx, version, record.foreign.id.as_deref(), None)?;
         self.queue_change(cx)?;
         if self.newest_version() == Some(version) {
-            self.newest = match self.may_have_older {
-                true => version::latest(&cx.txn, container, name)?,
-                false => None,
-            };
+            self.newest =
+                if self.may_have_older { version::latest(&cx.txn, container, name)? } else { None };
         }
         if record.is_marker() {
             return Ok(());
@@ -345,7 +375,7 @@ impl<'a> ObjectRevisions<'a> {
         self.container.objects = self.container.objects.saturating_sub(1);
         self.container.bytes = self.container.bytes.saturating_sub(record.clear_size());
         cx.txn.delete(content::key(container, &record.content).into_bytes());
-        inline::release(cx, &record, grace)?;
+        inline::release(cx, record, grace)?;
         for extent in record.extents() {
             remove::extent(cx, extent, grace)?;
         }
@@ -358,22 +388,23 @@ impl<'a> ObjectRevisions<'a> {
         Ok(())
     }
 
-    /// Keeps only the first `extents` of a version, and the first `metachunks` of the last kept extent. Parts and small
-    /// objects are dropped entirely. The caller writes the version record.
+    /// Drops the data of a version after `keep`. Parts and small objects are dropped entirely. The caller writes the
+    /// version record.
     pub(crate) fn cut(
         &self,
         cx: &mut ApplyContext,
-        (version, record): &mut StoredRevision,
-        (extents, metachunks): (usize, u32),
+        version: Version,
+        record: &mut VersionRecord,
+        keep: CutPoint,
         grace: u64,
     ) -> Result<(), ApplyError> {
-        lock::permit(cx, (self.object.name, *version), record, false)?;
+        lock::permit(cx, (self.object.name, version), record, false)?;
         inline::release(cx, record, grace)?;
         if let Some(parts) = record.parts() {
             orphan_parts::drop_parts(cx, &parts.upload, grace)?;
         }
         let VersionBody::Extents(all) = &mut record.body else { return Ok(()) };
-        for dropped in all.split_off(extents) {
+        for dropped in all.split_off(keep.extents) {
             remove::extent(cx, &dropped, grace)?;
             // The blob that the version was created with keeps its owner until the version is removed.
             if dropped.blob != record.blob {
@@ -381,14 +412,15 @@ impl<'a> ObjectRevisions<'a> {
             }
         }
         if let Some(last) = all.last_mut()
-            && metachunks < last.metachunk_count
+            && keep.metachunks < last.metachunk_count
         {
-            last.bytes = chunk_map::bytes(&cx.txn, last, metachunks)?;
-            remove::extent_tail(cx, last, metachunks, grace)?;
+            last.bytes = chunk_map::bytes(&cx.txn, last, keep.metachunks)?;
+            remove::extent_tail(cx, last, keep.metachunks, grace)?;
         }
         Ok(())
     }
 
+    /// Writes a version record, and updates the replication queue, the cached newest revision and the live counters.
     fn write(
         &mut self,
         cx: &mut ApplyContext,
@@ -400,42 +432,6 @@ impl<'a> ObjectRevisions<'a> {
         if self.newest_version().is_none_or(|newest| newest <= version) {
             self.newest = Some((version, record));
         }
-        self.count(cx)
-    }
-
-    /// The number and size of the current version, unless it is a delete marker.
-    fn live_size(&self, cx: &ApplyContext) -> Result<Option<(Version, u64)>, Fatal> {
-        let size_of = |(version, record): &StoredRevision| {
-            (!record.is_marker()).then_some((*version, record.clear_size()))
-        };
-        match &self.newest {
-            Some((_, record)) if record.current().is_some() => {
-                Ok(self.marked_current(cx)?.as_ref().and_then(size_of))
-            }
-            newest => Ok(newest.as_ref().and_then(size_of)),
-        }
-    }
-
-    /// Updates the container's live counters with the version that is current now.
-    fn count(&mut self, cx: &ApplyContext) -> Result<(), Fatal> {
-        let after = self.live_size(cx)?;
-        let before = std::mem::replace(&mut self.counted, after);
-        let ContainerRecord { live_objects, live_bytes, .. } = &mut *self.container;
-        match (before, after) {
-            (Some((before, old_size)), Some((after, new_size))) if before == after => {
-                *live_bytes = live_bytes.saturating_add(new_size).saturating_sub(old_size);
-            }
-            _ => {
-                if let Some((_, size)) = before {
-                    *live_objects = live_objects.saturating_sub(1);
-                    *live_bytes = live_bytes.saturating_sub(size);
-                }
-                if let Some((_, size)) = after {
-                    *live_objects += 1;
-                    *live_bytes = live_bytes.saturating_add(size);
-                }
-            }
-        }
-        Ok(())
+        self.update_live_counters(cx)
     }
 }

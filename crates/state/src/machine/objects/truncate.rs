@@ -3,7 +3,7 @@
 use super::{
     commit::without_extents,
     event,
-    revisions::{self, ObjectAddress, ObjectRevisions},
+    revisions::{self, CutPoint, ObjectAddress, ObjectRevisions},
 };
 use crate::{
     CommandResponse, Truncate,
@@ -29,87 +29,113 @@ pub(crate) fn truncate(
     command: &Truncate,
 ) -> Result<CommandResponse, ApplyError> {
     let object = ObjectAddress { container: &command.container, name: &command.object };
-    revisions::edit(cx, object, Rules::S3, |cx, revisions| cut(cx, revisions, command))
+    revisions::edit(cx, object, Rules::S3, |cx, revisions| truncate_version(cx, revisions, command))
 }
 
-fn cut(
+fn truncate_version(
     cx: &mut ApplyContext,
     revisions: &mut ObjectRevisions,
     command: &Truncate,
 ) -> Result<CommandResponse, ApplyError> {
-    let (id, name) = (&command.container, &command.object);
     revisions.container.check_incarnation(command.incarnation)?;
-    let mut revision = revisions.version(cx, command.version.into())?;
+    let revision = revisions.version(cx, command.version.into())?;
     revisions.check_resizable(cx, &revision)?;
-    let (version, record) = &revision;
-    let VersionBody::Extents(before) = &record.body else {
-        return Err(without_extents(name, record).into());
-    };
-    if command.size > record.size {
-        let (size, requested) = (record.size, command.size);
-        return Err(Reason::TruncateBeyondEnd { object: name.clone(), size, requested }.into());
+    let (version, mut record) = revision;
+    check_version(&record, command)?;
+    let tail = check_tail(cx, &record, command)?;
+    let changes_nothing = command.size == record.size && command.tail.is_none();
+    if changes_nothing {
+        return Ok(committed(version, &record, &tail));
     }
-    let same = record.size == command.expected_size
-        && before.iter().map(|extent| extent.blob).eq(command.expected_blobs.iter().copied());
-    if !same {
-        return Err(Reason::ObjectChanged { object: name.clone() }.into());
+
+    let point =
+        CutPoint { extents: command.keep_extents as usize, metachunks: command.keep_metachunks };
+    revisions.cut(cx, version, &mut record, point, command.delete_grace)?;
+    let target = revisions.object.at(version);
+    if let VersionBody::Extents(kept) = &mut record.body {
+        let written = extents::write(cx, target, kept, &tail)?;
+        kept.extend(written);
     }
-    let tail = extents::check(cx, id, command.tail.as_slice())?;
-    let kept = kept_bytes(cx, before, command)?;
-    if kept.checked_add(tail.bytes()) != Some(command.size) {
-        let (tail, size) = (tail.bytes(), command.size);
-        return Err(Reason::TruncateSizeMismatch { kept, tail, size }.into());
-    }
-    if command.size == record.size && command.tail.is_none() {
-        return Ok(committed(*version, record, &tail));
-    }
-    let kept = (command.keep_extents as usize, command.keep_metachunks);
-    revisions.cut(cx, &mut revision, kept, command.delete_grace)?;
-    let (version, record) = &mut revision;
-    if let VersionBody::Extents(extents) = &mut record.body {
-        extents.extend(extents::write(cx, revisions.object.at(*version), extents, &tail)?);
-    }
-    transitions::unify(cx, revisions.object.at(*version), &record.policy, tail.policies())?;
+    transitions::unify(cx, target, &record.policy, tail.policies())?;
     record.size = command.size;
-    (record.hash, record.md5, record.checksum) = (None, None, None);
-    revisions::data_changed(cx, record);
-    let response = committed(*version, record, &tail);
-    let version = *version;
-    revisions.change(cx, revision, None)?;
+    record.hash = None;
+    record.md5 = None;
+    record.checksum = None;
+    revisions::data_changed(cx, &mut record);
+
+    let response = committed(version, &record, &tail);
+    revisions.change(cx, (version, record), None)?;
     event::record_write(cx, revisions, EventKind::Stored, version, None)?;
     revisions.modifies = true;
     Ok(response)
 }
 
+/// Rejects a truncation unless the version consists of extents, is long enough, and is as the client read it.
+fn check_version(record: &VersionRecord, command: &Truncate) -> Result<(), Reason> {
+    let name = &command.object;
+    let VersionBody::Extents(extents) = &record.body else {
+        return Err(without_extents(name, record));
+    };
+    if command.size > record.size {
+        return Err(Reason::TruncateBeyondEnd {
+            object: name.clone(),
+            size: record.size,
+            requested: command.size,
+        });
+    }
+    let blobs: Vec<_> = extents.iter().map(|extent| extent.blob).collect();
+    if record.size != command.expected_size || blobs != command.expected_blobs {
+        return Err(Reason::ObjectChanged { object: name.clone() });
+    }
+    Ok(())
+}
+
+/// Checks the rewritten tail, which together with the kept data must have the new size.
+fn check_tail<'a>(
+    cx: &ApplyContext,
+    record: &VersionRecord,
+    command: &'a Truncate,
+) -> Result<CheckedExtents<'a>, ApplyError> {
+    let tail = extents::check(cx, &command.container, command.tail.as_slice())?;
+    let kept = kept_bytes(cx, record.extents(), command)?;
+    let size = command.size;
+    if kept.checked_add(tail.bytes()) != Some(size) {
+        return Err(Reason::TruncateSizeMismatch { kept, tail: tail.bytes(), size }.into());
+    }
+    Ok(tail)
+}
+
 fn committed(version: Version, record: &VersionRecord, tail: &CheckedExtents) -> CommandResponse {
-    let (tolerance, dropped) = (tail.tolerance(), tail.dropped());
     CommandResponse::Committed {
         version,
         content: record.content,
         size: record.size,
-        tolerance,
-        dropped,
+        tolerance: tail.tolerance(),
+        dropped: tail.dropped(),
     }
 }
 
-/// The bytes of data in the kept extents and metachunks.
+/// The bytes of data in the kept extents and metachunks. Rejects a command that keeps more of either than exist.
 fn kept_bytes(
     cx: &ApplyContext,
     extents: &[version::ExtentRecord],
     command: &Truncate,
 ) -> Result<u64, ApplyError> {
-    let keep = extents.get(..command.keep_extents as usize);
-    let is_valid = match keep {
-        Some([.., last]) => (1..=last.metachunk_count).contains(&command.keep_metachunks),
-        Some([]) => command.keep_metachunks == 0,
-        None => false,
+    let metachunks = command.keep_metachunks;
+    let invalid = Reason::InvalidTruncatePoint { extent: command.keep_extents, metachunks };
+    let Some(kept) = extents.get(..command.keep_extents as usize) else {
+        return Err(invalid.into());
     };
-    let Some(keep) = keep.filter(|_| is_valid) else {
-        let (extents, metachunks) = (command.keep_extents, command.keep_metachunks);
-        return Err(Reason::InvalidTruncatePoint { extent: extents, metachunks }.into());
+    let Some((last, whole_extents)) = kept.split_last() else {
+        // No extent is kept, so no metachunk can be.
+        return if metachunks == 0 { Ok(0) } else { Err(invalid.into()) };
     };
-    let Some((last, full_extents)) = keep.split_last() else { return Ok(0) };
-    let full_extents =
-        full_extents.iter().fold(0u64, |sum, extent| sum.saturating_add(extent.bytes));
-    Ok(full_extents.saturating_add(chunk_map::bytes(&cx.txn, last, command.keep_metachunks)?))
+    if !(1..=last.metachunk_count).contains(&metachunks) {
+        return Err(invalid.into());
+    }
+    let mut bytes = chunk_map::bytes(&cx.txn, last, metachunks)?;
+    for extent in whole_extents {
+        bytes = bytes.saturating_add(extent.bytes);
+    }
+    Ok(bytes)
 }

@@ -21,8 +21,9 @@ impl ObjectRevisions<'_> {
     pub(crate) fn protection(
         &self,
         cx: &ApplyContext,
-        (version, record): &StoredRevision,
+        revision: &StoredRevision,
     ) -> Result<Protection, Fatal> {
+        let (version, record) = revision;
         let key = properties::object_key(self.object.container, self.object.name, *version);
         let (_, VersionAccess { grants, encryption }) = metadata::read_all(&cx.txn, &key, record)?;
         Ok(Protection { owner: record.owner.clone(), grants, encryption })
@@ -36,16 +37,18 @@ impl ObjectRevisions<'_> {
         protection: Protection,
     ) -> Result<(), ApplyError> {
         validate::protection(&protection)?;
-        let revision = self.find(cx, version)?.filter(|(_, record)| !record.is_marker());
-        let Some((_, mut record)) = revision else { return Ok(()) };
+        let Some((_, mut record)) = self.find(cx, version)? else { return Ok(()) };
+        if record.is_marker() {
+            return Ok(());
+        }
         let Protection { owner, grants, encryption } = protection;
         let key = properties::object_key(self.object.container, self.object.name, version);
-        let contents =
-            (metadata::read(&cx.txn, &key, &record)?, VersionAccess { grants, encryption });
+        let description = metadata::read(&cx.txn, &key, &record)?;
+        let access = VersionAccess { grants, encryption };
         // A record without links is encoded in format 1, which cannot store an owner.
         record.links.get_or_insert_default();
         record.owner = owner;
-        metadata::write(&mut cx.txn, key, &mut record, contents)?;
+        metadata::write(&mut cx.txn, key, &mut record, description, access)?;
         Ok(self.write(cx, version, record)?)
     }
 
@@ -56,7 +59,8 @@ impl ObjectRevisions<'_> {
         revision: &StoredRevision,
     ) -> Result<(), ApplyError> {
         let object = self.object.name;
-        if revision.1.is_multipart() {
+        let (_, record) = revision;
+        if record.is_multipart() {
             return Err(Reason::MultipartNotResizable { object: object.clone() }.into());
         }
         if self.protection(cx, revision)?.encryption.is_some() {

@@ -41,9 +41,12 @@ impl ObjectRevisions<'_> {
 
     /// The version that a read returns. From feature level 2 on, an expired version does not count.
     pub(crate) fn live(&self, cx: &ApplyContext) -> Result<Option<StoredRevision>, Fatal> {
-        let is_expired =
-            |record: &VersionRecord| cx.has_links() && record.is_expired(cx.expiry_clock());
-        Ok(self.current(cx)?.filter(|(_, record)| !record.is_marker() && !is_expired(record)))
+        let Some((version, record)) = self.current(cx)? else { return Ok(None) };
+        let is_expired = cx.has_links() && record.is_expired(cx.expiry_clock());
+        if record.is_marker() || is_expired {
+            return Ok(None);
+        }
+        Ok(Some((version, record)))
     }
 
     /// When the current version ceases to be current, in seconds since 1970.
@@ -62,8 +65,8 @@ impl ObjectRevisions<'_> {
         cx: &ApplyContext,
         version: Version,
     ) -> Result<Option<StoredRevision>, Fatal> {
-        if let Some(newest) = self.newest.as_ref().filter(|(newest, _)| *newest == version) {
-            return Ok(Some(newest.clone()));
+        if self.newest_version() == Some(version) {
+            return Ok(self.newest.clone());
         }
         let record = version::exact(&cx.txn, self.object.container, self.object.name, version)?;
         Ok(record.map(|record| (version, record)))
@@ -72,7 +75,15 @@ impl ObjectRevisions<'_> {
     /// The null revision.
     pub(crate) fn null(&self, cx: &ApplyContext) -> Result<Option<StoredRevision>, Fatal> {
         let Some(version) = self.links().null_revision else { return Ok(None) };
-        Ok(self.find(cx, version)?.filter(|(version, record)| record.is_null(*version)))
+        // The link may be outdated, so the revision's own record decides.
+        let linked = self.find(cx, version)?;
+        Ok(linked.filter(|(_, record)| record.is_null(version)))
+    }
+
+    pub(crate) fn null_is_absent_or_current(&self, cx: &ApplyContext) -> Result<bool, Fatal> {
+        let current = self.marked_current(cx)?;
+        let null = self.null(cx)?;
+        Ok(null.is_none() || null == current)
     }
 
     /// The revision that an unnumbered write replaces, and that a deletion without a marker removes. A container
@@ -95,7 +106,11 @@ impl ObjectRevisions<'_> {
             Which::Null => self.null(cx)?,
             Which::Number(version) => self.find(cx, version)?,
         };
-        Ok(revision.filter(|(_, record)| record.is_visible(cx.has_links().then_some(self.rules))))
+        // Below feature level 2, every revision is visible.
+        if !cx.has_links() {
+            return Ok(revision);
+        }
+        Ok(revision.filter(|(_, record)| record.is_visible(Some(self.rules))))
     }
 
     /// The addressed version. Fails with *not found* if it is missing or a delete marker.
@@ -104,8 +119,10 @@ impl ObjectRevisions<'_> {
         cx: &ApplyContext,
         which: Which,
     ) -> Result<StoredRevision, ApplyError> {
-        let revision = self.visible(cx, which)?.filter(|(_, record)| !record.is_marker());
-        Ok(revision.ok_or_else(|| Reason::missing_object(self.object.name, which))?)
+        match self.visible(cx, which)? {
+            Some((version, record)) if !record.is_marker() => Ok((version, record)),
+            _ => Err(Reason::missing_object(self.object.name, which).into()),
+        }
     }
 
     /// As `version`, but an expired version is *not found* too.
@@ -114,22 +131,27 @@ impl ObjectRevisions<'_> {
         cx: &ApplyContext,
         which: Which,
     ) -> Result<StoredRevision, ApplyError> {
-        let revision = Some(self.version(cx, which)?)
-            .filter(|(_, record)| !record.is_expired(cx.expiry_clock()));
-        Ok(revision.ok_or_else(|| Reason::missing_object(self.object.name, which))?)
+        let (version, record) = self.version(cx, which)?;
+        if record.is_expired(cx.expiry_clock()) {
+            return Err(Reason::missing_object(self.object.name, which).into());
+        }
+        Ok((version, record))
     }
 
+    /// Reads all metadata of a version.
     pub(crate) fn description(
         &self,
         cx: &ApplyContext,
-        (version, record): &StoredRevision,
+        revision: &StoredRevision,
     ) -> Result<Description, Fatal> {
+        let (version, record) = revision;
         let key = properties::object_key(self.object.container, self.object.name, *version);
         metadata::read(&cx.txn, &key, record)
     }
 
     /// A revision as responses identify it.
-    pub(crate) fn revision(&self, (version, record): &StoredRevision) -> Revision {
+    pub(crate) fn revision(&self, revision: &StoredRevision) -> Revision {
+        let (version, record) = revision;
         let id = self.container.id_of(*version, record.is_null(*version));
         Revision { version: *version, id, marker: record.is_marker() }
     }

@@ -3,16 +3,17 @@
 use super::{ApplyContext, ObjectAddress, ObjectRevisions};
 use crate::{
     Fatal,
-    kv::objects::version::{self, StoredRevision},
+    kv::objects::version::{self, VersionRecord},
 };
-use model::level;
+use model::{Version, level};
 
 impl ObjectRevisions<'_> {
     /// Records the period in which a revision was current. Must precede its removal.
     pub(super) fn record_loss(
         &mut self,
         cx: &ApplyContext,
-        (version, record): &StoredRevision,
+        version: Version,
+        record: &VersionRecord,
     ) -> Result<(), Fatal> {
         if cx.partition.feature_level < level::LOST_HISTORY || self.container.is_hidden() {
             return Ok(());
@@ -23,24 +24,35 @@ impl ObjectRevisions<'_> {
             self.container.lost_history.add(0..now);
             return Ok(());
         }
-        let ObjectAddress { container, name } = self.object;
-        if record.is_marker() {
-            let older = version::before(&cx.txn, container, name, *version)?;
-            let hides_nothing = older.is_none_or(|(_, older)| older.is_marker());
-            if hides_nothing {
-                return Ok(());
-            }
+        if record.is_marker() && !self.covers_a_version(cx, version)? {
+            return Ok(());
         }
-        let is_chosen = self.links().current.is_some_and(|link| link.version == Some(*version));
-        let newer = if is_chosen || self.newest_version() == Some(*version) {
-            None
-        } else {
-            version::after(&cx.txn, container, name, *version)?
-        };
-        let end = newer.map_or(now, |(_, newer)| newer.created.min(now));
-        // If a wrong clock has dated one of the two, the period is unknown.
+        let end = self.last_current_at(cx, version)?;
+        // If a wrong clock has dated this revision or the next, the period is unknown.
         let period = if record.created <= end { record.created..end } else { 0..now };
         self.container.lost_history.add(period);
         Ok(())
+    }
+
+    /// Whether the next older revision is a version. If it is not, the object looks the same without the marker.
+    fn covers_a_version(&self, cx: &ApplyContext, marker: Version) -> Result<bool, Fatal> {
+        let ObjectAddress { container, name } = self.object;
+        let older = version::before(&cx.txn, container, name, marker)?;
+        Ok(older.is_some_and(|(_, older)| !older.is_marker()))
+    }
+
+    /// The date until which a revision was current: now, or the creation of the next newer revision.
+    fn last_current_at(&self, cx: &ApplyContext, version: Version) -> Result<u64, Fatal> {
+        let now = cx.date();
+        let was_made_current =
+            self.links().current.is_some_and(|link| link.version == Some(version));
+        if was_made_current || self.newest_version() == Some(version) {
+            return Ok(now);
+        }
+        let ObjectAddress { container, name } = self.object;
+        match version::after(&cx.txn, container, name, version)? {
+            Some((_, newer)) => Ok(newer.created.min(now)),
+            None => Ok(now),
+        }
     }
 }

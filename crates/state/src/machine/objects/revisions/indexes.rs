@@ -13,7 +13,7 @@ use model::Version;
 
 impl ObjectRevisions<'_> {
     /// Moves the entry of a revision in the expiry index.
-    pub(super) fn schedule(
+    pub(super) fn index_expiry(
         &self,
         cx: &mut ApplyContext,
         version: Version,
@@ -25,10 +25,12 @@ impl ObjectRevisions<'_> {
         if let Some(before) = before {
             cx.txn.delete(key(before).into_bytes());
         }
-        after.map_or(Ok(()), |after| kv::put(&mut cx.txn, key(after), &IndexEntry))
+        let Some(after) = after else { return Ok(()) };
+        kv::put(&mut cx.txn, key(after), &IndexEntry)
     }
 
-    /// Moves the entry of a revision in the index of aliases.
+    /// Moves the entry of a revision in the index of aliases. An alias is the revision's version id in the store from
+    /// which it was imported.
     pub(super) fn index_alias(
         &mut self,
         cx: &mut ApplyContext,
@@ -45,11 +47,12 @@ impl ObjectRevisions<'_> {
         kv::put(&mut cx.txn, alias::key(container, name, after), &version)
     }
 
-    /// Queues the object's name, if its container has a replication rule.
+    /// Queues the object's name once, if its container has a replication rule.
     pub(super) fn queue_change(&mut self, cx: &mut ApplyContext) -> Result<(), Fatal> {
-        if self.container.role.rule.is_none() || std::mem::replace(&mut self.is_queued, true) {
+        if self.container.role.rule.is_none() || self.is_queued {
             return Ok(());
         }
+        self.is_queued = true;
         let now = cx.now();
         let level = cx.partition.feature_level;
         queue::push(&mut cx.txn, (self.object.container, self.object.name), now, cx.index, level)

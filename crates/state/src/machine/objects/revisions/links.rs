@@ -1,30 +1,42 @@
 //! The links of the newest revision: which version is current, and which is the null revision.
 
-use super::{ApplyContext, ObjectRevisions};
+use super::{ApplyContext, NextCurrent, ObjectRevisions};
 use crate::{
     Fatal,
-    compat::format1,
     error::ApplyError,
-    kv::objects::version::{CurrentLink, RevisionLinks, StoredRevision},
+    kv::objects::version::{CurrentLink, RevisionLinks, StoredRevision, VersionRecord},
     reason::Reason,
 };
 use model::{CurrentVersion, Description, Version};
 
+/// The link that says that no version is current from now on.
+fn no_current_version(cx: &ApplyContext) -> CurrentLink {
+    CurrentLink { version: None, until: None, since: cx.date() }
+}
+
 impl ObjectRevisions<'_> {
-    /// Makes a version current, permanently or until a time in seconds since 1970; with `None`, no version is current.
-    /// A newer null revision gets its number as its id, because the next null revision would otherwise replace it.
+    /// Makes a version current, permanently or until a time in seconds since 1970.
     pub(crate) fn make_current(
         &mut self,
         cx: &mut ApplyContext,
-        version: Option<Version>,
+        version: Version,
         until: Option<u64>,
     ) -> Result<(), Fatal> {
-        let (newest, mut null_revision) = (self.newest_version(), self.links().null_revision);
-        if version.is_some() && version != newest && null_revision == newest {
-            null_revision = None;
+        let Some(newest) = self.newest_version() else { return Ok(()) };
+        let mut links = self.links();
+        let newest_is_null = links.null_revision == Some(newest);
+        if newest_is_null && version != newest {
+            // The newest revision gets its number as its id, because the next null revision would otherwise replace it.
+            links.null_revision = None;
         }
-        let current = Some(CurrentLink { version, until, since: cx.date() });
-        self.link(cx, RevisionLinks { null_revision, current })
+        links.current = Some(CurrentLink { version: Some(version), until, since: cx.date() });
+        self.set_links(cx, links)
+    }
+
+    /// Leaves the object without a current version. No revision is added or removed.
+    pub(crate) fn clear_current(&mut self, cx: &mut ApplyContext) -> Result<(), Fatal> {
+        let current = Some(no_current_version(cx));
+        self.set_links(cx, RevisionLinks { current, ..self.links() })
     }
 
     /// Changes when `version`, the current one, stops being current. No id changes.
@@ -35,10 +47,11 @@ impl ObjectRevisions<'_> {
         until: Option<u64>,
     ) -> Result<(), Fatal> {
         let current = Some(CurrentLink { version: Some(version), until, since: cx.date() });
-        self.link(cx, RevisionLinks { current, ..self.links() })
+        self.set_links(cx, RevisionLinks { current, ..self.links() })
     }
 
-    /// The argument of [`Self::set_current`] that keeps `version` current, if it is, after it is rewritten.
+    /// How `version` is current now, or `Unchanged` if it is not. A caller that removes and rewrites the version
+    /// restores this state with [`Self::set_current`].
     pub(crate) fn keeping_current(&self, version: Version) -> CurrentVersion {
         match self.links().current {
             Some(CurrentLink { version: current, since, until }) if current == Some(version) => {
@@ -58,17 +71,17 @@ impl ObjectRevisions<'_> {
         let current = match current {
             CurrentVersion::Unchanged => return Ok(()),
             CurrentVersion::Newest => None,
-            CurrentVersion::None => {
-                Some(CurrentLink { version: None, until: None, since: cx.date() })
-            }
+            CurrentVersion::None => Some(no_current_version(cx)),
             CurrentVersion::Version { version, since, until } => {
-                let missing =
-                    || Reason::NoSuchVersion { object: self.object.name.clone(), version };
-                let created = self.find(cx, version)?.ok_or_else(missing)?.1.created;
-                Some(CurrentLink { version: Some(version), until, since: since.unwrap_or(created) })
+                let Some((_, record)) = self.find(cx, version)? else {
+                    let object = self.object.name.clone();
+                    return Err(Reason::NoSuchVersion { object, version }.into());
+                };
+                let since = since.unwrap_or(record.created);
+                Some(CurrentLink { version: Some(version), until, since })
             }
         };
-        Ok(self.link(cx, RevisionLinks { current, ..self.links() })?)
+        Ok(self.set_links(cx, RevisionLinks { current, ..self.links() })?)
     }
 
     /// Makes a revision of a replica the null revision, or gives it its number as id.
@@ -78,14 +91,16 @@ impl ObjectRevisions<'_> {
         version: Version,
         is_null: bool,
     ) -> Result<(), Fatal> {
-        let changed =
-            self.find(cx, version)?.filter(|(_, record)| record.is_null(version) != is_null);
-        let Some((_, mut record)) = changed else { return Ok(()) };
+        let Some((_, mut record)) = self.find(cx, version)? else { return Ok(()) };
+        if record.is_null(version) == is_null {
+            return Ok(());
+        }
         self.number_null(cx)?;
-        let null_revision = is_null.then_some(version);
+        // Both the revision itself and the newest one record which is the null revision.
+        let null_revision = if is_null { Some(version) } else { None };
         record.links = Some(RevisionLinks { null_revision, current: record.current() });
         self.change(cx, (version, record), None)?;
-        self.link(cx, RevisionLinks { null_revision, ..self.links() })
+        self.set_links(cx, RevisionLinks { null_revision, ..self.links() })
     }
 
     /// Inserts a revision of a snapshot or a replica. No version is current until one arrives with `current`, so the
@@ -93,39 +108,50 @@ impl ObjectRevisions<'_> {
     pub(crate) fn import(
         &mut self,
         cx: &mut ApplyContext,
-        (version, mut record): StoredRevision,
+        revision: StoredRevision,
         description: Description,
         (is_null, current): (bool, Option<CurrentLink>),
     ) -> Result<(), Fatal> {
+        let (version, mut record) = revision;
+        let mut own_links = RevisionLinks::default();
         if is_null {
             self.number_null(cx)?;
+            own_links.null_revision = Some(version);
         }
-        let own = is_null.then_some(version);
-        // Without a current version, the object counts as deleted from now on, so that no purge removes it early.
-        let since = self.newest.as_ref().map_or(cx.date(), |(_, newest)| newest.created);
-        let implied = CurrentLink { version: self.newest_version(), until: None, since };
-        let links = RevisionLinks {
-            null_revision: own.or(self.links().null_revision),
-            current: current.or(self.links().current).or(Some(implied)),
+        record.links = Some(own_links);
+
+        // What the import does not set stays as it is, whichever revision is the newest afterwards.
+        let newest_links = RevisionLinks {
+            null_revision: own_links.null_revision.or(self.links().null_revision),
+            current: Some(current.unwrap_or(self.explicit_current(cx))),
         };
-        if self.newest_version() < Some(version) {
-            self.link(cx, RevisionLinks { current: None, ..self.links() })?;
+        if self.would_be_newest(version) {
+            // The revision that is covered now no longer names the current version.
+            self.set_links(cx, RevisionLinks { current: None, ..self.links() })?;
         }
-        record.links = Some(RevisionLinks { null_revision: own, current: None });
         self.insert(cx, version, record, description)?;
-        self.link(cx, links)
+        self.set_links(cx, newest_links)
+    }
+
+    /// The link to the current version, even where none is stored because the newest revision is current.
+    fn explicit_current(&self, cx: &ApplyContext) -> CurrentLink {
+        // An object without revisions counts as deleted from now on, so that no purge removes it early.
+        let Some((version, newest)) = &self.newest else { return no_current_version(cx) };
+        let to_newest = CurrentLink { version: Some(*version), until: None, since: newest.created };
+        newest.current().unwrap_or(to_newest)
     }
 
     /// Inserts a version record of format 1. If it is the newest, it references no other revision.
     pub(crate) fn import_flat(
         &mut self,
         cx: &mut ApplyContext,
-        (version, record): StoredRevision,
+        version: Version,
+        record: VersionRecord,
         description: Description,
     ) -> Result<(), Fatal> {
-        if self.newest_version() < Some(version) {
+        if self.would_be_newest(version) {
             self.number_null(cx)?;
-            self.link(cx, RevisionLinks::default())?;
+            self.set_links(cx, RevisionLinks::default())?;
         }
         self.insert(cx, version, record, description)
     }
@@ -141,70 +167,59 @@ impl ObjectRevisions<'_> {
         self.newest.as_ref().map(|(version, _)| *version)
     }
 
+    fn would_be_newest(&self, version: Version) -> bool {
+        self.newest_version().is_none_or(|newest| newest < version)
+    }
+
+    /// The links of the newest revision.
     pub(super) fn links(&self) -> RevisionLinks {
         self.newest.as_ref().and_then(|(_, record)| record.links).unwrap_or_default()
     }
 
-    /// Changes the links of the newest revision, if it has any.
-    pub(super) fn link(
+    /// The links that the newest revision must have once `removed` is gone.
+    pub(super) fn links_without(
+        &self,
+        cx: &ApplyContext,
+        removed: Version,
+        next: NextCurrent,
+    ) -> Result<RevisionLinks, Fatal> {
+        let mut current = self.links().current;
+        let removes_current = self.explicit_current(cx).version == Some(removed);
+        if removes_current {
+            current = match next {
+                NextCurrent::None => Some(no_current_version(cx)),
+                // Without a link, the newest revision is current.
+                NextCurrent::Newest => None,
+            };
+        }
+        let null_revision = match self.null(cx)? {
+            Some((null, _)) if null != removed => Some(null),
+            _ => None,
+        };
+        Ok(RevisionLinks { null_revision, current })
+    }
+
+    /// Changes the links of the newest revision. A record of format 1 has none, and stays as it is.
+    pub(super) fn set_links(
         &mut self,
         cx: &mut ApplyContext,
         mut links: RevisionLinks,
     ) -> Result<(), Fatal> {
         let Some((version, record)) = &self.newest else { return Ok(()) };
-        links.current.take_if(|current| {
-            // In the target of a snapshot, newer revisions may follow and need this time.
-            let is_needed = self.container.is_hidden() && current.since != record.created;
-            current.version == Some(*version) && current.until.is_none() && !is_needed
-        });
-        if record.links.is_none_or(|before| before == links) {
+        let Some(old_links) = record.links else { return Ok(()) };
+        if let Some(current) = links.current {
+            // That the newest revision is permanently current needs no link.
+            let is_implied = current.version == Some(*version) && current.until.is_none();
+            // In the target of a snapshot, newer revisions may follow and need the link's date.
+            let needs_date = self.container.is_hidden() && current.since != record.created;
+            if is_implied && !needs_date {
+                links.current = None;
+            }
+        }
+        if links == old_links {
             return Ok(());
         }
-        let (version, mut record) = (*version, record.clone());
-        record.links = Some(links);
-        self.change(cx, (version, record), None)
-    }
-
-    /// Converts the newest version record to format 2, and removes the pointers above it. A record that was not the
-    /// newest before gets its number as its id, and such a pointer no longer references anything.
-    ///
-    /// The target of a snapshot is left unchanged, because it must have the same revisions as its source.
-    pub(super) fn upgrade_format(
-        &mut self,
-        cx: &mut ApplyContext,
-        mut was_covered: bool,
-    ) -> Result<(), ApplyError> {
-        if !cx.has_links() || self.container.is_hidden() {
-            return Ok(());
-        }
-        let mut current = None;
-        while let Some(pointer) =
-            self.newest.as_ref().filter(|(_, newest)| newest.pointer().is_some())
-        {
-            if !std::mem::replace(&mut was_covered, true) {
-                (self.pointer, current) = (Some(pointer.0), pointer.1.pointer());
-            }
-            self.erase(cx, pointer.clone(), 0)?;
-        }
-        if let Some((version, record)) =
-            self.newest.as_ref().filter(|(_, newest)| newest.links.is_none())
-        {
-            let (version, mut record) = (*version, record.clone());
-            let container = (self.object.container, &*self.container);
-            let is_null = !was_covered
-                && format1::is_null(&cx.txn, container, self.object.name, (version, &record))?;
-            record.links =
-                Some(RevisionLinks { null_revision: is_null.then_some(version), current: None });
-            self.change(cx, (version, record), None)?;
-        }
-        if let Some(mut current) = current {
-            let target = self.visible(cx, current.version.into())?;
-            if target.is_none_or(|(_, record)| record.is_marker()) {
-                (current.version, current.until) = (None, None);
-            }
-            self.link(cx, RevisionLinks { current: Some(current), ..self.links() })?;
-            self.count(cx)?;
-        }
-        Ok(())
+        let changed = (*version, VersionRecord { links: Some(links), ..record.clone() });
+        self.change(cx, changed, None)
     }
 }

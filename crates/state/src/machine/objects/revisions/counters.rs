@@ -1,0 +1,60 @@
+//! A container's live counters: the number of objects that have a current version, and the bytes of those versions.
+
+use super::{ApplyContext, ObjectRevisions};
+use crate::{Fatal, kv::objects::version::StoredRevision};
+use model::Version;
+
+/// The version of an object that the live counters include.
+#[derive(Clone, Copy)]
+pub(super) struct LiveVersion {
+    version: Version,
+    size: u64,
+}
+
+impl LiveVersion {
+    /// `None` for a delete marker.
+    fn of(revision: &StoredRevision) -> Option<Self> {
+        let (version, record) = revision;
+        if record.is_marker() {
+            return None;
+        }
+        Some(Self { version: *version, size: record.clear_size() })
+    }
+}
+
+impl ObjectRevisions<'_> {
+    /// The version that is marked as current. An expired version counts until it is removed.
+    pub(super) fn live_version(&self, cx: &ApplyContext) -> Result<Option<LiveVersion>, Fatal> {
+        // Without a link the newest revision is current, and its record need not be copied.
+        if self.links().current.is_none() {
+            return Ok(self.newest().and_then(LiveVersion::of));
+        }
+        let current = self.marked_current(cx)?;
+        Ok(current.as_ref().and_then(LiveVersion::of))
+    }
+
+    /// Counts the version that is current now, in place of the one that was counted.
+    pub(super) fn update_live_counters(&mut self, cx: &ApplyContext) -> Result<(), Fatal> {
+        let before = self.counted;
+        let after = self.live_version(cx)?;
+        self.counted = after;
+        let container = &mut *self.container;
+        if let Some(before) = before
+            && let Some(after) = after
+            && before.version == after.version
+        {
+            container.live_bytes =
+                container.live_bytes.saturating_add(after.size).saturating_sub(before.size);
+            return Ok(());
+        }
+        if let Some(before) = before {
+            container.live_objects = container.live_objects.saturating_sub(1);
+            container.live_bytes = container.live_bytes.saturating_sub(before.size);
+        }
+        if let Some(after) = after {
+            container.live_objects += 1;
+            container.live_bytes = container.live_bytes.saturating_add(after.size);
+        }
+        Ok(())
+    }
+}
