@@ -1,44 +1,73 @@
 //! Bucket configurations, such as policies, CORS rules and lifecycle rules.
 
-use super::{container, job};
+use super::{
+    container,
+    job::{self, SettingKind},
+};
 use crate::{
     CommandResponse, PutDocument,
     error::ApplyError,
     kv::{
         self,
-        containers::configuration::{self, ConfigurationRecord},
+        containers::{
+            configuration::{self, ConfigurationRecord},
+            container::ContainerRecord,
+        },
     },
     machine::ApplyContext,
     reason::Reason,
 };
-use model::{DocumentKind as Kind, MAX_DOCUMENT_BYTES};
+use model::{ContainerId, DocumentKind, MAX_DOCUMENT_BYTES};
 
+/// Writes or removes a configuration. A removal takes several commands if many events are pending.
 pub(crate) fn put(
     cx: &mut ApplyContext,
     command: &PutDocument,
 ) -> Result<CommandResponse, ApplyError> {
-    let (id, kind) = (&command.container, command.kind);
+    let id = &command.container;
+    let kind = command.kind;
     let mut container = container::configurable(cx, id)?;
     container.check_incarnation(command.incarnation)?;
     if let Some(bytes) = &command.bytes {
-        if bytes.len() > MAX_DOCUMENT_BYTES {
-            return Err(Reason::ConfigurationTooLarge.into());
-        }
-        kv::put(&mut cx.txn, configuration::key(id, kind), &ConfigurationRecord(bytes.clone()))?;
-        container.configurations.insert(kind, cx.index);
-        if let Some(kind) = kind.job() {
-            job::start(cx, id, &container, kind)?;
-        }
-    } else if job::remove_configurations(cx, id, &[kind])? {
-        container.configurations.remove(&kind);
+        write(cx, id, &mut container, kind, bytes)?;
     } else {
-        return Ok(CommandResponse::DocumentPut { complete: false });
+        let is_removed = job::remove_configurations(cx, id, &[kind])?;
+        if !is_removed {
+            return Ok(CommandResponse::DocumentPut { complete: false });
+        }
+        container.configurations.remove(&kind);
     }
     kv::put(&mut cx.txn, kv::containers::container::key(id), &container)?;
-    let can_restrict = matches!(
-        kind,
-        Kind::Policy | Kind::PublicAccess | Kind::Ownership | Kind::Encryption | Kind::Acl
-    );
-    super::job::settings_changed(cx, id, can_restrict)?;
+    job::settings_changed(cx, id, setting_of(kind))?;
     Ok(CommandResponse::DocumentPut { complete: true })
+}
+
+/// Writes a configuration, and starts its job if it has one. The caller writes the container.
+fn write(
+    cx: &mut ApplyContext,
+    id: &ContainerId,
+    container: &mut ContainerRecord,
+    kind: DocumentKind,
+    bytes: &[u8],
+) -> Result<(), ApplyError> {
+    if bytes.len() > MAX_DOCUMENT_BYTES {
+        return Err(Reason::ConfigurationTooLarge.into());
+    }
+    kv::put(&mut cx.txn, configuration::key(id, kind), &ConfigurationRecord(bytes.to_vec()))?;
+    container.configurations.insert(kind, cx.index);
+    if let Some(job_kind) = kind.job() {
+        job::start(cx, id, container, job_kind)?;
+    }
+    Ok(())
+}
+
+fn setting_of(kind: DocumentKind) -> SettingKind {
+    match kind {
+        DocumentKind::Policy
+        | DocumentKind::PublicAccess
+        | DocumentKind::Ownership
+        | DocumentKind::Encryption
+        | DocumentKind::Acl => SettingKind::Restricting,
+        _ => SettingKind::Other,
+    }
 }

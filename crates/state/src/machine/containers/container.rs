@@ -1,8 +1,8 @@
 //! Creating, changing, freezing and deleting containers.
 
-use super::job;
+use super::job::{self, SettingKind};
 use crate::{
-    CommandResponse, CorrectCounters, CreateContainer, SetFrozen, UpdateContainer,
+    CommandResponse, CorrectCounters, CreateContainer, PropertyChanges, SetFrozen, UpdateContainer,
     compat::format1,
     error::ApplyError,
     kv::{
@@ -32,6 +32,7 @@ pub(crate) const MAX_FREEZE_LEASE: u64 = 3600 * 1_000_000;
 /// The upper limit of `Versioning::Newest`, with which each write removes the older versions.
 const MAX_NEWEST: u32 = 100;
 
+/// Creates a container. An existing one stays as it is.
 pub(crate) fn create(
     cx: &mut ApplyContext,
     command: &CreateContainer,
@@ -46,15 +47,33 @@ pub(crate) fn create(
         Some(_) => return Ok(CommandResponse::Created { created: false }),
         None => {}
     }
-    let container = ContainerRecord {
-        account: command.account.clone(),
-        name: command.container.clone(),
+    let mut container = new_record(cx, &command.account, &command.container, command.versioning);
+    container.policy.clone_from(&command.policy);
+    container.quota = command.quota;
+    let properties = command.properties.clone();
+    properties::write(&mut cx.txn, properties::container_key(&id), properties)?;
+    save(cx, &id, &container)?;
+    Ok(CommandResponse::Created { created: true })
+}
+
+/// The record of an empty container that this entry creates.
+pub(super) fn new_record(
+    cx: &ApplyContext,
+    account: &AccountName,
+    name: &ContainerName,
+    versioning: Versioning,
+) -> ContainerRecord {
+    // Without this field the record is encoded in format 1, as feature level 1 requires.
+    let format1_ids = if cx.has_links() { Some(Format1Ids::Numbered) } else { None };
+    ContainerRecord {
+        account: account.clone(),
+        name: name.clone(),
         incarnation: cx.index,
         created: cx.date(),
         modified: cx.date(),
-        policy: command.policy.clone(),
-        versioning: command.versioning,
-        quota: command.quota,
+        policy: None,
+        versioning,
+        quota: None,
         objects: 0,
         bytes: 0,
         live_objects: 0,
@@ -62,17 +81,13 @@ pub(crate) fn create(
         corrections: 0,
         frozen: Frozen::No,
         snapshot: None,
-        format1_ids: cx.has_links().then_some(Format1Ids::Numbered),
+        format1_ids,
         uploading: 0,
         configurations: Default::default(),
         lock: None,
         role: Default::default(),
         lost_history: Default::default(),
-    };
-    let properties = command.properties.clone();
-    properties::write(&mut cx.txn, properties::container_key(&id), properties)?;
-    save(cx, &id, &container)?;
-    Ok(CommandResponse::Created { created: true })
+    }
 }
 
 /// The container whose objects a client changes. Fails if it is missing, frozen or a replica.
@@ -107,59 +122,88 @@ pub(crate) fn configurable(
     Ok(container)
 }
 
+/// Changes the settings of a container. A command that requests no change touches the container.
 pub(crate) fn update(
     cx: &mut ApplyContext,
     command: &UpdateContainer,
 ) -> Result<CommandResponse, ApplyError> {
-    let id = &command.container;
-    let changes = !command.properties.is_empty()
-        || command.policy.is_some()
-        || command.versioning.is_some()
-        || command.quota.is_some();
-    let mut container = match changes {
-        true => configurable(cx, id)?,
-        false => container::existing(&cx.txn, id)?,
-    };
-    let before = container.clone();
-    let mut is_unchanged = changes;
-    if !command.properties.is_empty() {
-        let key = properties::container_key(id);
-        let before = properties::read(&cx.txn, &key)?;
-        let properties = command.properties.apply_to(before.clone());
-        validate::properties(&properties)?;
-        is_unchanged = properties == before;
-        properties::write(&mut cx.txn, key, properties)?;
+    let is_touch = command.properties.is_empty()
+        && command.policy.is_none()
+        && command.versioning.is_none()
+        && command.quota.is_none();
+    if is_touch {
+        touch(cx, &command.container)?;
+    } else {
+        change_settings(cx, command)?;
     }
+    Ok(CommandResponse::Done)
+}
+
+/// Marks a container as modified now, even a frozen one, and reports its state to its account and its webhooks.
+fn touch(cx: &mut ApplyContext, id: &ContainerId) -> Result<(), ApplyError> {
+    let mut container = container::existing(&cx.txn, id)?;
+    container.modified = cx.latest_date(&container);
+    save(cx, id, &container)?;
+    Ok(job::touch(cx, id)?)
+}
+
+fn change_settings(cx: &mut ApplyContext, command: &UpdateContainer) -> Result<(), ApplyError> {
+    let id = &command.container;
+    let mut container = configurable(cx, id)?;
+    let before = container.clone();
+    let has_new_properties = change_properties(cx, id, &command.properties)?;
     if let Some(policy) = &command.policy {
         container.policy = policy.clone();
     }
     if let Some(versioning) = command.versioning {
-        check_versioning(versioning)?;
-        if versioning != container.versioning {
-            // A replica has the versioning of its source.
-            if container.role.replica {
-                return Err(Reason::ReplicaReadOnly { container: container.name }.into());
-            }
-            source::interrupt(&mut cx.txn, id, cx.partition.log_time)?;
-        }
-        container.versioning = versioning;
-        lock::check_versioning(&container)?;
+        set_versioning(cx, id, &mut container, versioning)?;
     }
     if let Some(quota) = command.quota {
         container.quota = quota;
     }
-    // A command that requests no change is a touch, and is not skipped here.
-    if is_unchanged && container == before {
-        return Ok(CommandResponse::Done);
+    if has_new_properties || container != before {
+        container.modified = cx.latest_date(&container);
+        save(cx, id, &container)?;
+        job::settings_changed(cx, id, SettingKind::Other)?;
     }
-    container.modified = cx.latest_date(&container);
-    save(cx, id, &container)?;
-    if changes {
-        super::job::settings_changed(cx, id, false)?;
-    } else {
-        job::touch(cx, id)?;
+    Ok(())
+}
+
+/// Returns whether the properties differ afterwards.
+fn change_properties(
+    cx: &mut ApplyContext,
+    id: &ContainerId,
+    changes: &PropertyChanges,
+) -> Result<bool, ApplyError> {
+    if changes.is_empty() {
+        return Ok(false);
     }
-    Ok(CommandResponse::Done)
+    let key = properties::container_key(id);
+    let before = properties::read(&cx.txn, &key)?;
+    let after = changes.apply_to(before.clone());
+    validate::properties(&after)?;
+    let has_changed = after != before;
+    properties::write(&mut cx.txn, key, after)?;
+    Ok(has_changed)
+}
+
+/// The caller writes the container.
+fn set_versioning(
+    cx: &mut ApplyContext,
+    id: &ContainerId,
+    container: &mut ContainerRecord,
+    versioning: Versioning,
+) -> Result<(), ApplyError> {
+    check_versioning(versioning)?;
+    if versioning != container.versioning {
+        // A replica has the versioning of its source, so only a source may change it, and must pass it on.
+        if container.role.replica {
+            return Err(Reason::ReplicaReadOnly { container: container.name.clone() }.into());
+        }
+        source::interrupt(&mut cx.txn, id, cx.partition.log_time)?;
+    }
+    container.versioning = versioning;
+    Ok(lock::check_versioning(container)?)
 }
 
 /// Removes a container that holds only delete markers and open uploads. Those are removed first.
@@ -169,29 +213,47 @@ pub(crate) fn delete(
 ) -> Result<CommandResponse, ApplyError> {
     let mut container = writable(cx, id)?;
     if container.objects > 0 {
-        let (name, objects) = (&container.name, container.objects);
-        return Err(
-            Reason::ContainerHasVersions { container: name.clone(), versions: objects }.into()
-        );
+        let versions = container.objects;
+        return Err(Reason::ContainerHasVersions { container: container.name, versions }.into());
     }
-    // The markers are removed without queueing their names, so the rule must go first.
-    if !source::remove(&mut cx.txn, (id, &mut container))? {
-        return Ok(CommandResponse::ContainerDeleted { complete: false });
-    }
-    kv::replication::peers::remove(&mut cx.txn, id)?;
-    let (aborted, next) = orphan_parts::abort_some(cx, (id, &mut container))?;
-    if aborted > 0 {
-        kv::put(&mut cx.txn, container::key(id), &container)?;
-    }
-    let complete = next.is_none() && revisions::remove_markers(cx, id, MAX_REMOVED_MARKERS)?;
-    let configurations: Vec<_> = container.configurations.keys().copied().collect();
-    let complete = complete && job::remove_configurations(cx, id, &configurations)?;
+    let complete = remove_dependents(cx, id, &mut container)?;
     if complete {
         kv::sites::update_bucket(&mut cx.txn, id, |site| *site = Default::default())?;
         remove(cx, id);
         outbox::announce_deleted(cx, &container.account, &container.name)?;
     }
     Ok(CommandResponse::ContainerDeleted { complete })
+}
+
+/// One bounded step of removing a container's replication rule, uploads, delete markers and configurations, in this
+/// order. Returns whether all are gone.
+fn remove_dependents(
+    cx: &mut ApplyContext,
+    id: &ContainerId,
+    container: &mut ContainerRecord,
+) -> Result<bool, ApplyError> {
+    // The markers are removed without queueing their names, so the rule must go first.
+    let is_rule_removed = source::remove(&mut cx.txn, (id, container))?;
+    if !is_rule_removed {
+        return Ok(false);
+    }
+    kv::replication::peers::remove(&mut cx.txn, id)?;
+
+    let (aborted, next_upload) = orphan_parts::abort_some(cx, (id, container))?;
+    if aborted > 0 {
+        kv::put(&mut cx.txn, container::key(id), container)?;
+    }
+    if next_upload.is_some() {
+        return Ok(false);
+    }
+
+    let are_markers_removed = revisions::remove_markers(cx, id, MAX_REMOVED_MARKERS)?;
+    if !are_markers_removed {
+        return Ok(false);
+    }
+
+    let configurations: Vec<_> = container.configurations.keys().copied().collect();
+    Ok(job::remove_configurations(cx, id, &configurations)?)
 }
 
 /// Removes the records of an empty container.
@@ -221,22 +283,23 @@ pub(crate) fn correct(
 ) -> Result<CommandResponse, ApplyError> {
     let id = &command.container;
     let mut container = container::existing(&cx.txn, id)?;
-    let counted = (container.incarnation, container.corrections);
-    if counted != (command.incarnation, command.corrections) {
+    let is_outdated = container.incarnation != command.incarnation
+        || container.corrections != command.corrections;
+    if is_outdated {
         return Ok(CommandResponse::Done);
     }
-    for (counter, delta) in [
-        (&mut container.objects, command.objects),
-        (&mut container.bytes, command.bytes),
-        (&mut container.live_objects, command.live_objects),
-        (&mut container.live_bytes, command.live_bytes),
-    ] {
-        let corrected = i128::from(*counter).saturating_add(delta).clamp(0, i128::from(u64::MAX));
-        *counter = u64::try_from(corrected).unwrap_or(u64::MAX);
-    }
+    container.objects = add_clamped(container.objects, command.objects);
+    container.bytes = add_clamped(container.bytes, command.bytes);
+    container.live_objects = add_clamped(container.live_objects, command.live_objects);
+    container.live_bytes = add_clamped(container.live_bytes, command.live_bytes);
     container.corrections += 1;
     save(cx, id, &container)?;
     Ok(CommandResponse::Done)
+}
+
+fn add_clamped(counter: u64, delta: i128) -> u64 {
+    let sum = i128::from(counter).saturating_add(delta);
+    u64::try_from(sum.max(0)).unwrap_or(u64::MAX)
 }
 
 /// Freezes or thaws a container.
@@ -246,10 +309,6 @@ pub(crate) fn set_frozen(
 ) -> Result<CommandResponse, ApplyError> {
     let id = &command.container;
     let mut container = container::existing(&cx.txn, id)?;
-    let holder = match container.frozen {
-        Frozen::Lease { job, .. } if container.frozen.at(cx.now()) => Some(job),
-        _ => None,
-    };
     let job = match command.frozen {
         Frozen::Lease { job, until } => {
             check_lease(until, cx.now())?;
@@ -257,33 +316,47 @@ pub(crate) fn set_frozen(
         }
         Frozen::No | Frozen::Forever => command.job,
     };
-    if job.is_some() {
-        if container.frozen == Frozen::Forever {
-            return Err(Reason::LeaseOnFrozenContainer { container: container.name.clone() }.into());
-        }
-        if holder.is_some() && holder != job {
-            return Err(Reason::FrozenByOtherJob { container: container.name.clone() }.into());
-        }
+    // A command without a job comes from an operator, who may freeze or thaw any container.
+    if let Some(job) = job {
+        check_not_frozen_by_others(&container, job, cx.now())?;
     }
-    if (container.frozen == Frozen::Forever) != (command.frozen == Frozen::Forever) {
-        super::job::settings_changed(cx, id, false)?;
+    // Only a permanent freeze counts as a setting.
+    let was_permanent = container.frozen == Frozen::Forever;
+    let is_permanent = command.frozen == Frozen::Forever;
+    if was_permanent != is_permanent {
+        job::settings_changed(cx, id, SettingKind::Other)?;
     }
     container.frozen = command.frozen;
     kv::put(&mut cx.txn, container::key(id), &container)?;
     Ok(CommandResponse::Done)
 }
 
-fn check_lease(until: u64, now: u64) -> Result<(), Reason> {
-    match until > now && until - now <= MAX_FREEZE_LEASE {
-        true => Ok(()),
-        false => Err(Reason::InvalidFreezeLease { until, now }),
+/// Rejects a job's command if the container is frozen permanently, or by the running lease of another job.
+fn check_not_frozen_by_others(
+    container: &ContainerRecord,
+    job: JobId,
+    now: u64,
+) -> Result<(), Reason> {
+    let name = &container.name;
+    match container.frozen {
+        Frozen::Forever => Err(Reason::LeaseOnFrozenContainer { container: name.clone() }),
+        Frozen::Lease { job: holder, until } if holder != job && until > now => {
+            Err(Reason::FrozenByOtherJob { container: name.clone() })
+        }
+        Frozen::Lease { .. } | Frozen::No => Ok(()),
     }
+}
+
+fn check_lease(until: u64, now: u64) -> Result<(), Reason> {
+    if until <= now || until - now > MAX_FREEZE_LEASE {
+        return Err(Reason::InvalidFreezeLease { until, now });
+    }
+    Ok(())
 }
 
 /// The reason for rejecting a command that conflicts with an unfinished snapshot.
 pub(crate) fn snapshot_in_progress(container: &ContainerRecord) -> Reason {
-    let name = &container.name;
-    Reason::SnapshotInProgress { container: name.clone() }
+    Reason::SnapshotInProgress { container: container.name.clone() }
 }
 
 /// Writes a container and reports its state to its account.

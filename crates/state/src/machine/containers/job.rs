@@ -29,10 +29,21 @@ const MAX_CURSOR_BYTES: usize = 4096;
 /// Maximum number of pending events in one container. It is lower in tests, so that they can reach it.
 pub(crate) const MAX_PENDING_EVENTS: u64 = if cfg!(test) { 1100 } else { 100_000 };
 
-/// The cursors of a notification job whose container was touched, before and after a gateway acquires the job. A touch
-/// cannot be queued as an event, because gateways read every event as one about an object.
+/// The cursor of a notification job whose container was touched, so that the container's state must be sent to its
+/// webhooks. A touch cannot be queued as an event, because gateways read every event as one about an object.
 const TOUCHED: &[u8] = b"touched";
+
+/// Replaces [`TOUCHED`] once a gateway holds the job, so that another touch in the meantime is noticed.
 const SENDING: &[u8] = b"sending";
+
+/// Decides which kinds of replication carry a bucket's setting.
+#[derive(Clone, Copy)]
+pub(crate) enum SettingKind {
+    /// The setting can restrict access. Every mirror carries it.
+    Restricting,
+    /// Only an account mirror carries it.
+    Other,
+}
 
 /// Makes the job of a new bucket configuration due. A running pass loses its lease; pending events stay.
 pub(crate) fn start(
@@ -54,64 +65,89 @@ pub(crate) fn start(
         waiting: 0,
         dropped: 0,
     };
-    let mut record = match job::read(&cx.txn, id, kind)? {
-        None => JobRecord { job, added: None, removed: None },
-        Some(before) => {
-            let cursor = if is_touched(cx, &before.job) { TOUCHED.to_vec() } else { Vec::new() };
-            let Job { due, last, waiting, dropped, .. } = before.job;
-            JobRecord { job: Job { due, cursor, last, waiting, dropped, ..job }, ..before }
+    let mut record = JobRecord { job, added: None, removed: None };
+    if let Some(before) = job::read(&cx.txn, id, kind)? {
+        if is_touched(cx, &before.job) {
+            record.job.cursor = TOUCHED.to_vec();
         }
-    };
+        // `save` finds the old index entry by this time.
+        record.job.due = before.job.due;
+        record.job.last = before.job.last;
+        record.job.waiting = before.job.waiting;
+        record.job.dropped = before.job.dropped;
+        record.added = before.added;
+        record.removed = before.removed;
+    }
     save(cx, id, &mut record, cx.now())?;
-    if container.role.replica { reschedule_lifecycle(cx, id, container) } else { Ok(()) }
+    // A replica runs no lifecycle rules, so their job must not stay due.
+    if container.role.replica {
+        reschedule_lifecycle(cx, id, container)?;
+    }
+    Ok(())
 }
 
-/// Ends the running lifecycle pass. The next one is due now, but never at a replica or behind a fence.
+/// Ends the running lifecycle pass. The next one is due now, unless the container is a replica or fenced.
 pub(crate) fn reschedule_lifecycle(
     cx: &mut ApplyContext,
     id: &ContainerId,
     container: &ContainerRecord,
 ) -> Result<(), Fatal> {
     let Some(mut record) = job::read(&cx.txn, id, JobKind::Lifecycle)? else { return Ok(()) };
-    (record.job.holder, record.job.cursor, record.job.counts) = Default::default();
-    let rests = container.role.replica || container.role.fenced;
-    schedule(cx, id, &mut record.job, (!rests).then_some(cx.now()))?;
+    record.job.holder = None;
+    record.job.cursor.clear();
+    record.job.counts = JobCounts::default();
+    let is_read_only = container.role.replica || container.role.fenced;
+    let due = if is_read_only { None } else { Some(cx.now()) };
+    schedule(cx, id, &mut record.job, due)?;
     kv::put(&mut cx.txn, job::key(id, JobKind::Lifecycle), &record)
 }
 
+/// Records a gateway's step of a job: it acquires or renews the lease, or ends the pass.
 pub(crate) fn record(
     cx: &mut ApplyContext,
     command: &RecordJob,
 ) -> Result<CommandResponse, ApplyError> {
-    let (id, now) = (&command.container, cx.now());
-    let can_proceed = |JobRecord { job, .. }: &JobRecord| {
-        ExpectedJob::from(job) == command.expected
-            && (job.holder == Some(command.holder) || job.due.is_some_and(|due| due <= now))
-    };
-    let mut record =
-        job::read(&cx.txn, id, command.kind)?.filter(can_proceed).ok_or(Reason::JobNotAvailable)?;
+    let id = &command.container;
+    let mut record = available_job(cx, command)?;
     let job = &mut record.job;
-    let touched = is_touched(cx, job);
     let due = match command.step.clone() {
         JobStep::Hold { lease, cursor, counts } => {
             if lease > MAX_JOB_LEASE || cursor.len() > MAX_CURSOR_BYTES {
                 return Err(Reason::InvalidJobStep.into());
             }
-            let cursor = if touched { SENDING.to_vec() } else { cursor };
-            (job.holder, job.cursor, job.counts) = (Some(command.holder), cursor, counts);
-            now.saturating_add(lease)
+            job.cursor = if is_touched(cx, job) { SENDING.to_vec() } else { cursor };
+            job.holder = Some(command.holder);
+            job.counts = counts;
+            cx.now().saturating_add(lease)
         }
         JobStep::End { counts, pause } => {
             // A notification job pauses only after a failure.
-            let unsent = touched && (job.cursor == TOUCHED || pause > 0);
-            (job.holder, job.counts) = Default::default();
-            job.cursor = if unsent { TOUCHED.to_vec() } else { Vec::new() };
+            let has_failed = pause > 0;
+            let was_touched_again = job.cursor == TOUCHED;
+            let has_unsent_touch = is_touched(cx, job) && (was_touched_again || has_failed);
+            job.cursor = if has_unsent_touch { TOUCHED.to_vec() } else { Vec::new() };
+            job.holder = None;
+            job.counts = JobCounts::default();
             job.last = Some(Pass { ended: cx.date(), counts });
             cx.after_pause(pause)
         }
     };
     save(cx, id, &mut record, due)?;
     Ok(CommandResponse::Job(Box::new(record.job)))
+}
+
+/// The job, if it is as the gateway last saw it, and is either held by that gateway or due.
+fn available_job(cx: &ApplyContext, command: &RecordJob) -> Result<JobRecord, ApplyError> {
+    let record =
+        job::read(&cx.txn, &command.container, command.kind)?.ok_or(Reason::JobNotAvailable)?;
+    let is_as_expected = ExpectedJob::from(&record.job) == command.expected;
+    let is_holder = record.job.holder == Some(command.holder);
+    let is_due = record.job.due.is_some_and(|due| due <= cx.now());
+    if is_as_expected && (is_holder || is_due) {
+        Ok(record)
+    } else {
+        Err(Reason::JobNotAvailable.into())
+    }
 }
 
 /// Removes bucket configurations with their jobs and events. If there are more events than one command can remove, it
@@ -121,9 +157,12 @@ pub(crate) fn remove_configurations(
     id: &ContainerId,
     kinds: &[DocumentKind],
 ) -> Result<bool, Fatal> {
-    let last = EventId { sequence: u64::MAX, number: u16::MAX };
-    if kinds.contains(&DocumentKind::Notifications) && !dequeue(cx, id, last)? {
-        return Ok(false);
+    if kinds.contains(&DocumentKind::Notifications) {
+        let highest_id = EventId { sequence: u64::MAX, number: u16::MAX };
+        let is_queue_empty = dequeue(cx, id, highest_id)?;
+        if !is_queue_empty {
+            return Ok(false);
+        }
     }
     for kind in kinds {
         cx.txn.delete(configuration::key(id, *kind).into_bytes());
@@ -147,6 +186,7 @@ pub(crate) fn touch(cx: &mut ApplyContext, id: &ContainerId) -> Result<(), Fatal
     save(cx, id, &mut record, due)
 }
 
+/// Whether a touch of the container waits to be sent, or is being sent.
 fn is_touched(cx: &ApplyContext, job: &Job) -> bool {
     cx.has_touch_events()
         && job.kind == JobKind::Notifications
@@ -165,10 +205,13 @@ pub(crate) fn enqueue(
         remove_events(cx, id, &mut record, &oldest);
         record.job.dropped += 1;
     }
-    // A command changes a few thousand revisions at most.
-    let previous = record.added.filter(|added| added.sequence == cx.index);
-    let added =
-        EventId { sequence: cx.index, number: previous.map_or(0, |event_id| event_id.number + 1) };
+    // The events of one log entry are numbered from 0. A command changes a few thousand revisions at most, so the
+    // number cannot overflow.
+    let number = match record.added {
+        Some(previous) if previous.sequence == cx.index => previous.number + 1,
+        _ => 0,
+    };
+    let added = EventId { sequence: cx.index, number };
     kv::put(&mut cx.txn, event::key(id, added), event)?;
     record.added = Some(added);
     record.job.waiting += 1;
@@ -176,6 +219,7 @@ pub(crate) fn enqueue(
     save(cx, id, &mut record, due)
 }
 
+/// Removes the events that a gateway has handled. Rejected if they are more than one batch.
 pub(crate) fn events_done(
     cx: &mut ApplyContext,
     id: &ContainerId,
@@ -200,13 +244,19 @@ fn dequeue(cx: &mut ApplyContext, id: &ContainerId, through: EventId) -> Result<
     Ok(complete)
 }
 
+/// The ids of the oldest pending events.
 fn oldest(
     cx: &ApplyContext,
     id: &ContainerId,
     record: &JobRecord,
     limit: usize,
 ) -> Result<Vec<EventId>, Fatal> {
-    event::pending(&cx.txn, id, record).take(limit).map(|pair| event::id(&pair?.0)).collect()
+    let mut ids = Vec::new();
+    for pair in event::pending(&cx.txn, id, record).take(limit) {
+        let (key, _) = pair?;
+        ids.push(event::id(&key)?);
+    }
+    Ok(ids)
 }
 
 fn remove_events(
@@ -232,7 +282,8 @@ fn save(
     let job = &mut record.job;
     let is_empty = job.waiting == 0 && job.cursor.is_empty();
     let is_idle = job.kind == JobKind::Notifications && job.holder.is_none() && is_empty;
-    schedule(cx, id, job, (!is_idle).then_some(due))?;
+    let due = if is_idle { None } else { Some(due) };
+    schedule(cx, id, job, due)?;
     kv::put(&mut cx.txn, job::key(id, record.job.kind), record)
 }
 
@@ -243,25 +294,34 @@ fn schedule(
     job: &mut Job,
     due: Option<u64>,
 ) -> Result<(), Fatal> {
-    if let Some(before) = std::mem::replace(&mut job.due, due) {
+    if let Some(before) = job.due {
         cx.txn.delete(job::due_key(before, id, job.kind).into_bytes());
     }
-    due.map_or(Ok(()), |due| kv::put(&mut cx.txn, job::due_key(due, id, job.kind), &IndexEntry))
+    job.due = due;
+    if let Some(due) = due {
+        kv::put(&mut cx.txn, job::due_key(due, id, job.kind), &IndexEntry)?;
+    }
+    Ok(())
 }
 
-/// Ends the turn of a mirror whose bucket's settings have changed, so that they travel before any later object. Only an
-/// account mirror carries the settings that restrict nothing.
+/// Interrupts the bucket's replication if that carries the changed setting, so that a new session sends the setting
+/// before any later object.
 pub(crate) fn settings_changed(
     cx: &mut ApplyContext,
     id: &ContainerId,
-    can_restrict: bool,
+    kind: SettingKind,
 ) -> Result<(), Fatal> {
     if cx.partition.feature_level < level::SITES {
         return Ok(());
     }
     let Some(record) = source::read(&cx.txn, id)? else { return Ok(()) };
     let is_copy = matches!(record.target, Some((ReplicationMode::Copy, _)));
-    if account_remote(&record.remote).is_some() || (can_restrict && !is_copy) {
+    let is_account_mirror = account_remote(&record.remote).is_some();
+    let carries_setting = match kind {
+        SettingKind::Restricting => is_account_mirror || !is_copy,
+        SettingKind::Other => is_account_mirror,
+    };
+    if carries_setting {
         source::interrupt(&mut cx.txn, id, cx.partition.log_time)?;
     }
     Ok(())
