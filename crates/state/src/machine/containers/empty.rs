@@ -3,7 +3,7 @@
 
 use super::{
     container,
-    purge::{MAX_VISITED, RemovalBatch, limit_of, oldest_first},
+    purge::{MAX_VISITED, RemovalBatch, RemovalCounts, oldest_first},
 };
 use crate::{
     CommandResponse, Flush, FlushUnlocked, MAX_REMOVED, PurgeCursor,
@@ -27,11 +27,13 @@ pub(crate) struct EmptyStep {
 }
 
 impl From<EmptyStep> for CommandResponse {
-    fn from(EmptyStep { versions, markers, next, .. }: EmptyStep) -> Self {
+    fn from(step: EmptyStep) -> Self {
+        let EmptyStep { versions, markers, next, .. } = step;
         Self::Flushed { versions, markers, complete: next.is_none() }
     }
 }
 
+/// Takes one step, and responds as a purge does, with the cursor for the next step.
 pub(crate) fn flush_unlocked(
     cx: &mut ApplyContext,
     command: &FlushUnlocked,
@@ -43,6 +45,7 @@ pub(crate) fn flush_unlocked(
     Ok(CommandResponse::Purged { versions, markers, next })
 }
 
+/// One step of emptying a container for a client. Saves the container if anything was removed.
 pub(crate) fn step(
     cx: &mut ApplyContext,
     command: &Flush,
@@ -51,7 +54,7 @@ pub(crate) fn step(
     let id = &command.container;
     let mut container = container::writable(cx, id)?;
     container.check_incarnation(command.incarnation)?;
-    let step = empty(cx, (id, &mut container), after, command.limit, command.delete_grace)?;
+    let step = empty(cx, id, &mut container, after, command.limit, command.delete_grace)?;
     if step.versions + step.markers > 0 || step.uploads > 0 {
         container.modified = cx.latest_date(&container);
         container::save(cx, id, &container)?;
@@ -62,31 +65,44 @@ pub(crate) fn step(
 /// Removes unlocked revisions, then aborts uploads. The caller writes the changed container.
 pub(crate) fn empty(
     cx: &mut ApplyContext,
-    (id, container): (&ContainerId, &mut ContainerRecord),
+    id: &ContainerId,
+    container: &mut ContainerRecord,
     after: Option<&RevisionCursor>,
     limit: u32,
     grace: u64,
 ) -> Result<EmptyStep, ApplyError> {
-    let after = after.map(|(name, version)| version::key(id, name.as_str(), *version));
-    let (mut batch, mut last, mut next) = (RemovalBatch::default(), None, None);
-    for (steps, revision) in oldest_first(cx, &version::all(id), after).enumerate() {
-        let (object, (version, record)) = revision?;
-        if steps >= MAX_VISITED || batch.is_full(limit_of(limit)) {
-            next = last;
-            break;
-        }
-        if !cx.is_locked(&record) {
-            batch.push(&object, (version, record));
-        }
-        last = Some((object, version));
-    }
-    let (versions, markers) = batch.remove(cx, (id, container), grace)?;
+    let mut batch = RemovalBatch::new(limit);
+    let next = select_unlocked(cx, id, after, &mut batch)?;
+    let RemovalCounts { versions, markers } = batch.remove(cx, id, container, grace)?;
     if next.is_some() {
         return Ok(EmptyStep { versions, markers, uploads: 0, next });
     }
-    // All revisions were visited, so any cursor will do.
-    let (uploads, left) = orphan_parts::abort_some(cx, (id, container))?;
-    Ok(EmptyStep { versions, markers, uploads, next: left.map(|name| (name, Version(0))) })
+    let (uploads, next_object) = orphan_parts::abort_some(cx, (id, container))?;
+    // Remaining uploads need another step. All revisions were visited, so any cursor will do.
+    let next = next_object.map(|name| (name, Version(0)));
+    Ok(EmptyStep { versions, markers, uploads, next })
+}
+
+/// Adds unlocked revisions to the batch. Returns the last visited revision, if more remain.
+fn select_unlocked(
+    cx: &ApplyContext,
+    id: &ContainerId,
+    after: Option<&RevisionCursor>,
+    batch: &mut RemovalBatch,
+) -> Result<Option<RevisionCursor>, ApplyError> {
+    let after = after.map(|(name, version)| version::key(id, name.as_str(), *version));
+    let mut last = None;
+    for (visited, revision) in oldest_first(cx, &version::all(id), after).enumerate() {
+        let (object, version, record) = revision?;
+        if visited >= MAX_VISITED || batch.is_full() {
+            return Ok(last);
+        }
+        if !cx.is_locked(&record) {
+            batch.push(&object, version, &record);
+        }
+        last = Some((object, version));
+    }
+    Ok(None)
 }
 
 /// Removes a container that has no revision visible to the protocol, after removing the invisible ones. Delete markers
@@ -98,15 +114,14 @@ pub(crate) fn delete_empty(
 ) -> Result<CommandResponse, ApplyError> {
     let mut container = container::writable(cx, id)?;
     for revision in oldest_first(cx, &version::all(id), None).take(MAX_REMOVED as usize) {
-        let (_, (_, record)) = revision?;
-        if record.is_visible(Some(rules)) && (container.versioning.has_ids() || !record.is_marker())
-        {
-            let name = &container.name;
-            return Err(Reason::ContainerNotEmpty { container: name.clone() }.into());
+        let (_, _, record) = revision?;
+        let is_ignored_marker = record.is_marker() && !container.versioning.has_ids();
+        if record.is_visible(Some(rules)) && !is_ignored_marker {
+            return Err(Reason::ContainerNotEmpty { container: container.name }.into());
         }
     }
     // This removes only the revisions that were just checked, and none of them has chunks or a lock.
-    let step = empty(cx, (id, &mut container), None, MAX_REMOVED, 0)?;
+    let step = empty(cx, id, &mut container, None, MAX_REMOVED, 0)?;
     container::save(cx, id, &container)?;
     match step.next {
         Some(_) => Ok(CommandResponse::ContainerDeleted { complete: false }),

@@ -11,7 +11,7 @@ use crate::{
         self,
         containers::container::ContainerRecord,
         key::RecordKey,
-        objects::version::{self, StoredRevision, VersionRecord},
+        objects::version::{self, VersionRecord},
     },
     machine::{
         ApplyContext,
@@ -30,33 +30,95 @@ use std::ops::Bound;
 /// Maximum number of revisions that one purge or flush command visits.
 pub(crate) const MAX_VISITED: usize = 10_000;
 
+/// Where the scan of a purge resumes. The scan visits the revisions of each object newest first.
+enum Position {
+    /// At the newest revision of an object.
+    Before(ObjectName),
+    /// After one revision of an object, of which `kept` versions have been kept so far.
+    Within { object: ObjectName, version: Version, kept: u32 },
+    /// After all revisions of an object.
+    After(ObjectName),
+}
+
+/// No revision is older than this number, so a cursor with it is past all revisions of its object.
+const OLDEST: Version = Version(0);
+
+impl Position {
+    fn from_cursor(cursor: PurgeCursor) -> Self {
+        let PurgeCursor { object, version, kept } = cursor;
+        match version {
+            None => Self::Before(object),
+            Some(version) if version == OLDEST => Self::After(object),
+            Some(version) => Self::Within { object, version, kept },
+        }
+    }
+
+    fn into_cursor(self) -> PurgeCursor {
+        match self {
+            Self::Before(object) => PurgeCursor { object, version: None, kept: 0 },
+            Self::Within { object, version, kept } => {
+                PurgeCursor { object, version: Some(version), kept }
+            }
+            Self::After(object) => PurgeCursor { object, version: Some(OLDEST), kept: 0 },
+        }
+    }
+
+    /// The first key that the scan has not visited.
+    fn next_key(&self, id: &ContainerId) -> Vec<u8> {
+        // Appending a zero byte gives the smallest key after a revision's own.
+        let key = match self {
+            Self::Before(object) => version::versions(id, object.as_str()),
+            Self::Within { object, version, .. } => {
+                version::key(id, object.as_str(), *version).u8(0)
+            }
+            Self::After(object) => version::key(id, object.as_str(), OLDEST).u8(0),
+        };
+        key.into_bytes()
+    }
+}
+
 /// The revisions that one command removes.
-#[derive(Default)]
 pub(crate) struct RemovalBatch {
     revisions: Vec<(ObjectName, Version)>,
+    /// Maximum number of revisions.
+    limit: usize,
     markers: u32,
+    /// The work of the removals, in metachunks.
     cost: u64,
 }
 
+/// How many revisions of each kind a batch has removed.
+pub(crate) struct RemovalCounts {
+    pub(crate) versions: u32,
+    pub(crate) markers: u32,
+}
+
 impl RemovalBatch {
-    pub(crate) fn push(&mut self, object: &ObjectName, (version, record): StoredRevision) {
-        self.cost += remove::removal_cost(&record);
-        self.markers += u32::from(record.is_marker());
+    pub(crate) fn new(requested_limit: u32) -> Self {
+        let limit = requested_limit.clamp(1, MAX_REMOVED) as usize;
+        Self { revisions: Vec::new(), limit, markers: 0, cost: 0 }
+    }
+
+    pub(crate) fn push(&mut self, object: &ObjectName, version: Version, record: &VersionRecord) {
+        self.cost += remove::removal_cost(record);
+        if record.is_marker() {
+            self.markers += 1;
+        }
         self.revisions.push((object.clone(), version));
     }
 
-    pub(crate) fn is_full(&self, limit: usize) -> bool {
-        self.revisions.len() >= limit || self.cost > remove::MAX_REMOVED_METACHUNKS
+    pub(crate) fn is_full(&self) -> bool {
+        self.revisions.len() >= self.limit || self.cost > remove::MAX_REMOVED_METACHUNKS
     }
 
-    /// Removes the revisions, and returns the numbers of versions and of delete markers. The caller writes the changed
-    /// container.
+    /// Removes the revisions. The caller writes the changed container.
     pub(crate) fn remove(
         self,
         cx: &mut ApplyContext,
-        (id, container): (&ContainerId, &mut ContainerRecord),
+        id: &ContainerId,
+        container: &mut ContainerRecord,
         grace: u64,
-    ) -> Result<(u32, u32), ApplyError> {
+    ) -> Result<RemovalCounts, ApplyError> {
         for (name, version) in &self.revisions {
             let mut revisions =
                 ObjectRevisions::open(cx, container, ObjectAddress { container: id, name })?;
@@ -66,7 +128,8 @@ impl RemovalBatch {
                 revisions.remove(cx, revision, NextCurrent::None, grace)?;
             }
         }
-        Ok((self.revisions.len() as u32 - self.markers, self.markers))
+        let versions = self.revisions.len() as u32 - self.markers;
+        Ok(RemovalCounts { versions, markers: self.markers })
     }
 }
 
@@ -74,13 +137,18 @@ impl RemovalBatch {
 pub(crate) fn purge(cx: &mut ApplyContext, command: &Purge) -> Result<CommandResponse, ApplyError> {
     let id = &command.container;
     let mut container = container::writable(cx, id)?;
-    if let (Some(object), None) = (&command.object, &command.after)
+    // In a later step, the purge itself may have removed the object.
+    let is_first_step = command.after.is_none();
+    if is_first_step
+        && let Some(object) = &command.object
         && version::latest(&cx.txn, id, object)?.is_none()
     {
         return Err(Reason::missing_object(object, Which::Current).into());
     }
-    let (batch, next) = pick(cx, command)?;
-    let (versions, markers) = batch.remove(cx, (id, &mut container), command.delete_grace)?;
+    let mut batch = RemovalBatch::new(command.limit);
+    let next = scan(cx, command, &mut batch)?.map(Position::into_cursor);
+    let RemovalCounts { versions, markers } =
+        batch.remove(cx, id, &mut container, command.delete_grace)?;
     if versions + markers > 0 {
         container.modified = cx.latest_date(&container);
         container::save(cx, id, &container)?;
@@ -88,70 +156,99 @@ pub(crate) fn purge(cx: &mut ApplyContext, command: &Purge) -> Result<CommandRes
     Ok(CommandResponse::Purged { versions, markers, next })
 }
 
-/// Selects the revisions to remove, and returns the cursor for the next command.
-fn pick(
+/// Visits revisions, and adds those to remove to the batch. Returns where the next command resumes; `None` at the end.
+fn scan(
     cx: &ApplyContext,
     command: &Purge,
-) -> Result<(RemovalBatch, Option<PurgeCursor>), ApplyError> {
-    let (id, limit) = (&command.container, limit_of(command.limit));
-    let base = match &command.object {
+    batch: &mut RemovalBatch,
+) -> Result<Option<Position>, Fatal> {
+    let mut position = command.after.clone().map(Position::from_cursor);
+    for (visited, pair) in unvisited_records(cx, command, position.as_ref()).enumerate() {
+        if visited >= MAX_VISITED || batch.is_full() {
+            return Ok(position);
+        }
+        let (key, value) = pair?;
+        let (_, object, version) = version::parse(&key)?;
+        let next = match &position {
+            // The object was selected as a whole.
+            Some(Position::After(previous)) if *previous == object => continue,
+            Some(Position::Within { object: previous, kept, .. }) if *previous == object => {
+                let record: VersionRecord = kv::decode(&key, &value)?;
+                visit_revision(cx, command, batch, object, version, &record, *kept)?
+            }
+            // The next object begins, with its newest revision.
+            _ => {
+                let newest: VersionRecord = kv::decode(&key, &value)?;
+                if is_deleted_long_enough(command, &newest) {
+                    select_whole_object(cx, &command.container, batch, object)?
+                } else {
+                    visit_revision(cx, command, batch, object, version, &newest, 0)?
+                }
+            }
+        };
+        let must_repeat_object = matches!(next, Position::Before(_));
+        position = Some(next);
+        if must_repeat_object {
+            return Ok(position);
+        }
+    }
+    Ok(None)
+}
+
+/// The version records of the purged container or object, from a position on.
+fn unvisited_records<'a>(
+    cx: &'a ApplyContext,
+    command: &Purge,
+    position: Option<&Position>,
+) -> kvstore::Pairs<'a> {
+    let id = &command.container;
+    let prefix = match &command.object {
         Some(object) => version::versions(id, object.as_str()),
         None => version::all(id),
     };
-    let from = base.clone().into_bytes().max(resume_key(id, command.after.as_ref()));
-    let end = base.successor();
-    let mut batch = RemovalBatch::default();
-    let mut cursor = command.after.clone();
-    // An object that was selected entirely, and whose remaining records must be skipped.
-    let mut selected: Option<ObjectName> = None;
-    let pairs = cx.txn.range(Bound::Included(&from), Bound::Excluded(&end), false);
-    for (step, pair) in pairs.enumerate() {
-        if step >= MAX_VISITED || batch.is_full(limit) {
-            return Ok((batch, cursor));
-        }
-        let (key, value) = pair?;
-        let object: ObjectName =
-            version::name(&key)?.parse().map_err(|_| kv::malformed_key(&key))?;
-        if selected.as_ref() == Some(&object) {
-            continue;
-        }
-        let (version, record) =
-            (version::split(&key)?.1, kv::decode::<VersionRecord>(&key, &value)?);
-        let before =
-            cursor.take().filter(|cursor| cursor.object == object && cursor.version.is_some());
-        let deleted = match record.current() {
-            Some(current) => current.version.is_none().then_some(current.since),
-            None => record.is_marker().then_some(record.created),
-        };
-        if before.is_none()
-            && deleted.zip(command.markers_before).is_some_and(|(since, end)| since < end)
-        {
-            if !pick_all(cx, id, &object, limit, &mut batch)? {
-                return Ok((batch, Some(PurgeCursor { object, version: None, kept: 0 })));
-            }
-            // Resume after all versions of the object.
-            cursor =
-                Some(PurgeCursor { object: object.clone(), version: Some(Version(0)), kept: 0 });
-            selected = Some(object);
-            continue;
-        }
-        let mut kept = before.map_or(0, |cursor| cursor.kept);
-        if cx.has_links() && record.pointer().is_some() {
-            // A pointer is not a version, and the version that it references stays current without it.
-            batch.push(&object, (version, record));
-        } else if !record.is_marker() {
-            if kept < command.keep.max(1)
-                || cx.is_locked(&record)
-                || is_current(cx, id, &object, version)?
-            {
-                kept = kept.saturating_add(1);
-            } else {
-                batch.push(&object, (version, record));
-            }
-        }
-        cursor = Some(PurgeCursor { object, version: Some(version), kept });
+    let mut from = prefix.clone().into_bytes();
+    if let Some(position) = position {
+        from = from.max(position.next_key(id));
     }
-    Ok((batch, None))
+    let end = prefix.successor();
+    cx.txn.range(Bound::Included(&from), Bound::Excluded(&end), false)
+}
+
+/// Whether the object with this newest revision has had no current version since before `markers_before`.
+fn is_deleted_long_enough(command: &Purge, newest: &VersionRecord) -> bool {
+    let Some(cutoff) = command.markers_before else { return false };
+    match newest.current() {
+        Some(link) => link.version.is_none() && link.since < cutoff,
+        None => newest.is_marker() && newest.created < cutoff,
+    }
+}
+
+/// Keeps a revision or adds it to the batch, and returns the position after it. `kept` is the number of newer versions
+/// that were kept. Delete markers stay, and are not counted.
+fn visit_revision(
+    cx: &ApplyContext,
+    command: &Purge,
+    batch: &mut RemovalBatch,
+    object: ObjectName,
+    version: Version,
+    record: &VersionRecord,
+    mut kept: u32,
+) -> Result<Position, Fatal> {
+    if cx.has_links() && record.pointer().is_some() {
+        // A release 0.1 pointer is not a version, and the version that it references stays current without it.
+        batch.push(&object, version, record);
+    } else if !record.is_marker() {
+        let is_among_newest = kept < command.keep.max(1);
+        let must_stay = is_among_newest
+            || cx.is_locked(record)
+            || is_current(cx, &command.container, &object, version)?;
+        if must_stay {
+            kept = kept.saturating_add(1);
+        } else {
+            batch.push(&object, version, record);
+        }
+    }
+    Ok(Position::Within { object, version, kept })
 }
 
 /// Whether the newest revision marks this version as current.
@@ -164,63 +261,49 @@ fn is_current(
     if !cx.has_links() {
         return Ok(false);
     }
-    let newest = version::latest(&cx.txn, id, object)?;
-    let current = newest.and_then(|(_, newest)| newest.current().or(newest.pointer()));
+    let Some((_, newest)) = version::latest(&cx.txn, id, object)? else { return Ok(false) };
+    let current = newest.current().or(newest.pointer());
     Ok(current.is_some_and(|current| current.version == Some(version)))
 }
 
-/// The first key that a purge has not visited.
-fn resume_key(id: &ContainerId, after: Option<&PurgeCursor>) -> Vec<u8> {
-    match after {
-        None => Vec::new(),
-        Some(PurgeCursor { object, version: None, .. }) => {
-            version::versions(id, object.as_str()).into_bytes()
-        }
-        Some(PurgeCursor { object, version: Some(version), .. }) => {
-            version::key(id, object.as_str(), *version).u8(0).into_bytes()
-        }
-    }
-}
-
-/// Selects all revisions of an object, oldest first. Returns false if the batch filled up. A locked version is kept,
-/// and so are the newer ones.
-fn pick_all(
+/// Adds all revisions of an object to the batch, oldest first. A locked version is kept, and so are the newer ones.
+/// Returns the position after the object, or before it if the batch is too small.
+fn select_whole_object(
     cx: &ApplyContext,
     id: &ContainerId,
-    object: &ObjectName,
-    limit: usize,
     batch: &mut RemovalBatch,
-) -> Result<bool, Fatal> {
-    for versioned in oldest_first(cx, &version::versions(id, object.as_str()), None) {
-        let (object, versioned) = versioned?;
-        if cx.is_locked(&versioned.1) {
-            return Ok(true);
+    object: ObjectName,
+) -> Result<Position, Fatal> {
+    let prefix = version::versions(id, object.as_str());
+    for revision in oldest_first(cx, &prefix, None) {
+        let (_, version, record) = revision?;
+        if cx.is_locked(&record) {
+            break;
         }
-        if batch.is_full(limit) {
-            return Ok(false);
+        if batch.is_full() {
+            return Ok(Position::Before(object));
         }
-        batch.push(&object, versioned);
+        batch.push(&object, version, &record);
     }
-    Ok(true)
+    Ok(Position::After(object))
 }
 
 /// The revisions under a key prefix in reverse key order, so each object's oldest comes first. With `after`, starts
 /// after that key.
 pub(crate) fn oldest_first<'a>(
     cx: &'a ApplyContext,
-    base: &RecordKey,
+    prefix: &RecordKey,
     after: Option<RecordKey>,
-) -> impl Iterator<Item = Result<(ObjectName, StoredRevision), Fatal>> + use<'a> {
-    let end = after.map_or_else(|| base.clone().successor(), RecordKey::into_bytes);
-    let range = (Bound::Included(base.as_bytes()), Bound::Excluded(&end[..]));
-    cx.txn.range(range.0, range.1, true).map(|pair| {
+) -> impl Iterator<Item = Result<(ObjectName, Version, VersionRecord), Fatal>> + use<'a> {
+    let end = match after {
+        Some(visited) => visited.into_bytes(),
+        None => prefix.clone().successor(),
+    };
+    let descending = true;
+    let pairs = cx.txn.range(Bound::Included(prefix.as_bytes()), Bound::Excluded(&end), descending);
+    pairs.map(|pair| {
         let (key, value) = pair?;
-        let object = version::name(&key)?.parse().map_err(|_| kv::malformed_key(&key))?;
-        Ok((object, (version::split(&key)?.1, kv::decode(&key, &value)?)))
+        let (_, object, version) = version::parse(&key)?;
+        Ok((object, version, kv::decode(&key, &value)?))
     })
-}
-
-/// How many versions a command may remove.
-pub(crate) fn limit_of(requested: u32) -> usize {
-    requested.clamp(1, MAX_REMOVED) as usize
 }

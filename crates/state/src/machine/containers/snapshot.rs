@@ -8,7 +8,7 @@ use crate::{
     error::ApplyError,
     kv::{
         self,
-        containers::container::{self as containers, ContainerRecord, Format1Ids, SnapshotOrigin},
+        containers::container::{self as containers, ContainerRecord, SnapshotOrigin},
         objects::version::{self, CurrentLink, VersionBody, VersionRecord},
         properties,
     },
@@ -26,7 +26,7 @@ use crate::{
     },
     reason::Reason,
 };
-use model::{BlobId, ContainerId, Frozen, JobId, Version, VersionId};
+use model::{ContainerId, Frozen, JobId, Version, VersionId};
 
 /// How far the versions of other partitions may be ahead of log time, in microseconds.
 pub(crate) const MAX_VERSION_LEAD: u64 = 24 * 3600 * 1_000_000;
@@ -51,45 +51,23 @@ pub(crate) fn create(
         job: command.job,
         hidden: true,
     };
-    let before = containers::read_including_hidden(&cx.txn, &id)?;
-    if let Some(existing) = before.as_ref().filter(|existing| !existing.is_hidden()) {
-        let published = Some(SnapshotOrigin { hidden: false, ..snapshot });
-        if existing.snapshot == published {
-            let incarnation = existing.incarnation;
-            return Ok(CommandResponse::SnapshotTarget { incarnation, published: true });
+    let mut container = match containers::read_including_hidden(&cx.txn, &id)? {
+        None => container::new_record(cx, &command.account, &command.container, command.versioning),
+        Some(abandoned) if abandoned.is_hidden() => abandoned,
+        Some(existing) => {
+            let is_published_by_this_job =
+                existing.snapshot == Some(SnapshotOrigin { hidden: false, ..snapshot });
+            if is_published_by_this_job {
+                let incarnation = existing.incarnation;
+                return Ok(CommandResponse::SnapshotTarget { incarnation, published: true });
+            }
+            return Err(Reason::SnapshotTargetExists { container: existing.name }.into());
         }
-        return Err(Reason::SnapshotTargetExists { container: existing.name.clone() }.into());
-    }
-    let new = || ContainerRecord {
-        account: command.account.clone(),
-        name: command.container.clone(),
-        incarnation: cx.index,
-        created: cx.date(),
-        modified: cx.date(),
-        policy: None,
-        versioning: command.versioning,
-        quota: None,
-        objects: 0,
-        bytes: 0,
-        live_objects: 0,
-        live_bytes: 0,
-        corrections: 0,
-        frozen: Frozen::No,
-        snapshot: None,
-        format1_ids: cx.has_links().then_some(Format1Ids::Numbered),
-        uploading: 0,
-        configurations: Default::default(),
-        lock: None,
-        role: Default::default(),
-        lost_history: Default::default(),
     };
-    let container = ContainerRecord {
-        policy: command.policy.clone(),
-        versioning: command.versioning,
-        quota: command.quota,
-        snapshot: Some(snapshot),
-        ..before.unwrap_or_else(new)
-    };
+    container.policy.clone_from(&command.policy);
+    container.versioning = command.versioning;
+    container.quota = command.quota;
+    container.snapshot = Some(snapshot);
     let incarnation = container.incarnation;
     let properties = command.properties.clone();
     properties::write(&mut cx.txn, properties::container_key(&id), properties)?;
@@ -114,13 +92,15 @@ pub(crate) fn import_object(
     record.copied_pointer = pointed_version(record.size, &command.description.media_type).is_some();
     let is_null = match command.id {
         Some(id) => id == VersionId::Null,
+        // In a container without version ids, the current version is the null revision.
         None => command.latest && !container.versioning.has_ids(),
     };
-    let current = command.latest.then_some(CurrentLink {
-        version: Some(version),
-        until: command.current_until,
-        since: command.current_since.unwrap_or(command.created),
-    });
+    let current = if command.latest {
+        let since = command.current_since.unwrap_or(command.created);
+        Some(CurrentLink { version: Some(version), until: command.current_until, since })
+    } else {
+        None
+    };
     let mut revisions = ObjectRevisions::open(cx, &mut container, object)?;
     revisions.import(cx, (version, record), command.description.clone(), (is_null, current))?;
     if !command.protection.is_empty() {
@@ -130,24 +110,28 @@ pub(crate) fn import_object(
     Ok(CommandResponse::Done)
 }
 
-/// Keeps later commits from using the number of an imported revision. A number far in the future would leave none for
-/// them. From feature level 13 on, such a number binds only the later revisions of its object, because the source's log
-/// time may be years ahead.
+/// Keeps later commits from using the number of an imported revision. Rejects a number so far in the future that it
+/// could leave none for them.
 fn reserve_number(cx: &mut ApplyContext, version: Version) -> Result<(), Reason> {
-    let limit = match cx.has_dates() {
-        true => cx.now().saturating_add(MAX_LOG_TIME_LEAD),
-        false => cx.now().max(cx.partition.last_version).saturating_add(MAX_VERSION_LEAD),
+    let limit = if cx.has_dates() {
+        cx.now().saturating_add(MAX_LOG_TIME_LEAD)
+    } else {
+        cx.now().max(cx.partition.last_version).saturating_add(MAX_VERSION_LEAD)
     };
     if version.0 > limit {
         return Err(Reason::VersionInFuture { version });
     }
-    if !cx.has_dates() || version.0 <= cx.now().saturating_add(MAX_VERSION_LEAD) {
+    // From feature level 13 on, the source's log time may be years ahead. Such a number raises only the later numbers
+    // of its own object (see `next_version`), not those of the whole partition.
+    let is_far_ahead = cx.has_dates() && version.0 > cx.now().saturating_add(MAX_VERSION_LEAD);
+    if !is_far_ahead {
         cx.partition.last_version = cx.partition.last_version.max(version.0);
     }
     Ok(())
 }
 
-/// Checks an imported revision, writes its data, and returns its version record with the body filled in.
+/// Checks an imported revision and writes its data. Returns `record`, which has no data yet, with the body filled in.
+/// `authenticated` says whether the data has authenticated encryption.
 pub(crate) fn with_body(
     cx: &mut ApplyContext,
     (object, container): (ObjectAddress, &mut ContainerRecord),
@@ -160,32 +144,44 @@ pub(crate) fn with_body(
         return Err(Reason::AlreadyImported { object: name.clone(), version }.into());
     }
     reserve_number(cx, version)?;
-    if let &ImportBody::Parts { content, upload, ref parts } = body {
-        let assembly = PartAssembly::check(cx, object, upload, parts)?.with_format(authenticated);
-        let record = VersionRecord { overhead: assembly.overhead()?, ..record };
-        check_content_id(cx, id, &content)?;
-        transitions::unify(cx, object.at(version), &record.policy, &assembly.policies)?;
-        let (size, body) = (assembly.bytes(), assembly.write(cx, container, version)?);
-        return Ok(VersionRecord { blob: BlobId(upload.0), content, size, body, ..record });
+    let target = object.at(version);
+    match *body {
+        ImportBody::Marker => Ok(record),
+        ImportBody::Parts { content, upload, ref parts } => {
+            let assembly =
+                PartAssembly::check(cx, object, upload, parts)?.with_format(authenticated);
+            let overhead = assembly.overhead()?;
+            check_content_id(cx, id, &content)?;
+            transitions::unify(cx, target, &record.policy, &assembly.policies)?;
+            let blob = assembly.blob();
+            let size = assembly.bytes();
+            let body = assembly.write(cx, container, version)?;
+            Ok(VersionRecord { blob, content, size, overhead, body, ..record })
+        }
+        ImportBody::Bytes { content, hash, md5, ref bytes } => {
+            check_content_id(cx, id, &content)?;
+            let body = inline::write(cx, target, bytes)?;
+            let size = bytes.len() as u64;
+            let overhead = validate::overhead(authenticated, size)?;
+            Ok(VersionRecord { content, size, overhead, hash: Some(hash), md5, body, ..record })
+        }
+        ImportBody::Content { content, blob, size, hash, md5, extents: Some(ref imported) } => {
+            let added = extents::check_data(cx, id, &blob, imported, size)?;
+            check_content_id(cx, id, &content)?;
+            transitions::unify(cx, target, &record.policy, added.policies())?;
+            let body = VersionBody::Extents(extents::write(cx, target, &[], &added)?);
+            let overhead = validate::overhead(authenticated, size)?;
+            Ok(VersionRecord { blob, content, size, overhead, hash, md5, body, ..record })
+        }
+        // Discarded data has no stored bytes, and its size is that of the plaintext.
+        ImportBody::Content { content, blob, size, hash, md5, extents: None } => {
+            extents::check_data(cx, id, &blob, &[], 0)?;
+            check_content_id(cx, id, &content)?;
+            let body = VersionBody::Drained;
+            let overhead = validate::overhead(authenticated, 0)?;
+            Ok(VersionRecord { blob, content, size, overhead, hash, md5, body, ..record })
+        }
     }
-    if let &ImportBody::Bytes { content, hash, md5, ref bytes } = body {
-        check_content_id(cx, id, &content)?;
-        let (size, body) = (bytes.len() as u64, inline::write(cx, object.at(version), bytes)?);
-        let (hash, overhead) = (Some(hash), validate::overhead(authenticated, size)?);
-        return Ok(VersionRecord { content, size, overhead, hash, md5, body, ..record });
-    }
-    let &ImportBody::Content { content, blob, size, hash, md5, ref extents } = body else {
-        return Ok(record);
-    };
-    let (chunks, bytes) = extents.as_deref().map_or((&[][..], 0), |extents| (extents, size));
-    let added = extents::check_data(cx, id, &blob, chunks, bytes)?;
-    check_content_id(cx, id, &content)?;
-    transitions::unify(cx, object.at(version), &record.policy, added.policies())?;
-    let written = extents::write(cx, object.at(version), &[], &added)?;
-    let body = if extents.is_some() { VersionBody::Extents(written) } else { VersionBody::Drained };
-    // Discarded data has no stored bytes, and its size is that of the plaintext.
-    let overhead = validate::overhead(authenticated, bytes)?;
-    Ok(VersionRecord { blob, content, size, overhead, hash, md5, body, ..record })
 }
 
 /// Removes imported versions.
@@ -216,18 +212,18 @@ pub(crate) fn publish(
     command: &PublishSnapshot,
 ) -> Result<CommandResponse, ApplyError> {
     let id = &command.container;
+    // A repeated command finds the target visible already.
     if let Some(container) = containers::read(&cx.txn, id)?
         && container.snapshot.as_ref().is_some_and(|snapshot| snapshot.job == command.job)
     {
         return Ok(CommandResponse::Done);
     }
     let mut container = target(cx, id, Some(command.job))?;
-    if (container.objects, container.bytes) != (command.objects, command.bytes) {
-        let (name, objects, bytes) = (&container.name, container.objects, container.bytes);
+    if container.objects != command.objects || container.bytes != command.bytes {
         return Err(Reason::SnapshotIncomplete {
-            container: name.clone(),
-            versions: objects,
-            bytes,
+            container: container.name,
+            versions: container.objects,
+            bytes: container.bytes,
             expected_versions: command.objects,
             expected_bytes: command.bytes,
         }
@@ -252,16 +248,17 @@ pub(crate) fn discard(
 ) -> Result<CommandResponse, ApplyError> {
     let id = &command.container;
     let mut container = target(cx, id, command.job)?;
-    let response =
-        empty::empty(cx, (id, &mut container), None, MAX_REMOVED, command.delete_grace)?.into();
-    match response {
-        CommandResponse::Flushed { complete: true, .. } => container::remove(cx, id),
-        _ => kv::put(&mut cx.txn, containers::key(id), &container)?,
+    let step = empty::empty(cx, id, &mut container, None, MAX_REMOVED, command.delete_grace)?;
+    let is_empty = step.next.is_none();
+    if is_empty {
+        container::remove(cx, id);
+    } else {
+        kv::put(&mut cx.txn, containers::key(id), &container)?;
     }
-    Ok(response)
+    Ok(step.into())
 }
 
-/// The hidden container. Fails if it belongs to another job.
+/// The hidden container. Fails if it belongs to another job. An operator, who has no `job`, gets any.
 pub(crate) fn target(
     cx: &ApplyContext,
     id: &ContainerId,
