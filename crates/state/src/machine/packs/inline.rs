@@ -88,19 +88,22 @@ pub(crate) fn move_out(
 
 /// Records the lowest number of unpacked data, so that later scans skip the removed records.
 pub(crate) fn update_lowest_number(cx: &mut ApplyContext) -> Result<(), Fatal> {
-    let first = inline::after(&cx.txn, &cx.partition.small, 0).next().transpose()?;
-    if let Some((number, _)) = first {
+    let first = inline::after(&cx.txn, &cx.partition.small, 0).next();
+    if let Some(entry) = first {
+        let (number, _) = entry?;
         cx.partition.small.lowest_unpacked = number;
     }
     Ok(())
 }
 
+/// Gives a small object chunks of its own, in place of its inline or packed data.
 pub(crate) fn unpack(
     cx: &mut ApplyContext,
     command: &Unpack,
     rating: Rating,
 ) -> Result<CommandResponse, ApplyError> {
-    let (target, blob) = (VersionRef::from(&command.from), command.extent.blob);
+    let target = VersionRef::from(&command.from);
+    let blob = command.extent.blob;
     let Some(record) = version::read_if_unmoved(&cx.txn, &command.from)? else {
         return Err(Reason::SmallObjectMoved { object: target.object.clone() }.into());
     };

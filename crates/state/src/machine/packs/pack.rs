@@ -26,8 +26,16 @@ use crate::{
     },
     reason::Reason,
 };
-use model::{BlobId, ContainerId, Method};
+use model::{BlobId, ContainerId, Method, ObjectName, PolicyName};
 
+/// What one command has moved into a pack.
+#[derive(Default)]
+struct MovedCounts {
+    objects: u32,
+    bytes: u64,
+}
+
+/// Moves small objects into a pack. The first command for a pack creates it, and further ones may move more objects.
 pub(crate) fn store(
     cx: &mut ApplyContext,
     command: &StorePack,
@@ -42,7 +50,7 @@ pub(crate) fn store(
         Some(pack) => (pack, kv::required(&cx.txn, &pack::use_key(id))?),
         None => create(cx, command)?,
     };
-    let (objects, bytes) = move_all(cx, &pack, command, rating)?;
+    let MovedCounts { objects, bytes } = move_all(cx, &pack, command, rating)?;
     let used = PackUse { objects: before.objects + objects, bytes: before.bytes + bytes, ..before };
     if used.objects == 0 {
         return Err(Reason::PackUnused { pack: *id }.into());
@@ -50,7 +58,8 @@ pub(crate) fn store(
     if used.objects > MAX_PACK_CONTENTS {
         return Err(Reason::PackTooFull { pack: *id }.into());
     }
-    if !(used.bytes..=pack.extent.bytes).contains(&used.content_bytes) {
+    // The live objects are a part of the pack's content, which is a part of its blob.
+    if used.bytes > used.content_bytes || used.content_bytes > pack.extent.bytes {
         return Err(Reason::PackSizeMismatch { pack: *id, bytes: used.content_bytes }.into());
     }
     cx.partition.small.packed += u64::from(objects);
@@ -63,13 +72,14 @@ pub(crate) fn store(
 /// Writes a pack with its owner and its repair entries. The caller writes its utilization.
 fn create(cx: &mut ApplyContext, command: &StorePack) -> Result<(PackRecord, PackUse), ApplyError> {
     let id = command.extent.blob;
-    let container = &ContainerId::of_packs(id.slot());
-    let object =
-        &id.to_string().parse().map_err(|_| kv::malformed_key(pack::key(&id).as_bytes()))?;
+    // Every blob needs an owner. That of a pack is an object with the pack's id as name, in a pseudo-container.
+    let container = ContainerId::of_packs(id.slot());
+    let object: ObjectName =
+        id.to_string().parse().map_err(|_| kv::malformed_key(pack::key(&id).as_bytes()))?;
+    let owner = VersionRef { container: &container, object: &object, version: NO_VERSION };
     let extent = [command.extent.clone().into()];
-    let added = extents::check_within(cx, container, &extent, MAX_PACK_METACHUNKS)?;
-    let mut written =
-        extents::write(cx, VersionRef { container, object, version: NO_VERSION }, &[], &added)?;
+    let added = extents::check_within(cx, &container, &extent, MAX_PACK_METACHUNKS)?;
+    let mut written = extents::write(cx, owner, &[], &added)?;
     let record = PackRecord { created: cx.now(), extent: written.remove(0), reserved: None };
     kv::put(&mut cx.txn, pack::key(&id), &record)?;
     cx.partition.small.packs += 1;
@@ -77,55 +87,85 @@ fn create(cx: &mut ApplyContext, command: &StorePack) -> Result<(PackRecord, Pac
     Ok((record, PackUse { content_bytes: command.content_bytes, ..PackUse::default() }))
 }
 
-/// Moves the objects whose location has not changed, and whose lock permits it. Returns their number and their bytes.
+/// Moves the listed objects, and records them in the pack's index. Skips those that may no longer move.
 fn move_all(
     cx: &mut ApplyContext,
     pack: &PackRecord,
     command: &StorePack,
     rating: Rating,
-) -> Result<(u32, u64), ApplyError> {
+) -> Result<MovedCounts, ApplyError> {
     let id = pack.extent.blob;
-    let (mut page, mut objects, mut bytes, mut end) =
-        (pack_index::PackIndexPage::default(), 0, 0, 0);
+    let mut page = pack_index::PackIndexPage::default();
+    let mut moved = MovedCounts::default();
+    let mut previous_end = 0;
     for next in &command.moves {
+        let target = VersionRef::from(&next.from);
         let Some(mut record) = version::read_if_unmoved(&cx.txn, &next.from)? else { continue };
-        let weakens = !record.lock.is_empty() && weakens(cx, &record, pack.extent.method, rating)?;
-        let at = (&next.from.object, next.from.version);
-        if lock::permit_conversion(cx, at, &record, &pack.extent.policy, weakens).is_err() {
+        if !lock_permits_move(cx, target, &record, pack, rating)? {
             continue;
         }
         if !command.relabel.is_empty() {
-            let at = VersionRef::from(&next.from).key();
-            match transition::requested(&cx.txn, &at)? {
-                Some(request) if command.relabel.contains(&request) => {
-                    transitions::remove(cx, &at)?
-                }
-                _ if command.relabel.contains(&record.policy) => {}
-                _ => continue,
+            let gets_pack_policy = accept_relabel(cx, target, &record, &command.relabel)?;
+            if !gets_pack_policy {
+                continue;
             }
             record.policy = pack.extent.policy.clone();
         }
-        end = check_move(pack, next, &record, end)?;
-        (objects, bytes) = (objects + 1, bytes + record.size);
-        if let VersionBody::Packed { .. } = record.body {
+        previous_end = check_move(pack, next, &record, previous_end)?;
+
+        moved.objects += 1;
+        moved.bytes += record.size;
+        let leaves_other_pack = matches!(record.body, VersionBody::Packed { .. });
+        if leaves_other_pack {
             cx.partition.small.moved_bytes += record.size;
         }
         inline::move_out(cx, &record, command.delete_grace)?;
-        let body = VersionBody::Packed { pack: id, offset: next.offset };
-        extents::write_version(
-            cx,
-            VersionRef::from(&next.from),
-            &VersionRecord { body, ..record },
-        )?;
+        record.body = VersionBody::Packed { pack: id, offset: next.offset };
+        extents::write_version(cx, target, &record)?;
         page.push(next);
     }
+    // An empty page has no key.
     if let Some(key) = page.key(&id) {
         if cx.has(key.as_bytes())? {
             return Err(Reason::DuplicatePackOffset { pack: id }.into());
         }
         kv::put(&mut cx.txn, key, &page)?;
     }
-    Ok((objects, bytes))
+    Ok(moved)
+}
+
+/// A locked version must not move into a pack with less redundancy.
+fn lock_permits_move(
+    cx: &ApplyContext,
+    target: VersionRef,
+    record: &VersionRecord,
+    pack: &PackRecord,
+    rating: Rating,
+) -> Result<bool, Fatal> {
+    if record.lock.is_empty() {
+        return Ok(true);
+    }
+    let weakens = weakens(cx, record, pack.extent.method, rating)?;
+    let policy = &pack.extent.policy;
+    Ok(lock::permit_conversion(cx, (target.object, target.version), record, policy, weakens)
+        .is_ok())
+}
+
+/// Returns whether a version's requested or present policy is among the `names` of the pack's policy. Removes such a
+/// request, because the move fulfils it.
+fn accept_relabel(
+    cx: &mut ApplyContext,
+    target: VersionRef,
+    record: &VersionRecord,
+    names: &[PolicyName],
+) -> Result<bool, Fatal> {
+    let at = target.key();
+    let request = transition::requested(&cx.txn, &at)?;
+    if request.is_some_and(|policy| names.contains(&policy)) {
+        transitions::remove(cx, &at)?;
+        return Ok(true);
+    }
+    Ok(names.contains(&record.policy))
 }
 
 /// Whether the data of a small object loses redundancy in the code `new`.
@@ -142,33 +182,35 @@ pub(crate) fn weakens(
     Ok(rating.weakens(id, old.extent.method, new))
 }
 
-/// Rejects a move that no correct packer proposes. `free` is the end offset of the previous object. Returns the end
-/// offset of this one.
+/// Rejects a move that no correct packer proposes. Returns the offset at which the object ends in the pack.
 fn check_move(
     pack: &PackRecord,
     next: &PackMove,
     record: &VersionRecord,
-    free: u64,
+    previous_end: u64,
 ) -> Result<u64, Reason> {
-    let (id, offset) = (pack.extent.blob, next.offset);
+    let id = pack.extent.blob;
+    let offset = next.offset;
     let end = offset.saturating_add(record.size);
-    let reason = if offset < free {
-        Reason::MoveOverlaps { pack: id, offset }
-    } else if end > pack.extent.bytes {
-        Reason::MoveBeyondPack { pack: id, offset }
-    } else if record.policy != pack.extent.policy {
-        Reason::MoveChangesPolicy { pack: id, offset }
-    } else if matches!(record.body, VersionBody::Packed { pack, .. } if pack == id) {
-        Reason::MoveWithinPack { pack: id, offset }
-    } else {
-        return Ok(end);
-    };
-    Err(reason)
+    if offset < previous_end {
+        return Err(Reason::MoveOverlaps { pack: id, offset });
+    }
+    if end > pack.extent.bytes {
+        return Err(Reason::MoveBeyondPack { pack: id, offset });
+    }
+    if record.policy != pack.extent.policy {
+        return Err(Reason::MoveChangesPolicy { pack: id, offset });
+    }
+    if matches!(record.body, VersionBody::Packed { pack: old_pack, .. } if old_pack == id) {
+        return Err(Reason::MoveWithinPack { pack: id, offset });
+    }
+    Ok(end)
 }
 
 /// Keeps the chunks of a pack for at least `grace`, however its last object is removed.
 pub(crate) fn keep(cx: &mut ApplyContext, id: &BlobId, grace: u64) -> Result<(), Fatal> {
-    let (key, keep_until) = (pack::use_key(id), cx.now().saturating_add(grace));
+    let key = pack::use_key(id);
+    let keep_until = cx.now().saturating_add(grace);
     let used: PackUse = kv::required(&cx.txn, &key)?;
     if keep_until > used.keep_until {
         kv::put(&mut cx.txn, key, &PackUse { keep_until, ..used })?;
@@ -189,22 +231,22 @@ pub(crate) fn release(
     let counters = &mut cx.partition.small;
     counters.packed = counters.packed.saturating_sub(1);
     counters.packed_bytes = counters.packed_bytes.saturating_sub(size);
-    match (before.objects.checked_sub(1), before.bytes.checked_sub(size)) {
-        (Some(0), Some(0)) => {
-            discard(cx, id, grace.max(before.keep_until.saturating_sub(cx.now())))
-        }
-        (Some(objects @ 1..), Some(bytes @ 1..)) => {
-            Ok(save_use(cx, id, before, PackUse { objects, bytes, ..before })?)
-        }
+    let is_last = before.objects == 1 && before.bytes == size;
+    let others_remain = before.objects > 1 && before.bytes > size;
+    if is_last {
+        let promised_grace = before.keep_until.saturating_sub(cx.now());
+        discard(cx, id, grace.max(promised_grace))
+    } else if others_remain {
+        let used = PackUse { objects: before.objects - 1, bytes: before.bytes - size, ..before };
+        Ok(save_use(cx, id, before, used)?)
+    } else {
         // Continuing could delete chunks that other versions reference.
-        _ => Err(kv::unreadable(
-            key.as_bytes(),
-            "its counters do not match the version records".into(),
-        )
-        .into()),
+        let reason = "its counters do not match the version records";
+        Err(kv::unreadable(key.as_bytes(), reason.into()).into())
     }
 }
 
+/// Writes a pack's utilization, and updates the index of fragmented packs.
 fn save_use(
     cx: &mut ApplyContext,
     id: &BlobId,
@@ -212,10 +254,12 @@ fn save_use(
     used: PackUse,
 ) -> Result<(), Fatal> {
     let used = used.with_timestamps(cx.now());
-    match (before.objects > 0 && before.is_fragmented(), used.is_fragmented()) {
-        (false, true) => kv::put(&mut cx.txn, pack::fragmented_key(id), &IndexEntry)?,
-        (true, false) => cx.txn.delete(pack::fragmented_key(id).into_bytes()),
-        _ => {}
+    // A new pack has no objects and no index entry yet.
+    let is_indexed = before.objects > 0 && before.is_fragmented();
+    if used.is_fragmented() && !is_indexed {
+        kv::put(&mut cx.txn, pack::fragmented_key(id), &IndexEntry)?;
+    } else if !used.is_fragmented() && is_indexed {
+        cx.txn.delete(pack::fragmented_key(id).into_bytes());
     }
     kv::put(&mut cx.txn, pack::use_key(id), &used)
 }
@@ -223,8 +267,12 @@ fn save_use(
 /// Removes a pack, and writes a tombstone that rejects delayed commands for it.
 fn discard(cx: &mut ApplyContext, id: &BlobId, grace: u64) -> Result<(), ApplyError> {
     let PackRecord { extent, .. } = kv::required(&cx.txn, &pack::key(id))?;
-    let pages = kv::scan(&cx.txn, &pack_index::all(id)).map(|pair| pair.map(|(key, _)| key));
-    for key in pages.collect::<Result<Vec<_>, _>>()? {
+    let mut page_keys = Vec::new();
+    for pair in kv::scan(&cx.txn, &pack_index::all(id)) {
+        let (key, _) = pair?;
+        page_keys.push(key);
+    }
+    for key in page_keys {
         cx.txn.delete(key);
     }
     for key in [pack::key(id), pack::use_key(id), pack::fragmented_key(id)] {
