@@ -1,4 +1,9 @@
 //! Dates: the times that users see, and that are compared with a time of day. Below feature level 13 they are log time.
+//!
+//! An entry has two times. The *clock* is the leader's time of day, and can step either way. *Log time* never goes
+//! back, so it stays ahead after the clock was set back. Either step may be a mistake that must not end a retention
+//! early: after a setback the clock is *in doubt* for a while, and a large jump forward counts only once it is
+//! confirmed.
 
 use super::ApplyContext;
 use crate::{
@@ -14,8 +19,10 @@ use model::{
     level,
 };
 
+const MICROS_PER_DAY: u64 = 24 * 3600 * 1_000_000;
+
 /// The most by which a retention may get too long because the clock is in doubt, in microseconds.
-const MAX_EXCESS_RETENTION: u64 = 24 * 3600 * 1_000_000;
+const MAX_EXCESS_RETENTION: u64 = MICROS_PER_DAY;
 
 impl ApplyContext<'_> {
     /// Whether dates follow the clock.
@@ -28,37 +35,41 @@ impl ApplyContext<'_> {
         if self.has_dates() { clock::date(self.now(), self.clock) } else { self.now() }
     }
 
-    /// The latest date that this entry may truly have. A rewind skips what is later than a container's last change, so
-    /// that change must not be dated too early.
+    /// The date of this entry if a recent setback of the clock was a mistake. It dates a container's last change, which
+    /// must not be too early, because a rewind skips everything later.
     pub(crate) fn latest_date(&self, container: &ContainerRecord) -> u64 {
-        let setback = self.doubt(container).map_or(0, |setback| setback.micros);
+        let setback = self.doubted_setback(container).map_or(0, |setback| setback.micros);
         self.date().saturating_add(setback).min(self.now())
     }
 
-    /// When a default retention begins. It must not end early, and nobody may be able to shorten it, so it is refused
-    /// while the date is too uncertain.
+    /// When a default retention begins: at the latest possible date, so that it never ends early. After a large setback
+    /// that could lock the version for far too long, so the write is rejected until the doubt ends.
     pub(crate) fn retention_start(&self, container: &ContainerRecord) -> Result<u64, Reason> {
-        match self.doubt(container) {
-            Some(Setback { date, micros }) if micros > MAX_EXCESS_RETENTION => {
-                let wait = date.saturating_add(DOUBT_PERIOD).saturating_sub(self.date());
-                Err(Reason::ClockSetBack {
-                    days: micros / MAX_EXCESS_RETENTION,
-                    seconds: wait.div_ceil(1_000_000),
-                })
-            }
-            _ => Ok(self.latest_date(container)),
+        if let Some(setback) = self.doubted_setback(container)
+            && setback.micros > MAX_EXCESS_RETENTION
+        {
+            let end_of_doubt = setback.date.saturating_add(DOUBT_PERIOD);
+            let wait = end_of_doubt.saturating_sub(self.date());
+            return Err(Reason::ClockSetBack {
+                days: setback.micros / MICROS_PER_DAY,
+                seconds: wait.div_ceil(1_000_000),
+            });
         }
+        Ok(self.latest_date(container))
     }
 
-    /// The time at which a version's lock is judged. A retention that has ended only by an unconfirmed jump still binds.
+    /// The time at which a version's lock is judged. A retention that has ended only by an unconfirmed jump still
+    /// binds.
     pub(crate) fn lock_clock(&self, record: &VersionRecord) -> u64 {
         let clock = self.expiry_clock();
-        if record.retention(clock).is_some() { clock } else { self.undoubted_clock(record) }
+        let is_retained = record.retention(clock).is_some();
+        if is_retained { clock } else { self.undoubted_clock(record) }
     }
 
     /// The clock without the unconfirmed jumps since a version was created.
     pub(crate) fn undoubted_clock(&self, record: &VersionRecord) -> u64 {
-        self.expiry_clock().saturating_sub(self.partition.clock.steps.delay(record.created))
+        let skipped = self.partition.clock.steps.delay(record.created);
+        self.expiry_clock().saturating_sub(skipped)
     }
 
     /// Whether a legal hold or a retention protects a version.
@@ -94,10 +105,11 @@ impl ApplyContext<'_> {
         self.partition.clock.steps = ClockSteps::default();
     }
 
-    /// The setback after which the clock may be behind. A container that was created since knows no other clock.
-    fn doubt(&self, container: &ContainerRecord) -> Option<Setback> {
-        let predates =
-            |setback: &Setback| !(setback.date..=self.date()).contains(&container.created);
-        self.partition.clock.doubt.filter(predates)
+    /// The recent setback after which the clock may be behind. It does not concern a container that was created since,
+    /// because all dates of that container come from the present clock.
+    fn doubted_setback(&self, container: &ContainerRecord) -> Option<Setback> {
+        let setback = self.partition.clock.doubt?;
+        let was_created_since = (setback.date..=self.date()).contains(&container.created);
+        if was_created_since { None } else { Some(setback) }
     }
 }

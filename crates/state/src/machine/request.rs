@@ -42,41 +42,46 @@ pub(super) fn record(
         Err(reason) if cx.partition.feature_level >= level::REASON_CODES => {
             RecordedOutcome::Rejected(reason)
         }
-        Err(reason) => messages::error(&reason)
-            .map_or(RecordedOutcome::Rejected(reason), RecordedOutcome::RejectedWithMessage),
+        // Older releases record the text of a rejection, and all replicas must write the same bytes.
+        Err(reason) => match messages::error(&reason) {
+            Some(error) => RecordedOutcome::RejectedWithMessage(error),
+            None => RecordedOutcome::Rejected(reason),
+        },
     };
     let Some(id) = &entry.request else { return Ok(outcome.into_reply()) };
-    let (at, index) = (cx.now(), cx.index);
+    let at = cx.now();
     cx.partition.requests += 1;
     let record = request::RequestRecord { at, outcome };
     kv::put(&mut cx.txn, request::key(id), &record)?;
-    kv::put(&mut cx.txn, request::expiry_key(at, index, id), &IndexEntry)?;
+    kv::put(&mut cx.txn, request::expiry_key(at, cx.index, id), &IndexEntry)?;
     Ok(record.outcome.into_reply())
 }
 
 /// Removes the oldest replies if they have expired.
 pub(super) fn expire(cx: &mut ApplyContext) -> Result<(), Fatal> {
-    // Several are removed together, because the scan for them costs as much as all the rest of a small command.
+    let now = cx.now();
     let ttl = if cx.partition.requests > MAX_REPLIES { MIN_REPLY_TTL } else { REPLY_TTL };
-    let is_expired = |cx: &ApplyContext, at: u64| at.saturating_add(ttl) <= cx.now();
-    if !is_expired(cx, cx.partition.oldest_request) {
+    let is_expired = |at: u64| at.saturating_add(ttl) <= now;
+    if !is_expired(cx.partition.oldest_request) {
         return Ok(());
     }
-    let (from, end) = (request::expiry().u64(cx.partition.oldest_request), request::expiry());
-    let oldest: Vec<_> =
-        kv::between(&cx.txn, &from, &end).take(MAX_EXPIRED_REPLIES).collect::<Result<_, _>>()?;
-    // Future replies cannot be older than the current log time.
-    let mut oldest_remaining = cx.now();
+    // Several are removed together, because the scan for them costs as much as all the rest of a small command.
+    let from = request::expiry().u64(cx.partition.oldest_request);
+    let oldest: Vec<_> = kv::between(&cx.txn, &from, &request::expiry())
+        .take(MAX_EXPIRED_REPLIES)
+        .collect::<Result<_, _>>()?;
+    // The next scan starts at the last reply that this one visits. If there is none, no future reply is older than now.
+    let mut next_start = now;
     for (key, _) in oldest {
         let (at, id) = request::parse_expiry(&key)?;
-        oldest_remaining = at;
-        if !is_expired(cx, at) {
+        next_start = at;
+        if !is_expired(at) {
             break;
         }
         cx.txn.delete(key);
         cx.txn.delete(request::key(&id).into_bytes());
         cx.partition.requests = cx.partition.requests.saturating_sub(1);
     }
-    cx.partition.oldest_request = oldest_remaining;
+    cx.partition.oldest_request = next_start;
     Ok(())
 }

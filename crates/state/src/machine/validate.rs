@@ -5,13 +5,14 @@ use crate::reason::Reason;
 use model::{Checksum, Description, MAX_GRANTS, Method, Policy, Properties, Protection};
 
 pub(crate) fn properties(properties: &Properties) -> Result<(), Reason> {
-    model::check_properties(properties).map_err(|_| {
-        if properties.contains_key("") {
-            return Reason::EmptyPropertyKey;
-        }
-        let bytes = properties.iter().map(|(key, value)| key.len() + value.len()).sum();
-        Reason::PropertiesTooLarge { bytes }
-    })
+    if model::check_properties(properties).is_ok() {
+        return Ok(());
+    }
+    if properties.contains_key("") {
+        return Err(Reason::EmptyPropertyKey);
+    }
+    let bytes = properties.iter().map(|(key, value)| key.len() + value.len()).sum();
+    Err(Reason::PropertiesTooLarge { bytes })
 }
 
 pub(crate) fn description(description: &Description) -> Result<(), Reason> {
@@ -20,13 +21,20 @@ pub(crate) fn description(description: &Description) -> Result<(), Reason> {
     }
     // Find the first invalid field, in the order in which `Description::check` visits them.
     properties(&description.flat_properties())?;
-    let Description { media_type, notes, .. } = description.clone();
-    let media = Description { media_type, notes, ..Description::default() };
-    media
-        .check()
-        .map_err(|_| Reason::MediaTypeTooLong { length: media.flat_media_type().len() })?;
+    media_type(description)?;
     checksum(description.checksum.as_ref())?;
+    // Only the tags are left.
     Err(Reason::InvalidTags)
+}
+
+/// Checks only the media type, whose length includes the listing attributes.
+fn media_type(description: &Description) -> Result<(), Reason> {
+    let media = Description {
+        media_type: description.media_type.clone(),
+        notes: description.notes.clone(),
+        ..Description::default()
+    };
+    media.check().map_err(|_| Reason::MediaTypeTooLong { length: media.flat_media_type().len() })
 }
 
 pub(crate) fn checksum(checksum: Option<&Checksum>) -> Result<(), Reason> {
@@ -47,19 +55,24 @@ pub(crate) fn overhead(authenticated: bool, size: u64) -> Result<u64, Reason> {
     if !authenticated {
         return Ok(0);
     }
-    cipher::clear_size(size).map(|clear| size - clear).ok_or(Reason::InvalidCiphertext { size })
+    let clear_size = cipher::clear_size(size).ok_or(Reason::InvalidCiphertext { size })?;
+    Ok(size - clear_size)
 }
 
 pub(crate) fn method(method: Method) -> Result<(), Reason> {
-    let invalid = |_| Reason::InvalidMethod { data: method.data(), parity: method.parity() };
-    method.checked().map(drop).map_err(invalid)
+    if method.checked().is_err() {
+        return Err(Reason::InvalidMethod { data: method.data(), parity: method.parity() });
+    }
+    Ok(())
 }
 
 pub(crate) fn policy(policy: &Policy) -> Result<(), Reason> {
     method(policy.method)?;
-    let invalid = |_| Reason::InvalidPolicyBlocks {
-        policy: policy.name.clone(),
-        blocks: policy.chunk_blocks,
-    };
-    policy.clone().checked().map(drop).map_err(invalid)
+    if policy.clone().checked().is_err() {
+        return Err(Reason::InvalidPolicyBlocks {
+            policy: policy.name.clone(),
+            blocks: policy.chunk_blocks,
+        });
+    }
+    Ok(())
 }
