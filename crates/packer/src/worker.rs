@@ -171,13 +171,15 @@ impl PackWorker {
         let page = self.blobs.partition.fragmented_packs(self.review_marker, REVIEW_PAGE)?;
         let last = page.get(REVIEW_PAGE - 1).map(|pack| pack.extent.blob);
         self.compaction.forget_thin(self.review_marker, last);
+        let partition = &self.blobs.partition;
+        let rollback_time = partition.rollback_time();
         for pack in &page {
-            self.compaction.track(
-                &self.config,
-                pack,
-                now,
-                self.blobs.partition.lacks_space(&pack.extent.policy, pack.extent.method),
-            );
+            let is_full = partition.lacks_space(&pack.extent.policy, pack.extent.method);
+            // After a rollback, objects that nobody has changed are looked up in their old packs.
+            let is_needed_by_rollback = rollback_time.is_some_and(|time| pack.created <= time);
+            if is_full || !is_needed_by_rollback {
+                self.compaction.track(&self.config, pack, now, is_full);
+            }
         }
         self.review_marker = last;
         Ok(())

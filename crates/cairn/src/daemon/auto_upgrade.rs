@@ -48,7 +48,7 @@ pub async fn copy_before_upgrade(config: &Config) -> anyhow::Result<()> {
              level. To roll back to the older release, stop the server and run `mv {meta} \
              {meta}-newer && mv {copy} {meta}`. A rollback loses everything written since the \
              upgrade, and may damage objects that were deleted, replaced or moved since. If \
-             you will not roll back, delete the copy"
+             you will not roll back, delete the copy: until then, older packs are not compacted"
         );
     }
     Ok(())

@@ -44,7 +44,7 @@ pub struct StoreFixture {
     pub node: Node,
     pub packer: Option<packer::PackerHandle>,
     pub disk: Arc<VolumeDisk>,
-    dir: tempfile::TempDir,
+    pub dir: tempfile::TempDir,
     /// Keeps the port for a restore.
     socket: std::net::TcpListener,
     server: ChunkServer,

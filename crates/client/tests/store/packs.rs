@@ -127,6 +127,25 @@ async fn small_packs_merge_and_fragmented_packs_are_compacted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_pack_is_not_compacted_while_a_rollback_needs_it() {
+    let cluster = start(manual_packer()).await;
+    put_all(&cluster, &[1, 2], "TINY").await;
+    cluster.pack().await;
+    let old_pack = pack_of(&cluster, 2).await;
+    let copy = cluster.dir.path().join(format!("meta-before-{}", model::level::HIGHEST));
+    std::fs::create_dir(&copy).unwrap();
+    // The file system's own clock lags by a few milliseconds.
+    std::fs::File::open(&copy).unwrap().set_modified(std::time::SystemTime::now()).unwrap();
+    delete(&cluster, 1).await;
+    cluster.compact_packs().await;
+    assert_eq!(pack_of(&cluster, 2).await, old_pack);
+    std::fs::remove_dir(copy).unwrap();
+    cluster.compact_packs().await;
+    assert_ne!(pack_of(&cluster, 2).await, old_pack);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn compacted_pack_is_kept_longer_than_a_deleted_one() {
     let cluster = StoreFixture::start_packing_with(manual_packer(), |config| {
         (config.delete_grace, config.pack_grace) = (Duration::ZERO, Duration::MAX);

@@ -138,6 +138,14 @@ impl PartitionHandle {
         self.node.volumes_are_full() || self.node.lacks_space_for(policy, method)
     }
 
+    /// The time to which the operator can still roll this server back, if any.
+    pub fn rollback_time(&self) -> Option<u64> {
+        if !self.node.is_single() {
+            return None;
+        }
+        crate::storage::pre_upgrade_copy::copy_time(&self.node.config.data_dir)
+    }
+
     /// The redundancy of a pack's weakest metachunk.
     pub fn redundancy_of(&self, pack: &Extent) -> Result<PackRedundancy, Error> {
         Ok(PackRedundancy::of(&self.node.registry.map()?.volumes, pack))

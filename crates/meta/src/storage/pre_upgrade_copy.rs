@@ -27,6 +27,13 @@ pub fn copy_before_upgrade(config: &Config) -> Result<Option<PathBuf>, Error> {
     copy_if_below(level::HIGHEST, &config.data_dir, config.reserve_bytes)
 }
 
+/// When the copy of the metadata directory `dir` was made, in microseconds since 1970. `None` if there is no copy.
+pub(crate) fn copy_time(dir: &Path) -> Option<u64> {
+    let copy = dir.with_file_name(format!("{PREFIX}{}", level::HIGHEST));
+    let modified = fs::metadata(copy).ok()?.modified().ok()?;
+    Some(modified.duration_since(std::time::UNIX_EPOCH).ok()?.as_micros() as u64)
+}
+
 pub(crate) fn copy_if_below(
     level: u32,
     dir: &Path,
