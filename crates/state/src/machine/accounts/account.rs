@@ -6,7 +6,7 @@ use crate::{
     kv::{
         self,
         accounts::{
-            account::{self, AccountRecord},
+            account::{self, AccountRecord, AccountTotals},
             inbound,
             listing::{self, ListedContainer},
         },
@@ -18,6 +18,7 @@ use crate::{
 };
 use model::{AccountName, PartitionId, Properties};
 
+/// Creates an account. An existing account stays as it is, and keeps its properties.
 pub(crate) fn create(
     cx: &mut ApplyContext,
     name: &AccountName,
@@ -27,7 +28,7 @@ pub(crate) fn create(
     if find(cx, name)?.is_some() {
         return Ok(CommandResponse::Created { created: false });
     }
-    let account = AccountRecord { created: cx.date(), ..AccountRecord::default() };
+    let account = empty_account(cx);
     kv::put(&mut cx.txn, account::key(name), &account)?;
     properties::write(&mut cx.txn, properties::account_key(name), properties.clone())?;
     Ok(CommandResponse::Created { created: true })
@@ -61,53 +62,71 @@ pub(crate) fn delete(
 }
 
 /// Applies container states from another partition. States are absolute and arrive in order, so the last one is correct
-/// even if earlier ones were lost or duplicated.
+/// even if earlier ones were lost or duplicated. Each state comes with its container's date of creation, if known.
 pub(crate) fn apply_states<'a>(
     cx: &mut ApplyContext,
     source: PartitionId,
     states: impl Iterator<Item = (&'a ContainerState, Option<u64>)>,
 ) -> Result<CommandResponse, ApplyError> {
     let key = inbound::key(source);
-    let mut applied: inbound::AppliedIndex = kv::get(&cx.txn, key.as_bytes())?.unwrap_or_default();
+    let stored: inbound::AppliedIndex = kv::get(&cx.txn, key.as_bytes())?.unwrap_or_default();
+    let mut last_applied = stored.0;
     for (state, created) in states {
-        if state.index > applied.0 {
-            applied.0 = state.index;
+        if state.index > last_applied {
+            last_applied = state.index;
             apply_state(cx, state, created)?;
         }
     }
-    kv::put(&mut cx.txn, key, &applied)?;
+    kv::put(&mut cx.txn, key, &inbound::AppliedIndex(last_applied))?;
     Ok(CommandResponse::Done)
 }
 
+/// Updates a container in its account's list and totals.
 fn apply_state(
     cx: &mut ApplyContext,
     state: &ContainerState,
     created: Option<u64>,
 ) -> Result<(), Fatal> {
     let key = listing::key(&state.account, &state.container);
-    let before: Option<ListedContainer> = kv::get(&cx.txn, key.as_bytes())?;
-    if before.is_none() && state.counters.is_none() {
+    let listed: Option<ListedContainer> = kv::get(&cx.txn, key.as_bytes())?;
+    let is_deleted = state.counters.is_none();
+    if is_deleted && listed.is_none() {
         return Ok(());
     }
+
     // The first state of a container creates its account if necessary.
-    let new = || AccountRecord { created: cx.date(), ..AccountRecord::default() };
-    let mut account = find(cx, &state.account)?.unwrap_or_else(new);
+    let mut account = find(cx, &state.account)?.unwrap_or_else(|| empty_account(cx));
+    replace_counters(&mut account.totals, listed.as_ref(), state);
     // If the totals are being recomputed, this container may already have been counted.
-    let recount = account.refresh.as_mut().filter(|refresh| state.container <= refresh.upto);
-    for totals in
-        [&mut account.totals].into_iter().chain(recount.map(|refresh| &mut refresh.totals))
+    if let Some(refresh) = &mut account.refresh
+        && state.container <= refresh.upto
     {
-        before.iter().for_each(|listed| totals.remove(&listed.counters));
-        state.counters.iter().for_each(|counters| totals.add(counters));
+        replace_counters(&mut refresh.totals, listed.as_ref(), state);
     }
     kv::put(&mut cx.txn, account::key(&state.account), &account)?;
+
     match state.counters {
-        Some(counters) => kv::put(&mut cx.txn, key, &ListedContainer { counters, created }),
-        None => {
-            cx.txn.delete(key.into_bytes());
-            Ok(())
-        }
+        Some(counters) => kv::put(&mut cx.txn, key, &ListedContainer { counters, created })?,
+        None => cx.txn.delete(key.into_bytes()),
     }
+    Ok(())
+}
+
+fn replace_counters(
+    totals: &mut AccountTotals,
+    old: Option<&ListedContainer>,
+    new: &ContainerState,
+) {
+    if let Some(old) = old {
+        totals.remove(&old.counters);
+    }
+    if let Some(counters) = &new.counters {
+        totals.add(counters);
+    }
+}
+
+fn empty_account(cx: &ApplyContext) -> AccountRecord {
+    AccountRecord { created: cx.date(), ..AccountRecord::default() }
 }
 
 fn find(cx: &ApplyContext, name: &AccountName) -> Result<Option<AccountRecord>, Fatal> {

@@ -1,4 +1,6 @@
 //! Reservations of bucket names, and the index of containers by name.
+//!
+//! Several accounts can have a container of the same name. The index sorts those by *rank*: their time of creation.
 
 use crate::{
     ClaimBucket, CommandResponse, Fatal,
@@ -15,27 +17,30 @@ use model::{Claim, ContainerName, SYSTEM_ACCOUNT, level};
 /// How long an account has to create the container for its reservation, in microseconds.
 const RESERVATION_GRACE: u64 = 60 * 1_000_000;
 
+/// Reserves a bucket name for an account. Returns the reservation that holds afterwards, which may be another
+/// account's.
 pub(crate) fn claim(
     cx: &mut ApplyContext,
     command: &ClaimBucket,
 ) -> Result<CommandResponse, ApplyError> {
-    let is_abandoned = |claim: &Claim| {
-        command.replacing.as_ref() == Some(claim)
-            && cx.now().saturating_sub(claim.time) >= RESERVATION_GRACE
-    };
-    let time = match read::claim(&cx.txn, &command.bucket)? {
-        None => cx.now(),
-        // A renewed reservation must differ from the previous one, even within one microsecond.
-        Some(claim) if claim.account == command.account || is_abandoned(&claim) => {
-            cx.now().max(claim.time.saturating_add(1))
+    let mut time = cx.now();
+    if let Some(previous) = read::claim(&cx.txn, &command.bucket)? {
+        let is_renewal = previous.account == command.account;
+        let asks_to_replace = command.replacing.as_ref() == Some(&previous);
+        let is_grace_over = cx.now().saturating_sub(previous.time) >= RESERVATION_GRACE;
+        let may_replace = is_renewal || (asks_to_replace && is_grace_over);
+        if !may_replace {
+            return Ok(CommandResponse::Claim(previous));
         }
-        Some(claim) => return Ok(CommandResponse::Claim(claim)),
-    };
+        // A renewed reservation must differ from the previous one, even within one microsecond.
+        time = time.max(previous.time.saturating_add(1));
+    }
     let claim = Claim { account: command.account.clone(), time };
     kv::put(&mut cx.txn, bucket_name::key(&command.bucket), &claim)?;
     Ok(CommandResponse::Claim(claim))
 }
 
+/// Removes a reservation, unless it has been renewed or replaced.
 pub(crate) fn release(
     cx: &mut ApplyContext,
     name: &ContainerName,
@@ -53,21 +58,31 @@ pub(super) fn update_index(
     old: Option<&ContainerRecord>,
     new: Option<&ContainerRecord>,
 ) -> Result<(), Fatal> {
+    if cx.partition.feature_level < level::BUCKET_NAMES {
+        return Ok(());
+    }
     let old = old.filter(|container| holds_name(container));
     let new = new.filter(|container| holds_name(container));
-    let is_unchanged = old.map(|old| old.created) == new.map(|new| new.created);
-    if is_unchanged || cx.partition.feature_level < level::BUCKET_NAMES {
+    if let (Some(old), Some(new)) = (old, new)
+        && old.created == new.created
+    {
         return Ok(());
     }
     if let Some(old) = old {
-        for time in [old.created, rank_before_upgrade(old)] {
-            cx.txn.delete(index_entry(old, time).0.into_bytes());
-        }
+        // The record does not show whether the container predates the index, so it may have either rank.
+        remove_from_index(cx, old, old.created);
+        remove_from_index(cx, old, rank_before_upgrade(old));
     }
-    if let Some((key, claim)) = new.map(|new| index_entry(new, new.created)) {
+    if let Some(new) = new {
+        let (key, claim) = index_entry(new, new.created);
         kv::put(&mut cx.txn, key, &claim)?;
     }
     Ok(())
+}
+
+fn remove_from_index(cx: &mut ApplyContext, container: &ContainerRecord, rank: u64) {
+    let (key, _) = index_entry(container, rank);
+    cx.txn.delete(key.into_bytes());
 }
 
 /// Indexes the existing containers when the partition is upgraded to feature level 13.
@@ -80,7 +95,10 @@ pub(crate) fn index_all(cx: &mut ApplyContext) -> Result<(), Fatal> {
             entries.push(index_entry(&container, rank_before_upgrade(&container)));
         }
     }
-    entries.into_iter().try_for_each(|(key, claim)| kv::put(&mut cx.txn, key, &claim))
+    for (key, claim) in entries {
+        kv::put(&mut cx.txn, key, &claim)?;
+    }
+    Ok(())
 }
 
 /// The system account holds no names: with one, resellers could reach the metadata backups through S3.
@@ -88,13 +106,13 @@ fn holds_name(container: &ContainerRecord) -> bool {
     !container.is_hidden() && container.account.as_str() != SYSTEM_ACCOUNT
 }
 
-/// The time of creation in milliseconds. It sorts before the microseconds of all later containers, even if a clock was
-/// far ahead.
+/// The rank of a container that predates the index. It is in milliseconds and later ranks are in microseconds, so the
+/// container sorts before all later ones, even if a clock was far ahead.
 fn rank_before_upgrade(container: &ContainerRecord) -> u64 {
     container.created / 1000
 }
 
-fn index_entry(container: &ContainerRecord, time: u64) -> (RecordKey, Claim) {
-    let claim = Claim { account: container.account.clone(), time };
+fn index_entry(container: &ContainerRecord, rank: u64) -> (RecordKey, Claim) {
+    let claim = Claim { account: container.account.clone(), time: rank };
     (bucket_name::index_key(&container.name, &claim), claim)
 }

@@ -1,9 +1,15 @@
 //! The outbox: container states that await delivery to their accounts.
+//!
+//! A state is stored under the log index that queued it. Each container has a pointer to its undelivered state.
 
 use crate::{
     CommandResponse, ContainerCounters, Fatal,
     error::ApplyError,
-    kv::{self, accounts::outbox, containers::container::ContainerRecord},
+    kv::{
+        self,
+        accounts::outbox::{self, OutboxEntry, OutboxPointer},
+        containers::container::ContainerRecord,
+    },
     machine::ApplyContext,
 };
 use model::{AccountName, ContainerId, ContainerName, level};
@@ -17,8 +23,14 @@ pub(crate) fn announce(cx: &mut ApplyContext, container: &ContainerRecord) -> Re
         live_bytes: container.live_bytes,
         modified: container.modified,
     };
-    let created = (cx.partition.feature_level >= level::ACCESS_KEYS).then_some(container.created);
-    queue(cx, &container.account, &container.name, Some(counters), created)
+    let reports_creation_date = cx.partition.feature_level >= level::ACCESS_KEYS;
+    let state = OutboxEntry {
+        account: container.account.clone(),
+        container: container.name.clone(),
+        counters: Some(counters),
+        created: if reports_creation_date { Some(container.created) } else { None },
+    };
+    queue(cx, &state)
 }
 
 /// Queues the deletion of a container.
@@ -27,26 +39,24 @@ pub(crate) fn announce_deleted(
     account: &AccountName,
     container: &ContainerName,
 ) -> Result<(), Fatal> {
-    queue(cx, account, container, None, None)
+    let state = OutboxEntry {
+        account: account.clone(),
+        container: container.clone(),
+        counters: None,
+        created: None,
+    };
+    queue(cx, &state)
 }
 
 /// Replaces the container's previous state if that is still undelivered, because states are absolute.
-fn queue(
-    cx: &mut ApplyContext,
-    account: &AccountName,
-    container: &ContainerName,
-    counters: Option<ContainerCounters>,
-    created: Option<u64>,
-) -> Result<(), Fatal> {
-    let pointer = outbox::pointer_key(&ContainerId::of(account, container));
-    match kv::get::<outbox::OutboxPointer>(&cx.txn, pointer.as_bytes())? {
-        Some(before) => cx.txn.delete(outbox::key(before.0).into_bytes()),
+fn queue(cx: &mut ApplyContext, state: &OutboxEntry) -> Result<(), Fatal> {
+    let pointer_key = outbox::pointer_key(&ContainerId::of(&state.account, &state.container));
+    match kv::get::<OutboxPointer>(&cx.txn, pointer_key.as_bytes())? {
+        Some(OutboxPointer(previous)) => cx.txn.delete(outbox::key(previous).into_bytes()),
         None => cx.partition.outbox += 1,
     }
-    let (account, container) = (account.clone(), container.clone());
-    let state = outbox::OutboxEntry { account, container, counters, created };
-    kv::put(&mut cx.txn, outbox::key(cx.index), &state)?;
-    kv::put(&mut cx.txn, pointer, &outbox::OutboxPointer(cx.index))
+    kv::put(&mut cx.txn, outbox::key(cx.index), state)?;
+    kv::put(&mut cx.txn, pointer_key, &OutboxPointer(cx.index))
 }
 
 /// Removes delivered states. Those that were replaced in the meantime are already gone.
@@ -56,7 +66,7 @@ pub(crate) fn delivered(
 ) -> Result<CommandResponse, ApplyError> {
     for index in indexes {
         let key = outbox::key(*index);
-        let Some(state) = kv::get::<outbox::OutboxEntry>(&cx.txn, key.as_bytes())? else {
+        let Some(state) = kv::get::<OutboxEntry>(&cx.txn, key.as_bytes())? else {
             continue;
         };
         let container = ContainerId::of(&state.account, &state.container);

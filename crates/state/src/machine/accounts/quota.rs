@@ -2,7 +2,7 @@
 
 use super::bucket_name;
 use crate::{
-    Command, Fatal,
+    Command, Fatal, WithinQuota,
     error::ApplyError,
     kv::{
         self, RecordKind, accounts::usage, containers::container::ContainerRecord, key::RecordKey,
@@ -25,33 +25,72 @@ pub(crate) fn update_usage(cx: &mut ApplyContext, command: &Command) -> Result<(
         let old: Option<ContainerRecord> = kv::get(cx.txn.unchanged(), &key)?;
         let new: Option<ContainerRecord> = kv::get(&cx.txn, &key)?;
         bucket_name::update_index(cx, old.as_ref(), new.as_ref())?;
-        let [before, after] = [&old, &new]
-            .map(|record| record.as_ref().map(ContainerRecord::usage).unwrap_or_default());
-        let Some(container) = new.or(old).filter(|_| before != after) else { continue };
-        let ContainerRecord { account, name, .. } = &container;
-        let old_usage = usage::read(&cx.txn, account)?;
-        let new_usage = old_usage - before + after;
-        usage::write(&mut cx.txn, account, new_usage)?;
-        // A snapshot copies all of its source, even if the source is over its own quota.
-        if command.growth().is_some() && !container.is_hidden() {
-            let key = properties::container_key(&ContainerId::of(account, name));
-            if let Some(quota) =
-                Quota::of(&properties::read(&cx.txn, &key)?, Quota::CONTAINER_PROPERTIES)
-                && quota.check((Subject::Container, name), before, after).is_err()
-            {
-                let container = name.clone();
-                return Err(
-                    Reason::ContainerQuotaExceeded { container, quota, before, after }.into()
-                );
-            }
+
+        let before = old.as_ref().map(ContainerRecord::usage).unwrap_or_default();
+        let after = new.as_ref().map(ContainerRecord::usage).unwrap_or_default();
+        // A deleted container has only its old record.
+        let Some(container) = new.or(old) else { continue };
+        if before != after {
+            count_change(cx, command, &container, before, after)?;
         }
-        if let Command::WithinQuota(within) = command {
-            let [before, after] = [old_usage, new_usage].map(|local| local + within.elsewhere);
-            if within.quota.check((Subject::Account, account), before, after).is_err() {
-                let (account, quota) = (account.clone(), within.quota);
-                return Err(Reason::AccountQuotaExceeded { account, quota, before, after }.into());
-            }
-        }
+    }
+    Ok(())
+}
+
+/// Adds the change of a container's usage to its account, and checks the quotas of both.
+fn count_change(
+    cx: &mut ApplyContext,
+    command: &Command,
+    container: &ContainerRecord,
+    before: Usage,
+    after: Usage,
+) -> Result<(), ApplyError> {
+    let account = &container.account;
+    let account_before = usage::read(&cx.txn, account)?;
+    let account_after = account_before - before + after;
+    usage::write(&mut cx.txn, account, account_after)?;
+
+    let is_write = command.growth().is_some();
+    // A hidden container is an unfinished snapshot, which copies all of its source, even a source over its own quota.
+    if is_write && !container.is_hidden() {
+        check_container_quota(cx, container, before, after)?;
+    }
+    if let Command::WithinQuota(within) = command {
+        check_account_quota(within, account, account_before, account_after)?;
+    }
+    Ok(())
+}
+
+fn check_container_quota(
+    cx: &ApplyContext,
+    container: &ContainerRecord,
+    before: Usage,
+    after: Usage,
+) -> Result<(), ApplyError> {
+    let ContainerRecord { account, name, .. } = container;
+    let key = properties::container_key(&ContainerId::of(account, name));
+    let properties = properties::read(&cx.txn, &key)?;
+    let Some(quota) = Quota::of(&properties, Quota::CONTAINER_PROPERTIES) else { return Ok(()) };
+    if quota.check((Subject::Container, name), before, after).is_err() {
+        let container = name.clone();
+        return Err(Reason::ContainerQuotaExceeded { container, quota, before, after }.into());
+    }
+    Ok(())
+}
+
+/// Checks the sum of the account's usage in this partition and its usage in the others, which the command carries.
+fn check_account_quota(
+    within: &WithinQuota,
+    account: &AccountName,
+    local_before: Usage,
+    local_after: Usage,
+) -> Result<(), Reason> {
+    let quota = within.quota;
+    let before = local_before + within.elsewhere;
+    let after = local_after + within.elsewhere;
+    if quota.check((Subject::Account, account), before, after).is_err() {
+        let account = account.clone();
+        return Err(Reason::AccountQuotaExceeded { account, quota, before, after });
     }
     Ok(())
 }
@@ -65,5 +104,8 @@ pub(crate) fn count_all(cx: &mut ApplyContext) -> Result<(), Fatal> {
         let sum = sums.entry(container.account.clone()).or_default();
         *sum = *sum + container.usage();
     }
-    sums.into_iter().try_for_each(|(account, sum)| usage::write(&mut cx.txn, &account, sum))
+    for (account, sum) in sums {
+        usage::write(&mut cx.txn, &account, sum)?;
+    }
+    Ok(())
 }

@@ -6,19 +6,23 @@ use crate::{
     kv::{
         self,
         accounts::{
-            account::{self, AccountRecord, AccountTotals, PartialTotals},
+            account::{self, AccountTotals, PartialTotals},
             listing,
         },
     },
     machine::ApplyContext,
     read,
 };
-use kvstore::Read;
 use model::{AccountName, ContainerName};
-use std::ops::Bound;
 
 /// Maximum number of containers that one command adds up or removes.
 pub(crate) const MAX_CONTAINERS_PER_COMMAND: usize = 1000;
+
+/// The part of an account's container list that one command works on.
+struct ContainerPage {
+    containers: Vec<(ContainerName, ContainerCounters)>,
+    is_last: bool,
+}
 
 /// Adds up the next containers of the list. At the end of the list, the result replaces the account's totals.
 pub(crate) fn refresh(
@@ -26,59 +30,68 @@ pub(crate) fn refresh(
     name: &AccountName,
 ) -> Result<CommandResponse, ApplyError> {
     let mut account = read::existing_account(&cx.txn, name)?;
-    let (next, complete) = listed_after(cx, name, account.refresh.as_ref().map(|r| &r.upto))?;
-    for (container, counters) in next {
-        let new = || PartialTotals { upto: container.clone(), totals: AccountTotals::default() };
-        let refresh = account.refresh.get_or_insert_with(new);
-        refresh.upto = container;
-        refresh.totals.add(&counters);
+    let mut totals = AccountTotals::default();
+    let mut last_counted = None;
+    if let Some(partial) = account.refresh.take() {
+        totals = partial.totals;
+        last_counted = Some(partial.upto);
     }
-    if complete {
-        account.totals = account.refresh.take().map(|refresh| refresh.totals).unwrap_or_default();
+
+    let page = read_page(cx, name, last_counted.as_ref())?;
+    for (container, counters) in page.containers {
+        totals.add(&counters);
+        last_counted = Some(container);
+    }
+
+    if page.is_last {
+        account.totals = totals;
+    } else {
+        account.refresh = last_counted.map(|upto| PartialTotals { upto, totals });
     }
     kv::put(&mut cx.txn, account::key(name), &account)?;
-    Ok(CommandResponse::AccountRefreshed { complete })
+    Ok(CommandResponse::AccountRefreshed { complete: page.is_last })
 }
 
-/// Removes the first containers from the list.
+/// Removes the first containers from the list and from the totals, and cancels a running refresh.
 pub(crate) fn flush(
     cx: &mut ApplyContext,
     name: &AccountName,
 ) -> Result<CommandResponse, ApplyError> {
-    let AccountRecord { created, totals: mut sums, .. } = read::existing_account(&cx.txn, name)?;
-    let (first, complete) = listed_after(cx, name, None)?;
-    for (container, counters) in first {
+    let mut account = read::existing_account(&cx.txn, name)?;
+    let page = read_page(cx, name, None)?;
+    for (container, counters) in page.containers {
         cx.txn.delete(listing::key(name, &container).into_bytes());
-        sums.remove(&counters);
+        account.totals.remove(&counters);
     }
-    if complete {
-        sums = AccountTotals::default();
+    if page.is_last {
+        account.totals = AccountTotals::default();
     }
-    let account = AccountRecord { created, totals: sums, refresh: None };
+    account.refresh = None;
     kv::put(&mut cx.txn, account::key(name), &account)?;
-    Ok(CommandResponse::AccountFlushed { complete })
+    Ok(CommandResponse::AccountFlushed { complete: page.is_last })
 }
 
-/// The listed containers that follow `after`, and whether they are the last.
-fn listed_after(
+/// The listed containers that follow `after`, or the first ones.
+fn read_page(
     cx: &ApplyContext,
     account: &AccountName,
     after: Option<&ContainerName>,
-) -> Result<(Vec<(ContainerName, ContainerCounters)>, bool), Fatal> {
+) -> Result<ContainerPage, Fatal> {
     let all = listing::all(account);
     let from = match after {
+        // Appending a zero byte gives the next possible key.
         Some(container) => listing::key(account, container).u8(0),
         None => all.clone(),
     };
-    let end = all.successor();
     let mut containers = Vec::new();
-    for pair in cx.txn.range(Bound::Included(from.as_bytes()), Bound::Excluded(&end), false) {
+    for pair in kv::between(&cx.txn, &from, &all) {
         if containers.len() >= MAX_CONTAINERS_PER_COMMAND {
-            return Ok((containers, false));
+            return Ok(ContainerPage { containers, is_last: false });
         }
         let (key, value) = pair?;
         let name = listing::name(&key)?.parse().map_err(|_| kv::malformed_key(&key))?;
-        containers.push((name, kv::decode::<listing::ListedContainer>(&key, &value)?.counters));
+        let listed: listing::ListedContainer = kv::decode(&key, &value)?;
+        containers.push((name, listed.counters));
     }
-    Ok((containers, true))
+    Ok(ContainerPage { containers, is_last: true })
 }
