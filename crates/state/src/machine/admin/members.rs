@@ -1,4 +1,4 @@
-//! The metadata nodes, and tokens.
+//! The metadata nodes, and single-use tokens.
 
 use super::cluster;
 use crate::{
@@ -20,6 +20,7 @@ use model::{Hash, Member, Members, TokenKind};
 /// Maximum number of tokens that are valid at the same time.
 const MAX_TOKENS: usize = 1000;
 
+/// Replaces the members by compare-and-set.
 pub(crate) fn set(
     cx: &mut ApplyContext,
     command: &SetMembers,
@@ -31,34 +32,42 @@ pub(crate) fn set(
     Ok(CommandResponse::Done)
 }
 
-/// Replaces all node records. Clients look for leaders among the voters.
+/// Replaces the nodes and the voters in the cluster map.
 pub(crate) fn write(cx: &mut ApplyContext, new: &Members) -> Result<(), ApplyError> {
     let record = cluster::existing(cx)?;
-    if new.voters.is_empty() || new.voters.iter().any(|id| new.node(*id).is_none()) {
+    let has_unknown_voter = new.voters.iter().any(|id| new.node(*id).is_none());
+    if new.voters.is_empty() || has_unknown_voter {
         return Err(Reason::InvalidVoters.into());
     }
-    for old in read::members(&cx.txn)?.nodes {
-        cx.txn.delete(records::node_key(old.id).into_bytes());
-    }
-    for Member { id, address, .. } in &new.nodes {
-        cluster::check_address(address)?;
-        kv::put(
-            &mut cx.txn,
-            records::node_key(*id),
-            &NodeRecord { id: *id, address: address.clone() },
-        )?;
-    }
-    for partition in read::cluster_map(&cx.txn)?.map(|map| map.partitions).unwrap_or_default() {
-        let replicas = records::PartitionReplicas {
-            id: partition.id,
-            nodes: new.voters.iter().copied().collect(),
-        };
-        kv::put(&mut cx.txn, records::members_key(partition.id), &replicas)?;
-    }
+    replace_nodes(cx, &new.nodes)?;
+    list_voters_as_replicas(cx, new)?;
     let leaving = new.nodes.iter().filter(|node| node.leaving).map(|node| node.id).collect();
     let voters = VotersRecord { voters: new.voters.clone(), leaving, size: new.size };
     kv::put(&mut cx.txn, members::voters_key(), &voters)?;
     cluster::save_changed(cx, record)
+}
+
+fn replace_nodes(cx: &mut ApplyContext, nodes: &[Member]) -> Result<(), ApplyError> {
+    for old in read::members(&cx.txn)?.nodes {
+        cx.txn.delete(records::node_key(old.id).into_bytes());
+    }
+    for node in nodes {
+        cluster::check_address(&node.address)?;
+        let record = NodeRecord { id: node.id, address: node.address.clone() };
+        kv::put(&mut cx.txn, records::node_key(node.id), &record)?;
+    }
+    Ok(())
+}
+
+/// Clients look for a partition's leader among its listed replicas.
+fn list_voters_as_replicas(cx: &mut ApplyContext, new: &Members) -> Result<(), ApplyError> {
+    let Some(map) = read::cluster_map(&cx.txn)? else { return Ok(()) };
+    for partition in map.partitions {
+        let nodes = new.voters.iter().copied().collect();
+        let replicas = records::PartitionReplicas { id: partition.id, nodes };
+        kv::put(&mut cx.txn, records::members_key(partition.id), &replicas)?;
+    }
+    Ok(())
 }
 
 pub(crate) fn put_token(
@@ -71,7 +80,8 @@ pub(crate) fn put_token(
         return Err(Reason::InvalidTokenLifetime.into());
     }
     let now = cx.date();
-    if drop_tokens(cx, now)? >= MAX_TOKENS {
+    let valid_tokens = drop_expired_tokens(cx, now)?;
+    if valid_tokens >= MAX_TOKENS {
         return Err(Reason::TooManyTokens { max: MAX_TOKENS }.into());
     }
     let token = TokenRecord { kind: kind.clone(), expires: now + seconds * 1_000_000 };
@@ -86,13 +96,22 @@ pub(crate) fn use_token(cx: &mut ApplyContext, hash: &Hash) -> Result<CommandRes
 }
 
 /// Removes the tokens that are not valid at `now`. Returns the number of remaining tokens.
-pub(crate) fn drop_tokens(cx: &mut ApplyContext, now: u64) -> Result<usize, Fatal> {
+fn drop_expired_tokens(cx: &mut ApplyContext, now: u64) -> Result<usize, Fatal> {
+    let tokens: Vec<_> = kv::scan(&cx.txn, &members::tokens()).collect::<Result<_, _>>()?;
     let mut remaining = 0;
-    for (key, value) in kv::scan(&cx.txn, &members::tokens()).collect::<Result<Vec<_>, _>>()? {
-        match kv::decode::<TokenRecord>(&key, &value)?.is_valid(now) {
-            true => remaining += 1,
-            false => cx.txn.delete(key),
+    for (key, value) in tokens {
+        let token: TokenRecord = kv::decode(&key, &value)?;
+        if token.is_valid(now) {
+            remaining += 1;
+        } else {
+            cx.txn.delete(key);
         }
     }
     Ok(remaining)
+}
+
+pub(super) fn drop_all_tokens(cx: &mut ApplyContext) -> Result<(), Fatal> {
+    // Every token has expired by the latest possible time.
+    drop_expired_tokens(cx, u64::MAX)?;
+    Ok(())
 }

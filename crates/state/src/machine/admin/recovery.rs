@@ -1,4 +1,6 @@
 //! The recovery after a restore, which lasts until an operator allows garbage collection again.
+//!
+//! Chunks may have been repaired or moved since the backup. To *adopt* such chunks is to point a chunk map at them.
 
 use super::{cluster, members, volume};
 use crate::{
@@ -12,30 +14,52 @@ use crate::{
     read::{self, BlobOwner},
     reason::Reason,
 };
-use model::{Liveness, Member, Members, Recovery, RecoveryPass};
+use model::{ClusterMap, Liveness, Member, Members, Metachunk, Recovery, RecoveryPass};
 use std::collections::BTreeSet;
 
+/// Starts the recovery of a restored partition.
 pub(crate) fn begin(
     cx: &mut ApplyContext,
     command: &BeginRecovery,
 ) -> Result<CommandResponse, ApplyError> {
-    let BeginRecovery { generation, backup_time: backup, ref node } = *command;
-    cx.partition.gc_watermark = cx.partition.gc_watermark.max(cx.now() / 1000);
+    // Uploads that began before the restore can no longer commit.
+    let now_millis = cx.now() / 1000;
+    cx.partition.gc_watermark = cx.partition.gc_watermark.max(now_millis);
+    // Only the directory has a cluster map.
     if let Some(map) = read::cluster_map(&cx.txn)? {
-        let mut record = cluster::existing(cx)?;
-        record.epoch = record.epoch.max(BeginRecovery::first_number(generation));
-        cluster::save_changed(cx, record)?;
-        let nodes = vec![Member { id: node.id, address: node.address.clone(), leaving: false }];
-        members::write(cx, &Members { nodes, voters: [node.id].into(), size: 1 })?;
-        members::drop_tokens(cx, u64::MAX)?;
-        for volume in map.volumes.iter().filter(|volume| volume.exists()) {
-            volume::set_liveness(cx, volume.id, Liveness::Down)?;
-        }
+        reset_directory(cx, command, &map)?;
     }
-    let began = cx.now();
-    save(cx, &Recovery { era: generation, backup, began, ..Recovery::default() })
+    let recovery = Recovery {
+        era: command.generation,
+        backup: command.backup_time,
+        began: cx.now(),
+        ..Recovery::default()
+    };
+    save(cx, &recovery)
 }
 
+/// Makes the restored node the only member, drops all tokens, and marks all volumes down.
+fn reset_directory(
+    cx: &mut ApplyContext,
+    command: &BeginRecovery,
+    map: &ClusterMap,
+) -> Result<(), ApplyError> {
+    // Clients keep the map with the highest epoch, and may have one from after the backup.
+    let mut record = cluster::existing(cx)?;
+    record.epoch = record.epoch.max(BeginRecovery::first_number(command.generation));
+    cluster::save_changed(cx, record)?;
+
+    let node = &command.node;
+    let nodes = vec![Member { id: node.id, address: node.address.clone(), leaving: false }];
+    members::write(cx, &Members { nodes, voters: [node.id].into(), size: 1 })?;
+    members::drop_all_tokens(cx)?;
+    for volume in map.volumes.iter().filter(|volume| volume.exists()) {
+        volume::set_liveness(cx, volume.id, Liveness::Down)?;
+    }
+    Ok(())
+}
+
+/// Adopts the chunks that the recovery found. Skips the blobs that have been removed meanwhile.
 pub(crate) fn adopt(
     cx: &mut ApplyContext,
     adoptions: &[Adoption],
@@ -53,7 +77,8 @@ pub(crate) fn adopt(
     save(cx, &recovery)
 }
 
-/// Returns the number of chunks that are newly referenced.
+/// Replaces the chunk locations of one metachunk, unless they have changed since the recovery read them, and updates
+/// the repair queue. Returns the number of adopted chunks.
 fn adopt_in(
     cx: &mut ApplyContext,
     owner: &BlobOwner,
@@ -61,43 +86,48 @@ fn adopt_in(
     adoption: &Adoption,
 ) -> Result<u64, ApplyError> {
     let Adoption { blob, metachunk, ref old, ref new } = *adoption;
-    if chunk_map::read_metachunk(&cx.txn, extent, metachunk)?.as_ref() != Some(old) {
+    let stored = chunk_map::read_metachunk(&cx.txn, extent, metachunk)?;
+    if stored.as_ref() != Some(old) {
         return Ok(0);
     }
-    let volumes: BTreeSet<_> = new.volumes.iter().flatten().collect();
-    if (new.length, new.volumes.len(), new.durable())
-        != (old.length, old.volumes.len(), volumes.len())
-    {
-        return Err(Reason::InvalidAdoption.into());
-    }
+    check_adoption(old, new)?;
     chunk_map::replace(&mut cx.txn, extent, metachunk, new.clone())?;
-    let (data, mut adopted) = (extent.method.data(), 0);
-    for (position, (volume, before)) in (0u8..).zip(new.volumes.iter().zip(&old.volumes)) {
-        if volume.is_some() && (volume, new.write_of(position)) != (before, old.write_of(position))
-        {
-            repair::mark_repaired(cx, &blob, metachunk, new, data, position)?;
+
+    let data_chunks = extent.method.data();
+    let mut adopted = 0;
+    for (position, volume) in (0u8..).zip(&new.volumes) {
+        let is_changed = replace::chunk_at(new, position) != replace::chunk_at(old, position);
+        if volume.is_some() && is_changed {
+            repair::mark_repaired(cx, &blob, metachunk, new, data_chunks, position)?;
             adopted += 1;
         }
     }
-    let lost = repair::missing_positions(new) | repair::on_lost_volumes(cx, new);
+
+    let lost = repair::lost_positions(cx, new);
     if lost != 0 {
         let BlobOwner { container, object, version, .. } = owner.clone();
-        repair::queue(
-            cx,
-            repair::MetachunkRef { container, object, version, blob, metachunk },
-            new,
-            data,
-            lost,
-        )?;
+        let target = repair::MetachunkRef { container, object, version, blob, metachunk };
+        repair::queue(cx, target, new, data_chunks, lost)?;
     }
     Ok(adopted)
+}
+
+fn check_adoption(old: &Metachunk, new: &Metachunk) -> Result<(), Reason> {
+    let has_same_shape = new.length == old.length && new.volumes.len() == old.volumes.len();
+    let distinct_volumes: BTreeSet<_> = new.volumes.iter().flatten().collect();
+    let repeats_volume = distinct_volumes.len() != new.durable();
+    if !has_same_shape || repeats_volume {
+        return Err(Reason::InvalidAdoption);
+    }
+    Ok(())
 }
 
 /// Counts the chunks of an adopted blob. Rejected outside a recovery.
 pub(crate) fn count_adopted(cx: &mut ApplyContext, chunks: u64) -> Result<(), ApplyError> {
     let mut recovery = in_progress(cx)?;
     recovery.adopted += chunks;
-    save(cx, &recovery).map(drop)
+    save(cx, &recovery)?;
+    Ok(())
 }
 
 pub(crate) fn record(
@@ -110,15 +140,17 @@ pub(crate) fn record(
 
 pub(crate) fn finish(cx: &mut ApplyContext) -> Result<CommandResponse, ApplyError> {
     let Some(mut recovery) = read::recovery(&cx.txn)? else { return Ok(CommandResponse::Done) };
-    recovery.finished.get_or_insert(cx.date());
+    if recovery.finished.is_none() {
+        recovery.finished = Some(cx.date());
+    }
     save(cx, &recovery)
 }
 
 fn in_progress(cx: &ApplyContext) -> Result<Recovery, ApplyError> {
-    let no_recovery = || Reason::NoRecovery;
-    Ok(read::recovery(&cx.txn)?
-        .filter(|recovery| recovery.finished.is_none())
-        .ok_or_else(no_recovery)?)
+    match read::recovery(&cx.txn)? {
+        Some(recovery) if recovery.finished.is_none() => Ok(recovery),
+        _ => Err(Reason::NoRecovery.into()),
+    }
 }
 
 fn save(cx: &mut ApplyContext, record: &Recovery) -> Result<CommandResponse, ApplyError> {

@@ -1,4 +1,7 @@
 //! Tombstones of blobs that must not be committed, and the GC watermark.
+//!
+//! Chunks that were written before the *GC watermark* can no longer be committed, so garbage collection may delete
+//! them.
 
 use super::staging;
 use crate::{
@@ -6,7 +9,10 @@ use crate::{
     error::ApplyError,
     kv::{
         self, IndexEntry,
-        chunks::{owner, tombstone},
+        chunks::{
+            owner,
+            tombstone::{self, BlobTombstone},
+        },
     },
     machine::ApplyContext,
     reason::Reason,
@@ -23,43 +29,43 @@ const WATERMARK_LAG: u64 = 2 * 24 * 3600 * 1_000_000;
 /// Maximum number of tombstones that one command removes.
 const MAX_EXPIRED_TOMBSTONES: usize = 16;
 
+enum BlobState {
+    /// Neither committed nor aborted.
+    Open,
+    /// Committed, and perhaps removed since.
+    Committed,
+    Aborted,
+}
+
 /// Writes a tombstone for an uncommitted blob, and drops its staged chunk map.
 pub(crate) fn abort(cx: &mut ApplyContext, blob: &BlobId) -> Result<CommandResponse, ApplyError> {
-    check_uncommitted(cx, blob)?;
-    let existing: Option<tombstone::BlobTombstone> =
-        kv::get(&cx.txn, tombstone::key(blob).as_bytes())?;
-    match existing {
-        // The blob was committed and later removed. Reporting success would make the caller delete its chunks.
-        Some(record) if record.committed => Err(committed(blob).into()),
-        Some(_) => Ok(CommandResponse::Done),
-        None => {
+    match state(cx, blob)? {
+        BlobState::Open => {
             staging::discard(cx, blob)?;
             write_tombstone(cx, blob, false)?;
             Ok(CommandResponse::Done)
         }
+        // Reporting success would make the caller delete the blob's chunks.
+        BlobState::Committed => Err(Reason::BlobCommitted { blob: *blob }.into()),
+        BlobState::Aborted => Ok(CommandResponse::Done),
     }
 }
 
-/// Writes the tombstone of a blob.
+/// Writes the tombstone of a blob that was either `committed` or aborted.
 pub(crate) fn write_tombstone(
     cx: &mut ApplyContext,
     blob: &BlobId,
     committed: bool,
 ) -> Result<(), Fatal> {
-    let at = cx.now();
-    kv::put(
-        &mut cx.txn,
-        tombstone::key(blob),
-        &tombstone::BlobTombstone { written_at: at, committed },
-    )?;
-    kv::put(&mut cx.txn, tombstone::expiry_key(at, blob), &IndexEntry)
+    let written_at = cx.now();
+    kv::put(&mut cx.txn, tombstone::key(blob), &BlobTombstone { written_at, committed })?;
+    kv::put(&mut cx.txn, tombstone::expiry_key(written_at, blob), &IndexEntry)
 }
 
-/// Writes the tombstone of a committed blob that may have one already, whose expiry must not remove the new one.
+/// Writes the tombstone of a committed blob that may have one already.
 pub(crate) fn renew_tombstone(cx: &mut ApplyContext, blob: &BlobId) -> Result<(), Fatal> {
-    let earlier: Option<tombstone::BlobTombstone> =
-        kv::get(&cx.txn, tombstone::key(blob).as_bytes())?;
-    if let Some(earlier) = earlier {
+    // The expiry of the earlier tombstone must not remove the new one.
+    if let Some(earlier) = find_tombstone(cx, blob)? {
         cx.txn.delete(tombstone::expiry_key(earlier.written_at, blob).into_bytes());
     }
     write_tombstone(cx, blob, true)
@@ -67,25 +73,26 @@ pub(crate) fn renew_tombstone(cx: &mut ApplyContext, blob: &BlobId) -> Result<()
 
 /// Rejects a blob that was committed or has a tombstone.
 pub(crate) fn check_committable(cx: &ApplyContext, blob: &BlobId) -> Result<(), ApplyError> {
-    check_uncommitted(cx, blob)?;
-    let existing: Option<tombstone::BlobTombstone> =
-        kv::get(&cx.txn, tombstone::key(blob).as_bytes())?;
-    match existing {
-        Some(record) if record.committed => Err(committed(blob).into()),
-        Some(_) => Err(Reason::BlobAborted { blob: *blob }.into()),
-        None => Ok(()),
+    match state(cx, blob)? {
+        BlobState::Open => Ok(()),
+        BlobState::Committed => Err(Reason::BlobCommitted { blob: *blob }.into()),
+        BlobState::Aborted => Err(Reason::BlobAborted { blob: *blob }.into()),
     }
 }
 
-fn check_uncommitted(cx: &ApplyContext, blob: &BlobId) -> Result<(), ApplyError> {
-    match cx.has(owner::key(blob).as_bytes())? {
-        true => Err(committed(blob).into()),
-        false => Ok(()),
+fn state(cx: &ApplyContext, blob: &BlobId) -> Result<BlobState, Fatal> {
+    if cx.has(owner::key(blob).as_bytes())? {
+        return Ok(BlobState::Committed);
+    }
+    match find_tombstone(cx, blob)? {
+        Some(tombstone) if tombstone.committed => Ok(BlobState::Committed),
+        Some(_) => Ok(BlobState::Aborted),
+        None => Ok(BlobState::Open),
     }
 }
 
-fn committed(blob: &BlobId) -> Reason {
-    Reason::BlobCommitted { blob: *blob }
+fn find_tombstone(cx: &ApplyContext, blob: &BlobId) -> Result<Option<BlobTombstone>, Fatal> {
+    kv::get(&cx.txn, tombstone::key(blob).as_bytes())
 }
 
 /// Advances the GC watermark.
@@ -93,9 +100,9 @@ pub(crate) fn advance_watermark(
     cx: &mut ApplyContext,
     millis: u64,
 ) -> Result<CommandResponse, ApplyError> {
-    if millis > cx.now() / 1000 {
-        let now = cx.now() / 1000;
-        return Err(Reason::WatermarkInFuture { millis, now }.into());
+    let now_millis = cx.now() / 1000;
+    if millis > now_millis {
+        return Err(Reason::WatermarkInFuture { millis, now: now_millis }.into());
     }
     cx.partition.gc_watermark = cx.partition.gc_watermark.max(millis);
     Ok(CommandResponse::Fence { millis: cx.partition.gc_watermark })
@@ -104,26 +111,31 @@ pub(crate) fn advance_watermark(
 /// Removes the oldest tombstones. A blob's chunks are older than its tombstone, so advancing the GC watermark past the
 /// tombstone rejects them permanently.
 pub(crate) fn expire(cx: &mut ApplyContext) -> Result<(), Fatal> {
-    let expired = |cx: &ApplyContext, at: u64| at.saturating_add(TOMBSTONE_TTL) <= cx.now();
-    if !expired(cx, cx.partition.oldest_tombstone) {
+    if !is_expired(cx, cx.partition.oldest_tombstone) {
         return Ok(());
     }
-    let (from, end) = (tombstone::expiry().u64(cx.partition.oldest_tombstone), tombstone::expiry());
+    let all = tombstone::expiry();
+    let from = tombstone::expiry().u64(cx.partition.oldest_tombstone);
     let oldest: Vec<_> =
-        kv::between(&cx.txn, &from, &end).take(MAX_EXPIRED_TOMBSTONES).collect::<Result<_, _>>()?;
-    // Future tombstones cannot be older than the current log time.
-    let mut oldest_remaining = cx.now();
+        kv::between(&cx.txn, &from, &all).take(MAX_EXPIRED_TOMBSTONES).collect::<Result<_, _>>()?;
+    // The next call resumes at the last tombstone that this one sees. If there is none, no future one can be older than
+    // now.
+    let mut resume_at = cx.now();
     for (key, _) in oldest {
-        let (at, blob) = tombstone::parse_expiry(&key)?;
-        oldest_remaining = at;
-        if !expired(cx, at) {
+        let (written_at, blob) = tombstone::parse_expiry(&key)?;
+        resume_at = written_at;
+        if !is_expired(cx, written_at) {
             break;
         }
         cx.txn.delete(key);
         cx.txn.delete(tombstone::key(&blob).into_bytes());
-        let watermark = cx.now().saturating_sub(WATERMARK_LAG) / 1000;
-        cx.partition.gc_watermark = cx.partition.gc_watermark.max(watermark);
+        let watermark_millis = cx.now().saturating_sub(WATERMARK_LAG) / 1000;
+        cx.partition.gc_watermark = cx.partition.gc_watermark.max(watermark_millis);
     }
-    cx.partition.oldest_tombstone = oldest_remaining;
+    cx.partition.oldest_tombstone = resume_at;
     Ok(())
+}
+
+fn is_expired(cx: &ApplyContext, written_at: u64) -> bool {
+    written_at.saturating_add(TOMBSTONE_TTL) <= cx.now()
 }

@@ -11,7 +11,7 @@ use crate::{
 };
 use model::{BlobId, ChunkName, Metachunk, VolumeId};
 
-/// Queues the chunks of some metachunks for deletion after `grace`.
+/// Queues the chunks of consecutive metachunks, numbered from `first`, for deletion after `grace` microseconds.
 pub(crate) fn queue(
     cx: &mut ApplyContext,
     blob: BlobId,
@@ -20,12 +20,10 @@ pub(crate) fn queue(
     grace: u64,
 ) -> Result<(), Fatal> {
     let due = cx.now().saturating_add(grace);
-    let key = DeletionKey { due, sequence: cx.partition.sequence() };
-    cx.partition.deletions += 1;
-    kv::put(&mut cx.txn, deletion::key(key), &DeletionRecord { blob, first, metachunks })
+    insert_entry(cx, due, &DeletionRecord { blob, first, metachunks })
 }
 
-/// Queues one chunk.
+/// Queues one chunk, as a metachunk in which only the chunk's position has a volume.
 pub(crate) fn queue_chunk(
     cx: &mut ApplyContext,
     chunk: &ChunkName,
@@ -49,15 +47,20 @@ pub(crate) fn done(
     }
     for entry in postponed {
         let Some(mut record) = remove_entry(cx, entry.key)? else { continue };
-        if record.retain(&entry.volumes) {
+        let has_chunks_left = record.retain(&entry.volumes);
+        if has_chunks_left {
             // Workers rely on no entry ever being queued with a due time in the past.
             let due = entry.due.max(cx.now());
-            let key = DeletionKey { due, sequence: cx.partition.sequence() };
-            cx.partition.deletions += 1;
-            kv::put(&mut cx.txn, deletion::key(key), &record)?;
+            insert_entry(cx, due, &record)?;
         }
     }
     Ok(CommandResponse::Done)
+}
+
+fn insert_entry(cx: &mut ApplyContext, due: u64, record: &DeletionRecord) -> Result<(), Fatal> {
+    let key = DeletionKey { due, sequence: cx.partition.sequence() };
+    cx.partition.deletions += 1;
+    kv::put(&mut cx.txn, deletion::key(key), record)
 }
 
 fn remove_entry(cx: &mut ApplyContext, at: DeletionKey) -> Result<Option<DeletionRecord>, Fatal> {

@@ -12,7 +12,7 @@ use crate::{
         chunks::{
             chunk_map,
             owner::{self, BlobOwner},
-            staged::{self, ChunkMapSummary},
+            staged::ChunkMapSummary,
         },
         objects::version::{self, VersionRecord},
     },
@@ -66,15 +66,17 @@ pub(crate) struct CheckedExtents<'a>(Vec<(&'a CommitExtent, ChunkMapSummary)>);
 impl CheckedExtents<'_> {
     /// The bytes of data in the extents.
     pub(crate) fn bytes(&self) -> u64 {
-        self.0.iter().fold(0, |sum, (_, summary)| sum.saturating_add(summary.bytes))
+        self.0.iter().map(|(_, summary)| summary.bytes).fold(0, u64::saturating_add)
     }
 
     /// The number of chunk losses that the least redundant metachunk survives.
     pub(crate) fn tolerance(&self) -> u32 {
-        let more = |(extent, summary): &(&CommitExtent, ChunkMapSummary)| {
-            summary.durable.saturating_sub(extent.method.data() as u32)
-        };
-        self.0.iter().map(more).min().unwrap_or(MAX_WIDTH as u32)
+        let tolerances = self.0.iter().map(|(extent, summary)| {
+            let data_chunks = extent.method.data() as u32;
+            summary.durable.saturating_sub(data_chunks)
+        });
+        // Without extents, there is no chunk to lose.
+        tolerances.min().unwrap_or(MAX_WIDTH as u32)
     }
 
     /// The policy of each extent.
@@ -84,7 +86,7 @@ impl CheckedExtents<'_> {
 
     /// The number of positions without a chunk.
     pub(crate) fn dropped(&self) -> u32 {
-        self.0.iter().fold(0, |sum, (_, summary)| sum.saturating_add(summary.dropped))
+        self.0.iter().map(|(_, summary)| summary.dropped).fold(0, u32::saturating_add)
     }
 }
 
@@ -103,11 +105,11 @@ pub(crate) fn check_data<'a>(
             return Err(Reason::WrongFirstExtent.into());
         }
         Some(_) => {}
+        // Empty data has no extent, so its blob has not been checked yet.
         None => blob::check_committable(cx, blob)?,
     }
     if added.bytes() != size {
-        let sum = added.bytes();
-        return Err(Reason::SizeMismatch { stored: sum, size }.into());
+        return Err(Reason::SizeMismatch { stored: added.bytes(), size }.into());
     }
     Ok(added)
 }
@@ -121,14 +123,16 @@ pub(crate) fn check<'a>(
     check_within(cx, container, extents, MAX_INLINE_METACHUNKS)
 }
 
-/// As [`check()`], for a command that may carry up to `max_metachunks` itself, which must fit into one page.
+/// As [`check()`], with another limit on the metachunks that the command itself carries. The limit must not exceed a
+/// page.
 pub(crate) fn check_within<'a>(
     cx: &ApplyContext,
     container: &ContainerId,
     extents: &'a [CommitExtent],
     max_metachunks: usize,
 ) -> Result<CheckedExtents<'a>, ApplyError> {
-    let (mut blobs, mut inline) = (BTreeSet::new(), 0);
+    let mut blobs = BTreeSet::new();
+    let mut inline = 0;
     let mut checked = Vec::new();
     for extent in extents {
         check::prepared_for(container, &extent.blob)?;
@@ -141,7 +145,7 @@ pub(crate) fn check_within<'a>(
                 inline += metachunks.len();
                 check::chunk_map(extent.method, extent.chunk_blocks, metachunks)?
             }
-            ChunkMapSource::Staged(metachunks) => staged_summary(cx, extent, *metachunks)?,
+            ChunkMapSource::Staged(count) => staged_summary(cx, extent, *count)?,
         };
         check::above_watermark(&summary, cx.partition.gc_watermark)?;
         blob::check_committable(cx, &extent.blob)?;
@@ -153,7 +157,8 @@ pub(crate) fn check_within<'a>(
     Ok(CheckedExtents(checked))
 }
 
-/// Checks an extent with these metachunks that a recovery found on the volumes. It only has to be readable.
+/// Checks an extent whose metachunks a recovery found on the volumes. They need no quorum, only enough chunks to be
+/// read.
 pub(crate) fn check_adopted<'a>(
     cx: &ApplyContext,
     extent: &'a CommitExtent,
@@ -161,30 +166,32 @@ pub(crate) fn check_adopted<'a>(
 ) -> Result<CheckedExtents<'a>, ApplyError> {
     check::shape(extent.method, extent.chunk_blocks)?;
     blob::check_committable(cx, &extent.blob)?;
+    let method = extent.method;
     let mut summary = ChunkMapSummary::EMPTY;
     for (number, metachunk) in metachunks.iter().enumerate() {
+        // Unlike the chunks of a new metachunk, these may have been repaired or moved.
         let unmoved = Metachunk { rewritten: Vec::new(), ..metachunk.clone() };
-        match check::metachunk(extent.method, extent.chunk_blocks, number, &unmoved) {
-            Err(Reason::TooFewDurableChunks { durable, .. }) if durable >= extent.method.data() => {
-            }
-            result => result?,
+        check::metachunk(method, extent.chunk_blocks, number, &unmoved)?;
+        let durable = metachunk.durable();
+        if durable < method.data() {
+            return Err(Reason::TooFewDurableChunks { number, durable, method }.into());
         }
         summary.add(metachunk);
     }
     Ok(CheckedExtents(vec![(extent, summary)]))
 }
 
+/// The summary of an extent's staged chunk map, which must have the extent's encoding and this number of metachunks.
 fn staged_summary(
     cx: &ApplyContext,
     extent: &CommitExtent,
     metachunks: u32,
 ) -> Result<ChunkMapSummary, ApplyError> {
     let blob = &extent.blob;
-    let record: Option<staged::StagedRecord> = kv::get(&cx.txn, staged::key(blob).as_bytes())?;
-    let Some(record) = record else {
+    let Some(record) = staging::find(cx, blob)? else {
         return Err(Reason::NothingStaged { blob: *blob }.into());
     };
-    if (record.method, record.chunk_blocks) != (extent.method, extent.chunk_blocks) {
+    if record.method != extent.method || record.chunk_blocks != extent.chunk_blocks {
         return Err(Reason::StagedForOtherMethod { blob: *blob }.into());
     }
     if record.summary.metachunk_count != metachunks {
@@ -194,8 +201,9 @@ fn staged_summary(
     Ok(record.summary)
 }
 
-/// Writes the pages, owners and repair entries of new extents. Returns the extents in the form in which the caller
-/// appends them to those in the version record.
+/// Writes the pages, owners and repair entries of new extents. Returns their records, which the caller appends to those
+/// that the version had `before`. A chunk map stays inline in its record while the version has room, and otherwise gets
+/// a page.
 pub(crate) fn write(
     cx: &mut ApplyContext,
     target: VersionRef,
@@ -203,8 +211,8 @@ pub(crate) fn write(
     added: &CheckedExtents,
 ) -> Result<Vec<version::ExtentRecord>, ApplyError> {
     check_limits(before, added)?;
-    let mut free_inline =
-        MAX_INLINE_METACHUNKS.saturating_sub(before.iter().map(|extent| extent.inline.len()).sum());
+    let used_inline: usize = before.iter().map(|extent| extent.inline.len()).sum();
+    let mut free_inline = MAX_INLINE_METACHUNKS.saturating_sub(used_inline);
     let mut extents = Vec::new();
     for (extent, summary) in &added.0 {
         let mut written = version::ExtentRecord {
@@ -218,24 +226,23 @@ pub(crate) fn write(
             inline: Vec::new(),
         };
         match &extent.chunk_map {
-            // A chunk map that was staged under the blob is not the committed one. If it stayed, its expiry would
-            // remove the blob's pages.
-            ChunkMapSource::Inline(_) => staging::discard(cx, &extent.blob)?,
             ChunkMapSource::Staged(_) => staging::forget(cx, &extent.blob)?,
-        }
-        match &extent.chunk_map {
-            ChunkMapSource::Inline(metachunks) if metachunks.len() <= free_inline => {
-                free_inline -= metachunks.len();
-                written.inline.clone_from(metachunks);
-            }
             ChunkMapSource::Inline(metachunks) => {
-                chunk_map::write_page(&mut cx.txn, &extent.blob, 0, metachunks.clone())?;
+                // A chunk map that was staged under the blob is not the committed one. If it stayed, its expiry would
+                // remove the blob's pages.
+                staging::discard(cx, &extent.blob)?;
+                if metachunks.len() <= free_inline {
+                    free_inline -= metachunks.len();
+                    written.inline.clone_from(metachunks);
+                } else {
+                    chunk_map::write_page(&mut cx.txn, &extent.blob, 0, metachunks.clone())?;
+                }
             }
-            ChunkMapSource::Staged(_) => {}
         }
         kv::put(&mut cx.txn, owner::key(&extent.blob), &target.owner())?;
-        if summary.dropped > 0 || !cx.partition.lost_volumes.is_empty() {
-            queue_dropped(cx, target, &written)?;
+        let may_need_repair = summary.dropped > 0 || !cx.partition.lost_volumes.is_empty();
+        if may_need_repair {
+            queue_repairs(cx, target, &written)?;
         }
         extents.push(written);
     }
@@ -243,30 +250,31 @@ pub(crate) fn write(
 }
 
 fn check_limits(before: &[version::ExtentRecord], added: &CheckedExtents) -> Result<(), Reason> {
-    let add = |sum: u32, more: u32| sum.saturating_add(more);
-    let count = before.len() + added.0.len();
-    let total = before.iter().map(|extent| extent.metachunk_count).fold(0, add);
-    let total = added.0.iter().map(|(_, summary)| summary.metachunk_count).fold(total, add);
-    if count <= MAX_EXTENTS && total <= MAX_METACHUNKS {
-        return Ok(());
+    let extents = before.len() + added.0.len();
+    let old_counts = before.iter().map(|extent| extent.metachunk_count);
+    let new_counts = added.0.iter().map(|(_, summary)| summary.metachunk_count);
+    let metachunks = old_counts.chain(new_counts).fold(0, u32::saturating_add);
+    if extents > MAX_EXTENTS || metachunks > MAX_METACHUNKS {
+        return Err(Reason::TooManyExtents { extents, metachunks });
     }
-    Err(Reason::TooManyExtents { extents: count, metachunks: total })
+    Ok(())
 }
 
 /// Queues a repair for each position without a durable chunk.
-fn queue_dropped(
+fn queue_repairs(
     cx: &mut ApplyContext,
     target: VersionRef,
     extent: &version::ExtentRecord,
 ) -> Result<(), ApplyError> {
     for page in 0..chunk_map::page_count(extent.metachunk_count) {
-        let metachunks: Vec<Metachunk> = match extent.inline.is_empty() {
-            true => chunk_map::find_page(&cx.txn, &extent.blob, page)?.unwrap_or_default(),
-            false => extent.inline.clone(),
+        let metachunks: Vec<Metachunk> = if extent.inline.is_empty() {
+            chunk_map::find_page(&cx.txn, &extent.blob, page)?.unwrap_or_default()
+        } else {
+            extent.inline.clone()
         };
-        for (number, metachunk) in (page * METACHUNKS_PER_PAGE as u32..).zip(&metachunks) {
-            let lost =
-                repair::missing_positions(metachunk) | repair::on_lost_volumes(cx, metachunk);
+        let page_start = page * METACHUNKS_PER_PAGE as u32;
+        for (number, metachunk) in (page_start..).zip(&metachunks) {
+            let lost = repair::lost_positions(cx, metachunk);
             if lost != 0 {
                 let at = repair::MetachunkRef {
                     container: *target.container,
@@ -289,9 +297,6 @@ pub(crate) fn write_version(
     target: VersionRef,
     record: &VersionRecord,
 ) -> Result<(), Fatal> {
-    kv::put(
-        &mut cx.txn,
-        version::key(target.container, target.object.as_str(), target.version),
-        record,
-    )
+    let key = version::key(target.container, target.object.as_str(), target.version);
+    kv::put(&mut cx.txn, key, record)
 }

@@ -29,7 +29,8 @@ pub(crate) fn set_lost(
     }
     // A volume that came back may be lost again with other chunks, so its scan must start over.
     for previous in std::mem::take(&mut cx.partition.lost_volumes) {
-        if volumes.binary_search(&previous).is_err() {
+        let is_still_lost = volumes.binary_search(&previous).is_ok();
+        if !is_still_lost {
             cx.txn.delete(scan::key(previous).into_bytes());
         }
     }
@@ -75,9 +76,7 @@ pub(crate) fn remove_announcement(
     chunk: &ChunkName,
 ) -> Result<Option<VolumeId>, Fatal> {
     let key = rebuild::key(chunk);
-    let record: Option<RebuildRecord> = kv::get(&cx.txn, key.as_bytes())?;
-    if record.is_some() {
-        cx.txn.delete(key.into_bytes());
-    }
-    Ok(record.map(|record| record.volume))
+    let Some(record) = kv::get::<RebuildRecord>(&cx.txn, key.as_bytes())? else { return Ok(None) };
+    cx.txn.delete(key.into_bytes());
+    Ok(Some(record.volume))
 }

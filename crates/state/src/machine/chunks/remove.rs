@@ -38,18 +38,20 @@ pub(crate) fn extent_tail(
     Ok(repair::forget(cx, &extent.blob, keep)?)
 }
 
+/// Queues the metachunks from number `from` on for deletion, with one entry for each page of the chunk map.
 fn queue_metachunks(
     cx: &mut ApplyContext,
     extent: &ExtentRecord,
     from: u32,
     grace: u64,
 ) -> Result<(), ApplyError> {
-    let runs: Vec<_> = chunk_map::runs_from(&cx.txn, extent, from).collect::<Result<_, _>>()?;
-    for (first, mut metachunks) in runs {
-        let skipped = from.saturating_sub(first);
-        metachunks.drain(..metachunks.len().min(skipped as usize));
-        if !metachunks.is_empty() {
-            deletion::queue(cx, extent.blob, first + skipped, metachunks, grace)?;
+    let pages: Vec<_> = chunk_map::runs_from(&cx.txn, extent, from).collect::<Result<_, _>>()?;
+    for (page_start, metachunks) in pages {
+        // The first page may begin before `from`.
+        let kept = from.saturating_sub(page_start);
+        let removed: Vec<_> = metachunks.into_iter().skip(kept as usize).collect();
+        if !removed.is_empty() {
+            deletion::queue(cx, extent.blob, page_start + kept, removed, grace)?;
         }
     }
     Ok(())
@@ -61,12 +63,12 @@ pub(crate) fn disown(cx: &mut ApplyContext, blob: &BlobId) -> Result<(), ApplyEr
     Ok(blob::write_tombstone(cx, blob, true)?)
 }
 
-/// The cost of removing a version, in metachunks. Parts are removed later, but their layout is rewritten now, and ten
-/// parts cost at most as much as a metachunk. The state hash reads unpacked inline data once more, so each KiB counts
-/// as a metachunk.
+/// The work of removing a version, in metachunks, which counts against [`MAX_REMOVED_METACHUNKS`].
 pub(crate) fn removal_cost(record: &VersionRecord) -> u64 {
     match record.body {
+        // Parts are removed later, but their layout is rewritten now. Ten parts cost at most as much as a metachunk.
         VersionBody::Parts { count, .. } => u64::from(count / 10),
+        // The state hash reads inline data once more, so each KiB counts as a metachunk.
         VersionBody::Waiting { .. } => record.size / 1024,
         VersionBody::Packed { .. } => 1,
         _ => record.extents().iter().map(|extent| u64::from(extent.metachunk_count)).sum(),

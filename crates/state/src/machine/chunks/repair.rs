@@ -1,4 +1,7 @@
 //! The repair queue: one entry for each metachunk with lost chunks.
+//!
+//! The queue is sorted by *tolerance*, the number of further losses that a metachunk survives. Each queued metachunk
+//! has a pointer to its entry. A set of positions is a `u32` with one bit for each position.
 
 use crate::{
     CommandResponse, Fatal, IntactPositions, RepairKey,
@@ -10,11 +13,9 @@ use crate::{
     machine::ApplyContext,
     read,
 };
-use kvstore::Read;
-use model::{BlobId, ContainerId, Metachunk, ObjectName, Version, VolumeId};
-use std::ops::Bound;
+use model::{BlobId, ContainerId, Metachunk, ObjectName, Version};
 
-/// The priority of an entry with too few chunks to rebuild from. It sorts after all repairable entries.
+/// The tolerance of an entry with too few chunks to rebuild from. It sorts after all repairable entries.
 const BEYOND_REPAIR: u8 = u8::MAX;
 
 /// A metachunk of a version.
@@ -26,18 +27,26 @@ pub(crate) struct MetachunkRef {
     pub(crate) metachunk: u32,
 }
 
-/// The positions in a metachunk that have no chunk, as bits.
-pub(crate) fn missing_positions(metachunk: &Metachunk) -> u32 {
-    let positions = (0..).zip(&metachunk.volumes).filter(|(_, volume)| volume.is_none());
-    positions.fold(0, |bits, (position, _)| bits | bit(position))
+/// The positions of a metachunk that have no chunk, or whose chunk is on a lost volume.
+pub(crate) fn lost_positions(cx: &ApplyContext, metachunk: &Metachunk) -> u32 {
+    let mut positions = on_lost_volumes(cx, metachunk);
+    for (position, volume) in (0..).zip(&metachunk.volumes) {
+        if volume.is_none() {
+            positions |= bit(position);
+        }
+    }
+    positions
 }
 
-/// The positions of a metachunk whose chunk is on a lost volume, as bits.
+/// The positions of a metachunk whose chunk is on a lost volume.
 pub(crate) fn on_lost_volumes(cx: &ApplyContext, metachunk: &Metachunk) -> u32 {
-    let lost =
-        |volume: &Option<VolumeId>| volume.is_some_and(|v| cx.partition.lost_volumes.contains(&v));
-    let positions = (0..).zip(&metachunk.volumes).filter(|(_, volume)| lost(volume));
-    positions.fold(0, |bits, (position, _)| bits | bit(position))
+    let mut positions = 0;
+    for (position, volume) in (0..).zip(&metachunk.volumes) {
+        if volume.is_some_and(|volume| cx.partition.lost_volumes.contains(&volume)) {
+            positions |= bit(position);
+        }
+    }
+    positions
 }
 
 /// The bit of a position; 0 for a position that is out of range.
@@ -45,43 +54,67 @@ pub(crate) fn bit(position: u8) -> u32 {
     1u32.checked_shl(position.into()).unwrap_or(0)
 }
 
-/// Adds lost positions to the entry of a metachunk, and moves the entry to its new priority.
+/// Adds lost positions to the entry of a metachunk, and moves the entry to its new tolerance.
 pub(crate) fn queue(
     cx: &mut ApplyContext,
     target: MetachunkRef,
     locations: &Metachunk,
-    data: usize,
+    data_chunks: usize,
     lost: u32,
 ) -> Result<(), Fatal> {
-    // Volumes that are lost together are scanned one by one, but the priority must reflect all of them immediately.
-    let lost = if cx.has_volume_status() { lost | on_lost_volumes(cx, locations) } else { lost };
-    let before = remove_entry(cx, &target.blob, target.metachunk)?;
-    let (old, positions, queued) = match &before {
-        Some((key, record)) => (Some(*key), record.positions | lost, record.queued),
-        None => (None, lost, cx.now()),
-    };
     let MetachunkRef { container, object, version, blob, metachunk } = target;
-    let record = RepairRecord { container, object, version, blob, metachunk, positions, queued };
-    put(cx, record, survivable(locations, data, positions), old)
+    let mut record = RepairRecord {
+        container,
+        object,
+        version,
+        blob,
+        metachunk,
+        positions: lost,
+        queued: cx.now(),
+    };
+    // Volumes that are lost together are scanned one by one, but the tolerance must reflect all of them immediately.
+    if cx.has_volume_status() {
+        record.positions |= on_lost_volumes(cx, locations);
+    }
+    let mut old_key = None;
+    if let Some((key, earlier)) = remove_entry(cx, &blob, metachunk)? {
+        record.positions |= earlier.positions;
+        record.queued = earlier.queued;
+        old_key = Some(key);
+    }
+    let tolerance = tolerance(locations, data_chunks, record.positions);
+    insert_entry(cx, record, tolerance, old_key)
 }
 
-/// Clears a position in the queue entry of a metachunk, whose chunks are now at `locations`. Clearing the last position
-/// removes the entry.
+/// Clears one position in the entry of a metachunk, whose chunks are now at `locations`.
 pub(crate) fn mark_repaired(
     cx: &mut ApplyContext,
     blob: &BlobId,
     metachunk: u32,
     locations: &Metachunk,
-    data: usize,
+    data_chunks: usize,
     position: u8,
 ) -> Result<(), Fatal> {
-    let Some((old, mut record)) = remove_entry(cx, blob, metachunk)? else { return Ok(()) };
-    record.positions &= !bit(position);
+    clear_positions(cx, blob, metachunk, locations, data_chunks, bit(position))
+}
+
+/// Clears positions in the entry of a metachunk, and moves the entry to its new tolerance. Clearing the last position
+/// removes the entry.
+fn clear_positions(
+    cx: &mut ApplyContext,
+    blob: &BlobId,
+    metachunk: u32,
+    locations: &Metachunk,
+    data_chunks: usize,
+    positions: u32,
+) -> Result<(), Fatal> {
+    let Some((old_key, mut record)) = remove_entry(cx, blob, metachunk)? else { return Ok(()) };
+    record.positions &= !positions;
     if record.positions == 0 {
         return Ok(());
     }
-    let tolerance = survivable(locations, data, record.positions);
-    put(cx, record, tolerance, Some(old))
+    let tolerance = tolerance(locations, data_chunks, record.positions);
+    insert_entry(cx, record, tolerance, Some(old_key))
 }
 
 /// Removes the entries of a blob's metachunks from number `from` on, because those no longer exist.
@@ -89,9 +122,9 @@ pub(crate) fn forget(cx: &mut ApplyContext, blob: &BlobId, from: u32) -> Result<
     if cx.partition.repairs == 0 {
         return Ok(());
     }
-    let (first, end) = (repair::pointer_key(blob, from), repair::pointers(blob).successor());
-    let range = (Bound::Included(first.as_bytes()), Bound::Excluded(&end[..]));
-    let pointers: Vec<_> = cx.txn.range(range.0, range.1, false).collect::<Result<_, _>>()?;
+    let first = repair::pointer_key(blob, from);
+    let all = repair::pointers(blob);
+    let pointers: Vec<_> = kv::between(&cx.txn, &first, &all).collect::<Result<_, _>>()?;
     for (key, value) in pointers {
         let pointer: repair::RepairPointer = kv::decode(&key, &value)?;
         cx.txn.delete(key);
@@ -104,40 +137,36 @@ pub(crate) fn forget(cx: &mut ApplyContext, blob: &BlobId, from: u32) -> Result<
 /// Clears the positions that need no repair, and removes the entries of metachunks that no longer exist.
 pub(crate) fn done(
     cx: &mut ApplyContext,
-    intact: &[IntactPositions],
+    reports: &[IntactPositions],
 ) -> Result<CommandResponse, ApplyError> {
-    for IntactPositions { key, positions } in intact {
-        let record: Option<RepairRecord> = kv::get(&cx.txn, repair::key(*key).as_bytes())?;
+    for report in reports {
+        let record: Option<RepairRecord> = kv::get(&cx.txn, repair::key(report.key).as_bytes())?;
         let Some(record) = record else { continue };
-        let stored = read::metachunk_of_repair(&cx.txn, &record)?;
+        let RepairRecord { blob, metachunk, .. } = record;
+        let Some(stored) = read::metachunk_of_repair(&cx.txn, &record)? else {
+            remove_entry(cx, &blob, metachunk)?;
+            continue;
+        };
         // A volume may have been declared lost after the worker checked its chunk.
-        let lost = |stored: &read::RepairMetachunk| {
-            missing_positions(&stored.locations) | on_lost_volumes(cx, &stored.locations)
-        };
-        let intact = positions & !stored.as_ref().map_or(0, lost);
-        if stored.is_some() && record.positions & intact == 0 {
-            continue;
-        }
-        let Some((old, mut record)) = remove_entry(cx, &record.blob, record.metachunk)? else {
-            continue;
-        };
-        record.positions &= !intact;
-        if record.positions == 0 {
-            continue;
-        }
-        if let Some(stored) = stored {
-            let tolerance = survivable(&stored.locations, stored.method.data(), record.positions);
-            put(cx, record, tolerance, Some(old))?;
+        let intact = report.positions & !lost_positions(cx, &stored.locations);
+        let is_any_queued = record.positions & intact != 0;
+        if is_any_queued {
+            clear_positions(cx, &blob, metachunk, &stored.locations, stored.method.data(), intact)?;
         }
     }
     Ok(CommandResponse::Done)
 }
 
 /// The number of further losses that a metachunk survives without the `lost` positions.
-fn survivable(metachunk: &Metachunk, data: usize, lost: u32) -> u8 {
-    let remaining =
-        (0..).zip(&metachunk.volumes).filter(|(p, v)| v.is_some() && lost & bit(*p) == 0).count();
-    remaining.checked_sub(data).map_or(BEYOND_REPAIR, |more| more as u8)
+fn tolerance(metachunk: &Metachunk, data_chunks: usize, lost: u32) -> u8 {
+    let mut remaining: usize = 0;
+    for (position, volume) in (0..).zip(&metachunk.volumes) {
+        let is_lost = lost & bit(position) != 0;
+        if volume.is_some() && !is_lost {
+            remaining += 1;
+        }
+    }
+    if remaining < data_chunks { BEYOND_REPAIR } else { (remaining - data_chunks) as u8 }
 }
 
 /// Removes the entry of a metachunk from the queue, and returns it.
@@ -158,8 +187,8 @@ fn remove_entry(
     Ok(record.map(|record| (pointer.0, record)))
 }
 
-/// Inserts an entry. It keeps its previous position in the queue if its priority is unchanged.
-fn put(
+/// Inserts an entry. It keeps its previous place in the queue if its tolerance is unchanged.
+fn insert_entry(
     cx: &mut ApplyContext,
     record: RepairRecord,
     tolerance: u8,

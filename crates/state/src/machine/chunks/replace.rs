@@ -20,17 +20,20 @@ use crate::{
 };
 use model::{BlobId, ChunkName, Metachunk, VolumeId, WriteId};
 
-/// Queues damaged chunks for repair, if their chunk maps still reference them.
+/// Applies the command that reports damaged chunks.
 pub(crate) fn queue_damage(
     cx: &mut ApplyContext,
     damages: &[DamagedChunk],
 ) -> Result<CommandResponse, ApplyError> {
-    queue_damages(cx, damages)?;
+    queue_referenced(cx, damages)?;
     Ok(CommandResponse::Done)
 }
 
-/// As [`queue_damage`], and returns how many of the chunks are in the repair queue afterwards.
-pub(crate) fn queue_damages(cx: &mut ApplyContext, damages: &[DamagedChunk]) -> Result<u64, Fatal> {
+/// Queues for repair those of the damaged chunks that a chunk map still references, and returns their number.
+pub(crate) fn queue_referenced(
+    cx: &mut ApplyContext,
+    damages: &[DamagedChunk],
+) -> Result<u64, Fatal> {
     let mut queued = 0;
     for damage in damages {
         let version = (&damage.container, &damage.object, damage.version);
@@ -65,14 +68,18 @@ pub(crate) fn swap(
     if command.write.millis() < cx.partition.gc_watermark {
         return Err(Reason::ChunkTooOld.into());
     }
-    let (id, name, version) = (&command.container, &command.object, command.version);
-    let missing = || Reason::missing_object(name, model::Which::Number(version));
-    let owner = owner::resolve(&cx.txn, (id, name, version), &command.blob)?;
-    change_extent(cx, &owner, &command.blob, missing, |cx, extent| swap_in(cx, extent, command))?;
+    let SwapChunk { container, object, version, blob, .. } = command;
+    let missing = || Reason::missing_object(object, model::Which::Number(*version));
+    let owner = owner::resolve(&cx.txn, (container, object, *version), blob)?;
+    change_extent(cx, &owner, blob, missing, |cx, extent| {
+        let extent = extent.ok_or(Reason::NoSuchMetachunk)?;
+        swap_in(cx, extent, command)
+    })?;
     Ok(CommandResponse::Done)
 }
 
-/// Changes the extent of a blob, and writes the record that holds it.
+/// Reads the pack, part or version that owns a blob, lets `change` edit the blob's extent, and writes the record back.
+/// Rejected with `missing` if the record does not exist. `change` gets `None` if the record has no such extent.
 pub(crate) fn change_extent(
     cx: &mut ApplyContext,
     owner: &owner::BlobOwner,
@@ -89,10 +96,15 @@ pub(crate) fn change_extent(
         change(cx, part.extent.as_mut())?;
         kv::put(&mut cx.txn, part::key(at), &part)?;
     } else {
-        let (container, name, version) = (&owner.container, &owner.object, owner.version);
-        let mut record = version::exact(&cx.txn, container, name, version)?.ok_or_else(missing)?;
+        let at = VersionRef {
+            container: &owner.container,
+            object: &owner.object,
+            version: owner.version,
+        };
+        let mut record =
+            version::exact(&cx.txn, at.container, at.object, at.version)?.ok_or_else(missing)?;
         change(cx, extent_of(&mut record, blob))?;
-        extents::write_version(cx, VersionRef { container, object: name, version }, &record)?;
+        extents::write_version(cx, at, &record)?;
     }
     Ok(())
 }
@@ -100,32 +112,27 @@ pub(crate) fn change_extent(
 /// Changes the chunk map of an extent. The caller writes the record that holds the extent.
 fn swap_in(
     cx: &mut ApplyContext,
-    extent: Option<&mut version::ExtentRecord>,
+    extent: &mut version::ExtentRecord,
     command: &SwapChunk,
 ) -> Result<(), ApplyError> {
-    let no_metachunk = || Reason::NoSuchMetachunk;
-    let extent = extent.ok_or_else(no_metachunk)?;
-    let mut metachunk =
-        chunk_map::read_metachunk(&cx.txn, extent, command.metachunk)?.ok_or_else(no_metachunk)?;
-    check_swap(&metachunk, command)?;
-    if cx.partition.lost_volumes.contains(&command.volume) {
-        return Err(Reason::TargetVolumeLost { volume: command.volume }.into());
+    let SwapChunk { blob, metachunk, position, volume, .. } = *command;
+    let mut locations =
+        chunk_map::read_metachunk(&cx.txn, extent, metachunk)?.ok_or(Reason::NoSuchMetachunk)?;
+    check_swap(&locations, command)?;
+    if cx.partition.lost_volumes.contains(&volume) {
+        return Err(Reason::TargetVolumeLost { volume }.into());
     }
-    // An abandoned chunk may be deleted at any time.
-    if rebuild::remove_announcement(cx, &new_chunk(command))? != Some(command.volume) {
+    // A chunk that is no longer announced was abandoned, and may be deleted at any time.
+    let chunk = new_chunk(command);
+    let announced_volume = rebuild::remove_announcement(cx, &chunk)?;
+    if announced_volume != Some(volume) {
         return Err(Reason::ChunkNotAnnounced.into());
     }
-    metachunk.name(&new_chunk(command), command.volume);
-    chunk_map::replace(&mut cx.txn, extent, command.metachunk, metachunk.clone())?;
-    let data = extent.method.data();
-    repair::mark_repaired(
-        cx,
-        &command.blob,
-        command.metachunk,
-        &metachunk,
-        data,
-        command.position,
-    )?;
+
+    // Point the position at the new chunk.
+    locations.name(&chunk, volume);
+    chunk_map::replace(&mut cx.txn, extent, metachunk, locations.clone())?;
+    repair::mark_repaired(cx, &blob, metachunk, &locations, extent.method.data(), position)?;
     Ok(delete_old(cx, command)?)
 }
 
@@ -146,15 +153,14 @@ fn check_swap(metachunk: &Metachunk, command: &SwapChunk) -> Result<(), Reason> 
     if chunk_at(metachunk, command.position) != command.old {
         return Err(Reason::ChunkMapChanged);
     }
-    let mut others =
-        (0..).zip(&metachunk.volumes).filter(|(position, _)| *position != command.position);
-    if others.any(|(_, volume)| *volume == Some(command.volume)) {
-        let volume = command.volume;
-        return Err(Reason::VolumeHasSibling { volume });
+    for (position, volume) in (0u8..).zip(&metachunk.volumes) {
+        if position != command.position && *volume == Some(command.volume) {
+            return Err(Reason::VolumeHasSibling { volume: command.volume });
+        }
     }
-    if metachunk.write == command.write
-        || metachunk.rewritten.iter().any(|(_, w)| *w == command.write)
-    {
+    let reuses_write_id = metachunk.write == command.write
+        || metachunk.rewritten.iter().any(|(_, write)| *write == command.write);
+    if reuses_write_id {
         return Err(Reason::WriteIdReused { write: command.write });
     }
     Ok(())
@@ -173,7 +179,7 @@ fn new_chunk(command: &SwapChunk) -> ChunkName {
 }
 
 /// The chunk that a metachunk references at a position.
-fn chunk_at(metachunk: &Metachunk, position: u8) -> Option<(VolumeId, WriteId)> {
+pub(crate) fn chunk_at(metachunk: &Metachunk, position: u8) -> Option<(VolumeId, WriteId)> {
     let volume = metachunk.volumes.get(usize::from(position)).copied().flatten()?;
     Some((volume, metachunk.write_of(position)))
 }

@@ -1,4 +1,8 @@
-//! Scans for the chunks of a volume.
+//! Scans for the chunks of a volume, and queues them for repair.
+//!
+//! A scan visits the versions, then the parts, then the packs, and has a cursor for each. A step moves one cursor; to
+//! `None` after the last record. A step must begin at the stored cursor, so that two leaders do not count the same
+//! chunks twice.
 
 use super::replace;
 use crate::{
@@ -21,46 +25,47 @@ pub(crate) fn record(
     command: &RecordScan,
 ) -> Result<CommandResponse, ApplyError> {
     let volume = command.volume;
-    let before: Option<VolumeScan> = kv::get(&cx.txn, scan::key(volume).as_bytes())?;
+    let stored: Option<VolumeScan> = kv::get(&cx.txn, scan::key(volume).as_bytes())?;
     match &command.step {
-        ScanStep::Start => start(cx, volume, before),
+        ScanStep::Start => {
+            let is_running = stored.is_some_and(|scan| scan.finished.is_none());
+            if !is_running {
+                start(cx, volume)?;
+            }
+        }
         ScanStep::Advance { from, to, versions, found } => {
-            advance(cx, volume, before, from, to, *versions, found)
+            let mut scan = stored.ok_or(Reason::StaleScanStep { volume })?;
+            advance_versions(cx, &mut scan, from.as_ref(), to.as_ref())?;
+            scan.versions = scan.versions.saturating_add(*versions);
+            save(cx, scan, found)?;
         }
         ScanStep::AdvanceParts { from, to, found } => {
-            advance_parts(cx, volume, before, (*from, *to), found)
+            let mut scan = stored.ok_or(Reason::StaleScanStep { volume })?;
+            advance_parts(cx, &mut scan, *from, *to)?;
+            save(cx, scan, found)?;
         }
         ScanStep::AdvancePacks { from, to, found } => {
-            advance_packs(cx, volume, before, (*from, *to), found)
+            let mut scan = stored.ok_or(Reason::StaleScanStep { volume })?;
+            advance_packs(&mut scan, *from, *to)?;
+            save(cx, scan, found)?;
         }
-        ScanStep::Forget => {
-            cx.txn.delete(scan::key(volume).into_bytes());
-            Ok(CommandResponse::Done)
-        }
+        ScanStep::Forget => cx.txn.delete(scan::key(volume).into_bytes()),
     }
+    Ok(CommandResponse::Done)
 }
 
-fn start(
-    cx: &mut ApplyContext,
-    volume: VolumeId,
-    before: Option<VolumeScan>,
-) -> Result<CommandResponse, ApplyError> {
-    if before.is_some_and(|scan| scan.finished.is_none()) {
-        return Ok(CommandResponse::Done);
-    }
-    let started = cx.now();
+fn start(cx: &mut ApplyContext, volume: VolumeId) -> Result<(), Fatal> {
     let scan = VolumeScan {
         volume,
         cursor: None,
         versions: 0,
         found: 0,
-        started,
+        started: cx.now(),
         finished: None,
         parts: None,
         packs: None,
     };
-    kv::put(&mut cx.txn, scan::key(volume), &scan)?;
-    Ok(CommandResponse::Done)
+    kv::put(&mut cx.txn, scan::key(volume), &scan)
 }
 
 /// The sort key of a cursor in scan order, in which an object's newest version comes first.
@@ -68,91 +73,81 @@ fn sort_key(at: &ScanCursor) -> (ContainerId, &ObjectName, Reverse<Version>, u32
     (at.container, &at.object, Reverse(at.version), at.extent, at.metachunk)
 }
 
-fn advance(
-    cx: &mut ApplyContext,
-    volume: VolumeId,
-    before: Option<VolumeScan>,
-    from: &Option<ScanCursor>,
-    to: &Option<ScanCursor>,
-    versions: u64,
-    found: &[DamagedChunk],
-) -> Result<CommandResponse, ApplyError> {
-    let is_at_start = |previous: &VolumeScan| {
-        previous.finished.is_none()
-            && previous.parts.is_none()
-            && previous.packs.is_none()
-            && previous.cursor == *from
-    };
-    let mut scan = before.filter(is_at_start).ok_or_else(|| stale_step(volume))?;
+/// `from` is `None` in the first step of a scan.
+fn advance_versions(
+    cx: &ApplyContext,
+    scan: &mut VolumeScan,
+    from: Option<&ScanCursor>,
+    to: Option<&ScanCursor>,
+) -> Result<(), ApplyError> {
+    let is_past_versions = scan.parts.is_some() || scan.packs.is_some() || scan.finished.is_some();
+    if is_past_versions || scan.cursor.as_ref() != from {
+        return Err(Reason::StaleScanStep { volume: scan.volume }.into());
+    }
     if let (Some(from), Some(to)) = (from, to)
         && sort_key(to) <= sort_key(from)
     {
-        return Err(backwards().into());
+        return Err(Reason::ScanGoesBack.into());
     }
-    scan.versions = scan.versions.saturating_add(versions);
-    scan.cursor.clone_from(to);
-    if to.is_none()
-        && let Some((first, _)) = kv::scan(&cx.txn, &part::all()).next().transpose()?
-    {
-        scan.parts = Some(PartCursor { part: part::parse(&first)?, metachunk: 0 });
+    scan.cursor = to.cloned();
+    if to.is_none() {
+        scan.parts = first_part(cx)?;
+        if scan.parts.is_none() {
+            scan.packs = first_pack(cx)?;
+        }
     }
-    if to.is_none() && scan.parts.is_none() {
-        scan.packs = first_pack(cx)?;
-    }
-    save(cx, scan, found)
+    Ok(())
 }
 
 fn advance_parts(
-    cx: &mut ApplyContext,
-    volume: VolumeId,
-    before: Option<VolumeScan>,
-    (from, to): (PartCursor, Option<PartCursor>),
-    found: &[DamagedChunk],
-) -> Result<CommandResponse, ApplyError> {
-    let scan = before.filter(|scan| scan.parts == Some(from)).ok_or_else(|| stale_step(volume))?;
-    if to.is_some_and(|to| to <= from) {
-        return Err(backwards().into());
+    cx: &ApplyContext,
+    scan: &mut VolumeScan,
+    from: PartCursor,
+    to: Option<PartCursor>,
+) -> Result<(), ApplyError> {
+    if scan.parts != Some(from) {
+        return Err(Reason::StaleScanStep { volume: scan.volume }.into());
     }
-    let packs = if to.is_none() { first_pack(cx)? } else { None };
-    save(cx, VolumeScan { parts: to, packs, ..scan }, found)
-}
-
-fn first_pack(cx: &ApplyContext) -> Result<Option<PackCursor>, Fatal> {
-    let first = kv::scan(&cx.txn, &pack::all()).next().transpose()?;
-    first.map(|(key, _)| Ok(PackCursor { pack: pack::parse(&key)?, metachunk: 0 })).transpose()
+    if to.is_some_and(|to| to <= from) {
+        return Err(Reason::ScanGoesBack.into());
+    }
+    scan.parts = to;
+    scan.packs = if to.is_none() { first_pack(cx)? } else { None };
+    Ok(())
 }
 
 fn advance_packs(
-    cx: &mut ApplyContext,
-    volume: VolumeId,
-    before: Option<VolumeScan>,
-    (from, to): (PackCursor, Option<PackCursor>),
-    found: &[DamagedChunk],
-) -> Result<CommandResponse, ApplyError> {
-    let scan = before.filter(|scan| scan.packs == Some(from)).ok_or_else(|| stale_step(volume))?;
-    if to.is_some_and(|to| to <= from) {
-        return Err(backwards().into());
+    scan: &mut VolumeScan,
+    from: PackCursor,
+    to: Option<PackCursor>,
+) -> Result<(), Reason> {
+    if scan.packs != Some(from) {
+        return Err(Reason::StaleScanStep { volume: scan.volume });
     }
-    save(cx, VolumeScan { packs: to, ..scan }, found)
+    if to.is_some_and(|to| to <= from) {
+        return Err(Reason::ScanGoesBack);
+    }
+    scan.packs = to;
+    Ok(())
+}
+
+fn first_part(cx: &ApplyContext) -> Result<Option<PartCursor>, Fatal> {
+    let Some(first) = kv::scan(&cx.txn, &part::all()).next() else { return Ok(None) };
+    let (key, _) = first?;
+    Ok(Some(PartCursor { part: part::parse(&key)?, metachunk: 0 }))
+}
+
+fn first_pack(cx: &ApplyContext) -> Result<Option<PackCursor>, Fatal> {
+    let Some(first) = kv::scan(&cx.txn, &pack::all()).next() else { return Ok(None) };
+    let (key, _) = first?;
+    Ok(Some(PackCursor { pack: pack::parse(&key)?, metachunk: 0 }))
 }
 
 /// Queues the chunks that a step found, and writes the scan. The scan is finished when it has no cursor left.
-fn save(
-    cx: &mut ApplyContext,
-    mut scan: VolumeScan,
-    found: &[DamagedChunk],
-) -> Result<CommandResponse, ApplyError> {
-    scan.found = scan.found.saturating_add(replace::queue_damages(cx, found)?);
-    scan.finished =
-        (scan.cursor.is_none() && scan.parts.is_none() && scan.packs.is_none()).then_some(cx.now());
-    kv::put(&mut cx.txn, scan::key(scan.volume), &scan)?;
-    Ok(CommandResponse::Done)
-}
-
-fn stale_step(volume: VolumeId) -> Reason {
-    Reason::StaleScanStep { volume }
-}
-
-fn backwards() -> Reason {
-    Reason::ScanGoesBack
+fn save(cx: &mut ApplyContext, mut scan: VolumeScan, found: &[DamagedChunk]) -> Result<(), Fatal> {
+    let queued = replace::queue_referenced(cx, found)?;
+    scan.found = scan.found.saturating_add(queued);
+    let is_finished = scan.cursor.is_none() && scan.parts.is_none() && scan.packs.is_none();
+    scan.finished = if is_finished { Some(cx.now()) } else { None };
+    kv::put(&mut cx.txn, scan::key(scan.volume), &scan)
 }

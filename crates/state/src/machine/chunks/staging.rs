@@ -26,45 +26,57 @@ pub(crate) fn page(
     cx: &mut ApplyContext,
     command: &StagePage,
 ) -> Result<CommandResponse, ApplyError> {
-    let id = &command.container;
-    // A hidden container accepts pages too: only the job that makes the snapshot knows its incarnation.
-    // So does a replica, where only the session can commit them.
-    match container::read_including_hidden(&cx.txn, id)?.filter(|container| container.is_hidden()) {
-        Some(hidden) => hidden.check_incarnation(command.incarnation)?,
-        None => {
-            container::unfrozen(&cx.txn, id, cx.now())?.check_incarnation(command.incarnation)?;
-        }
-    }
+    check_container(cx, command)?;
+    check_page(cx, command)?;
     let blob = &command.blob;
-    extents::prepared_for(id, blob)?;
-    let summary = extents::chunk_map(command.method, command.chunk_blocks, &command.metachunks)?;
-    if command.metachunks.len() > METACHUNKS_PER_PAGE {
-        return Err(Reason::PageTooLarge { rows: command.metachunks.len() }.into());
-    }
-    extents::above_watermark(&summary, cx.partition.gc_watermark)?;
-    blob::check_committable(cx, blob)?;
-    let before: Option<StagedRecord> = kv::get(&cx.txn, staged::key(blob).as_bytes())?;
-    let mut record = before.unwrap_or(StagedRecord {
+    let mut record = find(cx, blob)?.unwrap_or(StagedRecord {
         staged_at: cx.now(),
         method: command.method,
         chunk_blocks: command.chunk_blocks,
         summary: ChunkMapSummary::EMPTY,
     });
-    if (record.method, record.chunk_blocks) != (command.method, command.chunk_blocks) {
+    if record.method != command.method || record.chunk_blocks != command.chunk_blocks {
         return Err(Reason::StagedForOtherMethod { blob: *blob }.into());
     }
-    if command.page < chunk_map::page_count(record.summary.metachunk_count) {
+    let staged_metachunks = record.summary.metachunk_count;
+    let is_retry = command.page < chunk_map::page_count(staged_metachunks);
+    if is_retry {
         return check_retry(cx, command);
     }
-    check_next(command, record.summary.metachunk_count)?;
-    if record.summary.metachunk_count == 0 {
+    check_next(command, staged_metachunks)?;
+
+    if staged_metachunks == 0 {
         cx.partition.staged += 1;
     }
-    command.metachunks.iter().for_each(|metachunk| record.summary.add(metachunk));
+    for metachunk in &command.metachunks {
+        record.summary.add(metachunk);
+    }
     kv::put(&mut cx.txn, staged::key(blob), &record)?;
     kv::put(&mut cx.txn, staged::expiry_key(record.staged_at, blob), &IndexEntry)?;
     chunk_map::write_page(&mut cx.txn, blob, command.page, command.metachunks.clone())?;
     Ok(CommandResponse::Done)
+}
+
+/// Checks that the container accepts pages. A replica does, because only its session can commit them.
+fn check_container(cx: &ApplyContext, command: &StagePage) -> Result<(), ApplyError> {
+    let id = &command.container;
+    let container = match container::read_including_hidden(&cx.txn, id)? {
+        // A hidden container is an unfinished snapshot, and only the job that makes it knows its incarnation.
+        Some(container) if container.is_hidden() => container,
+        _ => container::unfrozen(&cx.txn, id, cx.now())?,
+    };
+    Ok(container.check_incarnation(command.incarnation)?)
+}
+
+/// Checks the blob and the metachunks of a page, regardless of earlier pages.
+fn check_page(cx: &ApplyContext, command: &StagePage) -> Result<(), ApplyError> {
+    extents::prepared_for(&command.container, &command.blob)?;
+    let summary = extents::chunk_map(command.method, command.chunk_blocks, &command.metachunks)?;
+    if command.metachunks.len() > METACHUNKS_PER_PAGE {
+        return Err(Reason::PageTooLarge { rows: command.metachunks.len() }.into());
+    }
+    extents::above_watermark(&summary, cx.partition.gc_watermark)?;
+    blob::check_committable(cx, &command.blob)
 }
 
 /// A page may be staged again if it is unchanged.
@@ -73,20 +85,21 @@ fn check_retry(cx: &ApplyContext, command: &StagePage) -> Result<CommandResponse
     if existing.as_ref() == Some(&command.metachunks) {
         return Ok(CommandResponse::Done);
     }
-    let (page, blob) = (command.page, &command.blob);
-    Err(Reason::PageDiffers { blob: *blob, page }.into())
+    Err(Reason::PageDiffers { blob: command.blob, page: command.page }.into())
 }
 
-fn check_next(command: &StagePage, metachunks: u32) -> Result<(), Reason> {
-    let (page, blob) = (command.page, &command.blob);
-    if !metachunks.is_multiple_of(METACHUNKS_PER_PAGE as u32) {
-        return Err(Reason::PageAfterEnd { blob: *blob, page });
+/// Checks that a page continues the staged ones. A page that is not full ends the chunk map.
+fn check_next(command: &StagePage, staged_metachunks: u32) -> Result<(), Reason> {
+    let StagePage { blob, page, .. } = *command;
+    let are_pages_full = staged_metachunks.is_multiple_of(METACHUNKS_PER_PAGE as u32);
+    if !are_pages_full {
+        return Err(Reason::PageAfterEnd { blob, page });
     }
-    if page != chunk_map::page_count(metachunks) {
-        let next = chunk_map::page_count(metachunks);
-        return Err(Reason::PageOutOfOrder { blob: *blob, page, next });
+    let next = chunk_map::page_count(staged_metachunks);
+    if page != next {
+        return Err(Reason::PageOutOfOrder { blob, page, next });
     }
-    if metachunks.saturating_add(command.metachunks.len() as u32) > MAX_METACHUNKS {
+    if staged_metachunks.saturating_add(command.metachunks.len() as u32) > MAX_METACHUNKS {
         return Err(Reason::TooManyMetachunks);
     }
     Ok(())
@@ -94,20 +107,16 @@ fn check_next(command: &StagePage, metachunks: u32) -> Result<(), Reason> {
 
 /// Removes the staged chunk map of a blob, if there is one.
 pub(crate) fn discard(cx: &mut ApplyContext, blob: &BlobId) -> Result<(), Fatal> {
-    let key = staged::key(blob);
-    let Some(record) = kv::get::<StagedRecord>(&cx.txn, key.as_bytes())? else { return Ok(()) };
-    chunk_map::remove_pages(
-        &mut cx.txn,
-        blob,
-        0..chunk_map::page_count(record.summary.metachunk_count),
-    );
+    let Some(record) = find(cx, blob)? else { return Ok(()) };
+    let pages = chunk_map::page_count(record.summary.metachunk_count);
+    chunk_map::remove_pages(&mut cx.txn, blob, 0..pages);
     unstage(cx, blob, &record);
     Ok(())
 }
 
 /// Removes the staging record of a committed blob. Its pages stay.
 pub(crate) fn forget(cx: &mut ApplyContext, blob: &BlobId) -> Result<(), Fatal> {
-    if let Some(record) = kv::get::<StagedRecord>(&cx.txn, staged::key(blob).as_bytes())? {
+    if let Some(record) = find(cx, blob)? {
         unstage(cx, blob, &record);
     }
     Ok(())
@@ -124,11 +133,15 @@ pub(crate) fn expire(cx: &mut ApplyContext) -> Result<(), Fatal> {
     if cx.partition.staged == 0 {
         return Ok(());
     }
-    let oldest = kv::scan(&cx.txn, &staged::expiry()).next().transpose()?;
-    let Some((key, _)) = oldest else { return Ok(()) };
-    let (at, blob) = staged::parse_expiry(&key)?;
-    if at.saturating_add(STAGED_TTL) <= cx.now() {
+    let Some(oldest) = kv::scan(&cx.txn, &staged::expiry()).next() else { return Ok(()) };
+    let (key, _) = oldest?;
+    let (staged_at, blob) = staged::parse_expiry(&key)?;
+    if staged_at.saturating_add(STAGED_TTL) <= cx.now() {
         discard(cx, &blob)?;
     }
     Ok(())
+}
+
+pub(super) fn find(cx: &ApplyContext, blob: &BlobId) -> Result<Option<StagedRecord>, Fatal> {
+    kv::get(&cx.txn, staged::key(blob).as_bytes())
 }

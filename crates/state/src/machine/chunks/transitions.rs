@@ -1,4 +1,4 @@
-//! The queue of transitions: at most one request for each version.
+//! The queue of transitions: requests to convert a version's data to another policy. A version has at most one.
 
 use super::extents::VersionRef;
 use crate::{
@@ -32,18 +32,19 @@ pub(crate) fn remove(cx: &mut ApplyContext, at: &VersionKey) -> Result<(), Fatal
     Ok(())
 }
 
-/// Requests `policy` for a version that has data under `others`, unless they all equal it or a request is queued.
-/// An append that overlaps a transition brings such data, and so does a link to a half-converted version.
+/// Queues a transition to `policy` if some of a version's data is under another policy, unless a request is queued
+/// already. An append that overlaps a transition brings such data, and so does a link to a half-converted version.
 pub(crate) fn unify<'a>(
     cx: &mut ApplyContext,
     target: VersionRef,
     policy: &PolicyName,
-    others: impl IntoIterator<Item = &'a PolicyName>,
+    data_policies: impl IntoIterator<Item = &'a PolicyName>,
 ) -> Result<(), Fatal> {
-    if cx.partition.feature_level >= level::REENCODING
-        && others.into_iter().any(|other| other != policy)
-        && transition::requested(&cx.txn, &target.key())?.is_none()
-    {
+    if cx.partition.feature_level < level::REENCODING {
+        return Ok(());
+    }
+    let has_other_policy = data_policies.into_iter().any(|other| other != policy);
+    if has_other_policy && transition::requested(&cx.txn, &target.key())?.is_none() {
         put(cx, &target.key(), policy)?;
     }
     Ok(())

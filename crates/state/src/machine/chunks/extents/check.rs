@@ -5,10 +5,10 @@ use model::{BLOCK_BYTES, BlobId, ContainerId, MAX_CHUNK_BLOCKS, Metachunk, Metho
 
 /// A blob must have its container's slot, so that its abort and its commit are routed to the same partition.
 pub(crate) fn prepared_for(container: &ContainerId, blob: &BlobId) -> Result<(), Reason> {
-    match blob.slot() == container.slot() {
-        true => Ok(()),
-        false => Err(Reason::BlobOfOtherContainer { blob: *blob }),
+    if blob.slot() != container.slot() {
+        return Err(Reason::BlobOfOtherContainer { blob: *blob });
     }
+    Ok(())
 }
 
 /// Checks how stripes are encoded.
@@ -20,7 +20,7 @@ pub(super) fn shape(method: Method, chunk_blocks: u32) -> Result<(), Reason> {
     Ok(())
 }
 
-/// Checks the metachunks of a chunk map. There must be at least one.
+/// Checks the metachunks of a chunk map. There must be at least one, and each needs a quorum of chunks.
 pub(crate) fn chunk_map(
     method: Method,
     chunk_blocks: u32,
@@ -33,12 +33,17 @@ pub(crate) fn chunk_map(
     let mut summary = ChunkMapSummary::EMPTY;
     for (number, locations) in metachunks.iter().enumerate() {
         metachunk(method, chunk_blocks, number, locations)?;
+        let durable = locations.durable();
+        if durable < method.quorum() {
+            return Err(Reason::TooFewDurableChunks { number, durable, method });
+        }
         summary.add(locations);
     }
     Ok(summary)
 }
 
-/// The quorum is checked last, because an adoption waives it.
+/// Checks the length and the volumes of a new metachunk, but not that it has enough chunks. No chunk of a new metachunk
+/// can have been rewritten by a repair or a move.
 pub(super) fn metachunk(
     method: Method,
     chunk_blocks: u32,
@@ -58,16 +63,14 @@ pub(super) fn metachunk(
     }
     let mut volumes: Vec<VolumeId> = metachunk.volumes.iter().flatten().copied().collect();
     volumes.sort_unstable();
-    let duplicate = volumes.windows(2).find(|pair| pair[0] == pair[1]).map(|pair| pair[0]);
-    if let Some(volume) = duplicate {
-        return Err(Reason::MetachunkRepeatsVolume { number, volume });
+    for pair in volumes.windows(2) {
+        if pair[0] == pair[1] {
+            return Err(Reason::MetachunkRepeatsVolume { number, volume: pair[0] });
+        }
     }
     // Volumes are numbered from 1. In messages, 0 stands for no volume.
-    if volumes.first() == Some(&VolumeId(0)) {
+    if volumes.contains(&VolumeId(0)) {
         return Err(Reason::MetachunkOnVolumeZero { number });
-    }
-    if metachunk.durable() < method.quorum() {
-        return Err(Reason::TooFewDurableChunks { number, durable: metachunk.durable(), method });
     }
     Ok(())
 }
