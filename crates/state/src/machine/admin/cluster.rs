@@ -11,9 +11,8 @@ use crate::{
     read,
     reason::Reason,
 };
-use model::{
-    ClusterId, Method, Node, NodeId, PartitionId, PartitionTable, Policy, PolicyName, level,
-};
+use model::{Method, Node, NodeId, PartitionId, PartitionTable, Policy, PolicyName, level};
+use std::collections::BTreeSet;
 
 /// Maximum number of data partitions of a cluster.
 const MAX_PARTITIONS: u32 = 4096;
@@ -33,12 +32,15 @@ pub(crate) fn init(
     command: &InitCluster,
 ) -> Result<CommandResponse, ApplyError> {
     if let Some(current) = find(cx)? {
-        return match current.id == command.cluster {
-            true => Ok(CommandResponse::Created { created: false }),
-            false => Err(other_cluster(current.id).into()),
-        };
+        if current.id != command.cluster {
+            return Err(Reason::OtherCluster { cluster: current.id }.into());
+        }
+        return Ok(CommandResponse::Created { created: false });
     }
-    check(command)?;
+    check_nodes(&command.nodes)?;
+    check_partition_count(command.partitions)?;
+    check_policies(&command.policies, &command.default_policy)?;
+
     for node in &command.nodes {
         kv::put(&mut cx.txn, cluster::node_key(node.id), &cluster::NodeRecord::from(node))?;
     }
@@ -71,22 +73,18 @@ pub(crate) fn set_policy(
 ) -> Result<CommandResponse, ApplyError> {
     let mut cluster = existing(cx)?;
     validate::policy(policy)?;
-    if let Some(small) = &policy.small {
-        let known =
-            small.policy != policy.name && cx.has(cluster::policy_key(&small.policy).as_bytes())?;
-        if !known {
-            return Err(unknown_small(policy, &small.policy).into());
-        }
-    }
+    check_small_policy(cx, policy)?;
+
     let key = cluster::policy_key(&policy.name);
     let record = cluster::PolicyRecord::from(policy);
     let before: Option<cluster::PolicyRecord> = kv::get(&cx.txn, key.as_bytes())?;
-    let default = make_default && cluster.default_policy != policy.name;
-    if before.as_ref() != Some(&record) || default {
-        if default || cluster.default_policy == policy.name {
+    let is_changed = before.as_ref() != Some(&record);
+    let was_default = cluster.default_policy == policy.name;
+    let becomes_default = make_default && !was_default;
+    if is_changed || becomes_default {
+        // A policy that stays the default may still get another policy for small objects.
+        if was_default || becomes_default {
             record_former_defaults(cx, &cluster.default_policy, policy)?;
-        }
-        if default {
             cluster.default_policy = policy.name.clone();
         }
         if let Some(before) = before {
@@ -95,15 +93,30 @@ pub(crate) fn set_policy(
         kv::put(&mut cx.txn, key, &record)?;
         save_changed(cx, cluster)?;
     }
-    check_min_parity(cx, &existing(cx)?.default_policy)?;
+
+    // Only the default must have the minimum parity here. Other policies are checked when they are used.
+    let default_policy = existing(cx)?.default_policy;
+    check_min_parity(cx, &default_policy)?;
     Ok(CommandResponse::Done)
+}
+
+/// The policy that `policy` names for small objects must exist, and must be another one.
+fn check_small_policy(cx: &ApplyContext, policy: &Policy) -> Result<(), ApplyError> {
+    let Some(small) = &policy.small else { return Ok(()) };
+    if small.policy == policy.name || !cx.has(cluster::policy_key(&small.policy).as_bytes())? {
+        return Err(unknown_small(policy, &small.policy).into());
+    }
+    Ok(())
 }
 
 /// Rejects a policy below the minimum parity.
 pub(crate) fn check_min_parity(cx: &ApplyContext, policy: &PolicyName) -> Result<(), ApplyError> {
     let goals = read::goals(&cx.txn)?;
     let min = goals.min_parity;
-    if min > 0 && read::cluster_map(&cx.txn)?.is_some_and(|map| !goals.allows(&map, policy)) {
+    if min > 0
+        && let Some(map) = read::cluster_map(&cx.txn)?
+        && !goals.allows(&map, policy)
+    {
         return Err(Reason::BelowMinParity { policy: policy.clone(), min }.into());
     }
     Ok(())
@@ -129,9 +142,16 @@ fn record_former_defaults(
         return Ok(());
     }
     let old: cluster::PolicyRecord = kv::required(&cx.txn, &cluster::policy_key(old))?;
-    for name in old.small.map(|small| small.policy).into_iter().chain([old.name]) {
-        if name != new.name && new.small.as_ref().is_none_or(|small| small.policy != name) {
-            let (key, now) = (goal::former_defaults().name(name.as_str()), cx.date());
+    let mut old_defaults = vec![old.name];
+    if let Some(small) = old.small {
+        old_defaults.push(small.policy);
+    }
+    let now = cx.date();
+    for name in old_defaults {
+        let stays_default =
+            name == new.name || new.small.as_ref().is_some_and(|small| small.policy == name);
+        if !stays_default {
+            let key = goal::former_defaults().name(name.as_str());
             kv::put(&mut cx.txn, key, &goal::FormerDefault(name, now))?;
         }
     }
@@ -159,8 +179,13 @@ pub(crate) fn update_node(
 
 /// The cluster's record. Fails with *unavailable* before the bootstrap.
 pub(crate) fn existing(cx: &ApplyContext) -> Result<cluster::ClusterRecord, ApplyError> {
-    let missing = || Reason::ClusterNotInitialized;
-    Ok(find(cx)?.ok_or_else(missing)?)
+    Ok(find(cx)?.ok_or(Reason::ClusterNotInitialized)?)
+}
+
+/// Advances the epoch after a change of the cluster map that leaves the cluster's own record as it is.
+pub(super) fn advance_epoch(cx: &mut ApplyContext) -> Result<(), ApplyError> {
+    let record = existing(cx)?;
+    save_changed(cx, record)
 }
 
 /// Writes the cluster's record with the next epoch, after a change of the cluster map.
@@ -173,41 +198,46 @@ pub(crate) fn save_changed(
 }
 
 pub(crate) fn check_address(address: &str) -> Result<(), Reason> {
-    match (1..=MAX_ADDRESS_BYTES).contains(&address.len()) {
-        true => Ok(()),
-        false => Err(Reason::InvalidAddress { length: address.len(), max: MAX_ADDRESS_BYTES }),
+    if !(1..=MAX_ADDRESS_BYTES).contains(&address.len()) {
+        return Err(Reason::InvalidAddress { length: address.len(), max: MAX_ADDRESS_BYTES });
     }
+    Ok(())
 }
 
 fn find(cx: &ApplyContext) -> Result<Option<cluster::ClusterRecord>, ApplyError> {
     Ok(kv::get(&cx.txn, cluster::key().as_bytes())?)
 }
 
-fn check(command: &InitCluster) -> Result<(), Reason> {
-    let mut ids: Vec<_> = command.nodes.iter().map(|node| node.id).collect();
-    ids.sort_unstable();
-    ids.dedup();
-    if ids.is_empty() || ids.len() != command.nodes.len() {
+fn check_nodes(nodes: &[Node]) -> Result<(), Reason> {
+    let distinct_ids: BTreeSet<NodeId> = nodes.iter().map(|node| node.id).collect();
+    if nodes.is_empty() || distinct_ids.len() != nodes.len() {
         return Err(Reason::InvalidNodeIds);
     }
-    command.nodes.iter().try_for_each(|node| check_address(&node.address))?;
-    if !(1..=MAX_PARTITIONS).contains(&command.partitions) {
-        let count = command.partitions;
-        return Err(Reason::InvalidPartitionCount { partitions: count, max: MAX_PARTITIONS });
+    for node in nodes {
+        check_address(&node.address)?;
     }
-    let known = |name: &PolicyName| command.policies.iter().any(|policy| policy.name == *name);
-    for policy in &command.policies {
+    Ok(())
+}
+
+fn check_partition_count(partitions: u32) -> Result<(), Reason> {
+    if !(1..=MAX_PARTITIONS).contains(&partitions) {
+        return Err(Reason::InvalidPartitionCount { partitions, max: MAX_PARTITIONS });
+    }
+    Ok(())
+}
+
+/// Checks the policies of a new cluster, which can name only each other.
+fn check_policies(policies: &[Policy], default_policy: &PolicyName) -> Result<(), Reason> {
+    let is_known = |name: &PolicyName| policies.iter().any(|policy| policy.name == *name);
+    for policy in policies {
         validate::policy(policy)?;
-        match &policy.small {
-            Some(small) if small.policy == policy.name || !known(&small.policy) => {
-                return Err(unknown_small(policy, &small.policy));
-            }
-            _ => {}
+        let Some(small) = &policy.small else { continue };
+        if small.policy == policy.name || !is_known(&small.policy) {
+            return Err(unknown_small(policy, &small.policy));
         }
     }
-    if !known(&command.default_policy) {
-        let name = &command.default_policy;
-        return Err(Reason::UnknownDefaultPolicy { policy: name.clone() });
+    if !is_known(default_policy) {
+        return Err(Reason::UnknownDefaultPolicy { policy: default_policy.clone() });
     }
     Ok(())
 }
@@ -220,10 +250,5 @@ fn members(nodes: &[Node], partition: u32) -> Vec<NodeId> {
 }
 
 fn unknown_small(policy: &Policy, small: &PolicyName) -> Reason {
-    let name = &policy.name;
-    Reason::UnknownSmallPolicy { policy: name.clone(), small: small.clone() }
-}
-
-fn other_cluster(id: ClusterId) -> Reason {
-    Reason::OtherCluster { cluster: id }
+    Reason::UnknownSmallPolicy { policy: policy.name.clone(), small: small.clone() }
 }

@@ -17,14 +17,17 @@ use model::{Administrative, Drive, Liveness, Standing, Volume, VolumeId, clock::
 /// The longest identity, in bytes.
 const MAX_IDENTITY_BYTES: usize = 128;
 
-/// Assigns a number to a new volume, or updates the registration of a known one.
+/// Assigns a number to a new volume, or updates the registration of a known one. `starts` has a random number for each
+/// recent start of the volume, the newest last.
 pub(crate) fn register(
     cx: &mut ApplyContext,
     command: &RegisterVolume,
     starts: &[u64],
     drive: Option<&Drive>,
 ) -> Result<CommandResponse, ApplyError> {
-    drive.map_or(Ok(()), Drive::check).map_err(|_| Reason::DriveNameTooLong)?;
+    if let Some(drive) = drive {
+        drive.check().map_err(|_| Reason::DriveNameTooLong)?;
+    }
     check_address(&command.address)?;
     if !(1..=MAX_IDENTITY_BYTES).contains(&command.identity.len()) {
         return Err(Reason::InvalidVolumeIdentity.into());
@@ -71,34 +74,32 @@ fn register_again(
     starts: &[u64],
     drive: Option<&Drive>,
 ) -> Result<CommandResponse, ApplyError> {
-    let record = not_removed(cx, id)?;
+    let mut record = not_removed(cx, id)?;
     let is_up_elsewhere = record.address != command.address && record.liveness == Liveness::Up;
     if is_up_elsewhere && !command.take_over {
-        let (identity, address) = (&record.identity, &record.address);
-        return Err(Reason::DuplicateVolume {
-            volume: id,
-            identity: identity.clone(),
-            address: address.clone(),
-        }
-        .into());
+        let VolumeRecord { identity, address, .. } = record;
+        return Err(Reason::DuplicateVolume { volume: id, identity, address }.into());
     }
-    let epoch = cluster::existing(cx)?.epoch + 1;
-    change(cx, id, |record| {
-        let VolumeHistory { last_start: start, status } = &mut record.history;
-        // A chunk server of an older release sends no start numbers, so their absence does not indicate an outdated
-        // copy.
-        if start.is_some_and(|last| !starts.is_empty() && !starts.contains(&last)) {
-            status.reverted = epoch;
-        }
-        *start = starts.last().copied();
-        status.drive = drive.cloned();
-        record.address.clone_from(&command.address);
-        record.location.clone_from(&command.location);
-        record.capacity = command.capacity;
-        record.free = command.free;
-        record.liveness = Liveness::Up;
-    })?;
+    let epoch = next_epoch(cx)?;
+    if is_rolled_back(&record.history, starts) {
+        record.history.status.reverted = epoch;
+    }
+    record.history.last_start = starts.last().copied();
+    record.history.status.drive = drive.cloned();
+    record.address.clone_from(&command.address);
+    record.location.clone_from(&command.location);
+    record.capacity = command.capacity;
+    record.free = command.free;
+    record.liveness = Liveness::Up;
+    save(cx, record)?;
     Ok(CommandResponse::Volume { id })
+}
+
+/// Whether a volume is an outdated copy, which does not know the last start that the cluster has recorded.
+fn is_rolled_back(history: &VolumeHistory, starts: &[u64]) -> bool {
+    let Some(last_start) = history.last_start else { return false };
+    // A chunk server of an older release sends no start numbers, so their absence proves nothing.
+    !starts.is_empty() && !starts.contains(&last_start)
 }
 
 /// Marks a volume up or down. A removed volume stays down.
@@ -107,75 +108,96 @@ pub(crate) fn set_liveness(
     id: VolumeId,
     liveness: Liveness,
 ) -> Result<CommandResponse, ApplyError> {
-    not_removed(cx, id)?;
-    change(cx, id, |record| record.liveness = liveness)
+    let mut record = not_removed(cx, id)?;
+    record.liveness = liveness;
+    save(cx, record)
 }
 
+/// Sets the state that an operator has chosen for a volume. A removed volume stays out.
 pub(crate) fn set_administrative(
     cx: &mut ApplyContext,
     id: VolumeId,
     administrative: Administrative,
 ) -> Result<CommandResponse, ApplyError> {
-    if administrative != Administrative::Out {
-        not_removed(cx, id)?;
-    }
-    change(cx, id, |record| record.administrative = administrative)
+    let mut record = match administrative {
+        Administrative::Out => existing(cx, id)?,
+        _ => not_removed(cx, id)?,
+    };
+    record.administrative = administrative;
+    save(cx, record)
 }
 
+/// Pauses the repair of a volume, allows the deletion of its garbage, or removes the volume.
 pub(crate) fn mark(
     cx: &mut ApplyContext,
     id: VolumeId,
     mark: VolumeMark,
 ) -> Result<CommandResponse, ApplyError> {
-    let mut marked = not_removed(cx, id)?;
-    let status = &mut marked.history.status;
+    let mut record = not_removed(cx, id)?;
+    let status = &mut record.history.status;
     match mark {
-        VolumeMark::Pause(seconds) if seconds > Volume::MAX_PAUSE_SECONDS => {
-            return Err(Reason::PauseTooLong.into());
+        VolumeMark::Pause(seconds) => {
+            if seconds > Volume::MAX_PAUSE_SECONDS {
+                return Err(Reason::PauseTooLong.into());
+            }
+            status.paused_until = cx.end_of_pause(seconds);
         }
-        VolumeMark::Pause(seconds) => status.paused_until = cx.end_of_pause(seconds),
-        VolumeMark::AllowGarbage => status.garbage_allowed = cluster::existing(cx)?.epoch + 1,
-        VolumeMark::Remove { down_since } if status.down_since == Some(down_since) => {
+        VolumeMark::AllowGarbage => status.garbage_allowed = next_epoch(cx)?,
+        VolumeMark::Remove { down_since } => {
+            if status.down_since != Some(down_since) {
+                return Err(Reason::VolumeCameBack { volume: id }.into());
+            }
             status.removed = Some(cx.date());
-            marked.administrative = Administrative::Out;
-        }
-        VolumeMark::Remove { .. } => {
-            return Err(Reason::VolumeCameBack { volume: id }.into());
+            record.administrative = Administrative::Out;
         }
     }
-    change(cx, id, |record| *record = marked)
+    save(cx, record)
 }
 
 /// Sets `down_since` for the volumes that went down before the directory recorded that time.
 pub(crate) fn backfill_down_since(cx: &mut ApplyContext) -> Result<(), ApplyError> {
-    for volume in read::cluster_map(&cx.txn)?.map(|map| map.volumes).unwrap_or_default() {
-        change(cx, volume.id, |_| {})?;
+    for volume in all(cx)? {
+        // Saving a record fills in the time.
+        let record = existing(cx, volume.id)?;
+        save(cx, record)?;
     }
     Ok(())
 }
 
-/// Edits a volume, and increments the epoch of the cluster map if anything changed.
-fn change(
-    cx: &mut ApplyContext,
-    id: VolumeId,
-    edit: impl FnOnce(&mut VolumeRecord),
-) -> Result<CommandResponse, ApplyError> {
-    let before = existing(cx, id)?;
-    let mut record = before.clone();
-    edit(&mut record);
+/// Updates the `down_since` of an existing volume. If the record then differs from the stored one, writes it and
+/// advances the epoch of the cluster map.
+fn save(cx: &mut ApplyContext, mut record: VolumeRecord) -> Result<CommandResponse, ApplyError> {
     if cx.has_volume_status() {
-        let since = &mut record.history.status.down_since;
-        if cx.has_dates() && cx.partition.clock.doubt.is_none() {
-            since.take_if(|since| is_future(*since, cx.date()));
-        }
-        *since = (record.liveness == Liveness::Down).then_some(since.unwrap_or(cx.expiry_clock()));
+        record.history.status.down_since = down_since(cx, &record);
     }
-    if record != before {
-        kv::put(&mut cx.txn, volume::key(id), &record)?;
-        let cluster = cluster::existing(cx)?;
-        cluster::save_changed(cx, cluster)?;
+    if record != existing(cx, record.id)? {
+        kv::put(&mut cx.txn, volume::key(record.id), &record)?;
+        cluster::advance_epoch(cx)?;
     }
     Ok(CommandResponse::Done)
+}
+
+/// When a volume went down: at the recorded time, or else now. `None` if the volume is up.
+fn down_since(cx: &ApplyContext, record: &VolumeRecord) -> Option<u64> {
+    if record.liveness != Liveness::Down {
+        return None;
+    }
+    let now = cx.expiry_clock();
+    let Some(recorded) = record.history.status.down_since else { return Some(now) };
+    // A time in the future comes from a clock that was ahead, unless the present clock is the wrong one.
+    let is_clock_trusted = cx.has_dates() && cx.partition.clock.doubt.is_none();
+    if is_clock_trusted && is_future(recorded, cx.date()) { Some(now) } else { Some(recorded) }
+}
+
+/// The epoch that the cluster map has after this change.
+fn next_epoch(cx: &ApplyContext) -> Result<u64, ApplyError> {
+    Ok(cluster::existing(cx)?.epoch + 1)
+}
+
+/// The volumes in the cluster map; none before the bootstrap.
+pub(super) fn all(cx: &ApplyContext) -> Result<Vec<Volume>, ApplyError> {
+    let Some(map) = read::cluster_map(&cx.txn)? else { return Ok(Vec::new()) };
+    Ok(map.volumes)
 }
 
 fn existing(cx: &ApplyContext, id: VolumeId) -> Result<VolumeRecord, ApplyError> {

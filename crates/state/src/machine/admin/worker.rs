@@ -14,6 +14,7 @@ use crate::{
 };
 use model::Passes;
 
+/// Records a worker's progress. Steps are counted, so that a step that began from outdated progress is rejected.
 pub(crate) fn advance(
     cx: &mut ApplyContext,
     command: &AdvanceWorker,
@@ -27,6 +28,7 @@ pub(crate) fn advance(
     Ok(CommandResponse::Done)
 }
 
+/// Changes a worker's pause, rate or period, or requests a pass.
 pub(crate) fn set(
     cx: &mut ApplyContext,
     command: &SetWorker,
@@ -41,6 +43,7 @@ pub(crate) fn set(
     setting.rate = change.rate.unwrap_or(setting.rate);
     setting.period_seconds = change.period_seconds.unwrap_or(setting.period_seconds);
     if change.run {
+        // A request is identified by the epoch that the cluster map has after this change.
         setting.requested = cluster.epoch + 1;
     }
     let record = SettingRecord { worker, setting, reserved: None };
